@@ -1,7 +1,7 @@
-// Goal: tokens move only as their account says, a transaction counts wholly or not at all, and no
-// sequence of them makes tokens; those that wait take no more room than they pay for.
-// Method: random transactions, hostile ones among them, against laws that planted bugs must break;
-// then one replica in a laboratory that holds all keys.
+// Goal: tokens move only as the account authorizes, a transaction is atomic, and no sequence of
+// transactions creates tokens. Pending transactions use no more space than they pay for.
+// Method: check random transactions, including hostile ones, against laws that planted bugs must break.
+// Then test one replica in a harness that holds all keys.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
@@ -61,7 +61,7 @@ type Step = {
 };
 
 const account = fc.nat({ max: accounts.length - 1 });
-/** A value that is mostly the first. */
+/** An arbitrary that usually yields its first argument. */
 const mostly = <T>(usual: T, ...others: readonly T[]): fc.Arbitrary<T> =>
   fc.oneof({ weight: 5, arbitrary: fc.constant(usual) }, fc.constantFrom(...others));
 const steps: fc.Arbitrary<readonly Step[]> = fc.array(
@@ -93,7 +93,7 @@ function signedStep({ from, nonce, lifeMs, price, transfers, forged }: Step): Si
   return forged === 'signature' ? { ...signed, signature: new Uint8Array(64) } : signed;
 }
 
-/** Orders transactions one after the other. Returns the law that is broken, or null. */
+/** Orders the transactions in sequence. Returns the law that was broken, or null. */
 function broken(
   list: readonly Step[],
   cursorOf = (map: StateMap) => new StateCursor(map),
@@ -113,7 +113,7 @@ function broken(
     if (step.lifeMs < 0 || step.lifeMs > 60_000) return 'a transaction is ordered in its time';
     if (step.price < 2n) return 'nobody pays less than the least price';
     used.add(name);
-    // What the account says, done by hand.
+    // Apply the same transfers to a reference state.
     const before = sum();
     const { publicKey } = accounts[step.from]!;
     const moves = [{ to: null, tokens: step.price }, ...step.transfers];
@@ -130,7 +130,7 @@ function broken(
 }
 
 describe('transactions', () => {
-  test('move tokens as they say, and make none', () => {
+  test('move tokens as specified and create none', () => {
     fc.assert(
       fc.property(steps, (list) => broken(list) === null),
       { numRuns: 500, seed: 1 },
@@ -169,7 +169,7 @@ describe('transactions', () => {
     expect(fc.check(law, { numRuns: 500, seed: 1 }).failed).toBe(true);
   });
 
-  test('share their nonces with jobs, and pay more where more jobs are open', () => {
+  test('share nonces with jobs, and cost more when more jobs are open', () => {
     const chain = world();
     const pay = (nonce: bigint, from = 0) =>
       ({
@@ -188,7 +188,7 @@ describe('transactions', () => {
     expect(leastPrice({ genesis: { ...rules.genesis, leastFee: 0n } }, 0)).toBe(1n);
   });
 
-  test('of one block are limited, and those that are refused do not count', () => {
+  test('are limited per block, not counting rejected ones', () => {
     const chain = world();
     const many = Array.from({ length: blockTransactionCountMax + 2 }, (_, index) => ({
       kind: 'transaction' as const,
@@ -202,7 +202,7 @@ describe('transactions', () => {
     ]);
   });
 
-  test('leave no second in which too many nonces run out', () => {
+  test('are rejected if too many nonces would expire in the same second', () => {
     const cursor = new StateCursor(tip.map);
     const untilMs = timeMs + 7_000;
     for (let used = 1; used < secondNonceCountMax; used++)
@@ -245,7 +245,7 @@ describe('a replica', () => {
   const waiting = (one: ReturnType<typeof lone>) =>
     [...one.state().pool.transactions.waiting.values()].map(({ transaction }) => transaction.nonce);
 
-  test('judges a transaction by its network and signature, and knows none in version 1', () => {
+  test('checks the network and signature of a transaction, and rejects all in version 1', () => {
     const judge = (signed: SignedTransaction, given = network.rules) => {
       const verdict = judgeGossip('jobs', encode(signed), given);
       return verdict.verdict === 'accept' ? 'accept' : verdict.code;
@@ -262,14 +262,14 @@ describe('a replica', () => {
     ]);
   });
 
-  test('repeats its own until a final block has ordered it, and offers what waits', () => {
+  test('rebroadcasts its own transactions until final, and proposes pending ones', () => {
     const one = lone(lab, { seat: lab.leader(1) });
     const said = (effects: ReturnType<typeof one.tick>) =>
       only(effects, 'publish').filter(({ topic }) => topic === 'jobs').length;
     expect(said(one.feed({ kind: 'submitted-transaction', signed: transfer(1n) }))).toBe(1);
     one.hear('jobs', encode(transfer(2n)));
     expect(waiting(one)).toEqual([1n, 2n]);
-    // Both are in the block that this seat makes, as soon as a block may come.
+    // Both are in the block that this seat proposes as soon as it may.
     const effects = one.tick(network.rules.genesis.parameters.stepMinMs);
     const [made] = only(effects, 'log-proposal');
     expect(made?.block.items).toHaveLength(2);
@@ -283,7 +283,7 @@ describe('a replica', () => {
     expect(said(two.tick(1_000))).toBe(0);
   });
 
-  test('keeps only what the chain would take, of one account not more than its share', () => {
+  test('pools only transactions that the chain would accept, up to a limit per account', () => {
     const one = lone(lab);
     const tokens = 10n ** 12n;
     const all = { actions: [{ kind: 'transfer', to: poor.publicKey, tokens }] };
@@ -297,7 +297,7 @@ describe('a replica', () => {
     expect(only(effects, 'notice')).toMatchObject([{ notice: { code: 'POOL_FULL' } }]);
   });
 
-  test('drops those of others that can no longer be paid, and its own when their time is over', () => {
+  test("drops others' transactions once unaffordable, and its own once expired", () => {
     const one = lone(lab);
     const spend = (tokens: bigint) => ({
       actions: [{ kind: 'transfer', to: poor.publicKey, tokens }] as const,
@@ -311,7 +311,7 @@ describe('a replica', () => {
     const signed = transfer(3n, spend(10n ** 12n - 2n));
     const first = lab.block(genesis, 1, { items: [{ kind: 'transaction', signed }] });
     one.settle(first);
-    // What passed a block ago is not tried again so soon.
+    // A transaction that passed the check one block ago is not rechecked yet.
     expect(waiting(one)).toEqual([1n, 2n]);
     one.tick(1_000);
     const second = lab.block(first.chain, 2);

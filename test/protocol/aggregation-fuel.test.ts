@@ -1,7 +1,7 @@
-// Goal: seats agree on fuel as on values, nobody claims more than a lane may use, and a lane tells
-// what its work is worth however it ended.
-// Method: one lane by hand; a claim that differs by its fuel alone beside the true one; each limit
-// beside the unit above it; the fuel that is paid by its definition over random lanes.
+// Goal: seats agree on fuel as they do on values, no seat claims more than a lane may use, and a lane
+// reports the fuel to be paid however it ended.
+// Method: drive one lane manually. Compare the true claim with one that differs only in fuel, test each
+// limit and one unit above it, and check paid fuel against its definition on random lanes.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { instanceFuel } from '../../protocol/execution/fuel.ts';
@@ -22,32 +22,32 @@ reachEveryLine('aggregation', linesElsewhere('aggregation', [[39, 41]]));
 const all = [0, 1, 2, 3, 4, 5, 6];
 const miscount: SeatWish = { lie: 'fuel' };
 
-/** A lane in which these seats have committed and may reveal; those of `lying` miscount. */
+/** A lane in which `seats` have committed and may reveal. The seats in `lying` misreport fuel. */
 function committed(seats: readonly number[], lying: readonly number[] = []): LaneScene {
   const scene = new LaneScene().draw(seats);
   for (const seat of seats) scene.say(scene.commit(seat, lying.includes(seat) ? miscount : {}));
   return scene.end();
 }
 
-describe('a claim with another fuel', () => {
-  test('is another claim, though its root and its value are the same', () => {
+describe('a claim with different fuel', () => {
+  test('is a separate claim even if its root and value are the same', () => {
     const scene = committed([4, 1, 6], [6]);
     for (const seat of [4, 1]) scene.say(scene.reveal(seat));
     expect(scene.say(scene.reveal(6, miscount)).ok).toBe(true);
     const [truth, lie] = scene.lane.claims;
     expect(scene.lane.claims).toHaveLength(2);
     expect(lie).toEqual({ ...truth!, mapFuel: truth!.mapFuel - 1n });
-    // K + 1 = 3 are needed. Three seats say the same value, two of them the same claim.
+    // K + 1 = 3 are needed. Three seats report the same value, but only two the same claim.
     expect(acceptableClaims(scene.lane, scene.rules)).toEqual([]);
     scene.end();
     expect(scene.lane.outcome).toBe('open');
-    // Were it no other claim, the lane would have its result now.
+    // With identical claims, the lane has its result at this point.
     const honest = committed([4, 1, 6]);
     for (const seat of [4, 1, 6]) honest.say(honest.reveal(seat));
     expect(honest.end().lane).toMatchObject({ outcome: 'accepted', accepted: 0 });
   });
 
-  test('counts against its seat, and two of them above K are a contradiction', () => {
+  test('counts as dissent, and causes a contradiction if both claims have over K seats', () => {
     const scene = committed(all, [0, 1]);
     for (const seat of all) scene.say(scene.reveal(seat, seat < 2 ? miscount : {}));
     expect(scene.end().lane.outcome).toBe('accepted');
@@ -59,13 +59,13 @@ describe('a claim with another fuel', () => {
     const torn = committed(all, [0, 1, 2]);
     torn.lane = { ...torn.lane, slots: torn.lane.slots.toReversed() };
     for (const seat of all) torn.say(torn.reveal(seat, seat < 3 ? miscount : {}));
-    // As in a lane that was opened again, where K + 1 distinct seats are enough for either.
+    // As in a reopened lane, where K + 1 distinct seats are enough for either claim.
     const waves = torn.lane.waves.map((wave) => ({ ...wave, reopened: true }));
     torn.lane = { ...torn.lane, waves };
     expect(torn.end().lane.outcome).toBe('contradiction');
   });
 
-  test('is the sum of what its items took, a failing one at its limit', () => {
+  test('sums the fuel of its items, counting a failing item at its limit', () => {
     const scene = committed([4]);
     // Lane 0 of 2 holds subtasks 0, 2 and 4 of two items each.
     const { job } = scene.signed;
@@ -76,8 +76,8 @@ describe('a claim with another fuel', () => {
   });
 });
 
-describe('fuel above what the items may use', () => {
-  /** What a lane says of a reveal whose claim has this fuel, and whose commit is to it. */
+describe('the fuel limit of a lane', () => {
+  /** Submits a correctly committed reveal that claims this fuel. Returns the error code, or null. */
   function saying(mapFuel: bigint): string | null {
     const scene = new LaneScene().draw([1]);
     const honest = scene.reveal(1);
@@ -87,7 +87,7 @@ describe('fuel above what the items may use', () => {
     return codeOf(scene.say(reveal));
   }
 
-  test('is refused, and none up to there', () => {
+  test('accepts claims up to the limit and rejects claims above it', () => {
     const limit = 6n * sceneRules.fuelItem;
     expect(laneFuelMax(sceneRules)).toBe(limit);
     for (const fuel of [0n, 1n, limit - 1n, limit]) expect(saying(fuel)).toBeNull();
@@ -95,7 +95,7 @@ describe('fuel above what the items may use', () => {
       expect(saying(fuel)).toBe('LANE_VALUE_MISMATCH');
   });
 
-  test('is counted over the items of the lane, which are those of the job in all', () => {
+  test('is the sum over its items, and the limits of all lanes add up to that of the job', () => {
     const geometry = fc.record({
       items: fc.integer({ min: 1, max: itemCountMax }),
       subtasks: fc.integer({ min: 1, max: 300 }),
@@ -120,7 +120,7 @@ describe('fuel above what the items may use', () => {
 });
 
 describe('the fuel of a lane', () => {
-  test('is that of the accepted claim, else what its instances cost, whatever is claimed', () => {
+  test('is that of the accepted claim, or the cost of its instances if none was accepted', () => {
     const scene = committed(all, [0, 1]);
     const limit = laneFuelMax(scene.rules);
     const fuel = scene.work(3).claim.mapFuel;
@@ -134,11 +134,11 @@ describe('the fuel of a lane', () => {
       expect(laneFuel(scene.lane, { ...scene.rules, fuelItem })).toBe(
         items * (fuelItem < instanceFuel ? fuelItem : instanceFuel),
       );
-    // Whatever was accepted decides, however many say something else.
+    // The accepted claim decides, however many seats report something else.
     expect(laneFuel({ ...scene.lane, accepted: 0 }, scene.rules)).toBe(fuel - 1n);
   });
 
-  test('is never more than its items may use, whatever the seats claim', () => {
+  test('never exceeds the limit of its items, whatever the seats claim', () => {
     const told = fc.array(fc.bigInt({ min: 0n, max: 2n ** 63n - 1n }), {
       minLength: 7,
       maxLength: 7,
@@ -149,7 +149,7 @@ describe('the fuel of a lane', () => {
         const limit = laneFuelMax(scene.rules);
         const reveals = fuels.map((fuel, seat) => {
           const honest = scene.reveal(seat);
-          // Half of them within the limit, or nearly.
+          // Half of the claims are within the limit or just above it.
           const mapFuel = seat % 2 === 0 ? fuel : fuel % (limit + 2n);
           return { ...honest, claim: { ...honest.claim, mapFuel } };
         });

@@ -1,5 +1,6 @@
-// Goal: what a lane comes to depends on what was ordered in each block, not on the order within.
-// Method: random plans of seven seats, played in several orders of each block; one of each outcome.
+// Goal: a lane's outcome depends on which statements are in each block, not on their order within it.
+// Method: play random plans for seven seats with each block in several orders, plus one example per
+// outcome.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -7,8 +8,8 @@ import type { Statement } from '../../protocol/job/statement.ts';
 import { ratio } from '../../protocol/ratio.ts';
 import { LaneScene } from '../support/lane-scene.ts';
 
-describe('acceptance is a function of a set', () => {
-  /** What everybody of a lane says in three blocks: commits, reveals, abstentions, by seat. */
+describe('acceptance depends only on the set of statements', () => {
+  /** For each seat of a lane: how it behaves, and in which of three blocks it reveals. */
   type Plan = readonly {
     readonly kind: 'truth' | 'lie' | 'abstain' | 'twice';
     readonly block: number;
@@ -59,12 +60,12 @@ describe('acceptance is a function of a set', () => {
     slots: lane.slots.map(({ commit, claim: place, ...slot }) => ({
       ...slot,
       claim: place === null ? null : lane.claims[place],
-      // Of two commits, the first that was ordered is kept, and neither counts.
+      // Of two commits, the first one ordered is kept, and neither counts.
       commit: slot.equivocated ? null : commit,
     })),
   });
 
-  test('any order of a block that is admissible ends alike', () => {
+  test('every valid order within a block gives the same outcome', () => {
     const outcomes = new Set<string>();
     const all = (...kinds: Plan[number]['kind'][]): Plan =>
       kinds.map((kind) => ({ kind, block: 0 }));
@@ -92,7 +93,7 @@ describe('acceptance is a function of a set', () => {
       expect(outcomes).toContain(outcome);
   });
 
-  test('another set ends otherwise', () => {
+  test('a different set of statements gives a different outcome', () => {
     const honest: Plan = Array.from({ length: 7 }, () => ({ kind: 'truth', block: 0 }));
     const silent: Plan = honest.map(() => ({ kind: 'twice', block: 0 }));
     expect(play(honest, (said) => said, 2).lane.outcome).toBe('accepted');

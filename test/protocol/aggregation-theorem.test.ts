@@ -1,6 +1,7 @@
-// Goal: no minority is ever accepted, whatever is kept silent or late, and every lane ends.
-// Method: every arrangement of liars among 4 to 7 seats, every set of silenced honest ones, through
-// the lane's own draws and walk, as exact fractions; random schedules; the walk by its definition.
+// Goal: a minority is never accepted, whichever seats are silenced or delayed, and every lane ends.
+// Method: run every arrangement of liars among 4 to 7 seats, with every set of silenced honest seats,
+// through the lane's own draws and acceptance walk, using exact fractions. Also use random schedules,
+// and compare the walk with its definition.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -34,7 +35,7 @@ function arrangements(seats: number, bad: number): boolean[][] {
   ).filter((places) => places.filter(Boolean).length === bad);
 }
 
-/** The slots with what their seats tell; null keeps them silent. */
+/** Fills the slots with the claims that `tells` returns. Null leaves a seat silent. */
 function told(lane: LaneState, tells: (seat: number, wave: number) => number | null): LaneState {
   const slots = lane.slots.map((slot): Slot => {
     const said = tells(slot.seat, slot.wave);
@@ -43,7 +44,7 @@ function told(lane: LaneState, tells: (seat: number, wave: number) => number | n
   return { ...lane, slots, claims };
 }
 
-/** Draws a wave in which seat i stands at place i of the permutation. */
+/** Draws a wave in which seat i is at index i of the permutation. */
 function nextWave(lane: LaneState, rules: LaneRules, perLane: number): LaneState {
   const order = Array.from({ length: rules.seats }, (_, seat) => seat);
   return drawWave(lane, rules, {
@@ -55,8 +56,8 @@ function nextWave(lane: LaneState, rules: LaneRules, perLane: number): LaneState
 }
 
 /**
- * Goes through all waves of a lane; in each, `tells` says what a seat has told by its end.
- * Returns the claim that was accepted first, `both` for two in one block, or null.
+ * Runs all waves of a lane. `tells` returns what a seat has claimed by the end of each wave. Returns
+ * the first accepted claim, `both` if two are accepted in one block, or null.
  */
 function course(
   rules: LaneRules,
@@ -92,13 +93,13 @@ const sizes = [4, 5, 6, 7].flatMap((seats) =>
 );
 
 describe('theorem 3, through the waves of a lane', () => {
-  test.each(sizes)('n = %i, K = %i: no silencing of honest seats beats the loss', (seats, bad) => {
+  test.each(sizes)('n = %i, K = %i: silencing honest seats never raises the risk above the loss', (seats, bad) => {
     let [accepted, twins] = [0, 0];
     for (const delta of deltas)
       for (const perLane of [1, 2, 3]) {
         const rules = rulesWith(seats, bad, delta, perLane);
         const orders = arrangements(seats, bad);
-        /** Share of the arrangements in which some set of silenced honest seats lets the lie in. */
+        /** The fraction of arrangements in which silencing some honest seats gets the lie accepted. */
         const risk = (walk?: typeof acceptableClaims): Ratio => {
           const lost = orders.filter((order) => {
             const honest = order.flatMap((isBad, seat) => (isBad ? [] : [seat]));
@@ -116,21 +117,21 @@ describe('theorem 3, through the waves of a lane', () => {
         const exact = risk();
         expect(compare(exact, delta)).toBeLessThanOrEqual(0);
         if (compare(exact, zero) > 0) accepted += 1;
-        // Twin: silent and dissenting seats are skipped for free.
+        // Control: silent and dissenting seats are skipped at no cost.
         if (compare(risk(skippingOthers), delta) > 0) twins += 1;
       }
     expect(accepted).toBeGreaterThan(0);
     if (bad > 1) expect(twins).toBeGreaterThan(0);
   });
 
-  /** What a naive majority would do: whoever is not heard is left out of the prefix. */
+  /** A naive majority rule: seats that are not heard are left out of the prefix. */
   function skippingOthers(lane: LaneState, rules: LaneRules): readonly number[] {
     const slots = lane.slots.filter((slot) => slot.claim === lie);
     const table = laneTable({ ...lane, waves: lane.waves.slice(0, 1) }, rules);
     return slots.length > 0 && slots.length >= table.needed(0) ? [lie] : [];
   }
 
-  test('delay is no better than silence: each seat may be heard from any wave on', () => {
+  test('delaying seats to any later wave helps liars no more than silencing them', () => {
     const world = fc
       .record({
         size: fc.constantFrom(...sizes),
@@ -152,7 +153,7 @@ describe('theorem 3, through the waves of a lane', () => {
         );
         if (delayed !== lie && delayed !== 'both') return;
         lies += 1;
-        // Then it is accepted too when all liars speak at once and no honest one is heard at all.
+        // Then the lie is also accepted when all liars speak at once and all honest seats are silent.
         expect(course(rules, perLane, (seat) => (order[seat] ? lie : null))).toBe(lie);
       }),
       { numRuns: 2_000 },
@@ -172,20 +173,20 @@ describe('theorem 3, through the waves of a lane', () => {
             order[seat] ? lie : ((silenced >> seat) & 1) === 1 ? null : truth;
           expect(course(rules, bad + 1, tells)).not.toBe(lie);
         }
-        // And when nobody is silent, the truth is.
+        // When no seat is silent, the true claim is accepted.
         expect(course(rules, bad + 1, (seat) => (order[seat] ? lie : truth))).toBe(truth);
       }
   });
 
-  test('one liar more than K is what it takes', () => {
+  test('it takes K + 1 liars to get a lie accepted', () => {
     const rules = { ...sceneRules, seats: 7, adversarial: 2, loss: ratio(1n, 10n) };
     expect(course(rules, 3, (seat) => (seat < 3 ? lie : truth))).toBe(lie);
     expect(course(rules, 3, (seat) => (seat < 2 ? lie : truth))).toBe(truth);
   });
 });
 
-describe('a lane that was opened again', () => {
-  test('takes K + 1 distinct seats, wherever they stand, and never less', () => {
+describe('a reopened lane', () => {
+  test('accepts a claim exactly when K + 1 distinct seats report it, in any position', () => {
     const slots = fc.array(
       fc.record({
         seat: fc.nat(6),
@@ -214,7 +215,7 @@ describe('a lane that was opened again', () => {
   });
 });
 
-describe('the walk', () => {
+describe('the acceptance walk', () => {
   const lanes = fc.record({
     seats: fc.integer({ min: 4, max: 60 }),
     loss: fc.integer({ min: 1, max: 200 }).map((parts) => ratio(40n, BigInt(parts))),
@@ -229,7 +230,7 @@ describe('the walk', () => {
     ),
   });
 
-  test('finds what its definition finds: every prefix, every claim', () => {
+  test('matches its definition over every prefix and every claim', () => {
     let some = 0;
     fc.assert(
       fc.property(lanes, ({ seats, loss, tells }) => {
@@ -254,7 +255,7 @@ describe('the walk', () => {
     expect(some).toBeGreaterThan(20);
   });
 
-  test('grows stricter with each wave: what it does not accept now, a draw alone never adds', () => {
+  test('gets stricter with each wave, so a draw alone never makes a claim acceptable', () => {
     fc.assert(
       fc.property(lanes, fc.nat(50), ({ seats, loss, tells }, skipped) => {
         const adversarial = Math.floor((seats - 1) / 3);
@@ -273,7 +274,7 @@ describe('the walk', () => {
   });
 });
 
-test('a lane ends, whatever its seats do and whoever leads', () => {
+test('a lane always ends, regardless of its seats and leaders', () => {
   const turns = fc.infiniteStream(fc.record({ roll: fc.nat(9), leaders: fc.nat(4) }));
   fc.assert(
     fc.property(turns, fc.integer({ min: 1, max: 5 }), (stream, waves) => {

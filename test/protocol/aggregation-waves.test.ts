@@ -1,5 +1,5 @@
-// Goal: a lane opens, waits, draws again and ends by chain time and seats alone.
-// Method: small lanes on the real ledger, driven to each deadline and one step beyond it.
+// Goal: a lane opens, waits, redraws and ends based only on chain time and its seats.
+// Method: drive small lanes on the real ledger to each deadline and one step beyond it.
 import { describe, expect, test } from 'vitest';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { laneItemCount } from '../../protocol/job/split.ts';
@@ -27,11 +27,11 @@ reachEveryLine(
   ]),
 );
 
-/** Three seats drawn, of which none has spoken. */
+/** A lane with three drawn seats and no statements yet. */
 const drawn = (order: readonly number[] = [4, 1, 6]): LaneScene => new LaneScene().draw(order);
 
 describe('phases', () => {
-  test('close when all have spoken, whoever led and whatever the time is', () => {
+  test('close once all seats have responded, regardless of leaders and time', () => {
     const scene = drawn();
     const nobody = { leadersSince: () => 0 };
     scene.say(scene.commit(4));
@@ -44,7 +44,7 @@ describe('phases', () => {
     expect(scene.lane.waves[0]!.commitClose).toBe(12);
   });
 
-  test('else last until their deadline, and until f + 1 leaders had a block in them', () => {
+  test('otherwise last until their deadline and until f + 1 leaders had a block in them', () => {
     const scene = drawn();
     scene.say(scene.commit(4));
     const { base, commitByMs, revealByMs, closeMs: endMs } = scene.lane.waves[0]!;
@@ -69,13 +69,13 @@ describe('phases', () => {
     phase(endMs, shown, () => wave().closed);
     expect(new Set(asked)).toEqual(new Set([base + 1, c, shown]));
     expect(awaitsWave(scene.lane)).toBe(true);
-    // Nothing happens to a lane that waits for its draw.
+    // A lane that is waiting for its draw does not change.
     const before = scene.lane;
     scene.end({ timeMs: endMs * 2 });
     expect(scene.lane).toBe(before);
   });
 
-  test('are named in the state: a closed lane takes nothing and never changes', () => {
+  test('are recorded in the state, and a closed lane rejects statements and never changes', () => {
     const scene = drawn().commitAll([4, 1, 6]);
     for (const seat of [4, 1, 6]) scene.say(scene.reveal(seat));
     scene.end();
@@ -101,15 +101,15 @@ describe('phases', () => {
     for (const seat of [2, 3]) scene.say(scene.reveal(seat, { lie: 'value' }));
     scene.end();
     expect(scene.lane).toMatchObject({ outcome: 'contradiction', accepted: null, closed: 12 });
-    // One block earlier, the first to be acceptable is accepted; the liars are late.
+    // If the block ends before the liars reveal, the first claim is accepted and they are too late.
     const earlier = two().end();
     expect(earlier.lane).toMatchObject({ outcome: 'accepted', accepted: 0 });
     expect(codeOf(earlier.say(earlier.reveal(2, { lie: 'value' })))).toBe('LANE_CLOSED');
   });
 });
 
-describe('times', () => {
-  test('follow from the draw of the job alone', () => {
+describe('deadlines', () => {
+  test("depend only on the time of the job's draw", () => {
     const rules = { ...sceneRules, commitWindowMs: 10, revealWindowMs: 3, openingWindowMs: 2 };
     const starts = [0, 15, 40, 85, 170, 255];
     for (const [wave, start] of starts.entries()) {
@@ -122,7 +122,7 @@ describe('times', () => {
     }
   });
 
-  test('leave room for every item that a lane has, on average', () => {
+  test('allow time for the average number of items per lane', () => {
     expect(commitWindowMs(4_000, 0, 100, 3)).toBe(4_000);
     expect(commitWindowMs(4_000, 10, 100, 3)).toBe(4_000 + 80 * 34);
     expect(commitWindowMs(4_000, 10, 99, 3)).toBe(4_000 + 80 * 33);
@@ -137,7 +137,7 @@ describe('waves', () => {
   const seats = (scene: LaneScene, wave = scene.wave): number[] =>
     scene.lane.slots.filter((slot) => slot.wave === wave).map((slot) => slot.seat);
 
-  test('draw unused seats only, as many as would settle the lane, then twice that', () => {
+  test('draw only unused seats: first enough to settle the lane, then twice that', () => {
     const scene = new LaneScene({ seats: 40, adversarial: 13, faulty: 13, lanesMax: 1 });
     const order = Array.from({ length: 40 }, (_, seat) => (seat * 7) % 40);
     scene.draw(order.slice(0, 3)).commitAll(order.slice(0, 3));
@@ -146,7 +146,7 @@ describe('waves', () => {
     const needed = (others: number): number => laneTable(scene.lane, scene.rules).needed(others);
     const reversed = [...order].reverse();
     scene.draw(reversed, 5);
-    const first = needed(1) - 2; // by the table that has wave 1 in it
+    const first = needed(1) - 2; // using the table that includes wave 1.
     expect(seats(scene)).toEqual(reversed.slice(0, first));
     scene.endWave().draw(reversed);
     const second = 2 * (needed(1 + first) - 2);
@@ -155,7 +155,7 @@ describe('waves', () => {
     expect(scene.lane.waves.map(({ reopened }) => reopened)).toEqual([false, false, false]);
   });
 
-  test('are judged by a table that pays for the views of all of them', () => {
+  test('use an accept table that accounts for the skipped views of all waves', () => {
     const sizes = { seats: 40, adversarial: 13, faulty: 13, lanesMax: 3, perLane: 3 };
     const rules = { ...sizes, loss: ratio(1n, 1_000n) };
     const scene = new LaneScene(rules).draw([0, 1, 2], 4).endWave();
@@ -184,7 +184,7 @@ describe('waves', () => {
     expect(votes(4)).toEqual([[], [], [], [0]]);
   });
 
-  test('go by the claim with most seats, the first of equals', () => {
+  test('follow the claim with the most seats, or the first one in a tie', () => {
     const scene = new LaneScene({ seats: 9, adversarial: 3 }).draw([0, 1, 2, 3, 4]);
     expect(leadingClaim(scene.lane)).toEqual({ claim: null, votes: 0, others: 5 });
     const wish = (seat: number): SeatWish => (seat % 2 === 0 ? { lie: 'value' } : {});
@@ -196,7 +196,7 @@ describe('waves', () => {
     expect(leadingClaim(scene.lane)).toEqual({ claim: 0, votes: 2, others: 3 });
   });
 
-  test('draw at least one seat, and all that are left if they are fewer', () => {
+  test('draw at least one seat, and all remaining seats if too few are left', () => {
     const scene = new LaneScene().draw([0, 1]).commitAll([0, 1]);
     scene.say(scene.reveal(0));
     scene.say(scene.reveal(1));
@@ -208,7 +208,7 @@ describe('waves', () => {
     expect(seats(scene)).toEqual([6, 5]);
   });
 
-  test('open the lane again when all seats are used, for those that do not count', () => {
+  test('reopen the lane when all seats are used, drawing the seats that have no vote', () => {
     const all = [0, 1, 2, 3, 4, 5, 6];
     const scene = new LaneScene().draw(all).commitAll([0, 1, 2]);
     scene.say(scene.reveal(0));
@@ -217,7 +217,7 @@ describe('waves', () => {
     expect(scene.lane.waves[1]!.reopened).toBe(true);
     expect(seats(scene)).toEqual([6, 5, 4, 3, 2]);
     expect(scene.lane.waves[1]!.drawId).not.toEqual(scene.lane.waves[0]!.drawId);
-    // A commit for the old draw is late, one for the new is not.
+    // A commit for the old draw is late, but one for the new draw is not.
     expect(codeOf(scene.say(scene.commit(6, { wave: 0 })))).toBe('LANE_COMMIT_LATE');
     scene.commitAll([6, 5]).end();
     scene.say(scene.reveal(6));
@@ -228,7 +228,7 @@ describe('waves', () => {
     expect(scene.lane).toMatchObject({ outcome: 'accepted', accepted: 0 });
   });
 
-  test('take a seat back that was not opened in time, and count a seat once', () => {
+  test('redraw a seat that did not open in time, and count each seat once', () => {
     const all = [0, 1, 2, 3, 4, 5, 6];
     const scene = new LaneScene().draw(all).endWave();
     scene.draw(all).commitAll([0, 1]);
@@ -244,7 +244,7 @@ describe('waves', () => {
     vote(1);
     scene.endWave().draw(all);
     expect(seats(scene)).toEqual([2, 3, 4, 5, 6]);
-    // Seat 1 reveals its commit of wave 1 as well: it is one seat still.
+    // Seat 1 also reveals its commit of wave 1, but still counts as one seat.
     expect(scene.say(scene.reveal(1, { wave: 1 })).ok).toBe(true);
     expect(scene.end().lane.outcome).toBe('open');
     scene.commitAll([2]).end();
@@ -252,7 +252,7 @@ describe('waves', () => {
     expect(scene.end().lane.outcome).toBe('accepted');
   });
 
-  test('end: in the last one that the job allows, the lane expires', () => {
+  test('expire the lane after the last wave that the job allows', () => {
     const all = [0, 1, 2, 3, 4, 5, 6];
     const scene = new LaneScene({ waves: 3 }).draw(all);
     for (let wave = 0; wave < 2; wave++) {
@@ -266,7 +266,7 @@ describe('waves', () => {
     expect(awaitsWave(scene.lane)).toBe(false);
   });
 
-  test('end: where another wave might not fit into the state, the lane expires', () => {
+  test('expire the lane if another wave might not fit in the state', () => {
     const blank: Slot = {
       ...{ wave: 0, seat: 0, commit: null, equivocated: false, abstained: null, claim: null },
       ...{ saltKey: null, workRoot: null, opened: false },
@@ -283,7 +283,7 @@ describe('waves', () => {
     expect(closedWith(laneSlotCountMax - 6)).toBe('expired');
   });
 
-  test('of any course fit into the encoding of a lane', () => {
+  test('always fit in the encoding of a lane', () => {
     const digest = hash('dev', 'digest');
     const [many, logs] = [laneSlotCountMax, laneSlotCountMax * 3];
     const scene = drawn();
@@ -323,7 +323,7 @@ describe('waves', () => {
   });
 });
 
-test('how a slot looks from the end is arithmetic', () => {
+test("each slot gets the verdict that matches its seat's behavior", () => {
   const scene = new LaneScene({ seats: 9 }).draw([0, 1, 2, 3, 4]);
   scene.say(scene.abstain(3));
   scene.say(scene.commit(4));

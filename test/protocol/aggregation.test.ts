@@ -1,6 +1,7 @@
-// Goal: a lane takes what it may take, names why it does not, and lets nobody speak too late.
-// Method: one lane by hand, statement by statement; each rule beside the case that misses it by one.
-// Phases and draws: aggregation-waves.test.ts. What acceptance is worth: aggregation-theorem.test.ts.
+// Goal: a lane accepts valid statements, rejects others with a reason, and accepts nothing too late.
+// Method: drive one lane manually, statement by statement, and test each rule with a case that just
+// misses it. For phases and draws, see aggregation-waves.test.ts. For the guarantees of acceptance, see
+// aggregation-theorem.test.ts.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { openItem } from '../../protocol/algebra/transcript.ts';
@@ -24,12 +25,12 @@ reachEveryLine(
   ]),
 );
 
-/** Three seats drawn, of which none has spoken. */
+/** A lane with three drawn seats and no statements yet. */
 const drawn = (order: readonly number[] = [4, 1, 6]): LaneScene => new LaneScene().draw(order);
 const closeMs = (scene: LaneScene): number => scene.lane.waves[scene.wave]!.closeMs;
 
 describe('a commit', () => {
-  test('is taken once, and counts twice only against its seat', () => {
+  test('is accepted once, and a conflicting second one marks the seat as equivocating', () => {
     const scene = drawn();
     expect(scene.say(scene.commit(1)).ok).toBe(true);
     expect(scene.slot(1)).toMatchObject({ commit: scene.commit(1).digest, equivocated: false });
@@ -46,7 +47,7 @@ describe('a commit', () => {
     expect(codeOf(scene.say(scene.reveal(1, { lie: 'value' })))).toBe('LANE_EQUIVOCATED');
   });
 
-  test('is of a drawn seat, in its wave, under its draw', () => {
+  test('must come from a drawn seat and match its wave and draw', () => {
     const scene = drawn();
     const commit = scene.commit(1);
     for (const foreign of [
@@ -58,21 +59,21 @@ describe('a commit', () => {
     expect(scene.lane.log).toEqual([]);
   });
 
-  test('comes before its phase closes, and never after an abstention', () => {
+  test('must arrive before its phase closes, and not after an abstention', () => {
     const scene = drawn();
     scene.say(scene.abstain(6));
     expect(codeOf(scene.say(scene.commit(6)))).toBe('LANE_ABSTAINED');
     scene.commitAll([1]);
     expect(scene.lane.waves[0]!.commitClose).toBe(11);
     expect(codeOf(scene.say(scene.commit(4)))).toBe('LANE_COMMIT_LATE');
-    // A second, conflicting one moves nothing any more.
+    // A second, conflicting commit no longer has any effect.
     expect(codeOf(scene.say(scene.commit(1, { lie: 'value' })))).toBe('LANE_COMMIT_LATE');
     expect(scene.slot(1).equivocated).toBe(false);
   });
 });
 
 describe('an abstention', () => {
-  test('is taken while the lane is open, once, and not after a commit', () => {
+  test('is accepted once while the lane is open, but not after a commit', () => {
     const scene = drawn().commitAll([1]);
     expect(codeOf(scene.say(scene.abstain(1)))).toBe('LANE_COMMITTED');
     expect(scene.say(scene.abstain(4, 'host-oom')).ok).toBe(true);
@@ -82,7 +83,7 @@ describe('an abstention', () => {
     expect(scene.say(scene.abstain(6, 'timeout', 0)).ok).toBe(true);
   });
 
-  test.each(abstainClasses)('of more than K distinct seats in %s voids the lane', (name) => {
+  test.each(abstainClasses)('by more than K distinct seats with class %s voids the lane', (name) => {
     const scene = drawn();
     scene.say(scene.abstain(4, name));
     scene.say(scene.abstain(1, name));
@@ -95,7 +96,7 @@ describe('an abstention', () => {
     expect(scene.lane).toMatchObject({ outcome: 'abstained', closed: scene.height - 1 });
   });
 
-  test('of K + 1 seats in different classes, or of one seat often, voids nothing', () => {
+  test('by K + 1 seats in different classes, or by the same seats repeatedly, has no effect', () => {
     const mixed = drawn();
     for (const [place, seat] of [4, 1, 6].entries())
       mixed.say(mixed.abstain(seat, abstainClasses[place]!));
@@ -118,12 +119,12 @@ describe('an abstention', () => {
 });
 
 describe('a reveal', () => {
-  test('opens its own commit, after the phase closed, once', () => {
+  test('must match its commit, and is accepted once, after the commit phase closes', () => {
     const scene = drawn();
     for (const seat of [4, 1, 6]) scene.say(scene.commit(seat));
     expect(codeOf(scene.say(scene.reveal(1)))).toBe('LANE_REVEAL_EARLY');
     scene.end();
-    // The block that closed the phase is c: what is at its height is not after it.
+    // Block c closed the phase. A reveal at the same height is still too early.
     scene.height -= 1;
     expect(codeOf(scene.say(scene.reveal(1)))).toBe('LANE_REVEAL_EARLY');
     scene.height += 1;
@@ -145,14 +146,14 @@ describe('a reveal', () => {
     expect(codeOf(scene.say({ ...reveal, value: null }))).toBe('LANE_KNOWN');
   });
 
-  test('of a seat that has no commit, or copies another one, opens nothing', () => {
+  test("is rejected if the seat has no commit or copied another seat's commit", () => {
     const scene = drawn();
     scene.say(scene.commit(4));
     const { digest } = scene.commit(4);
     scene.say({ ...scene.commit(1), digest });
     scene.end().end({ timeMs: closeMs(scene) });
     expect(scene.say(scene.reveal(4)).ok).toBe(true);
-    // The copy commits to the words of seat 4, which are in the digest.
+    // The copied digest covers the statement of seat 4.
     const { claim, saltKey, workRoot } = scene.reveal(4);
     expect(codeOf(scene.say({ ...scene.reveal(1), claim, saltKey, workRoot }))).toBe(
       'LANE_REVEAL_MISMATCH',
@@ -160,7 +161,7 @@ describe('a reveal', () => {
     expect(codeOf(scene.say(scene.reveal(6)))).toBe('LANE_REVEAL_MISMATCH');
   });
 
-  test('carries no value where it claims none, and no fuel beyond the limits of its items', () => {
+  test('is rejected if it carries an unclaimed value or exceeds the fuel limit', () => {
     const most = 6n * sceneRules.fuelItem;
     for (const bent of [
       { mapFuel: most + 1n, value: false },
@@ -180,7 +181,7 @@ describe('a reveal', () => {
     }
   });
 
-  test('of an old wave still counts while the lane is open', () => {
+  test('from an earlier wave still counts while the lane is open', () => {
     const scene = drawn([4, 1, 6]).commitAll([4, 1, 6]);
     scene.say(scene.reveal(4));
     scene.endWave().draw([0, 2]);
@@ -201,7 +202,7 @@ describe('an opening', () => {
     return scene.end();
   }
 
-  test('is asked of later waves only', () => {
+  test('is required only in later waves', () => {
     const scene = drawn().commitAll([4, 1, 6]);
     scene.end();
     scene.say(scene.reveal(4));
@@ -209,7 +210,7 @@ describe('an opening', () => {
     expect(acceptableClaims(scene.lane, { ...scene.rules, adversarial: 0 })).toEqual([0]);
   });
 
-  test('makes a vote of a late claim: not before its beacon, not after its wave, once', () => {
+  test('turns a late claim into a vote, once, between its beacon and the end of its wave', () => {
     const scene = second();
     expect(codeOf(scene.say(scene.open(0)))).toBe('LANE_OPENING_EARLY'); // no claim
     expect(scene.say(scene.reveal(0)).ok).toBe(true);
@@ -230,7 +231,7 @@ describe('an opening', () => {
     expect(verdicts).toEqual(['agreed', 'unopened', 'unopened']);
   });
 
-  test('shows exactly what was picked, in order, from the tree that was committed to', () => {
+  test('must show exactly the picked items, in order, from the committed tree', () => {
     const scene = second();
     scene.say(scene.reveal(0));
     scene.end();
@@ -251,9 +252,9 @@ describe('an opening', () => {
     expect(scene.say(open).ok).toBe(true);
   });
 
-  test('of a failed subtask under a claim that has a value opens nothing', () => {
+  test('of a failed subtask is rejected if the claim has a value', () => {
     const scene = drawn([4, 1, 6]).commitAll([4]).endWave().draw([0, 2]);
-    // Items fail, and the seat claims the value of those that do not.
+    // An item fails, but the seat claims the value of a run without failures.
     const failed = scene.reveal(0, { failing: 0 });
     expect(failed.claim.valueCid).toBeNull();
     const bold = { ...failed, claim: scene.reveal(0).claim, value: null };
@@ -267,7 +268,7 @@ describe('an opening', () => {
     expect(scene.say(scene.open(2, { failing: 0 })).ok).toBe(true);
   });
 
-  test('picks distinct items of the lane, and all of them where there are no more', () => {
+  test('picks distinct items of the lane, or all of them in a small lane', () => {
     const geometry = fc.record({
       items: fc.integer({ min: 1, max: 60 }),
       subtasks: fc.integer({ min: 1, max: 20 }),
@@ -287,7 +288,7 @@ describe('an opening', () => {
         const names = picks.map(({ subtask, item }) => `${subtask}/${item}`);
         expect(new Set(names).size).toBe(Math.min(4, own.length));
         expect(names.every((name) => own.includes(name))).toBe(true);
-        // By the letter of A23.
+        // Follow A23 literally.
         const chance = stream(hash('opening', beacon, hash('draw-id'), seat));
         const places = new Set<number>();
         while (places.size < names.length) places.add(chance.below(own.length));

@@ -1,6 +1,6 @@
-// Goal: noise changes how a seat computes, never what it gets; and it is every seat's own.
-// Method: laws as properties over random seeds; plans run on real operations, with operations that
-// break the law as the twins that must show; the specification followed by hand.
+// Goal: noise changes how a seat computes but never its result, and it differs from seat to seat.
+// Method: test the laws as properties over random seeds. Run plans with real operations, using
+// operations that break the laws as controls. Recompute the specification independently.
 import { hash as nodeHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -17,7 +17,7 @@ const job = digest('job');
 const seedOf = (seat: number, subtask = 0): Uint8Array =>
   noiseSeed({ beacon: digest('beacon'), job, subtask, wave: 0, seat });
 
-/** Runs a plan as an executor does; `held` is the most values it had to hold. */
+/** Runs a plan as an executor does. `held` is the maximum number of values held at once. */
 function run<T>(plan: readonly number[], map: (place: number) => T, combine: (a: T, b: T) => T) {
   const stack: T[] = [];
   let held = 0;
@@ -36,7 +36,7 @@ const anySeed = fc.uint8Array({ minLength: 32, maxLength: 32 });
 const anyCount = fc.integer({ min: 1, max: 300 });
 
 describe('noise', () => {
-  test('maps each place once, folds once, and holds few values, whatever the seed', () => {
+  test('maps each item once, folds to one value, and holds few values, for any seed', () => {
     fc.assert(
       fc.property(anySeed, anyCount, (seed, count) => {
         const plan = foldPlan(seed, count);
@@ -116,11 +116,11 @@ describe('noise', () => {
       ).size;
     expect(results((a) => a)).toBeGreaterThan(1); // associative only
     expect(results((a, b) => (a + b) / 2)).toBeGreaterThan(1); // commutative only
-    expect(results((a, b) => a + b)).toBeGreaterThan(1); // floating point: nearly both
+    expect(results((a, b) => a + b)).toBeGreaterThan(1); // floating point: not quite associative.
     expect(results(Math.max)).toBe(1);
   });
 
-  test('is a seat’s own: every part of the question moves it', () => {
+  test('changes with the beacon, job, subtask, wave and seat', () => {
     const question = { beacon: digest('r'), job, subtask: 1, wave: 0, seat: 3 };
     const plans = [
       question,
@@ -138,7 +138,7 @@ describe('noise', () => {
     expect(new Set(brackets).size).toBe(plans.length);
   });
 
-  test('splits and orders like chance', () => {
+  test('distributes orders and splits uniformly', () => {
     const first = new Array<number>(6).fill(0);
     const depths = new Map<number, number>();
     for (let seat = 0; seat < 3_000; seat++) {
@@ -154,7 +154,7 @@ describe('noise', () => {
     expect([...depths.keys()].sort()).toEqual([3, 4, 5]);
   });
 
-  test('follows the specification by hand', () => {
+  test('matches an independent implementation of the specification', () => {
     const seed = digest('by hand');
     const words = Array.from({ length: 16 }, (_, i) => {
       const input = new Uint8Array(40);
@@ -181,7 +181,7 @@ describe('noise', () => {
     expect(() => foldDepth([0, 1])).toThrow('one value');
   });
 
-  test('plans as many items as a job may have', () => {
+  test('plans the maximum number of items of a job', () => {
     const count = 2 ** 20;
     const plan = foldPlan(seedOf(0), count);
     const seen = new Uint8Array(count);

@@ -1,6 +1,7 @@
-// Goal: seats agree on results whatever their noise, and a transcript opens to what was done only.
-// Method: lanes of a program that adds, with and without failing items; every bit of an opening
-// flipped; transcripts whose hashes fit, but that no seat can have made.
+// Goal: seats agree on results regardless of noise, and a transcript can be opened only to the work
+// done.
+// Method: use lanes of a program that adds, with and without failing items. Flip every bit of an
+// opening, and build transcripts whose hashes match but that no seat could have produced.
 import { hash as nodeHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -45,7 +46,7 @@ const saltKey = digest('salt key');
 const seedOf = (seat: number, subtask = 0): Uint8Array =>
   noiseSeed({ beacon: digest('beacon'), job, subtask, wave: 0, seat });
 
-/** Runs a plan as an executor does; `held` is the most values it had to hold. */
+/** Runs a plan as an executor does. `held` is the maximum number of values held at once. */
 function run<T>(plan: readonly number[], map: (place: number) => T, combine: (a: T, b: T) => T) {
   const stack: T[] = [];
   let held = 0;
@@ -65,7 +66,7 @@ const valueHash = (value: number): Uint8Array => sha256(uint64(value));
 
 type Fault = { readonly item: number; readonly class: (typeof itemFailureClasses)[number] };
 
-/** What an executor reports: lowest failing items decide, a failed combine ends the fold. */
+/** An executor's report: the lowest failing item decides, and a failed combine ends the fold. */
 function trace(seat: number, size: SubtaskSize, faults: readonly Fault[] = [], combines = true) {
   const { subtask, first, end } = size;
   const plan = foldPlan(seedOf(seat, subtask), end - first);
@@ -95,7 +96,7 @@ const sizes: readonly SubtaskSize[] = [
   { subtask: 4, first: 16, end: 17 },
   { subtask: 7, first: 28, end: 36 },
 ];
-/** Subtask 1 is well, subtask 4 cannot fail to combine, subtask 7 fails at item 31. */
+/** Subtask 1 succeeds, subtask 4 has nothing to combine, and subtask 7 fails at item 31. */
 const faulty: readonly Fault[] = [
   { item: 33, class: 'trap' },
   { item: 31, class: 'bad-value' },
@@ -111,7 +112,7 @@ const resultsOf = ({ works }: ReturnType<typeof lane>): LaneLeaf[] =>
   works.map(({ subtask, result }) => ({ subtask, result }));
 
 describe('results', () => {
-  test('are the same for all seats, while their work is not', () => {
+  test('are the same for all seats, although their work roots differ', () => {
     for (const faults of [[], faulty]) {
       const lanes = Array.from({ length: 6 }, (_, seat) => lane(seat, faults));
       expect(new Set(lanes.map((each) => laneRoot(resultsOf(each)).join())).size).toBe(1);
@@ -124,7 +125,7 @@ describe('results', () => {
     ]);
   });
 
-  test('tell a failed combine without saying which', () => {
+  test('report a failed combine without identifying it', () => {
     const works = [0, 1, 2].map((seat) => subtaskWork(trace(seat, sizes[0]!, [], false), saltKey));
     for (const work of works) {
       expect(work.result).toEqual({ ok: false, class: 'combine-failed', item: null });
@@ -161,7 +162,7 @@ describe('results', () => {
 });
 
 describe('a transcript', () => {
-  test('is made of the hashes of the specification', () => {
+  test('consists of the hashes defined in the specification', () => {
     const salt = hash('salt', saltKey, 1, 4);
     expect(itemSalt(saltKey, 1, 4)).toEqual(salt);
     expect(saltInput(digest('draw'), job, 2)).toEqual(
@@ -198,7 +199,7 @@ describe('a transcript', () => {
     );
   });
 
-  test('stops at reports that an executor cannot have made', () => {
+  test('throws on a trace that no executor could have produced', () => {
     const told = trace(0, sizes[0]!);
     const work = (change: Partial<SubtaskTrace>) => () =>
       subtaskWork({ ...told, ...change }, saltKey);
@@ -228,14 +229,14 @@ describe('an opening', () => {
     }
   });
 
-  test('of an item above the lowest failing one is that of the failing one', () => {
+  test('of an item after the lowest failing item opens the failing item instead', () => {
     const all = lane(2, faulty);
     for (const pick of picks.filter(({ subtask }) => subtask === 7)) {
       const opening = openItem(all, pick.subtask, pick.item);
       expect(opening.item).toBe(Math.min(pick.item, 31));
       expect(opening.outcome).toBe(pick.item < 31 ? 'ok' : 'bad-value');
       expect(verifyOpening(all.workRoot, saltKey, sizes, pick, opening)).toBe(true);
-      // A skipped item: a failing one above it is no excuse, nor is a good one below.
+      // An item cannot be replaced by a later failing item, nor by an earlier successful one.
       for (const lower of picks.filter(({ subtask, item }) => subtask === 7 && item < pick.item)) {
         const excuse = openItem(all, lower.subtask, lower.item);
         const same = excuse.item === opening.item;
@@ -254,7 +255,7 @@ describe('an opening', () => {
     expect(() => openItem(combines, 2, 6)).toThrow('lane');
   });
 
-  test('is refused when any bit of it is flipped', () => {
+  test('is rejected if any bit is flipped', () => {
     for (const [faults, pick] of [
       [[], { subtask: 1, item: 7 }],
       [[], { subtask: 4, item: 16 }],
@@ -276,7 +277,7 @@ describe('an opening', () => {
     }
   });
 
-  test('is refused under another root, salt key, lane or size', () => {
+  test('is rejected with a different root, salt key, lane or size', () => {
     const all = lane(1);
     const pick = { subtask: 7, item: 30 };
     const opening = openItem(all, 7, 30);
@@ -285,14 +286,14 @@ describe('an opening', () => {
     expect(verify(all.workRoot, saltKey, sizes)).toBe(true);
     expect(verify(lane(2).workRoot, saltKey, sizes)).toBe(false);
     expect(verify(all.workRoot, digest('other'), sizes)).toBe(false);
-    // (A list root does not fix its size: the third of three could pass as the second of two.)
+    // A list root does not fix its size: the third leaf of three could pass as the second of two.
     expect(verify(all.workRoot, saltKey, sizes.slice(2))).toBe(false);
     expect(verify(all.workRoot, saltKey, [])).toBe(false);
     expect(verify(all.workRoot, saltKey, sizes.with(2, { ...sizes[2]!, end: 37 }))).toBe(false);
     expect(verify(all.workRoot, saltKey, sizes.with(2, { ...sizes[2]!, first: 27 }))).toBe(false);
   });
 
-  test('is refused, not stumbled over, whatever its fields are', () => {
+  test('with invalid fields is rejected without throwing', () => {
     const all = lane(1, faulty);
     const good = [openItem(all, 1, 6), openItem(all, 7, 30), openItem(all, 7, 34)];
     const oddBytes = fc.oneof(fc.uint8Array({ maxLength: 40 }), fc.constant(digest('x')));
@@ -327,7 +328,8 @@ describe('an opening', () => {
     );
   });
 
-  // Transcripts that no honest seat makes, but whose hashes all fit: only coherence refuses them.
+  // No honest seat produces these transcripts, but their hashes match. Only the consistency checks can
+  // reject them.
   test.each<[string, Partial<Opening>, boolean]>([
     ['as it should be', {}, true],
     ['no value, none failed below the end', { rootB: null, subtaskValueHash: null }, true],
@@ -362,7 +364,7 @@ describe('an opening', () => {
       { committed: 6, rootB: null, subtaskValueHash: null },
       false,
     ],
-  ])('of a made-up transcript: %s', (_, change, expected) => {
+  ])('of a fabricated transcript: %s', (_, change, expected) => {
     const size = { subtask: 1, first: 4, end: 9 };
     const base = openItem(lane(0), 1, 6);
     const made = { ...base, ...change };

@@ -1,5 +1,5 @@
-// Goal: no kind of work takes the share of another in a block, or goes unweighed.
-// Method: many heavy results that end at once, and a turn that begins with little room.
+// Goal: no kind of work uses another kind's share of a block, and all work is weighed.
+// Method: finish many heavy results at once, and begin a turn with little room left.
 
 import { expect, test } from 'vitest';
 import { planOf } from '../../protocol/ledger/jobs/draw.ts';
@@ -11,7 +11,7 @@ import { emptyUpdate, jsonValue, plainMessage } from '../../protocol/machine/val
 import { messagesWeight, turnWeight } from '../../protocol/machine/weight.ts';
 import { builtIn, idle, logging, MachineWorld } from '../support/machine-world.ts';
 
-test('results that wait leave room for items', () => {
+test('pending results leave room for block items', () => {
   const world = new MachineWorld(4, 1, { version: 4 });
   const message = { ...plainMessage(builtIn('null'), 'a', jsonValue(0)), budget: 100n };
   const weighing = (weight: number) =>
@@ -22,7 +22,7 @@ test('results that wait leave room for items', () => {
   world.captured = () => [{ kind: 'applied', fuel: 1n, update }];
   world.step(world.sending(0, ...machines.map(({ owner }) => world.message(0, owner, 'add'))));
   for (let block = 0; block < 5 && world.store.finished().get() === null; block++) world.step();
-  // It is heavier than a result, so it would not fit where results are applied until none does.
+  // This is heavier than a result, so it would not fit if results were applied until the block is full.
   expect(world.step([1, { sends: weighing((3 * room) / 4) }])).toEqual([null]);
   expect(world.store.finished().get()).not.toBe(null);
 });
@@ -38,7 +38,7 @@ test('the length of an inbox does not use up the room of its turn', () => {
   expect(cursor.load.weight).toBeGreaterThan(turnWeight);
 });
 
-test('a capability weighs more for each method that its check has to look for', () => {
+test('a capability weighs more for each method that has to be checked', () => {
   const weightWith = (methods: readonly string[]): number =>
     messagesWeight([plainMessage({ ...builtIn('null'), methods }, 'a', jsonValue(0))]);
   expect(weightWith(['a', 'b'])).toBeGreaterThan(weightWith(['a']));
@@ -48,7 +48,7 @@ const toNull = { ...plainMessage(builtIn('null'), 'a', jsonValue(0)), budget: 10
 const sendsOf = (weight: number) =>
   new Array(Math.floor(weight / messagesWeight([toNull]))).fill(toNull);
 
-test('heavy results that wait do not keep a heavy transaction out', () => {
+test('heavy pending results do not block a heavy transaction', () => {
   const world = new MachineWorld(4, 1, { version: 4 });
   const machines = Array.from({ length: 12 }, () => world.create(logging, {}, 10n ** 5n));
   const update = { ...emptyUpdate, sends: sendsOf(24_000) };
@@ -65,13 +65,13 @@ test.each([
   [3, false, 0n],
   [4, false, 2n],
   [4, true, 2n],
-])('under rules %i, in a lane that lies (%s), 64 writes cost %i more', (version, lies, fee) => {
+])('under rules %i (lying lane: %s), 64 writes cost %i more', (version, lies, fee) => {
   const world = new MachineWorld(4, 1, { version });
   const keys = Array.from({ length: 64 }, (_, at) => `${at}`);
   const { owner } = world.create(() => ({ ...idle, writes: keys.map((key) => [key, null]) }));
   const update = { ...emptyUpdate, writes: keys.map((key) => ({ key, value: null })) };
   if (lies) world.captured = () => [{ kind: 'applied', fuel: 1n, update }];
-  /** What it has burnt, and why it failed. */
+  /** Sends a message. Returns the tokens burned and the failure code. */
   const send = (budget: bigint) => {
     const burnt = () => world.store.cursor.tokens(builtIn('null').to);
     const before = burnt();
@@ -84,7 +84,7 @@ test.each([
   expect(send(5n + fee)).toEqual([0n, 'MESSAGE_BUDGET']);
 });
 
-test('among 100 seats a block begins no more lanes than a few blocks can end', () => {
+test('with 100 seats, a block starts no more lanes than a few blocks can finish', () => {
   const world = new MachineWorld(100, 1, { version: 4 });
   const machines = Array.from({ length: 24 }, () => world.create(logging));
   world.step(world.sending(0, ...machines.map(({ owner }) => world.message(0, owner, 'add'))));

@@ -1,6 +1,6 @@
-// Goal: the quick way of the codec writes the library's bytes, and reads only what the library reads
-// alike and would write again.
-// Method: random items with numbers at each width, and their encodings with bytes changed or cut off.
+// Goal: the codec's fast path writes the same bytes as the library, and reads only input that the
+// library decodes to the same value and re-encodes identically.
+// Method: use random items with numbers of every width, and corrupt or truncate their encodings.
 import { decode, encode } from 'cborg';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -25,7 +25,7 @@ const { wire } = fc.letrec<{ wire: Wire }>((tie) => ({
   ),
 }));
 
-test('it writes what the library writes, and reads it back', () => {
+test('the fast path writes the same bytes as the library and reads them back', () => {
   fc.assert(
     fc.property(wire, fc.string({ unit: 'grapheme' }), (one, text) => {
       expect(hex(writePlain([one, text]))).toBe(hex(encode([one, text])));
@@ -35,7 +35,7 @@ test('it writes what the library writes, and reads it back', () => {
   );
 });
 
-test('what it reads of damaged bytes is canonical, and what the library reads', () => {
+test('corrupted bytes that the fast path accepts are canonical and match the library', () => {
   const seen = { read: 0, left: 0 };
   fc.assert(
     fc.property(wire, fc.nat(), fc.nat(255), fc.nat(2), (one, at, byte, cut) => {
@@ -53,7 +53,7 @@ test('what it reads of damaged bytes is canonical, and what the library reads', 
   expect(Math.min(seen.read, seen.left)).toBeGreaterThan(300);
 });
 
-test('it leaves long heads, other items and too long ones to the library', () => {
+test('the fast path leaves non-minimal heads, other types and oversized items to the library', () => {
   const others =
     '1817 1900ff 1a0000ffff 1b00000000ffffffff 580100 980100 20 a0 f7 f90000 9fff 0000';
   for (const text of [...others.split(' '), '63efbbbf', '5b0020000000000000'])
@@ -61,7 +61,7 @@ test('it leaves long heads, other items and too long ones to the library', () =>
   expect(readPlain(unhex('820001')!)).toEqual([0, 1]);
 });
 
-test('it writes items of any length, and refuses those that no shape writes', () => {
+test('the fast path writes items of any length and rejects values that no shape produces', () => {
   for (let length = 65_515; length < 65_545; length++) {
     const long = [new Uint8Array(length).fill(7), 2n ** 60n, 'é', 300, null];
     expect(Buffer.from(writePlain(long)).equals(encode(long))).toBe(true);

@@ -1,6 +1,7 @@
-// Goal: every value has one encoding, and every byte string is read or refused by a numbered line.
-// Method: one codec with all shapes; random values and random damage; hand-made CBOR for each way
-// to write a thing differently, beside the one way that is accepted.
+// Goal: every value has one encoding, and every byte string is accepted or rejected by a numbered spec
+// line.
+// Method: run random values and random corruption through one codec that has all shapes. Compare the
+// accepted encoding with handwritten CBOR for each alternative encoding.
 import * as dagCbor from '@ipld/dag-cbor';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -34,7 +35,7 @@ reachEveryLine('codec');
 
 const bytes = (digits: string): Uint8Array => unhex(digits)!;
 
-/** One of everything. */
+/** A codec that uses every shape. */
 const all = codec(
   'all',
   4_096,
@@ -75,7 +76,7 @@ const value: fc.Arbitrary<All> = fc.record({
   ),
 });
 
-/** The code of the refusal, or `accepted`; anything but a CodecError is a bug and passes. */
+/** Returns the error code, or `accepted`. Any error other than a CodecError is a bug and is rethrown. */
 function outcome<T>({ decode }: Codec<T>, input: Uint8Array): string {
   try {
     decode(input);
@@ -87,7 +88,7 @@ function outcome<T>({ decode }: Codec<T>, input: Uint8Array): string {
 }
 
 describe('any value', () => {
-  test('comes back from its bytes', () => {
+  test('round-trips', () => {
     fc.assert(
       fc.property(value, (given) => {
         expect(all.decode(all.encode(given))).toEqual(given);
@@ -95,7 +96,7 @@ describe('any value', () => {
     );
   });
 
-  test('is refused when truncated anywhere, or with anything behind it', () => {
+  test('is rejected if truncated or followed by extra bytes', () => {
     fc.assert(
       fc.property(
         value,
@@ -110,7 +111,7 @@ describe('any value', () => {
     );
   });
 
-  test('has no second encoding: damaged bytes are refused or another value', () => {
+  test('has one encoding: corrupted bytes are rejected or decode to a different value', () => {
     fc.assert(
       fc.property(value, fc.nat(), fc.integer({ min: 1, max: 255 }), (given, at, change) => {
         const written = Uint8Array.from(all.encode(given));
@@ -124,7 +125,7 @@ describe('any value', () => {
     );
   });
 
-  test('is refused field by field when a field is lengthened by another encoder', () => {
+  test('is rejected if another encoder adds or drops a field, or writes a map', () => {
     fc.assert(
       fc.property(value, (given) => {
         const wire = dagCbor.decode<unknown[]>(all.encode(given));
@@ -137,7 +138,7 @@ describe('any value', () => {
   });
 });
 
-test('any bytes at all are read or refused, never an exception of another kind', () => {
+test('arbitrary bytes are decoded or rejected, and never cause another kind of exception', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (input) => {
       const read = tryDecode(all, input);
@@ -156,13 +157,13 @@ function rows<T>(name: string, shape: Shape<T>, table: readonly Row[], bytesMax 
     expect(outcome(one, input)).toBe(expected);
     if (expected === 'accepted') expect(hex(one.encode(one.decode(input)))).toBe(digits);
     else expect(tryDecode(one, input)).toBeNull();
-    // Named by its place: it was refused when it was read, not when it was written again.
+    // The error names the path, so it came from decoding and not from re-encoding.
     if (expected === 'CODEC_SHAPE' || expected === 'CODEC_RANGE')
       expect(() => one.decode(input)).toThrow(new RegExp(`^${name}(\\.|\\[|:)`));
   });
 }
 
-describe('one way to write', () => {
+describe('canonical encoding', () => {
   rows('integer', uint(2 ** 53 - 1), [
     ['zero', '00', 'accepted'],
     ['the largest', '1b001fffffffffffff', 'accepted'],
@@ -295,18 +296,18 @@ describe('one way to write', () => {
 describe('limits', () => {
   const three = codec('three', 3, bytesUpTo(8));
 
-  test('a codec reads and writes up to its length, and no byte more', () => {
+  test('a codec reads and writes up to its byte limit and no further', () => {
     expect(hex(three.encode(bytes('0102')))).toBe('420102');
     expect(outcome(three, bytes('420102'))).toBe('accepted');
     expect(outcome(three, bytes('43010203'))).toBe('CODEC_TOO_LONG');
     expect(() => three.encode(bytes('010203'))).toThrow(CodecError);
   });
 
-  test('too long is said before the bytes are looked at', () => {
+  test('oversized input is rejected before it is parsed', () => {
     expect(outcome(three, bytes('ffffffff'))).toBe('CODEC_TOO_LONG');
   });
 
-  test('nesting deeper than any stack is refused', () => {
+  test('nesting deep enough to overflow the stack is rejected', () => {
     const deep = codec('deep', 2 ** 20, list(uint(1), 1));
     const nested = new Uint8Array(500_000).fill(0x81);
     expect(outcome(deep, concatBytes(nested, bytes('00')))).toMatch(
@@ -315,7 +316,7 @@ describe('limits', () => {
     expect(outcome(deep, bytes('818100'))).toBe('CODEC_SHAPE');
   });
 
-  test('writing refuses what reading would refuse', () => {
+  test('encoding rejects the values that decoding would reject', () => {
     const refused: readonly (() => unknown)[] = [
       () => codec('n', 99, uint(5)).encode(6),
       () => codec('n', 99, uint(5, 2)).encode(1),
@@ -335,13 +336,13 @@ describe('limits', () => {
   });
 });
 
-test('a refusal names the place, and what was expected there', () => {
+test('an error names the path and what was expected there', () => {
   const nested = codec('job', 99, struct({ parts: list(uint(5), 3) }));
   expect(() => nested.decode(bytes('81820506'))).toThrow('job.parts[1]: 6 is not in 0..5');
   expect(() => nested.decode(bytes('818205f4'))).toThrow('job.parts[1]: expected an integer');
 });
 
-test('tryDecode lets bugs through', () => {
+test('tryDecode rethrows errors that are not codec errors', () => {
   const broken: Shape<number> = {
     write: (given) => given,
     read: () => {
@@ -352,12 +353,12 @@ test('tryDecode lets bugs through', () => {
   expect(tryDecode(codec('n', 9, uint(5)), bytes('06'))).toBeNull();
 });
 
-describe('the count of items', () => {
+describe('the item count', () => {
   const numbers = codec('numbers', 8 * 1024 * 1024, list(list(uint(255), 4), 2 ** 20), 1_000);
 
-  test('is taken before anything is built: a bomb of empty lists is refused at once', () => {
+  test('is checked before anything is built, so a bomb of empty lists is rejected at once', () => {
     const bomb = new Uint8Array(4 * 1024 * 1024).fill(0x80);
-    bomb.set([0x9a, 0, 0x3f, 0xff, 0xfb]); // a list of 4 194 299 empty lists
+    bomb.set([0x9a, 0, 0x3f, 0xff, 0xfb]); // a list of 4,194,299 empty lists.
     expect(() => numbers.decode(bomb)).toThrow(expect.objectContaining({ code: 'CODEC_TOO_MANY' }));
     const value = Array.from({ length: 2_000 }, () => []);
     const encoded = dagCbor.encode(value);
@@ -368,14 +369,14 @@ describe('the count of items', () => {
     expect(wider.decode(encoded)).toEqual(value);
   });
 
-  test('does not count what lies inside byte strings and texts', () => {
+  test('excludes the contents of byte strings and text strings', () => {
     const blobs = codec('blobs', 8 * 1024 * 1024, list(bytesUpTo(1_000_000), 10), 11);
     const value = Array.from({ length: 10 }, (_, i) => new Uint8Array(i * 1_000).fill(0x80));
     expect(blobs.decode(blobs.encode(value))).toEqual(value);
   });
 });
 
-test('a text that begins with U+FEFF is neither written nor accepted, except in a local record', () => {
+test('a string that starts with U+FEFF is rejected, except in a local record', () => {
   const [strict, local] = [codec('text', 16, text(4)), localCodec('text', 16, markedText(4))];
   expect(strict.decode(strict.encode('a\ufeff'))).toBe('a\ufeff');
   for (const marked of ['\ufeffa', '\ufeff\ufeff']) {

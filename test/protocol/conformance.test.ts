@@ -1,6 +1,6 @@
-// Goal: what travels has one encoding, the same in every version that calls itself version 1.
-// Method: 1,024 seeded values of each wire type; all encodings pinned by one hash a type in
-// spec/vectors/conformance.json (UPDATE_VECTORS=1 rewrites it); one law for all types.
+// Goal: every wire type has one encoding, which is the same in every implementation of version 1.
+// Method: generate 1,024 seeded values of each wire type and pin their encodings with one hash per type
+// in spec/vectors/conformance.json (UPDATE_VECTORS=1 rewrites it). Check the same law for all types.
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -30,7 +30,7 @@ const caseCount = 1_024;
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const file = join(root, 'spec/vectors/conformance.json');
 
-/** What is pinned of a type: all cases by their hash, and the first for whoever looks for a start. */
+/** The pinned data of a type: the hash of all cases, and the first case as a starting point. */
 type Pin = {
   readonly cases: number;
   readonly bytes: number;
@@ -58,12 +58,12 @@ const { UPDATE_VECTORS } = process.env;
 if (UPDATE_VECTORS === '1') writeFileSync(file, `${JSON.stringify(pins, null, 2)}\n`);
 const pinned = JSON.parse(readFileSync(file, 'utf8')) as Record<string, Pin>;
 
-test('every wire type has its vectors, and no other has', () => {
+test('there are vectors for every wire type and for nothing else', () => {
   expect(Object.keys(pinned)).toEqual(wireTypes.map(({ name }) => name));
   expect(new Set(Object.values(pinned).map((one) => one.sha256)).size).toBe(wireTypes.length);
 });
 
-test('every codec that the core exports is among them', async () => {
+test('every codec that the core exports is listed as a wire type', async () => {
   const names = readdirSync(join(root, 'protocol'), { recursive: true, encoding: 'utf8' });
   const found: string[] = [];
   for (const name of names.filter((one) => one.endsWith('.ts'))) {
@@ -77,29 +77,29 @@ test('every codec that the core exports is among them', async () => {
   expect(new Set(found)).toEqual(new Set(wireTypes.map(({ codec }) => codec.name)));
 });
 
-/** An array of fewer than 24 entries, in three ways that CBOR allows and we do not. */
+/** Variants of an array of fewer than 24 entries that are valid CBOR but that we reject. */
 function otherForms(bytes: Uint8Array): readonly Uint8Array[] {
   const [head = 0, ...rest] = bytes;
   const count = head - 0x80;
   return [
     Uint8Array.from([0x98, count, ...rest]), // a head that is longer than needed
-    Uint8Array.from([0x9f, ...rest, 0xff]), // no definite length
+    Uint8Array.from([0x9f, ...rest, 0xff]), // indefinite length.
     Uint8Array.from([0xc1, ...bytes]), // a tag
-    Uint8Array.from([head + 1, ...rest, 0xf6]), // one field more
-    Uint8Array.from([0x81, ...bytes]), // one array more
+    Uint8Array.from([head + 1, ...rest, 0xf6]), // an extra field.
+    Uint8Array.from([0x81, ...bytes]), // wrapped in an extra array.
   ];
 }
 
 describe.each(wireTypes)('$name', ({ name, codec, value }) => {
   const cases = encodings.get(name)!;
 
-  test('is encoded as it was', () => {
+  test('matches its pinned encoding', () => {
     expect(pins[name]).toEqual(pinned[name]);
     const different = new Set(cases.map((bytes) => hex(sha256(bytes))));
     expect(different.size).toBeGreaterThan(caseCount / 2);
   });
 
-  test('comes back as it went, and no other bytes mean the same', () => {
+  test('round-trips, and no other bytes decode to the same value', () => {
     const refused = (bytes: Uint8Array): boolean => tryDecode(codec, bytes) === null;
     for (const [index, bytes] of cases.entries()) {
       const decoded = codec.decode(bytes);
@@ -112,20 +112,20 @@ describe.each(wireTypes)('$name', ({ name, codec, value }) => {
       if (index % 16 === 0)
         for (const [form, other] of otherForms(bytes).entries())
           expect(refused(other), `case ${index}, form ${form}`).toBe(true);
-      // A flipped bit is another value or none, never the same one.
+      // Flipping a bit gives a different value or an error, never the same value.
       const at = (index * 7) % bytes.length;
       const bent = tryDecode(codec, bytes.with(at, bytes[at]! ^ (1 << (index % 8))));
       if (bent !== null) expect(sameBytes(codec.encode(bent), bytes)).toBe(false);
     }
   });
 
-  test('is refused above its limit, unread', () => {
+  test('is rejected without parsing when over its size limit', () => {
     expect(() => codec.decode(new Uint8Array(codec.bytesMax + 1))).toThrow('bytes where at most');
     expect(tryDecode(codec, new Uint8Array())).toBeNull();
   });
 });
 
-test('a change of one byte in one case is seen by its pin', () => {
+test('changing one byte of one case changes the pinned hash', () => {
   const [first] = wireTypes;
   const cases = [...encodings.get(first!.name)!];
   expect(pin(cases)).toEqual(pinned[first!.name]);

@@ -1,11 +1,11 @@
-// Goal: the one place that signs refuses a block of another seat than the leader, also if intake kept it.
-// Method: a validated block is put straight into the state of an engine, once for each proposer.
+// Goal: the signing function rejects a block that is not from the leader, even if intake accepted it.
+// Method: insert a validated block directly into an engine's state, once for each proposer.
 import { expect, test } from 'vitest';
 import { signVote } from '../../protocol/consensus/sign-vote.ts';
 import { withBlock } from '../../protocol/consensus/state.ts';
 import { blockOf, rulesOf, seatOf, subjectOf } from '../simulation/engine/seat.ts';
 
-test('Notar is signed only for a block of the leader', () => {
+test("Notar is signed only for the leader's block", () => {
   const seat = seatOf(rulesOf(0));
   const sign = (proposer: number) => {
     const ref = { ...blockOf(1), proposer };

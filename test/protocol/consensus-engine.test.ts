@@ -1,6 +1,6 @@
-// Goal: the engine follows spec/protocol/consensus.md line by line: what it takes from others,
-// what it makes of it, and what it asks for.
-// Method: one engine of four seats, driven by hand; anybody's votes can be made.
+// Goal: the engine follows spec/protocol/consensus.md line by line: which messages it accepts, how it
+// processes them, and which effects it requests.
+// Method: drive one engine of a four-seat network manually. The test can sign votes for any seat.
 import { describe, expect, test } from 'vitest';
 import { leaderOf } from '../../protocol/consensus/seats.ts';
 import { signVote } from '../../protocol/consensus/sign-vote.ts';
@@ -34,7 +34,7 @@ const a = blockOf(1, genesis, 'a');
 const b = blockOf(1, genesis, 'b');
 
 describe('one view', () => {
-  test('runs from a block to its finality', () => {
+  test('runs from a proposed block to finality', () => {
     const seat = seatOf(rulesOf(0));
     expect(kinds(seat.started)).toEqual(['wake']);
     expect(kinds(seat.announce(a))).toEqual([]);
@@ -69,7 +69,7 @@ describe('one view', () => {
     expect(kinds(seatOf({ ...rules, self: (leader + 1) % 4 }).started)).not.toContain('lead');
   });
 
-  test('costs an observer no vote, and he counts like anybody', () => {
+  test('is finalized by an observer, which counts votes but never casts one', () => {
     const seat = seatOf(rulesOf(null));
     seat.give(a);
     for (const voter of [1, 2, 3]) seat.hear(voteOf(voter, 'notar', 1, a));
@@ -82,7 +82,7 @@ describe('one view', () => {
 });
 
 describe('votes', () => {
-  test('are ignored outside the window, unverified', () => {
+  test('outside the window are ignored without verification', () => {
     const far = windowViews(4) + 1;
     let verified = 0;
     const rules = { ...rulesOf(0), verify: () => verified++ >= 0 };
@@ -102,7 +102,7 @@ describe('votes', () => {
     expect(seat.line()).toBe('C7');
   });
 
-  test('are refused when malformed or forged', () => {
+  test('are rejected if malformed or forged', () => {
     const seat = seatOf(rulesOf(0));
     const good = voteOf(1, 'notar', 1, a);
     for (const vote of [
@@ -118,7 +118,7 @@ describe('votes', () => {
     }
   });
 
-  test('are verified once, and two of a kind are kept of a seat', () => {
+  test('are verified once, and at most two of each kind are kept per seat', () => {
     let verified = 0;
     const rules = rulesOf(0);
     const counting = {
@@ -136,13 +136,13 @@ describe('votes', () => {
     for (let i = 0; i < 1_000; i++) seat.hear(voteOf(1, 'notar', 1, blockOf(1, genesis, `${i}`)));
     expect(seat.line()).toBe('C6');
     expect(verified).toBe(2);
-    // What was verified as a vote is not verified again in a certificate.
+    // A signature that was verified as a vote is not verified again in a certificate.
     seat.hear(voteOf(2, 'notar', 1, a));
     seat.certify(notarOf(a));
     expect(verified).toBe(4);
   });
 
-  test('of one seat that exclude each other are told once, and both count', () => {
+  test('that conflict are reported once per seat, and both count', () => {
     const seat = seatOf(rulesOf(0));
     seat.hear(voteOf(1, 'notar', 1, a));
     const told = only(seat.hear(voteOf(1, 'notar', 1, b)), 'equivocation');
@@ -154,12 +154,12 @@ describe('votes', () => {
     expect(kinds(seat.hear(voteOf(1, 'skip', 1)))).toEqual([]);
     seat.hear(voteOf(2, 'notar', 1, b));
     expect(kinds(seat.hear(voteOf(3, 'notar', 1, b)))).toContain('notarized');
-    // Another view is another case, and a certificate testifies like a vote.
+    // Each view is reported separately, and a certificate is evidence just as a vote is.
     seat.hear(voteOf(1, 'final', 2, blockOf(2, b)));
     expect(kinds(seat.certify(skipOf(2)))).toContain('equivocation');
   });
 
-  test('ahead of us are counted, and carry us along', () => {
+  test('for a future view are counted and advance the view', () => {
     const seat = seatOf(rulesOf(0));
     for (const voter of [1, 2, 3]) seat.hear(voteOf(voter, 'skip', 5));
     expect(seat.state().view).toBe(6);
@@ -177,7 +177,7 @@ describe('certificates', () => {
     expect(seat.line()).toBe('C10');
   });
 
-  test('that are bad change nothing', () => {
+  test('that are invalid change nothing', () => {
     const seat = seatOf(rulesOf(0));
     const before = seat.state();
     expect(seat.certify({ ...skipOf(1), seats: [1, 2, 2] })).toEqual([]);
@@ -185,7 +185,7 @@ describe('certificates', () => {
     expect(seat.state()).toBe(before);
   });
 
-  test('of a final block far ahead carry us there, before its header has come', () => {
+  test('for a final block far ahead advance the view before its header arrives', () => {
     const seat = seatOf(rulesOf(0));
     seat.give(a);
     seat.hear(voteOf(1, 'skip', 7));
@@ -197,7 +197,7 @@ describe('certificates', () => {
     expect(seat.state().views.size).toBe(1);
     expect(seat.state().blocks.size).toBe(0);
     expect(seat.state().own.size).toBe(0);
-    // Everything older is over; the block itself is welcome, and then it can be built on.
+    // Everything older is obsolete. The block itself is accepted and can then be built on.
     seat.certify(notarOf(blockOf(499)));
     expect(seat.line()).toBe('C10');
     seat.announce(blockOf(499));
@@ -212,7 +212,7 @@ describe('certificates', () => {
 });
 
 describe('blocks', () => {
-  test('of a view are kept twice, and once more if a certificate names one', () => {
+  test('are limited to two per view, plus one that a certificate names', () => {
     const seat = seatOf(rulesOf(0));
     const c = blockOf(1, genesis, 'c');
     for (const block of [a, b, c]) seat.announce(block);
@@ -225,7 +225,7 @@ describe('blocks', () => {
     expect(seat.line()).toBe('C17');
   });
 
-  test('of a seat that does not lead, or on a parent not before them, are refused', () => {
+  test("are rejected if not from the leader or if the parent's view is not earlier", () => {
     const seat = seatOf(rulesOf(0));
     const before = seat.state();
     for (const block of [
@@ -260,7 +260,7 @@ describe('blocks', () => {
 describe('a leader', () => {
   const led = (effects: readonly EngineEffect[]) => only(effects, 'lead')[0] ?? null;
 
-  test('builds on genesis, and its block is voted for before it is said', () => {
+  test('builds on genesis, and votes for its block before broadcasting it', () => {
     const seat = seatOf(rulesOf(1));
     expect(led(seat.started)).toEqual({
       kind: 'lead',
@@ -287,7 +287,7 @@ describe('a leader', () => {
       notar: notarOf(a),
       skips: [skipOf(2), skipOf(3)],
     });
-    // A later notarization is a better ground, once its block is valid.
+    // A later notarized block is a better parent, once it has been validated.
     const better = blockOf(2, a);
     expect(led(seat.certify(notarOf(better)))).toBeNull();
     expect(led(seat.announce(better))).toBeNull();
@@ -295,7 +295,7 @@ describe('a leader', () => {
     expect(led(seat.tick(1))).toBeNull();
   });
 
-  test('builds on a final block with Final, where that is all it has', () => {
+  test("uses the parent's Final certificate if it has no Notar certificate", () => {
     const seat = seatOf(rulesOf(2));
     seat.certify(finalOf(a));
     expect(led(seat.give(a))).toMatchObject({ view: 2, parent: a, notar: finalOf(a) });
@@ -305,7 +305,7 @@ describe('a leader', () => {
     expect(led(both.give(a))).toMatchObject({ view: 2, parent: a, notar: notarOf(a) });
   });
 
-  test('is late when its view is over, and never speaks for others', () => {
+  test('ignores its own late proposal, and never proposes for another seat', () => {
     const seat = seatOf(rulesOf(1));
     seat.certify(skipOf(1));
     expect(seat.feed({ kind: 'proposed', block: a })).toEqual([]);

@@ -1,7 +1,7 @@
-// Goal: rules I1 to I5 hold for whatever the engine signs, in every order of events and across
+// Goal: rules I1 to I5 hold for everything that the engine signs, in every order of events and across
 // restarts from the vote log.
-// Method: one engine of four seats, driven by hand; anybody's votes can be made. Each rule is also
-// asked to be broken at the one place that signs, which must stop us.
+// Method: drive one engine of a four-seat network manually; the test can sign votes for any seat. Also
+// ask the signing function to break each rule, which must throw.
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
 import type { BlockRef, Vote } from '../../protocol/consensus/message.ts';
@@ -27,8 +27,8 @@ import {
 const a = blockOf(1, genesis, 'a');
 const b = blockOf(1, genesis, 'b');
 
-describe('I1: one Notar vote a view', () => {
-  test('the first validated block gets it, whatever comes after', () => {
+describe('I1: one Notar vote per view', () => {
+  test('only the first validated block gets the vote', () => {
     const seat = seatOf(rulesOf(0));
     seat.announce(a);
     seat.announce(b);
@@ -38,7 +38,7 @@ describe('I1: one Notar vote a view', () => {
     expect(() => signVote(seat.state(), subjectOf('notar', 1, a), seat.rules)).toThrow('I1');
   });
 
-  test('also after a restart, and the first vote is said again', () => {
+  test('holds after a restart, which repeats the first vote', () => {
     const before = seatOf(rulesOf(0));
     before.give(a);
     const after = seatOf(rulesOf(0), { signed: before.votes });
@@ -48,7 +48,7 @@ describe('I1: one Notar vote a view', () => {
     expect(after.votes).toEqual([]);
   });
 
-  test('but not when the log is lost, and then the checker sees it', () => {
+  test('breaks if the vote log is lost, which the checker detects', () => {
     const watch = (lost: boolean): readonly string[] => {
       const seen = checker(4, new Set(), genesis);
       const before = seatOf(rulesOf(0));
@@ -62,7 +62,7 @@ describe('I1: one Notar vote a view', () => {
     expect(watch(true)).toEqual(['honest seat signed two: notar seat 0 view 1']);
   });
 
-  test('and a leader that was restarted does not propose twice', () => {
+  test('a restarted leader does not propose twice', () => {
     const before = seatOf(rulesOf(1));
     before.feed({ kind: 'proposed', block: a });
     expect(said(before.votes)).toEqual(['notar 1']);
@@ -74,7 +74,7 @@ describe('I1: one Notar vote a view', () => {
 });
 
 describe('I2: never Final and Skip', () => {
-  test('a seat that skipped accepts a late notarization and leaves Final to others', () => {
+  test('a seat that skipped accepts a late notarization but does not vote Final', () => {
     const seat = busySeat();
     seat.tick(100);
     expect(said(seat.votes)).toEqual(['skip 1']);
@@ -97,11 +97,11 @@ describe('I2: never Final and Skip', () => {
     const seat = busySeat({ signed: [voteOf(0, 'skip', 1)], certificates: [notarOf(a)] });
     expect(said(seat.votes)).toEqual([]);
     expect(seat.state().view).toBe(2);
-    // The twin with an empty log does.
+    // Control: a seat with an empty log does vote Final.
     expect(said(busySeat({ certificates: [notarOf(a)] }).votes)).toEqual(['final 1']);
   });
 
-  test('one Skip and one Final vote a view are all there is', () => {
+  test('a seat signs at most one Skip or one Final vote per view', () => {
     const seat = busySeat();
     seat.tick(100);
     expect(() => signVote(seat.state(), subjectOf('skip', 1), seat.rules)).toThrow('I1');
@@ -111,7 +111,7 @@ describe('I2: never Final and Skip', () => {
   });
 });
 
-describe('I3: Notar only for what follows', () => {
+describe('I3: Notar only for a block that extends the chain', () => {
   const notVoted = (seat: Seat, block: BlockRef): void => {
     expect(seat.votes.filter(({ kind }) => kind === 'notar')).toEqual([]);
     const ask = () => signVote(seat.state(), subjectOf('notar', block.view, block), seat.rules);
@@ -124,7 +124,7 @@ describe('I3: Notar only for what follows', () => {
     notVoted(seat, a);
   });
 
-  test('not for a block that somebody else proposed', () => {
+  test('not for a block from a seat other than the leader', () => {
     const seat = seatOf(rulesOf(0));
     seat.give({ ...a, proposer: 2 });
     notVoted(seat, a);
@@ -143,7 +143,7 @@ describe('I3: Notar only for what follows', () => {
     expect(said(seat.votes)).toEqual(['notar 1', 'final 1', 'notar 2']);
   });
 
-  test('not on a parent that claims another view than its own', () => {
+  test("not if the block misstates its parent's view", () => {
     const seat = seatOf(rulesOf(0));
     seat.certify(notarOf(a));
     seat.certify(skipOf(2));
@@ -152,7 +152,7 @@ describe('I3: Notar only for what follows', () => {
     notVoted(seat, child);
   });
 
-  test('not across a view that is not certified Skip; at once when it is', () => {
+  test('not across a view without a Skip certificate, until that certificate arrives', () => {
     const child = blockOf(4, a);
     const seat = seatOf(rulesOf(0));
     seat.give(a);
@@ -176,7 +176,7 @@ describe('I3: Notar only for what follows', () => {
     expect(said(seat.votes)).toEqual(['notar 1']);
   });
 
-  test('a Skip vote before it is no hindrance', () => {
+  test('an earlier Skip vote does not prevent it', () => {
     const seat = busySeat();
     seat.tick(100);
     seat.give(a);
@@ -184,8 +184,8 @@ describe('I3: Notar only for what follows', () => {
   });
 });
 
-describe('I4: Final only for what is notarized', () => {
-  test('asking for it otherwise stops us', () => {
+describe('I4: Final only for a notarized block', () => {
+  test('signing Final for any other block throws', () => {
     const seat = seatOf(rulesOf(0));
     seat.give(a);
     expect(() => signVote(seat.state(), subjectOf('final', 1, a), seat.rules)).toThrow('I4');
@@ -194,7 +194,7 @@ describe('I4: Final only for what is notarized', () => {
     expect(() => signVote(skipped.state(), subjectOf('final', 2, a), skipped.rules)).toThrow('I4');
   });
 
-  test('a notarization of an earlier view still gets it, without its block', () => {
+  test('a notarization from an earlier view still gets a Final vote, even without the block', () => {
     const seat = seatOf(rulesOf(0));
     seat.certify(skipOf(1));
     expect(seat.state().view).toBe(2);
@@ -202,7 +202,7 @@ describe('I4: Final only for what is notarized', () => {
     expect(said(seat.votes)).toEqual(['final 1']);
   });
 
-  test('nothing is signed about what is final, or in another epoch', () => {
+  test('nothing is signed for a finalized view or for another epoch', () => {
     const seat = seatOf(rulesOf(0));
     seat.certify(finalOf(a));
     expect(() => signVote(seat.state(), subjectOf('skip', 1), seat.rules)).toThrow('open');
@@ -211,14 +211,14 @@ describe('I4: Final only for what is notarized', () => {
   });
 });
 
-describe('I5: a vote comes before everything that holds it', () => {
-  test('within one step, too', () => {
+describe('I5: a vote is emitted before any effect that contains it', () => {
+  test('holds within a single step', () => {
     const seat = seatOf(rulesOf(0));
     seat.announce(a);
     for (const voter of [1, 2]) seat.hear(voteOf(voter, 'notar', 1, a));
     for (const voter of [1, 2]) seat.hear(voteOf(voter, 'final', 1, a));
-    // Our Notar vote makes the certificate, which calls for our Final vote, which makes a block
-    // final: all in one step.
+    // Our Notar vote completes the certificate, which triggers our Final vote, which finalizes the
+    // block, all in one step.
     const effects = seat.validate(a.id);
     expect(kinds(effects)).toEqual([
       'vote',
@@ -235,7 +235,7 @@ describe('I5: a vote comes before everything that holds it', () => {
     ]);
   });
 
-  test('a vote log that is not ours, or breaks a rule, stops us', () => {
+  test('startup throws if the vote log is not ours or breaks a rule', () => {
     const boot = (...signed: Vote[]) => seatOf(rulesOf(0), { signed });
     expect(() => boot(voteOf(1, 'skip', 1))).toThrow('our seat');
     expect(() => boot({ ...voteOf(0, 'skip', 1), epoch: 1 })).toThrow('our seat');
@@ -243,7 +243,7 @@ describe('I5: a vote comes before everything that holds it', () => {
     expect(() => boot(voteOf(0, 'notar', 1, a), voteOf(0, 'notar', 1, b))).toThrow('I1');
     expect(() => boot(voteOf(0, 'skip', 1), voteOf(0, 'final', 1, a))).toThrow('I2');
     expect(() => boot(voteOf(0, 'final', 1, a), voteOf(0, 'skip', 1))).toThrow('I2');
-    // Without the rest of the chain, older votes say nothing.
+    // Without the rest of the chain, the logged votes cause no new ones.
     expect(boot(voteOf(0, 'notar', 1, a), voteOf(0, 'skip', 1)).votes).toEqual([]);
   });
 });

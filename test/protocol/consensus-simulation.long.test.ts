@@ -1,5 +1,5 @@
-// Goal: no seed of many breaks agreement or stays stuck after healing.
-// Method: as consensus-simulation.test.ts, with more seeds and sizes; prints how fast it went.
+// Goal: across many seeds, no run breaks agreement or stays stuck after the network heals.
+// Method: as in consensus-simulation.test.ts, with more seeds and sizes. Prints the throughput.
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import * as engine from '../../protocol/consensus/engine.ts';

@@ -1,8 +1,8 @@
-// Goal: whatever the schedule, honest seats finalize one chain, and go on once the network heals;
-// and the checker that says so does see it when a rule is missing.
-// Method: seeded runs of whole engines with loss, delay, duplication, reordering, isolation,
-// crashes between any two effects, and f seats silent or signing anything. The same runs on
-// engines with one rule cut out of their source must fail. A run is a pure function of its plan.
+// Goal: under any schedule, honest seats finalize one chain and make progress once the network heals.
+// The checker detects a missing rule.
+// Method: run complete engines from a seed, with loss, delay, duplication, reordering, isolation,
+// crashes between any two effects, and f seats that are silent or sign anything. The same runs must
+// fail on engines with one rule removed from their source. A run is a pure function of its plan.
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { AssertionError } from '../../protocol/assert.ts';
@@ -22,7 +22,7 @@ describe.each([
   { seats: 7, fault: 'silent', count: 15 },
   { seats: 7, fault: 'equivocate', count: 25 },
 ] as const)('$seats seats, f of them $fault', ({ seats, fault, count }) => {
-  test(`agree and go on, seeds 1 to ${count}`, () => {
+  test(`agree and make progress, seeds 1 to ${count}`, () => {
     for (const seed of seeds(count)) {
       const { violations, progress } = run({ seed, seats, fault, engine });
       expect(violations, `seed ${seed}`).toEqual([]);
@@ -40,17 +40,17 @@ test('a run is a pure function of its plan', () => {
   expect(other.trace).not.toBe(run({ seed: 5, seats: 4, fault: 'equivocate', engine }).trace);
 });
 
-describe('must fail', () => {
+describe('planted faults', () => {
   const seedsMax = 150;
 
-  /** The first seed at which something is reported that `pattern` describes, or null. */
+  /** Returns the first seed that reports a violation matching `pattern`, or null. */
   const firstSeed = (plan: Omit<Plan, 'seed' | 'fault'>, pattern: RegExp): number | null => {
     for (const seed of seeds(seedsMax)) {
       try {
         const { violations } = run({ ...plan, seed, fault: 'equivocate' });
         if (violations.some((each) => pattern.test(each))) return seed;
       } catch (error) {
-        // An engine without a rule may read a vote log that breaks it, and is stopped by a guard.
+        // An engine that lacks a rule may read a vote log that breaks it, and then a guard throws.
         const guards = [AssertionError.name, LogError.name];
         if (!(error instanceof Error) || !guards.includes(error.name)) throw error;
       }
@@ -59,27 +59,27 @@ describe('must fail', () => {
   };
   const agreement = /two final blocks|two notarized blocks|Final and Skip certified/;
 
-  test('a quorum of 2f forks', async () => {
+  test('a quorum of 2f causes a fork', async () => {
     const twin = await load(mutants.smallQuorum);
     expect(firstSeed({ seats: 4, engine: twin }, /two final blocks/)).not.toBeNull();
   });
 
-  test('Final beside Skip forks', async () => {
+  test('voting both Final and Skip breaks agreement', async () => {
     const twin = await load(mutants.withoutI2);
     expect(firstSeed({ seats: 4, engine: twin }, agreement)).not.toBeNull();
   });
 
-  test('a parent across views that nobody skipped forks', async () => {
+  test('building across views that were not skipped causes a fork', async () => {
     const twin = await load(mutants.withoutGapRule);
     expect(firstSeed({ seats: 4, engine: twin }, /two final blocks/)).not.toBeNull();
   });
 
-  test('two Notar votes are seen', async () => {
+  test('two Notar votes in one view are detected', async () => {
     const twin = await load(mutants.withoutI1);
     expect(firstSeed({ seats: 7, engine: twin }, /honest seat signed two: notar/)).not.toBeNull();
   });
 
-  test('a vote log lost in a crash is seen', () => {
+  test('a vote log lost in a crash is detected', () => {
     expect(firstSeed({ seats: 4, engine, loses: 'votes' }, /honest seat signed/)).not.toBeNull();
   });
 
@@ -87,7 +87,7 @@ describe('must fail', () => {
     expect(firstSeed({ seats: 4, faulty: 2, engine }, agreement)).not.toBeNull();
   });
 
-  test('a network that does not say everything again gets stuck', async () => {
+  test('a network that never repeats its messages gets stuck', async () => {
     const twin = await load(mutants.withoutRepeats);
     const stuck = seeds(20).filter((seed) => {
       const { violations, progress } = run({ seed, seats: 4, fault: 'silent', engine: twin });
@@ -97,7 +97,7 @@ describe('must fail', () => {
     expect(stuck.length).toBeGreaterThan(0);
   });
 
-  test('certificates lost in crashes never cost agreement, and sometimes progress', () => {
+  test('losing certificates in a crash never breaks agreement but can stall progress', () => {
     const stuck = seeds(40).filter((seed) => {
       const plan: Plan = { seed, seats: 4, fault: 'equivocate', engine, loses: 'certificates' };
       const { violations, progress } = run(plan);
@@ -107,7 +107,7 @@ describe('must fail', () => {
     expect(stuck.length).toBeGreaterThan(0);
   });
 
-  test('a rule that the source no longer spells cannot be cut out silently', async () => {
+  test('loading a mutant fails if the text to remove is not in the source', async () => {
     const cut = { file: 'seats.ts', text: 'no such rule', by: '' };
     await expect(load({ name: 'nothing', cuts: [cut] })).rejects.toThrow('does not say once');
     const lost = { file: 'nowhere.ts', text: 'a', by: 'b' };

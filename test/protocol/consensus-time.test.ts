@@ -1,6 +1,6 @@
-// Goal: time alone moves the engine as spec/protocol/consensus.md says (C23, C27 to C31), a restart
-// takes up where the disk ends, and states are values: bounded, and never disturbed.
-// Method: one engine of four seats with a clock set by hand.
+// Goal: timers drive the engine as spec/protocol/consensus.md specifies (C23, C27 to C31), a restart
+// resumes from what is on disk, and states are bounded, immutable values.
+// Method: run one engine of a four-seat network with a manual clock.
 import { describe, expect, test } from 'vitest';
 import { step } from '../../protocol/consensus/engine.ts';
 import type { EngineInput, EngineState } from '../../protocol/consensus/state.ts';
@@ -24,8 +24,8 @@ import {
 const a = blockOf(1, genesis, 'a');
 const b = blockOf(1, genesis, 'b');
 
-describe('time', () => {
-  test('is constant for 2f + 1 views after the last final one, then doubles up to the cap', () => {
+describe('timeouts', () => {
+  test('are constant for 2f + 1 views after the last final one, then double up to the cap', () => {
     const timeoutAfter = (views: number, seats: number): number =>
       viewTimeout(
         { ...seatOf(rulesOf(0)).state(), root: { id: genesis.id, view: 40 }, view: 40 + views },
@@ -38,7 +38,7 @@ describe('time', () => {
     expect(timeoutAfter(2 ** 40, 4)).toBe(1_000);
   });
 
-  test('runs from entry while there is work', () => {
+  test('run from view entry while there is work', () => {
     const seat = busySeat();
     expect(seat.state().wakeAt).toBe(100);
     expect(kinds(seat.tick(99))).toEqual(['wake']);
@@ -46,7 +46,7 @@ describe('time', () => {
     expect(seat.line()).toBe('C23');
   });
 
-  test('without work runs a heartbeat after the parent, or from when work comes if earlier', () => {
+  test('start one heartbeat after the parent when idle, or earlier if work arrives', () => {
     const seat = seatOf(rulesOf(0), { now: 10 });
     expect(only(seat.started, 'wake')).toEqual([{ kind: 'wake', at: 1_100 }]);
     seat.at(400);
@@ -62,13 +62,13 @@ describe('time', () => {
     expect(seat.state().wakeAt).toBe(1_100);
     seat.tick(1_100);
     expect(said(seat.votes)).toEqual(['skip 1']);
-    // Work that was there before the view runs from its entry.
+    // If there was work before the view began, the timeout runs from view entry.
     seat.at(1_200);
     seat.certify(skipOf(1));
     expect(seat.state().wakeAt).toBe(1_300);
   });
 
-  test('is not put off for ever by a parent from the future', () => {
+  test('are not delayed indefinitely by a parent with a future timestamp', () => {
     const seat = seatOf(rulesOf(0));
     const future = { ...a, time: 1_000_000 };
     seat.give(future);
@@ -76,7 +76,7 @@ describe('time', () => {
     expect(seat.state().wakeAt).toBe(2_100);
   });
 
-  test('says the entry certificate again with the Skip vote', () => {
+  test('relay the entry certificate again along with the Skip vote', () => {
     const seat = busySeat();
     seat.certify(skipOf(1));
     const effects = seat.tick(100);
@@ -84,7 +84,7 @@ describe('time', () => {
     expect(only(effects, 'relay')[0]!.certificate).toEqual(skipOf(1));
   });
 
-  test('that runs back does not make us wait', () => {
+  test('are not extended when the clock moves backward', () => {
     const seat = seatOf(rulesOf(0), { now: 1_000_000 });
     seat.feed({ kind: 'busy', busy: true });
     expect(kinds(seat.tick(5_000))).toEqual(['wake']);
@@ -93,7 +93,7 @@ describe('time', () => {
     expect(seat.state().repeatAt).toBe(10_000);
   });
 
-  test('without a final block makes everything be said again, and again', () => {
+  test('repeat all votes and certificates periodically while no block becomes final', () => {
     const seat = busySeat();
     seat.give(a);
     seat.certify(finalOf(a));
@@ -119,7 +119,7 @@ describe('time', () => {
     expect(seat.state().repeatAt).toBe(17_000);
   });
 
-  test('also asks again for a final block that has not been seen', () => {
+  test('also request a missing final block again', () => {
     const seat = seatOf(rulesOf(null));
     seat.certify(finalOf(a));
     expect(only(seat.tick(5_000), 'wanted')).toMatchObject([{ view: 1 }]);
@@ -127,7 +127,7 @@ describe('time', () => {
 });
 
 describe('a restart', () => {
-  test('takes up where the disk ends, says it once, and leads if it is its turn', () => {
+  test('resumes from disk, repeats its messages once, and leads if it is its turn', () => {
     const c = blockOf(2, a);
     const seat = seatOf(rulesOf(0), {
       root: a,
@@ -149,14 +149,14 @@ describe('a restart', () => {
     expect(certificateOf(seat.state(), 'notar', 1)).toEqual(notarOf(a));
   });
 
-  test('from a later Final certificate tells of it, and of a block it lacks', () => {
+  test('with a later Final certificate reports it, and requests the block if missing', () => {
     const seat = seatOf(rulesOf(3), { certificates: [finalOf(a)] });
     expect(kinds(seat.started)).toEqual(['finalized', 'wanted', 'repeat', 'wake']);
     const known = seatOf(rulesOf(3), { certificates: [finalOf(a)], blocks: [a] });
     expect(kinds(known.started)).toEqual(['finalized', 'repeat', 'wake']);
   });
 
-  test('refuses a root that is not certified, and rules that cannot work', () => {
+  test('rejects an uncertified root and invalid timing rules', () => {
     const bad = { root: a, finalCertificate: { ...finalOf(a), epoch: 1 } };
     expect(() => seatOf(rulesOf(0), bad)).toThrow('does not certify');
     expect(() => seatOf({ ...rulesOf(0), standstillMs: 1_000 })).toThrow('standstill');
@@ -165,7 +165,7 @@ describe('a restart', () => {
 });
 
 describe('the state', () => {
-  /** Every input that the story below gave, with the state it was given to. */
+  /** Runs a fixed scenario and returns every input with the state that it was applied to. */
   const story = (): { readonly state: EngineState; readonly input: EngineInput }[] => {
     const told: { state: EngineState; input: EngineInput }[] = [];
     let state = busySeat().state();
@@ -189,7 +189,7 @@ describe('the state', () => {
     return told;
   };
 
-  test('is never disturbed: a step from an old state always says the same', () => {
+  test('is immutable: stepping an old state always gives the same result', () => {
     const told = story();
     const answers = told.map(({ state, input }) => step(state, input, rulesOf(0)));
     const again = [...told].reverse().map(({ state, input }) => step(state, input, rulesOf(0)));
@@ -214,7 +214,7 @@ describe('the state', () => {
     expect(seat.state()).toBe(before);
   });
 
-  test('stays bounded whatever two faulty seats of seven sign', () => {
+  test('stays bounded whatever two faulty seats out of seven sign', () => {
     const seat = seatOf(rulesOf(0, 7));
     for (let view = 1; view <= 300; view++)
       for (const voter of [5, 6])
@@ -233,7 +233,7 @@ describe('the state', () => {
     expect(views.size).toBe(open + 1);
     expect(votes).toBe(open * 2 * (2 + 2 + 1));
     expect(blocks.size).toBe(open * 2 + 1);
-    // And all of it is gone with the next final block beyond.
+    // All of it is discarded when a later block becomes final.
     seat.certify({ ...finalOf(blockOf(400), [0, 1, 2, 3, 4]) });
     expect(seat.state().views.size).toBe(1);
   });

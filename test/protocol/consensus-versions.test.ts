@@ -1,6 +1,6 @@
-// Goal: what makes the engine's memory cheap changes nothing of what it says: versions of a map are
-// maps, and where it looks for a parent from is where a search through all views would end.
-// Method: properties over random histories, against a plain map and a plain search.
+// Goal: the engine's optimizations do not change its behavior: versions of a map act like plain maps,
+// and the cached parent search finds the same block as a search through all views.
+// Method: test properties over random histories against a plain map and a plain search.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
@@ -25,7 +25,7 @@ import {
 } from '../simulation/engine/seat.ts';
 
 describe('versions of a map', () => {
-  test('are each the plain map that they would be, in whatever order they are read', () => {
+  test('each match a plain map, in whatever order they are read', () => {
     const move = fc.record({
       from: fc.nat(40),
       key: fc.nat(5),
@@ -55,7 +55,7 @@ describe('versions of a map', () => {
     );
   });
 
-  test('a long line of them is read at both ends', () => {
+  test('can be read at both ends of a long chain', () => {
     const versions = [new Versions<number, number>()];
     for (let key = 0; key < 20_000; key++) versions.push(versions.at(-1)!.with(key % 7, key));
     expect(versions[0]!.size).toBe(0);
@@ -64,7 +64,7 @@ describe('versions of a map', () => {
   });
 });
 
-/** The search that needs no memory: through all views, from the current one down. */
+/** The uncached search: through all views, from the current one down. */
 function searched(state: EngineState): string | null {
   for (let view = state.view - 1; view >= state.root.view; view--) {
     const notar = certificateOf(state, 'notar', view);
@@ -101,7 +101,7 @@ describe('the search for a parent', () => {
       kind === 'skip' ? skipOf(block.view) : kind === 'notar' ? notarOf(block) : finalOf(block);
     return { kind: 'certificate', now, certificate };
   };
-  /** How often the memory and the plain search agreed about a parent beyond skipped views. */
+  /** Compares the cached search with the plain one. Counts the parents found beyond skipped views. */
   const compare = (spoil: (state: EngineState) => EngineState): number => {
     let beyond = 0;
     fc.assert(
@@ -136,16 +136,16 @@ describe('the search for a parent', () => {
     return beyond;
   };
 
-  test('ends where a search through all views would', () => {
+  test('finds the same parent as a search through all views', () => {
     expect(compare((state) => state)).toBeGreaterThan(100);
   });
 
-  test('would not, if a view that got a block were still thought barren', () => {
+  test('fails if a view that got a block is still cached as empty', () => {
     expect(() => compare((state) => ({ ...state, barren: state.root.view + 1 }))).toThrow();
     expect(bearing(seatOf(rulesOf(null)).state(), 0).barren).toBe(1);
   });
 
-  test('gives a leader the Skips next to its view, and no more than a proposal names', () => {
+  test('gives a leader the most recent Skips, up to the limit of a proposal', () => {
     const seat = seatOf(rulesOf(0));
     for (let view = 1; view < 2_000; view++) seat.certify(skipOf(view));
     const told = only(seat.certify(skipOf(2_000)), 'lead');

@@ -1,6 +1,8 @@
-// Goal: a certificate proves that a quorum of distinct seats of this epoch and network said one
-// thing, and nothing else passes for one; leaders and quorums keep the theorems' arithmetic.
-// Method: laws over all sizes and random votes; each refusal by a certificate changed in one place.
+// Goal: a certificate proves that a quorum of distinct seats of this epoch and network cast the same
+// vote, and nothing else is accepted as one. Leaders and quorums satisfy the arithmetic of the
+// theorems.
+// Method: test laws over all sizes and random votes. Trigger each rejection with one change to a
+// certificate.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hex, utf8 } from '../../protocol/brand.ts';
@@ -65,7 +67,7 @@ const kind = fc.constantFrom(...kinds);
 const digest = fc.uint8Array({ minLength: 32, maxLength: 32 }) as fc.Arbitrary<Digest>;
 
 describe('seats', () => {
-  test('two quorums share an honest seat, and the honest alone make one', () => {
+  test('two quorums share an honest seat, and the honest seats alone form a quorum', () => {
     for (let n = 1; n <= seatCountMax; n++) {
       const [f, q] = [faultyMax(n), quorum(n)];
       expect(n >= 3 * f + 1 && n < 3 * f + 4).toBe(true);
@@ -76,7 +78,7 @@ describe('seats', () => {
     }
   });
 
-  test('2f is no quorum: two of them need not share an honest seat', () => {
+  test('2f seats are not a quorum, because two such sets need not share an honest seat', () => {
     for (let n = 4; n <= 100; n++)
       expect(2 * (2 * faultyMax(n)) - n).toBeLessThanOrEqual(faultyMax(n));
   });
@@ -87,7 +89,7 @@ describe('seats', () => {
       leaderOf({ network, leaderSeed: seed, epoch, view: round * seats + i, seats }),
     );
 
-  test('each round is a permutation of the seats, the same however it is asked for', () => {
+  test('each round of leaders is a permutation of the seats, regardless of query order', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 40 }), fc.nat(2 ** 40), (seats, round) => {
         const order = leaders(seats, round);
@@ -103,7 +105,7 @@ describe('seats', () => {
     );
   });
 
-  test('network, seed, epoch and round all matter', () => {
+  test('the leader order depends on network, seed, epoch and round', () => {
     const order = leaders(16, 1);
     expect(leaders(16, 2)).not.toEqual(order);
     expect(leaders(16, 1, block)).not.toEqual(order);
@@ -115,8 +117,8 @@ describe('seats', () => {
   });
 });
 
-describe('bytes', () => {
-  test('votes and certificates survive the wire', () => {
+describe('encoding', () => {
+  test('votes and certificates round-trip', () => {
     fc.assert(
       fc.property(
         kind,
@@ -133,7 +135,7 @@ describe('bytes', () => {
     );
   });
 
-  test('the largest certificate fits its limit exactly as the specification says', () => {
+  test('the largest certificate fits the size limit in the specification', () => {
     const seats = Array.from({ length: quorum(seatCountMax) }, (_, i) => seatCountMax - 1 - i);
     const largest: Certificate = {
       kind: 'notar',
@@ -153,7 +155,7 @@ describe('bytes', () => {
     expect(() => certificateCodec.encode(tooMany)).toThrow();
   });
 
-  test('no byte of a vote can be changed or dropped unnoticed', () => {
+  test('a vote with a flipped bit or a dropped byte is rejected', () => {
     const bytes = voteCodec.encode(vote(subjectOf('notar'), 2));
     const accepted = (changed: Uint8Array): boolean => {
       const read = tryDecode(voteCodec, changed);
@@ -169,13 +171,13 @@ describe('bytes', () => {
     expect(accepted(bytes.subarray(0, -1))).toBe(false);
   });
 
-  test('the body is epoch, view, seat and block; its 56 bytes tell all of them apart', () => {
+  test("a vote's body is epoch, view, seat and block, in 56 bytes", () => {
     const body = voteBody({ epoch: 1, view: 2, block }, 3);
     const number = (value: number): string => value.toString(16).padStart(16, '0');
     expect(hex(body)).toBe(number(1) + number(2) + number(3) + hex(block));
   });
 
-  test('a certificate is named by all its bytes', () => {
+  test("a certificate's id also depends on its signers", () => {
     const one = certificateId(certificate(subjectOf('skip'), [0, 1, 2, 3, 4]));
     const two = certificateId(certificate(subjectOf('skip'), [0, 1, 2, 3, 5]));
     expect(hex(one)).not.toBe(hex(two));
@@ -188,12 +190,12 @@ describe('a certificate', () => {
   const check = (changed: Partial<Certificate>): string | null =>
     checkCertificate({ ...good, ...changed }, rules);
 
-  test('of a quorum is good, whatever its kind', () => {
+  test('signed by a quorum is valid, for every kind', () => {
     for (const each of kinds)
       expect(checkCertificate(certificate(subjectOf(each), [0, 1, 2, 3, 4]), rules)).toBeNull();
   });
 
-  test('is refused for what is wrong with it', () => {
+  test('is rejected with the code that matches its defect', () => {
     const of = (seats: number[], subject = subjectOf('notar')) => certificate(subject, seats);
     expect(check({ epoch: 4 })).toBe('CERTIFICATE_EPOCH');
     expect(check({ block: zeroDigest })).toBe('CERTIFICATE_SUBJECT');
@@ -217,14 +219,14 @@ describe('a certificate', () => {
     expect(check({ signatures: [...good.signatures].reverse() })).toBe('CERTIFICATE_SIGNATURE');
   });
 
-  test('of another network or epoch proves nothing here', () => {
+  test('from another network or epoch is rejected', () => {
     expect(checkCertificate(good, { ...rules, network: block })).toBe('CERTIFICATE_SIGNATURE');
     expect(checkCertificate({ ...good, epoch: 4 }, { ...rules, epoch: 4 })).toBe(
       'CERTIFICATE_SIGNATURE',
     );
   });
 
-  test('with any one signature forged is refused, unless that vote was verified before', () => {
+  test('is rejected if any signature is forged, even when verified votes are skipped', () => {
     good.signatures.forEach((_, place) => {
       const signatures = good.signatures.map((bytes, i) =>
         i === place ? new Uint8Array(64) : bytes,
@@ -241,7 +243,7 @@ describe('a certificate', () => {
     });
   });
 
-  test('of real Ed25519 signatures is good, and forged ones are not', () => {
+  test('with real Ed25519 signatures is valid, and altered copies are not', () => {
     const keys = [0, 1, 2, 3].map((seat) => portableKeys(sha256(utf8(`seat ${seat}`))));
     const subject = subjectOf('final');
     const seats = [0, 1, 3];
@@ -263,7 +265,7 @@ describe('a certificate', () => {
 describe('the tally', () => {
   const add = (tally: Tally, next: Vote): Tally => (room(tally, next) ? count(tally, next) : tally);
 
-  test('reaches a quorum once, in whatever order and however often votes come', () => {
+  test('reaches a quorum once, regardless of vote order and duplicates', () => {
     const ballot = fc.tuple(fc.nat(6), kind, fc.constantFrom(block, network));
     fc.assert(
       fc.property(fc.array(ballot, { maxLength: 60 }), (ballots) => {
@@ -288,13 +290,13 @@ describe('the tally', () => {
     );
   });
 
-  test('makes the certificate of the lowest seats', () => {
+  test('builds the certificate from the lowest seats', () => {
     let tally = emptyTally;
     for (const seat of [6, 4, 5, 1, 0, 3]) tally = add(tally, vote(subjectOf('skip'), seat));
     expect(certify(tally, subjectOf('skip'), 7)?.seats).toEqual([0, 1, 3, 4, 5]);
   });
 
-  test('keeps two votes of a kind and seat, and knows those it has verified', () => {
+  test('keeps two votes per kind and seat, and recognizes votes that it has verified', () => {
     const ids = ['a', 'b', 'c'].map((name) => sha256(utf8(name)));
     const votes = ids.map((id) => vote(subjectOf('notar', 9, id), 1));
     let tally = emptyTally;
@@ -304,7 +306,7 @@ describe('the tally', () => {
     expect(room(tally, vote(subjectOf('skip'), 1))).toBe(true);
   });
 
-  test('leaves the old tally as it was', () => {
+  test('is not mutated by updates', () => {
     const before = count(emptyTally, vote(subjectOf('notar'), 1));
     accuse(keep(count(before, vote(subjectOf('notar'), 2)), certificate(subjectOf('skip'), [])), 1);
     expect(before.votes.notar.size).toBe(1);
@@ -320,7 +322,7 @@ describe('evidence', () => {
   const said = (which: VoteKind, id: Digest = a, seat = 1, view = 9): Vote =>
     vote(subjectOf(which, view, id), seat);
 
-  test('is two Notar, two Final, or Final beside Skip; nothing else', () => {
+  test('is two Notar votes, two Final votes, or Final and Skip, and nothing else', () => {
     const votes = [
       said('notar', a),
       said('notar', b),
@@ -341,14 +343,14 @@ describe('evidence', () => {
     expect(exclude(said('notar', a), { ...said('notar', b), epoch: 4 })).toBe(false);
   });
 
-  test('is told once a seat', () => {
+  test('is reported once per seat', () => {
     const tally = count(emptyTally, said('final'));
     expect(contradiction(tally, said('skip'))).toEqual(said('final'));
     expect(contradiction(tally, said('notar', b))).toBeNull();
     expect(contradiction(accuse(tally, 1), said('skip'))).toBeNull();
   });
 
-  test('convicts only the seat that signed both', () => {
+  test('is valid only against the seat that signed both votes', () => {
     const [first, second] = [said('final'), said('skip')];
     const forged = { ...second, signature: new Uint8Array(64) };
     expect(checkEquivocation({ first, second }, rules)).toBeNull();

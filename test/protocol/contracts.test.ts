@@ -1,6 +1,7 @@
-// Goal: whatever contracts a network names, no token is made, lost or owed, and nothing else decides.
-// Method: one suite of laws for all contracts; `none` and `fees` keep every law, and for each law
-// there is a contract that breaks it and is told.
+// Goal: whichever contracts a network uses, no token is created, lost or owed, and nothing else affects
+// the outcome.
+// Method: run one suite of laws on all contracts. `none` and `fees` satisfy every law, and for each law
+// the suite detects a contract that breaks it.
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -22,7 +23,7 @@ const anyFuelItem = fc.oneof(
   fc.bigInt({ min: 1n, max: fuelCallMax }),
   fc.constantFrom(1n, fuelUnit - 1n, fuelUnit, fuelCallMax),
 );
-/** Fuel that a lane may claim: any part of a limit, and the limit. */
+/** The fuel that a lane may claim, in thousandths of its limit, including the limit itself. */
 const anyShare = fc.oneof(fc.nat(1_000), fc.constantFrom(0, 1, 1_000));
 const anyTerms: fc.Arbitrary<JobTerms> = fc.record({
   items: fc.integer({ min: 1, max: 1_048_576 }),
@@ -35,8 +36,8 @@ const outcomes = fc.constantFrom('settled', 'failed', 'expired', 'voided') as fc
 >;
 
 /**
- * A job of a few seats whose items are split into lanes, each of which claims fuel within the limits
- * of its items, and pays each seat at most once.
+ * A job with a few seats and its items split into lanes. Each lane claims fuel within the limits of its
+ * items and pays each seat at most once.
  */
 const possible = fc
   .record({
@@ -60,7 +61,7 @@ const possible = fc
     return { terms: { items, fuelItem, fee, seats }, outcome, work, everything: byAll(limits) };
   });
 
-/** Any end at all, also one that no ledger could report. */
+/** An arbitrary job end, including ends that no ledger could report. */
 const anyEnd: fc.Arbitrary<JobEnd> = fc.record({
   outcome: outcomes,
   fee: tokens,
@@ -92,7 +93,7 @@ const laws: Readonly<Record<string, Law>> = {
     const escrow = contracts.escrow(terms);
     for (const done of [work, everything]) {
       const end = { outcome, fee: terms.fee, work: done };
-      // Were more held, nobody would get more.
+      // A larger escrow would not increase any payment.
       expect(contracts.settle({ ...end, escrow }).payments).toEqual(
         contracts.settle({ ...end, escrow: escrow + 2n ** 100n }).payments,
       );
@@ -104,7 +105,7 @@ const laws: Readonly<Record<string, Law>> = {
       fc.pre(work.length > 0);
       const at = place % work.length;
       const paid = (done: JobEnd['work']): bigint => {
-        // Enough is held for whatever is claimed here.
+        // The escrow covers anything that is claimed here.
         const escrow = contracts.escrow(terms) + 2n ** 150n;
         const end = { outcome, fee: terms.fee, escrow, work: done };
         const own = contracts.settle(end).payments.filter(({ seat }) => seat === work[at]!.seat);
@@ -165,7 +166,7 @@ const laws: Readonly<Record<string, Law>> = {
   ),
 };
 
-/** The laws that contracts break. */
+/** Returns the names of the laws that `contracts` breaks. */
 function broken(contracts: Required<Contracts>): string[] {
   return Object.entries(laws)
     .filter(([, property]) => fc.check(property(contracts), { numRuns: 60, seed: 7 }).failed)
@@ -177,13 +178,13 @@ describe.each([none, fees])('$name', (contracts) => {
     fc.assert(property(contracts));
   });
 
-  test('is one that a genesis may name', () => {
+  test('can be named in a genesis', () => {
     expect(contractNames).toContain(contracts.name);
   });
 });
 
-test('fees pays each execution by its fuel, rounded down, and gives the rest back', () => {
-  // 13 tokens and a half for each seat at most, rounded up.
+test('fees pays each execution by its fuel, rounded down, and refunds the rest', () => {
+  // At most 13.5 tokens for each seat, rounded up.
   const terms = { items: 10, fuelItem: 450_000n, fee: 3n, seats: 4 };
   expect(fees.escrow(terms)).toBe(56n);
   const work = [
@@ -201,7 +202,7 @@ test('fees pays each execution by its fuel, rounded down, and gives the rest bac
     ],
     refund: 44n,
   });
-  // Who offers nothing deposits all the same, as if he offered 1, and has it back.
+  // A submitter who offers no fee still deposits as if the fee were 1, and gets the deposit back.
   expect(fees.escrow({ ...terms, fee: 0n })).toBe(fees.escrow({ ...terms, fee: 1n }));
   expect(fees.settle({ outcome: 'settled', fee: 0n, escrow: 20n, work })).toMatchObject({
     refund: 20n,
@@ -212,7 +213,7 @@ test('fees pays each execution by its fuel, rounded down, and gives the rest bac
   });
 });
 
-test('a contract of three members has the prices and bonds that its genesis names', () => {
+test('a contract with only the three required members takes its pricing from the genesis', () => {
   const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0, version: 2 });
   const three = { name: 'own', escrow: fees.escrow, settle: fees.settle };
   expect(leastFee({ genesis, contracts: three }, 1_024)).toBe(4n);
@@ -288,7 +289,7 @@ const twins: readonly (readonly [string, Partial<Contracts>])[] = [
   ],
 ];
 
-test.each(twins)('a contract that breaks "%s" is told', (name, change) => {
+test.each(twins)('a contract that breaks "%s" is detected', (name, change) => {
   expect(broken({ ...fees, ...change })).toContain(name);
   expect(broken(fees)).toEqual([]);
 });

@@ -1,5 +1,5 @@
-// Goal: a VRF output is unique although its proof is not, so nobody may hash a proof (K14).
-// Method: a prover who knows the secret bends Gamma by torsion until the challenge forgives it.
+// Goal: a VRF output is unique although its proof is not, so a proof must never be hashed (K14).
+// Method: a prover who knows the secret adds torsion to Gamma until the challenge cancels it.
 import { ed25519 } from '@noble/curves/ed25519.js';
 import { expect, test } from 'vitest';
 import { concatBytes, hex, utf8 } from '../../protocol/brand.ts';
@@ -12,7 +12,7 @@ import {
 } from '../../protocol/crypto/point.ts';
 import { vrfProve, vrfVerify } from '../../protocol/crypto/vrf.ts';
 
-test('proofs with torsion in Gamma verify now and then, and always to the same output', () => {
+test('proofs with torsion in Gamma sometimes verify, and always to the same output', () => {
   const secretKey = new Uint8Array(32).fill(5);
   const alpha = utf8('input');
   const { scalar, pointBytes: key } = ed25519.utils.getExtendedPublicKey(secretKey);

@@ -1,6 +1,6 @@
 // Goal: hashes, keys, signatures, VRF proofs and streams follow spec/protocol/crypto.md.
-// Method: laws over random inputs, the examples of the RFCs, and a second computation by the
-// host's own library; each check has a twin that must fail.
+// Method: test laws over random inputs and the RFC examples, and recompute results with the host's own
+// library. Each check has a control that must fail.
 import { createHash, createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
@@ -37,7 +37,7 @@ function flipped(input: Uint8Array, bit: number): Uint8Array {
 }
 
 describe('hash', () => {
-  test('is SHA-256 of the tag and of each part behind its length', () => {
+  test('is SHA-256 of the tag and the length-prefixed parts', () => {
     const number = '0001000000000002';
     const expected = host(
       concatBytes(
@@ -51,19 +51,19 @@ describe('hash', () => {
     expect(hex(hash('job', bytes('abcd'), 'x', 2 ** 48 + 2))).toBe(expected);
   });
 
-  test('keeps domains and the borders of parts apart', () => {
+  test('separates domains and part boundaries', () => {
     expect(hash('job', 'ab', 'c')).not.toEqual(hash('job', 'a', 'bc'));
     expect(hash('job', 'abc')).not.toEqual(hash('header', 'abc'));
     expect(hash('job', 'abc')).not.toEqual(hash('job', 'abc', ''));
   });
 
-  test('refuses a backend that does not know SHA-256, and numbers that are not exact', () => {
+  test('rejects an incorrect SHA-256 backend, and negative or unsafe integers', () => {
     expect(() => installSha256((input) => sha256(flipped(input, 0)))).toThrow(AssertionError);
     expect(() => hash('job', 2 ** 53)).toThrow(AssertionError);
     expect(() => hash('job', -1)).toThrow(AssertionError);
   });
 
-  test('HMAC answers RFC 4231 test case 2', () => {
+  test('HMAC matches RFC 4231 test case 2', () => {
     expect(hex(hmacSha256(utf8('Jefe'), utf8('what do ya want for nothing?')))).toBe(
       '5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843',
     );
@@ -71,7 +71,7 @@ describe('hash', () => {
 });
 
 describe('keys of a seat', () => {
-  test('come from three secrets that the host derives alike', () => {
+  test("come from three secrets that match the host's HMAC", () => {
     fc.assert(
       fc.property(digest, (seed) => {
         const derived = Object.entries(seatSecrets(seed)).map(([name, value]) => [
@@ -99,7 +99,7 @@ describe('keys of a seat', () => {
     expect(one.keyedHash(utf8('m'))).not.toEqual(one.keyedHash(utf8('n')));
   });
 
-  test('refuse a seed of another length', () => {
+  test('reject a seed of the wrong length', () => {
     expect(() => portableKeys(new Uint8Array(31))).toThrow(AssertionError);
   });
 });
@@ -138,14 +138,14 @@ describe('signatures', () => {
 
   test('have four examples of RFC 8032 section 7.1', () => expect(vectors).toHaveLength(4));
 
-  test.each(vectors)('answer RFC 8032 section 7.1: $sk', ({ sk, pk, message, signature }) => {
+  test.each(vectors)('match RFC 8032 section 7.1: $sk', ({ sk, pk, message, signature }) => {
     const { publicKey: own, sign } = signer(bytes(sk));
     expect(hex(own)).toBe(pk);
     expect(hex(sign(bytes(message)))).toBe(signature);
     expect(verifySignature(own, bytes(message), bytes(signature))).toBe(true);
   });
 
-  test('hold for what was signed and for nothing else', () => {
+  test('verify only for the signed message and key', () => {
     fc.assert(
       fc.property(digest, body, fc.nat(511), (secret, message, bit) => {
         const { publicKey, sign } = signer(secret);
@@ -161,7 +161,7 @@ describe('signatures', () => {
     );
   });
 
-  test('stay right when the key is used often enough to get a table', () => {
+  test('still verify correctly once a frequently used key gets a precomputed table', () => {
     const { publicKey, sign } = signer(new Uint8Array(32).fill(3));
     for (let use = 0; use < 20; use++) {
       const message = utf8(`message ${use}`);
@@ -170,7 +170,7 @@ describe('signatures', () => {
     }
   });
 
-  test('refuse other lengths without an exception', () => {
+  test('of the wrong length are rejected without throwing', () => {
     const { publicKey, sign } = signer(new Uint8Array(32).fill(3));
     const signature = sign(utf8('m'));
     const longer = concatBytes(signature, bytes('00'));
@@ -188,7 +188,7 @@ describe('public keys', () => {
   const encoding = (y: bigint, sign = 0n): Uint8Array =>
     bytes((y | (sign << 255n)).toString(16).padStart(64, '0')).reverse();
 
-  test('are valid on the base point, and invalid as identity and small order', () => {
+  test('are valid for the base point, and invalid for the identity and small-order points', () => {
     expect(validPublicKey(Curve.BASE.toBytes())).toBe(true);
     expect(validPublicKey(encoding(1n))).toBe(false);
     expect(validPublicKey(encoding(p - 1n))).toBe(false);
@@ -224,7 +224,7 @@ describe('VRF', () => {
 
   test('has the three examples of RFC 9381', () => expect(vectors).toHaveLength(3));
 
-  test.each(vectors)('answers RFC 9381 appendix B.3, alpha "$alpha"', (vector) => {
+  test.each(vectors)('matches RFC 9381 appendix B.3, alpha "$alpha"', (vector) => {
     const { proof, output } = vrfProve(bytes(vector.sk), bytes(vector.alpha));
     expect(hex(proof)).toBe(vector.pi);
     expect(hex(output)).toBe(vector.beta);
@@ -250,7 +250,7 @@ describe('VRF', () => {
     );
   });
 
-  test('refuses other lengths, s >= L, and keys that may not be registered', () => {
+  test('rejects wrong lengths, s >= L, and keys that cannot be registered', () => {
     const { vrfPublicKey, vrfProve: prove } = portableKeys(new Uint8Array(32));
     const { proof } = prove(utf8('a'));
     const s = BigInt(`0x${hex(proof.slice(48).reverse())}`);
@@ -288,7 +288,7 @@ describe('stream', () => {
         .readUInt32BE((index & 7) * 4);
     });
 
-  test('gives the words that the host computes', () => {
+  test("yields the same words as the host's SHA-256", () => {
     fc.assert(
       fc.property(digest, (seed) => {
         const { below } = stream(seed);
@@ -297,7 +297,7 @@ describe('stream', () => {
     );
   });
 
-  test('skips the words that would make some integers likelier', () => {
+  test('skips the words that would bias the result', () => {
     fc.assert(
       fc.property(digest, fc.integer({ min: 1, max: 2 ** 32 }), (seed, n) => {
         const { below } = stream(seed);
@@ -310,8 +310,8 @@ describe('stream', () => {
     );
   });
 
-  test('skips the least of the words that must be skipped', () => {
-    // A word w above 2^31 is the limit of draws below w: 2^32 mod w is then 2^32 - w.
+  test('skips the smallest word that must be skipped', () => {
+    // For w above 2^31, 2^32 mod w is 2^32 - w, so w itself is the limit for draws below w.
     const seeds = Array.from({ length: 20 }, (_, index) => hash('noise', index));
     const high = seeds.filter((seed) => words(seed, 1)[0]! > 2 ** 31);
     expect(high.length).toBeGreaterThan(3);
@@ -322,7 +322,7 @@ describe('stream', () => {
     }
   });
 
-  test('refuses empty, broken and too large ranges, and seeds that are no digests', () => {
+  test('rejects empty, non-integer and oversized ranges, and seeds that are not digests', () => {
     const { below, shuffled } = stream(new Uint8Array(32));
     for (const n of [0, -1, 1.5, 2 ** 32 + 1, Number.NaN])
       expect(() => below(n), `${n}`).toThrow(AssertionError);
@@ -330,7 +330,7 @@ describe('stream', () => {
     expect(() => stream(new Uint8Array(31))).toThrow(AssertionError);
   });
 
-  test('shuffles: every integer once, the same from the same seed', () => {
+  test('shuffles into a permutation that depends only on the seed', () => {
     fc.assert(
       fc.property(digest, fc.nat(200), (seed, n) => {
         const shuffled = stream(seed).shuffled(n);
@@ -347,14 +347,14 @@ describe('stream', () => {
       const key = shuffled(3).join('');
       counts.set(key, (counts.get(key) ?? 0) + 1);
     }
-    // A fixed seed: 1 000 each, standard deviation 29.
+    // With this fixed seed: 1,000 expected for each, standard deviation 29.
     expect(counts.size).toBe(6);
     for (const count of counts.values()) expect(Math.abs(count - 1_000)).toBeLessThan(120);
   });
 });
 
 describe('recent', () => {
-  test('forgets what was used longest ago, and no more than it must', () => {
+  test('evicts only the least recently used entry', () => {
     const memory = recent<number>(2);
     memory.set('a', 1);
     memory.set('b', 2);

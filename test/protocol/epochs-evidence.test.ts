@@ -1,5 +1,6 @@
-// Goal: no two messages that an honest seat may sign cost it its bond.
-// Method: true evidence with one field changed and signed again is refused; then the true one is taken.
+// Goal: no pair of messages that an honest seat may sign can cost it its bond.
+// Method: valid evidence with one field changed and re-signed is rejected. The original is then
+// accepted.
 import { expect, test } from 'vitest';
 import type { ActionOf } from '../../protocol/account/transaction.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -19,7 +20,7 @@ function accuse(
   return order(world, acts(world, 60, { kind: 'accuse', about, first, second }));
 }
 
-test('commits for two lanes, jobs or draws are no evidence', () => {
+test('commits for different lanes, jobs or draws are not evidence', () => {
   const world = changing(5);
   world.block([{ kind: 'job', signed: world.job(smallProgram, { slowItemMs: 10_000 }) }]);
   world.block();
@@ -34,7 +35,7 @@ test('commits for two lanes, jobs or draws are no evidence', () => {
   expect(beside({})).toEqual([]);
 });
 
-test('proposals for two networks, epochs or views are no evidence', () => {
+test('proposals for different networks, epochs or views are not evidence', () => {
   const world = changing(5);
   const own = { ...world.tip.header, view: 3, proposer: 4 };
   const proposal = (change: Partial<Header>): Uint8Array => {

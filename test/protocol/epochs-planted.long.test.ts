@@ -1,6 +1,6 @@
-// Goal: the leader seed of an epoch, the closing block without jobs, the floor of four seats and the
-// checks of a handover are each needed. The other rules: test/simulation/epochs.long.test.ts.
-// Method: seeded laws on bare ledgers hold for the real code, and name each bug that is planted in it.
+// Goal: each of these is necessary: an epoch's leader seed, the closing block without jobs, the minimum
+// of four seats, and the handover checks. For other rules, see test/simulation/epochs.long.test.ts.
+// Method: seeded laws on bare ledgers hold for the real code and catch each planted bug.
 import { describe, expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { hex } from '../../protocol/brand.ts';
@@ -35,10 +35,10 @@ const forAllSeeds =
     for (const seed of seeds) law(seed, code);
   };
 
-describe('where an epoch ends', () => {
+describe('the end of an epoch', () => {
   const real = { applyBlock, draftBlock, rulesOnParent };
 
-  /** A job is offered to every block, while seats come and go. */
+  /** Offers a job to every block while the seats change. */
   function boundaries(seed: number, code: typeof real): void {
     const { below } = chance(seed, 'boundaries');
     const world = changing(4 + below(4), seed, 2);
@@ -102,7 +102,7 @@ describe('where an epoch ends', () => {
   });
 });
 
-describe('whoever joins, leaves, is convicted or falls silent', () => {
+describe('with seats that join, leave, are slashed or go silent', () => {
   const law = 'four seats stay';
 
   function churn(seed: number, change: typeof changeMembers): void {
@@ -169,7 +169,7 @@ describe('handovers', () => {
       expect(typeof followed(...handovers), law).toBe('string');
   }
 
-  test('that are forged are refused', forAllSeeds(forgeries, followHandovers));
+  test('that are forged are rejected', forAllSeeds(forgeries, followHandovers));
 
   test.each([
     ['a quorum signs', 'unsigned !== null'],

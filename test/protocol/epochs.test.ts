@@ -1,6 +1,7 @@
-// Goal: seats change as their owners say and in no other way, bonds are neither lost nor made, and
-// whoever signs what excludes each other pays for it.
-// Method: whole ledgers over many epochs, with random wishes of owners, against laws; then each refusal.
+// Goal: seats change only as their owners request, bonds are neither lost nor created, and a seat that
+// signs conflicting messages is slashed.
+// Method: run complete ledgers over many epochs with random owner requests and check laws. Then test
+// each rejection.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { publicSeat } from '../../protocol/account/seat.ts';
@@ -66,7 +67,7 @@ function tokensOf(world: LedgerWorld): bigint {
 }
 
 describe('a seat', () => {
-  test('has its vote in the epoch after the next one, and its bond back two epochs after it left', () => {
+  test('votes from the epoch after next, and gets its bond back two epochs after leaving', () => {
     const world = changing(4, 3, 2);
     expect(order(world, acts(world, 7, join(world, 7, 500n)))).toEqual([]);
     const start = cursorOf(world).tokens(keyOf(world, 7));
@@ -86,7 +87,7 @@ describe('a seat', () => {
     expect(cursorOf(world).tokens(keyOf(world, 7))).toBe(start + 499n);
   });
 
-  test('that waits to join can take that back, and has its bond at once', () => {
+  test('that is waiting to join can withdraw and get its bond back at once', () => {
     const world = changing(4, 3, 2);
     order(world, acts(world, 7, join(world, 7, 500n)));
     expect(order(world, acts(world, 8, { kind: 'leave', key: keyOf(world, 7) }))).toEqual([
@@ -97,7 +98,7 @@ describe('a seat', () => {
     expect(cursorOf(world).changes()).toEqual([]);
   });
 
-  test('that is sold does nothing more that its former owner wanted', () => {
+  test('that is sold drops the pending requests of its former owner', () => {
     const world = changing();
     const key = keyOf(world, 1);
     order(world, acts(world, 1, rekey(world, 1, 8)));
@@ -107,7 +108,7 @@ describe('a seat', () => {
     expect(seated(world)).toEqual([0, 1, 2, 3]);
   });
 
-  test('has other keys when its owner says so, and another owner', () => {
+  test('can get a new owner, who alone can change its keys', () => {
     const world = changing();
     const key = keyOf(world, 1);
     order(world, acts(world, 1, { kind: 'entrust', key, to: keyOf(world, 50) }));
@@ -120,7 +121,7 @@ describe('a seat', () => {
     expect(hex(seats)).toBe(hex(next));
   });
 
-  test('that is silent gives its place to a newcomer; without one it stays', () => {
+  test('that is silent is replaced by a newcomer, and stays if there is none', () => {
     const world = changing(4, 3, 2);
     const mute = (): void => {
       const before = epochOf(world);
@@ -138,7 +139,7 @@ describe('a seat', () => {
     expect(seated(world)).toEqual([0, 1, 9, 3]);
   });
 
-  test.each([1, 2])('that has new keys every %i epochs keeps no newcomer out', (every) => {
+  test.each([1, 2])('that changes keys every %i epochs does not block newcomers', (every) => {
     const world = changing();
     for (let [epoch, key] = [0, 2]; epoch < 6; epoch++) {
       if (epoch % every === 0) {
@@ -169,20 +170,20 @@ describe('a seat', () => {
     block(acts(world, 10, join(world, 10)));
     mute();
     expect(seated(world)).toEqual([0, 1, 8, 3]);
-    // Newcomers wait until the new keys have been heard, and then for each other.
+    // Newcomers wait until the new keys have been seen in use, and then join one after another.
     for (let epoch = 0; epoch < 6 && seated(world).length < 6; epoch++) nextEpoch(world);
     expect(seated(world)).toEqual([0, 1, 8, 3, 9, 10]);
   });
 });
 
-describe('whatever owners ask for', () => {
+describe('with any requests from owners', () => {
   const wish = fc.record({
     who: fc.nat({ max: 12 }),
     what: fc.constantFrom('join', 'join', 'leave', 'rekey', 'entrust'),
     other: fc.nat({ max: 24 }),
     bond: fc.bigInt(50n, 400n),
   });
-  test('no token is made or lost but for prices, and few seats change at a time', () => {
+  test('tokens are conserved except for prices, and few seats change at a time', () => {
     fc.assert(
       fc.property(fc.array(fc.array(wish, { maxLength: 4 }), { maxLength: 8 }), (epochs) => {
         const world = changing(5, 3, 2);
@@ -213,7 +214,7 @@ describe('whatever owners ask for', () => {
     );
   }, 120_000);
 
-  test('of many the highest bonds come first, and the others wait', () => {
+  test('the highest bonds join first, and the others wait', () => {
     const member = (index: number, bond: bigint): Member => {
       const key = hash('dev', 'member', index);
       return {
@@ -233,7 +234,7 @@ describe('whatever owners ask for', () => {
     const standsUntil = 19;
     const joined = [changes[1]!, changes[3]!].map(({ member: one }) => ({ ...one, standsUntil }));
     expect(members.slice(20)).toEqual(joined);
-    // Who falls silent later gives way to them, and nobody else does.
+    // Seats that go silent later give up their places to them. No other seats do.
     const later = changeMembers(members, [], ({ bond }) => bond === 1n, 12);
     expect(later.members.length).toBe(20);
     expect(changeMembers(members, [], ({ bond }) => bond === 1n, 20).members.length).toBe(22);
@@ -241,7 +242,7 @@ describe('whatever owners ask for', () => {
   });
 });
 
-test('no more seats than those that are heard can carry: newcomers and leavers wait', () => {
+test('joins and leaves wait if the active seats would not make a quorum', () => {
   const member = (index: number, missedViews: number): Member => {
     const key = hash('dev', 'member', index);
     const seat = { publicKey: key, vrfPublicKey: key, possession: key };
@@ -255,7 +256,7 @@ test('no more seats than those that are heard can carry: newcomers and leavers w
       () => false,
       9,
     ).members.length;
-  // Five have a quorum of four, six one of five.
+  // Five seats have a quorum of four, and six have a quorum of five.
   expect(countAfter([0, 0, 0, 0], newcomer)).toBe(5);
   expect(countAfter([0, 0, 0, 0, 1], newcomer)).toBe(5);
   expect(countAfter([0, 0, 0, 0, 0], newcomer)).toBe(6);
@@ -263,12 +264,12 @@ test('no more seats than those that are heard can carry: newcomers and leavers w
     const first = { kind, key: member(0, 0).seat.publicKey };
     expect(countAfter([0, 0, 0, 0, 0, 1, 1], first)).toBe(7);
     expect(countAfter([0, 0, 0, 0, 0, 0, 1], first)).toBe(6);
-    // One that is not heard itself takes nothing away.
+    // Removing a seat that is itself silent costs no votes.
     expect(countAfter([1, 0, 0, 0, 0, 0, 1], first)).toBe(6);
   }
 });
 
-test('a seat that had the number of another one before cannot speak in its name', () => {
+test('a validator cannot sign for a seat number that it held in an earlier epoch', () => {
   const world = changing(5);
   order(world, acts(world, 2, { kind: 'leave', key: keyOf(world, 2) }));
   nextEpoch(world);
@@ -299,8 +300,8 @@ test('a seat that had the number of another one before cannot speak in its name'
   expect(hear(honest)).toBe(1);
 });
 
-describe('refused is', () => {
-  test('what is not theirs, costs too little, or comes with keys that are taken', () => {
+describe('the ledger rejects', () => {
+  test('changes by non-owners, bonds that are too low, and keys that are in use', () => {
     const world = changing();
     const code = (who: number, action: Action) => order(world, acts(world, who, action))[0];
     expect(code(7, join(world, 7, 99n))).toBe('SEAT_BOND_TOO_LOW');
@@ -320,7 +321,7 @@ describe('refused is', () => {
     ]);
   });
 
-  test('a key that its holder has offered to another owner, or with another VRF key', () => {
+  test('a key offered to a different owner, or paired with a different VRF key', () => {
     const world = changing();
     const code = (who: number, action: Action) => order(world, acts(world, who, action))[0];
     const seen = join(world, 7);
@@ -331,7 +332,7 @@ describe('refused is', () => {
     expect(order(world, acts(world, 7, seen))).toEqual([]);
   });
 
-  test('a newcomer where too many wait, unless it stakes more than one of them', () => {
+  test('a newcomer when the queue is full, unless it outbids a waiting one', () => {
     const world = changing(4, 3, 2);
     for (let at = 0; at < joinCountMax; at += 16) {
       const some = Array.from({ length: 16 }, (_, one) => 10 + at + one);
@@ -341,12 +342,12 @@ describe('refused is', () => {
     }
     expect(order(world, acts(world, 90, join(world, 90, 200n)))).toEqual(['SEATS_FULL']);
     expect(order(world, acts(world, 90, join(world, 90, 201n)))).toEqual([]);
-    // The last of the others has its bond back.
+    // The last of the other newcomers gets its bond back.
     expect(cursorOf(world).tokens(keyOf(world, 9 + joinCountMax))).toBe(funds - 1n);
     expect(cursorOf(world).changes().length).toBe(joinCountMax);
   });
 
-  test('a job that would close the epoch, and anything above its end', () => {
+  test('a job in the block that closes the epoch, but lets earlier jobs finish', () => {
     const world = changing();
     const job = { kind: 'job', signed: world.job(smallProgram) } as const;
     expect(world.block([job], { stepMs: 4_000 })).toEqual([]);
@@ -354,7 +355,7 @@ describe('refused is', () => {
     const late = { kind: 'job', signed: world.job(smallProgram) } as const;
     expect(world.block([late], { stepMs: 4_000 })[0]?.code).toBe('BLOCK_ENDS_EPOCH');
     expect(isClosed(world.tip)).toBe(true);
-    // The job that was drawn before goes on with its seats.
+    // The job that was drawn earlier continues with its seats.
     const id = jobId(job.signed.job);
     for (let block = 0; world.record(id)!.ended === null; block++) {
       expect(block).toBeLessThan(60);
@@ -363,7 +364,7 @@ describe('refused is', () => {
     expect(world.record(id)!.state).toBe('settled');
   });
 
-  test('a block above the end that orders something or is of no epoch that can follow', () => {
+  test("a block after the epoch's end that changes the state or skips an epoch", () => {
     const world = changing();
     while (!isClosed(world.tip)) world.block();
     const { tip, rules } = world;
@@ -382,7 +383,7 @@ describe('refused is', () => {
   });
 });
 
-test('a statement that no known seat has signed is ignored, and rejected where seats never change', () => {
+test('a statement from an unknown signer is ignored, or rejected if seats are fixed', () => {
   const verdicts = [changing(), hiddenWorld(4, 3)].map((world) => {
     world.block([{ kind: 'job', signed: world.job(smallProgram) }]);
     world.block();
@@ -406,7 +407,7 @@ describe('evidence', () => {
     return { kind: 'accuse', about: 'votes', first: both[0]!, second: both[1]! };
   };
 
-  test('takes the bond and the seat, rewards who brought it, and counts once', () => {
+  test('slashes the bond, removes the seat, rewards the accuser, and counts once', () => {
     const world = changing(5);
     order(world, acts(world, 7, join(world, 7, 1_000n)));
     nextEpoch(world);
@@ -431,7 +432,7 @@ describe('evidence', () => {
     expect(order(world, acts(world, 61, own))).toEqual(['EVIDENCE_KNOWN']);
   });
 
-  test('cannot take a second bond: the key stays taken until it is too old', () => {
+  test('cannot slash a second bond, because the key is blocked until the evidence expires', () => {
     const world = changing(5);
     const accuse = () => order(world, acts(world, 60, votesOf(world, 4)));
     expect(accuse()).toEqual([]);
@@ -444,7 +445,7 @@ describe('evidence', () => {
     expect(accuse()).toHaveLength(1);
   });
 
-  test('follows a seat that has changed its keys, twice, and one that has left', () => {
+  test('still applies to a seat that has changed its keys twice', () => {
     const world = changing(5);
     order(world, acts(world, 7, join(world, 7, 1_000n)));
     nextEpoch(world);
@@ -457,13 +458,13 @@ describe('evidence', () => {
     const before = cursorOf(world).tokens(keyOf(world, 60));
     expect(order(world, acts(world, 60, accuse))).toEqual([]);
     expect(cursorOf(world).tokens(keyOf(world, 60))).toBe(before + 100n);
-    // Other keys do not save it now.
+    // Changing its keys again does not save the seat.
     order(world, acts(world, 7, rekey(world, 9, 10, 7)));
     for (let epoch = 0; epoch < 3; epoch++) nextEpoch(world);
     expect(seated(world)).toEqual([0, 1, 2, 3, 4]);
   });
 
-  test('of two commits counts while their job is open, however long ago its seats changed', () => {
+  test('of two commits is valid while their job is open, however many epochs have passed', () => {
     const world = changing(5);
     world.block([{ kind: 'job', signed: world.job(smallProgram, { slowItemMs: 10_000 }) }]);
     world.block();
@@ -478,7 +479,7 @@ describe('evidence', () => {
     expect(order(world, acts(world, 60, accuse))).toEqual([]);
   });
 
-  test('of two proposals or commits counts as well; of one message, or too late, nothing does', () => {
+  test('can be two proposals or two commits, but not one message twice or an old pair', () => {
     const world = changing(5, 3, 2);
     const sealed = [1, 2].map((timeMs) => {
       const header = { ...world.tip.header, view: 3, proposer: 4, timeMs };

@@ -1,6 +1,6 @@
-// Goal: a call of a program costs what the page says, and whatever the program does in it, it ends
-// in one of the named ways.
-// Method: calls of small hostile modules in this process; fuel by property and by hand.
+// Goal: a program call costs what the specification says, and always ends with one of the defined
+// outcomes, whatever the program does.
+// Method: call small hostile modules in this process. Check fuel with properties and manual counts.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { engine, validateModule } from '../../node/executor/engine.ts';
@@ -46,7 +46,7 @@ describe('calls', () => {
   const done = (value: Uint8Array) => expect.objectContaining({ ok: true, value });
   const loop = [...op.loopForever, ...op.unreachable];
 
-  test('a value is copied out, and nothing is allocated for nothing', () => {
+  test('the result is copied out, and empty arguments are not allocated', () => {
     const item = Uint8Array.of(1, 2, 3);
     expect(call(program(), parameters, item)).toEqual(done(item));
     const greedy = program({ anw_alloc: op.unreachable });
@@ -54,7 +54,7 @@ describe('calls', () => {
     expect(call(greedy, parameters, none)).toEqual(failed('trap'));
   });
 
-  test('lies about memory are bad values', () => {
+  test('out-of-range pointers and lengths are bad values', () => {
     const returning = (pointer: number, length: number) => {
       const result = op.i64((BigInt(pointer) << 32n) | BigInt(length));
       return call(program({ anw_map: result }), none, Uint8Array.of(1));
@@ -82,7 +82,7 @@ describe('calls', () => {
       );
   });
 
-  test('what ends a call early is told by its counters', () => {
+  test('the counters identify why a call ended early', () => {
     expect(call(program({ anw_map: op.unreachable }), none, none)).toEqual(failed('trap'));
     const outside = { raw: [{ id: 11, content: [1, 0, ...op.i32(65_536), 0x0b, 1, 9] }] };
     expect(call(program({}, [], outside), none, none)).toEqual(failed('trap'));
@@ -92,14 +92,14 @@ describe('calls', () => {
     expect(call(program({ anw_alloc: loop }), parameters)).toEqual(failed('out-of-fuel'));
   });
 
-  test('fuel that runs out with the last instruction is told before a bad value', () => {
+  test('running out of fuel on the last instruction takes precedence over a bad value', () => {
     const lie = program({ anw_alloc: op.i32(-1), anw_map: op.i64(-1n) });
     const limited = (name: string, given: Uint8Array[], fuel: bigint) =>
       callProgram(callable(lie), { name, arguments: given, valueBytesMax: 10, fuel });
     const begun = callFuel(0, 0);
     expect(limited('anw_map', [], begun)).toEqual(failed('bad-value'));
     expect(limited('anw_map', [], begun - 1n)).toEqual(failed('out-of-fuel'));
-    // Four additions, which nothing checks but the end.
+    // Four additions, after which fuel is checked only at the end of the call.
     const busy = [...op.i32(0), ...new Array(4).fill([0x41, 1, 0x6a]).flat(), 0x1a];
     const late = callable(program({ anw_map: [...busy, ...op.i64(-1n)] }));
     const end = { name: 'anw_map', arguments: [], valueBytesMax: 10 };
@@ -107,11 +107,11 @@ describe('calls', () => {
     expect(callProgram(late, { ...end, fuel: begun + 3n })).toEqual(failed('out-of-fuel'));
   });
 
-  test('a stack that is full too early is tried again in the code that a host has for that', () => {
+  test("a premature stack overflow is retried with the host's baseline code", () => {
     const itself = program({ anw_map: [...[0, 1, 2, 3].flatMap(op.get), ...op.call(2)] });
     const counted = new engine.Module(rewritten(itself));
     const code = rewritten(itself);
-    // `global.get depth; i32.const weight; i32.sub; local.tee`: the weight becomes nothing.
+    // In `global.get depth; i32.const weight; i32.sub; local.tee`, set the weight to zero.
     const at = code.findIndex((_, from) => code[from] === 0x41 && code[from + 2] === 0x6b);
     expect(code[at + 1]).toBeGreaterThan(8);
     code[at + 1] = 0;
@@ -127,7 +127,7 @@ describe('calls', () => {
     expect(mapped(greedy, wide)).toThrow(HostFailure);
     expect(mapped({ ...greedy, ...{ baseline } }, wide)()).toEqual(failed('too-deep'));
     expect(asked).toBe(1);
-    // Where the stack is not the matter, nobody asks for other code.
+    // Without a stack overflow, the baseline code is not requested.
     expect(mapped({ ...greedy, ...{ baseline } }, 20_000n)()).toEqual(failed('out-of-fuel'));
     expect(mapped({ module: counted, setupFuel: 0, ...{ baseline } }, wide)()).toEqual(
       failed('too-deep'),
@@ -135,8 +135,8 @@ describe('calls', () => {
     expect(asked).toBe(1);
   });
 
-  test('what the machine lacks, and what was not admitted, is not the program’s failure', () => {
-    // A stack that is far too small for the depth that a run may have.
+  test('a lack of host resources or an inadmissible module is not a program failure', () => {
+    // A stack that is far too small for the permitted depth.
     const deep = openProgram(
       program({ anw_map: [...[0, 1, 2, 3].flatMap(op.get), ...op.call(2)] }),
     );
@@ -164,7 +164,7 @@ describe('calls', () => {
     expect(told).toMatchObject({ class: 'host-oom' });
     for (const bytes of [Uint8Array.from(header), program({}, [], { memory: null })])
       expect(() => openProgram(bytes)).toThrow(HostFailure);
-    // Admitted by what it exports, refused by what it does: it changes a table.
+    // Its exports pass admission, but the rewriter rejects it because it modifies a table.
     const growing = program(
       { anw_map: [0xd0, 0x70, ...op.i32(1), 0xfc, 15, 0, 0x1a, ...op.i64(0n)] },
       [],
@@ -182,7 +182,7 @@ describe('calls', () => {
     );
   });
 
-  test('a count is eight bytes, or refused', () => {
+  test('a count is returned as eight bytes or rejected', () => {
     const item = { name: 'anw_item', params: [i32, i32, i64], results: [i64], body: op.i64(0n) };
     const counting = (number: bigint) => {
       const body = op.i64(number);
@@ -195,7 +195,7 @@ describe('calls', () => {
     expect(count(openProgram(program()), none, plenty)).toEqual(failed('bad-value'));
   });
 
-  test('a program checks and makes values, if it has what it takes', () => {
+  test('a program can check and sample values only if it has those exports', () => {
     const seed = Uint8Array.from({ length: 32 }, (_, at) => at);
     const first = [...op.get(0), 0xad, ...op.i64(32n), 0x86, ...op.i64(4n), 0x84];
     const rich = openProgram(
@@ -203,7 +203,7 @@ describe('calls', () => {
         { name: 'anw_sample', params: [i32], results: [i64], body: first },
         {
           ...{ name: 'anw_check', params: [...pointers, i32, i32, i32], results: [i32] },
-          // The first byte of the seed behind the item's, taken from the value's.
+          // Subtract the first bytes of the item and of the seed from that of the value.
           body: [0x20, 4, 0x2d, 0, 0, 0x20, 2, 0x2d, 0, 0, 0x6b, 0x20, 6, 0x2d, 0, 0, 0x6b],
         },
       ]),
@@ -236,7 +236,7 @@ describe('fuel', () => {
     );
   });
 
-  test('setup is charged by the byte of what each instance makes anew', () => {
+  test('setup is charged per byte that each instance initializes', () => {
     const setup = (...raw: { id: number; content: number[] }[]): number => {
       const admission = admitProgram(program({}, [], { raw }), real);
       if (admission.kind !== 'ok') throw new Error(admission.reason);
@@ -254,7 +254,7 @@ describe('fuel', () => {
     expect(pages).toMatchObject({ setupFuel: 243 + 600_000 });
   });
 
-  test('the guard grows with the fuel, in whole milliseconds, rounded up', () => {
+  test('the wall-clock guard grows with the fuel, rounded up to whole milliseconds', () => {
     expect(wallGuardMs(0n)).toBe(5_000);
     expect(wallGuardMs(1n)).toBe(5_001);
     expect(wallGuardMs(1_000_000n)).toBe(5_060);
@@ -262,7 +262,7 @@ describe('fuel', () => {
     expect(() => wallGuardMs(-1n)).toThrow();
   });
 
-  test('an item that the program makes has one limit, a fold of values one and one a combine', () => {
+  test('generating and mapping share one limit, and a fold has total and per-combine limits', () => {
     const made = openProgram(
       program({}, [
         { name: 'anw_count', params: [i32, i32], results: [i64], body: op.i64(1n) },
@@ -283,7 +283,7 @@ describe('fuel', () => {
     const folded = within(1_000_000n, 1_000_000n);
     if (!folded.ok) throw new Error(folded.reason);
     expect(within(1_000_000n, folded.fuel).ok).toBe(true);
-    // The second combine has what the first one left.
+    // The second combine gets the fuel that the first one left.
     const dearest = combine(made, values[0]!, values[2]!, 1_000_000n);
     if (!dearest.ok) throw new Error(dearest.reason);
     expect(folded.fuel).toBe(2n * dearest.fuel);

@@ -1,6 +1,6 @@
-// Goal: in a fold each combine has the limit of one or what those before it left, whichever is less,
-// and nobody can tell where the fold was broken off and taken up again.
-// Method: folds under any two limits against the same, value by value, in plain sums.
+// Goal: each combine in a fold gets the per-combine limit or the remaining fuel, whichever is less.
+// Interrupting and resuming a fold does not change its outcome.
+// Method: compare folds under arbitrary limits with a simple value-by-value computation.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { foldValues, type Step } from '../../protocol/execution/evaluate.ts';
@@ -10,7 +10,7 @@ import { reachEveryLine } from '../support/lines.ts';
 reachEveryLine('execution', linesBut(70, 98));
 
 describe('a fold', () => {
-  test('has one limit, wherever it is broken off', () => {
+  test('has the same total limit wherever it is interrupted', () => {
     const values = fc.array(fc.uint8Array({ maxLength: 3 }), { maxLength: 12 });
     const combine = (a: Uint8Array, b: Uint8Array, limit: bigint): Step => {
       const fuel = BigInt(10 + a.length + b.length);
@@ -38,8 +38,8 @@ describe('a fold', () => {
     );
   });
 
-  test('gives each combine the limit of one, or what is left, wherever it is broken off', () => {
-    // Costs differ: now one limit binds, now the other, now a combine fails by itself.
+  test('gives each combine its limit or the remaining fuel, wherever it is interrupted', () => {
+    // Costs vary, so that either limit can apply and a combine can also fail by itself.
     const values = fc.array(fc.uint8Array({ maxLength: 3 }), { maxLength: 12 });
     const limits = fc.record({
       combine: fc.bigInt({ min: 1n, max: 40n }),
@@ -53,7 +53,7 @@ describe('a fold', () => {
       const value = Uint8Array.from([...a, ...b]);
       return limit < fuel ? { ok: false, class: 'out-of-fuel' } : { ok: true, value, fuel };
     };
-    /** Value by value, and nothing but the rule. */
+    /** The reference implementation, one value at a time. */
     const plainly = (all: readonly Uint8Array[], each: bigint, fold: bigint) => {
       let [sum, left]: [number[], bigint] = [[], fold];
       for (const value of all) {
@@ -87,7 +87,7 @@ describe('a fold', () => {
       }),
       { numRuns: 1_000 },
     );
-    // The dearest combine costs 4 + 2 * 3 + 1: as much suffices, a unit less does not.
+    // The most expensive combine costs 4 + 2 * 3 + 1. That is enough, and one unit less is not.
     const all = [4, 3, 1].map((length) => new Uint8Array(length));
     const within = (each: bigint) => foldValues(all, { combine: each, fold: 1_000n }, combine);
     expect(within(11n)).toMatchObject({ ok: true, fuel: 21n });

@@ -1,6 +1,6 @@
-// Goal: whoever is told that a program imports something knows what, and what to do about it, and a
-// hostile name does nothing to the terminal that it is shown on.
-// Method: the imports that compilers make, by name; names of any characters and lengths.
+// Goal: the error for a program with imports names the import and the fix, and a hostile name cannot
+// affect the terminal that displays it.
+// Method: test the imports that compilers generate, and names of any characters and lengths.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { admitProgram } from '../../protocol/wasm/admit.ts';
@@ -23,7 +23,7 @@ const importing = (...imports: Import[]): Uint8Array => {
   return program({}, [], { raw: [{ id: 2, content: [...unsigned(imports.length), ...entries] }] });
 };
 
-/** What is said of it, by admission and by the rewriter alike. */
+/** The rejection reason, which admission and the rewriter must agree on. */
 function reasonOf(bytes: Uint8Array): string {
   const [admission, made] = [admitProgram(bytes, { validate: () => true }), instrument(bytes)];
   if (admission.kind === 'ok' || made.kind === 'ok') throw new Error('it is admitted');
@@ -55,11 +55,11 @@ describe('an import', () => {
     [['env', 'sqrt', 'function'], /the function env\.sqrt; .*by the ABI and nothing else/],
     [['env', '__indirect_function_table', 'table'], /the table env\.__indirect_function_table; /],
     [['GOT.mem', 'x', 'global'], /the global GOT\.mem\.x; /],
-  ])('%j is named, with its remedy', (one, said) => {
+  ])('%j is named along with its fix', (one, said) => {
     expect(reasonOf(importing(one))).toMatch(said);
   });
 
-  test('that is the first of several says how many more', () => {
+  test('that is the first of several is reported with the number of others', () => {
     const [a, b]: [Import, Import] = [
       ['env', 'abort', 'function'],
       ['env', 'seed', 'function'],
@@ -71,7 +71,7 @@ describe('an import', () => {
     expect(reasonOf(importing(a))).not.toContain('more;');
   });
 
-  test('of any name is said in printable words, and few', () => {
+  test('with any name gives a short, printable message', () => {
     const name = fc.oneof(
       fc.string({ unit: 'binary', maxLength: 60 }),
       fc.constantFrom('', '\u001b[2J', '\u202e', '\r\n', '\\', '💣'.repeat(50), 'x'.repeat(20_000)),
@@ -92,13 +92,13 @@ describe('an import', () => {
     });
   });
 
-  test('without anything in it is none', () => {
+  test('section that is empty is admitted', () => {
     const bytes = program({}, [], { raw: [{ id: 2, content: [0] }] });
     expect(() => reasonOf(bytes)).toThrow('it is admitted');
   });
 });
 
-test('a name is shown as it is, or told apart from others', () => {
+test('a name is shown unchanged if printable, and otherwise escaped or truncated', () => {
   fc.assert(
     fc.property(fc.stringMatching(/^[!-[\]-~]{0,40}$/), (name) => {
       expect(shownName(name)).toBe(name);

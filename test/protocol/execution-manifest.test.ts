@@ -1,5 +1,5 @@
-// Goal: what a program says about itself travels inside it, unchanged, and changes nothing else.
-// Method: any manifest packed into a harmless program and read back.
+// Goal: a program's manifest is stored inside it, is read back unchanged, and affects nothing else.
+// Method: pack arbitrary manifests into a harmless program and read them back.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { validateModule } from '../../node/executor/engine.ts';
@@ -20,7 +20,7 @@ import { custom, program } from '../fixtures/programs/assemble.ts';
 
 const real = { validate: validateModule };
 
-/** The same encoding by the codec that all other types have. */
+/** The same encoding, built with the codec that all other types use. */
 const oracle = codec<Manifest>(
   'manifest',
   1_024,
@@ -49,7 +49,7 @@ describe('manifest', () => {
     cut,
   });
 
-  test('what is packed is read back, and the program stays a program', () => {
+  test('round-trips, and the program is still admitted', () => {
     fc.assert(
       fc.property(manifest, (packed) => {
         const bytes = packProgram(program(), packed);
@@ -63,7 +63,7 @@ describe('manifest', () => {
     expect(() => programManifest(new Uint8Array(3))).toThrow(ProgramError);
   });
 
-  test('it is the encoding of the codec, for any bytes', () => {
+  test('is decoded exactly as the codec would decode it, for any bytes', () => {
     const section = (content: Uint8Array): Uint8Array =>
       program({}, [], { raw: [{ id: 0, content: custom(manifestSection, [...content]) }] });
     const read = (content: Uint8Array): Manifest | null => {

@@ -1,7 +1,7 @@
-// Goal: a start function is the beginning of every call: it runs once, first, on the call's fuel
-// and depth, and what ends it ends the call.
-// Method: programs whose start function leaves a trace, on limits that are just enough and one unit
-// less, beside the same programs without it; modules whose start function is something else, too.
+// Goal: a start function begins every call. It runs once, first, on the call's fuel and depth, and if
+// it fails, the call fails.
+// Method: run programs whose start function leaves a trace, at exact limits and one unit less, and
+// compare with the same programs without it. Also use start functions that have a second role.
 import { describe, expect, test } from 'vitest';
 import { engine } from '../../node/executor/engine.ts';
 import { type CallResult, HostFailure } from '../../node/executor/instance.ts';
@@ -23,7 +23,7 @@ const start = (body: readonly number[], name: string | null = null): FunctionSou
 const section = { id: 8, content: [4] };
 type Bodies = Parameters<typeof program>[0];
 
-/** The harmless program with some bodies exchanged, and a start function, number 4. */
+/** The harmless program with some bodies replaced, and a start function at index 4. */
 const starting = (
   body: readonly number[],
   bodies: Bodies = {},
@@ -32,7 +32,7 @@ const starting = (
   const segment = data.length === 0 ? [] : [{ id: 11, content: data }];
   return program(bodies, [start(body, name)], { raw: [section, ...segment] });
 };
-/** The same without the section that makes it start. */
+/** The same program without the start section. */
 const idle = (body: readonly number[], bodies: Bodies = {}): Uint8Array =>
   program(bodies, [start(body)]);
 
@@ -49,7 +49,7 @@ const showMark = { anw_map: op.i64((100n << 32n) | 1n) };
 const endless = [...op.loopForever, ...op.unreachable];
 
 describe('a start function', () => {
-  test('runs once in each instance, and nothing of it is there for the next', () => {
+  test('runs once per instance and leaves no state for the next', () => {
     const opened = openProgram(starting(mark, showMark));
     for (let time = 0; time < 3; time++)
       for (const item of [none, bytes('item')])
@@ -57,9 +57,9 @@ describe('a start function', () => {
     expect(map(idle(mark, showMark))).toEqual(done(Uint8Array.of(0)));
   });
 
-  test('comes before the allocations, and behind the data', () => {
+  test('runs after data is initialized and before arguments are allocated', () => {
     const moved = starting([...op.i32(5_000), 0x24, 0], { anw_map: op.pack(2, 2) });
-    // A value from where the item lies, and as long as that is far.
+    // The value starts at the item's address, and its length equals that address.
     const result = map(moved);
     expect(result.ok && result.value.length).toBe(5_000);
     expect(result.ok && result.value.subarray(0, 4)).toEqual(bytes('item'));
@@ -70,22 +70,22 @@ describe('a start function', () => {
     expect(map(starting(endless, {}, { data: outside }))).toEqual(failed('trap'));
   });
 
-  test('begins each kind of call, and none that the host answers alone', () => {
+  test('runs for every kind of call, except calls that the host answers itself', () => {
     const traps = openProgram(starting(op.unreachable));
     const [a, b] = [bytes('a'), bytes('b')];
     expect(combine(traps, a, b, plenty)).toEqual(failed('trap', /^the start function trapped/));
     expect(map(starting(op.unreachable), plenty, none)).toEqual(failed('trap'));
-    // It has no anw_render: nothing of it runs.
+    // The program has no anw_render, so none of its code runs.
     expect(render(traps, none, a, 0n)).toEqual({ ok: true, value: a, fuel: 0n });
   });
 
-  test('is paid by its call, to the unit', () => {
+  test('is charged exactly to its call', () => {
     // `mark` is a load, an addition and a store.
     const [with_, without] = [starting(mark), idle(mark)].map((code) => used(map(code)));
     expect(with_! - without!).toBe(5n);
     expect(map(starting(mark), with_!)).toEqual(done(bytes('item')));
     expect(map(starting(mark), with_! - 1n)).toEqual(failed('out-of-fuel'));
-    // Nothing in it looks at the fuel that runs out with its last instruction; the host does.
+    // The function does not check fuel after its last instruction, but the host does.
     const nothing = { anw_map: op.i64(0n) };
     const begun = used(map(idle([], nothing), plenty, none));
     const late = (fuel: bigint) => map(starting(mark, nothing), fuel, none);
@@ -107,7 +107,7 @@ describe('a start function', () => {
     expect(map(idle(body))).toEqual(done(bytes('item')));
   });
 
-  test('has the depth of the call, and gives it back', () => {
+  test('uses the depth limit of the call and releases it', () => {
     const down = [...op.get(0), 0x04, 0x40, ...op.get(0), ...op.i32(1), 0x6b, ...op.call(5), 0x0b];
     const descent: FunctionSource = { name: null, params: [i32], results: [], body: down };
     const twice = (first: number, second: number) =>
@@ -124,21 +124,21 @@ describe('a start function', () => {
     expect(twice(2 * deepest, 0)).toEqual(failed('too-deep', /^the start function/));
   });
 
-  test('may grow the memory that the call then has', () => {
+  test('can grow the memory that the call uses', () => {
     const grows = starting([...op.i32(3), ...op.grow, 0x24, 0], {
       anw_map: [0x3f, 0, 0xad, ...op.i64(32n), 0x86],
     });
-    // What it returns is an empty value behind the fourth page; the pages are seen by the next one.
+    // This returns an empty value just past the fourth page. The next program reads the new pages.
     expect(map(grows, plenty, none)).toEqual(done(none));
     const last = { anw_map: op.i64((BigInt(4 * 65_536 - 1) << 32n) | 1n) };
     expect(map(starting([...op.i32(3), ...op.grow, 0x1a], last))).toEqual(done(Uint8Array.of(0)));
     expect(map(starting([...op.i32(2), ...op.grow, 0x1a], last))).toEqual(failed('bad-value'));
   });
 
-  test('may be an export, the marker, or called by name: it costs the same', () => {
+  test('costs the same when it is also exported, the ABI marker, or called directly', () => {
     const calls = { anw_map: [...op.call(4), ...op.pack(2, 3)] };
     const both = used(map(starting(mark, calls)));
-    // Once more by name: paid ahead by the caller, with the call.
+    // The second, direct call is prepaid by the caller, along with the cost of the call.
     expect(both - used(map(starting(mark)))).toBe(10n + 5n);
     const exported = map(starting(mark, calls, { name: 'run' }));
     // Four for each byte of the export.
@@ -147,12 +147,12 @@ describe('a start function', () => {
       raw: [{ id: 8, content: [0] }],
     });
     expect(map(marker)).toEqual(done(Uint8Array.of(1)));
-    // By any other name nothing runs unasked.
+    // No export runs automatically because of its name.
     for (const name of ['_start', '_initialize', 'main'])
       expect(map(program(showMark, [start(mark, name)]))).toEqual(done(Uint8Array.of(0)));
   });
 
-  test('that writes every global it has touches no counter', () => {
+  test('that writes all of its globals cannot affect the counters', () => {
     const globals = Array.from({ length: 8 }, (_, at) => [at % 2 === 0 ? i32 : i64, 1]);
     const content = globals.flatMap(([type, mutable]) => [
       ...[type!, mutable!, ...(type === i32 ? op.i32(0) : op.i64(0n)), 0x0b],
@@ -167,7 +167,7 @@ describe('a start function', () => {
     expect(meter(rewritten(module), 100n).call('__anw_start')).toMatchObject({
       ...{ outcome: 'ok', left: 100n - BigInt(globals.length), depth: 100_000 },
     });
-    // The number of the first counter is no global of the program.
+    // The index of the first counter is not a valid global in the program.
     const beyond = moduleOf([{ name: 'run', body: [] }, { body: [...op.i64(-1n), 0x24, 8] }], {
       6: [globals.length, ...content],
       8: [1],
@@ -175,7 +175,7 @@ describe('a start function', () => {
     expect(() => new engine.Module(beyond)).toThrow(/global/);
   });
 
-  test('that is imported is the import itself', () => {
+  test('that is an import calls that import', () => {
     const imported = [1, ...text('m'), ...text('f'), 0, 0];
     const code = rewritten(moduleOf([{ name: 'run', body: [] }], { 2: imported, 8: [0] }), {
       imports: 'any',
@@ -188,10 +188,10 @@ describe('a start function', () => {
     expect(runOutcome({ returned: true, fuel: 0n, depth: 0 })).toBe('ok');
   });
 
-  test('that fills the stack is run again in the code that a host has for that', () => {
+  test("that overflows the stack is retried with the host's baseline code", () => {
     const opened = openProgram(starting(op.call(4)));
     const code = rewritten(starting(op.call(4)));
-    // `global.get depth; i32.const weight; i32.sub; local.tee`: the weight becomes nothing.
+    // In `global.get depth; i32.const weight; i32.sub; local.tee`, set the weight to zero.
     const at = code.findIndex((_, from) => code[from] === 0x41 && code[from + 2] === 0x6b);
     expect(code[at + 1]).toBe(8);
     code[at + 1] = 0;

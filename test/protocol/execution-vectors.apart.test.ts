@@ -1,7 +1,7 @@
-// Goal: what a run and a call come to, and cost, is pinned in a file that any implementation can
-// be checked with; and a machine that differs is told by name.
-// Method: the questions are asked again here, the answers compared with the file; some are counted
-// by hand; each vector is spoiled once. `UPDATE_VECTORS=1` writes the file, as a decision.
+// Goal: the outcomes and costs of runs and calls are pinned in a file that can check any
+// implementation. An engine that differs is reported with the name of the vector.
+// Method: recompute the vectors and compare them with the file. Count some manually, and corrupt each
+// vector once. `UPDATE_VECTORS=1` rewrites the file, which must be a deliberate decision.
 import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { examineEngine } from '../../node/executor/engine-vectors.ts';
@@ -16,7 +16,7 @@ import { makeVectors } from '../support/execution-vectors.ts';
 
 const file = new URL('../../spec/vectors/execution.json', import.meta.url);
 
-test('the vectors are what this implementation finds', async () => {
+test('the vectors match this implementation', async () => {
   const found = makeVectors();
   if (process.env.UPDATE_VECTORS === '1')
     writeFileSync(file, `${JSON.stringify(found, null, 2)}\n`);
@@ -25,7 +25,7 @@ test('the vectors are what this implementation finds', async () => {
   expect(names.length).toBeGreaterThan(50);
 });
 
-describe('counted by hand', () => {
+describe('manually counted costs', () => {
   test('runs', async () => {
     const { runs } = await readVectors();
     const of = (name: string) => runs.find((run) => run.name === name)!;
@@ -33,7 +33,7 @@ describe('counted by hand', () => {
     expect(of('a loop of a thousand turns').used).toBe('3000');
     expect(of('a loop that has just enough')).toMatchObject({ outcome: 'ok', used: '3000' });
     expect(of('a loop that lacks one unit')).toMatchObject({ outcome: 'out-of-fuel', left: '-1' });
-    // Loop and branch, taken until nothing is left: -2 is the first that is below 0.
+    // Loop and branch, repeated until the fuel runs out. -2 is the first value below 0.
     expect(of('an endless loop')).toMatchObject({ outcome: 'out-of-fuel', left: '-2' });
     expect(of('an indirect call').used).toBe('17');
     expect(of('a reference of a function').used).toBe(`${8 + 1}`);
@@ -81,7 +81,7 @@ describe('counted by hand', () => {
   });
 });
 
-describe('an examination', () => {
+describe('the engine self-test', () => {
   test('passes here, well within the guard', async () => {
     const report = examineEngine(await readVectors());
     expect(report.fault).toBe(null);
@@ -89,7 +89,7 @@ describe('an examination', () => {
     expect(engineError({ ...report, picosecondsPerFuel: 1 })).toBe(null);
   });
 
-  test('names the vector that an engine does not meet', async () => {
+  test('names the vector that an engine fails', async () => {
     const { runs, calls } = await readVectors();
     const quick = runs.filter(({ timed }) => timed !== true);
     for (const vector of quick) {
@@ -110,7 +110,7 @@ describe('an examination', () => {
     expect(fault!.found).toMatch(/TypeError/);
   });
 
-  test('refuses an engine that differs, and one that is slower than its guard', () => {
+  test('rejects an engine that differs or is slower than the guard', () => {
     const report = { fault: null, picosecondsPerFuel: 1, dearest: 'memory.fill of nothing' };
     const fault = { vector: 'a loop', expected: 'ok, 3 used', found: 'ok, 4 used' };
     expect(engineError({ ...report, fault })).toMatchObject({
@@ -126,7 +126,7 @@ describe('an examination', () => {
     });
   });
 
-  test('is made once a process, and again after one that told nothing or no good', async () => {
+  test('runs once per process, and again only after a failed or lost run', async () => {
     const report = { fault: null, picosecondsPerFuel: 7, dearest: 'a loop' };
     const fault = { vector: 'a loop', expected: 'ok', found: 'trap' };
     const examined =

@@ -1,6 +1,7 @@
-// Goal: bytes decide alike on every host what is a program, what is an item, and what a plan gives.
-// Method: one broken module a rule and fuzzed bytes; cuts against a second definition under any
-// chunking; plans against a plain sum; calls of small hostile modules in this process.
+// Goal: every host decides identically what is a valid program, how input is cut into items, and what a
+// plan computes.
+// Method: use one broken module per rule, plus fuzzed bytes. Compare cuts with a second definition
+// under any chunking, and plans with a plain sum. Call small hostile modules in this process.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { validateModule } from '../../node/executor/engine.ts';
@@ -44,7 +45,7 @@ import { reachEveryLine } from '../support/lines.ts';
 reachEveryLine('execution', linesBut([1, 6], [8, 22], [28, 32], [71, 72]));
 
 const real = { validate: validateModule };
-/** An engine that believes everything, to see what our own rules are worth. */
+/** An engine that accepts everything, so that only our own rules are tested. */
 const gullible = { validate: () => true };
 
 const code = (bytes: Uint8Array, validation = real): string => {
@@ -57,13 +58,13 @@ const extra = (name: string, params: number[] = [], results: number[] = [], body
 const withSections = (...raw: { id: number; content: number[] }[]) => program({}, [], { raw });
 
 describe('admission', () => {
-  test('a program is admitted with what it exports', () => {
+  test('a valid program is admitted and its exports are reported', () => {
     expect(admitProgram(program(), real)).toEqual({
       kind: 'ok',
       exports: { generates: false, render: false, check: false, sample: false },
       manifest: defaultManifest,
       memoryPagesMax: 16,
-      // The contents of its globals, of its exports four times, and a page.
+      // Its globals section, four times its exports section, and one page.
       setupFuel: 7 + 4 * 59 + 2_000,
     });
     const zero = op.i64(0n);
@@ -139,7 +140,7 @@ describe('admission', () => {
     expect(code(pages(memoryPagesMax))).toBe('ok');
   });
 
-  test('our own reader finds what a gullible engine lets pass', () => {
+  test('our parser rejects malformed modules that a permissive engine accepts', () => {
     const broken = [
       [...header, 1],
       [...header, 1, 200],
@@ -163,7 +164,7 @@ describe('admission', () => {
     expect(code(Uint8Array.from(kind), gullible)).toBe('PROGRAM_UNSUPPORTED');
   });
 
-  test('no bytes make it throw', () => {
+  test('never throws, whatever the bytes', () => {
     const whole = packProgram(program(), defaultManifest);
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 6 }), (changes) => {
@@ -196,7 +197,7 @@ describe('cutting', () => {
     return bytes;
   });
 
-  test('items are those of the rules, whatever the chunks, and no word straddles two', () => {
+  test('items follow the rules under any chunking, and no word is split', () => {
     fc.assert(
       fc.property(inputs, fc.array(fc.integer({ min: 1, max: 2_000_000 })), (input, sizes) => {
         const cutter = new Cutter({ kind: 'lines' });
@@ -216,7 +217,7 @@ describe('cutting', () => {
     );
   });
 
-  test('a line end is better than a space, and both are better than growing', () => {
+  test('a cut prefers a line end to a space, and either to an oversized item', () => {
     const sizes = (places: Record<number, number>): number[] => {
       const input = new Uint8Array(itemBytesTarget + 5).fill(0x61);
       for (const [at, byte] of Object.entries(places)) input[Number(at)] = byte;
@@ -230,7 +231,7 @@ describe('cutting', () => {
     expect(sizes({})).toEqual([itemBytesTarget + 5]);
   });
 
-  test('by size, and not at all', () => {
+  test('cuts by fixed size, or keeps the input whole', () => {
     const input = Uint8Array.from({ length: 1_000 }, (_, at) => at);
     const sizes = (rule: CutRule) => cutInput(rule, input).map(({ length }) => length);
     expect(sizes({ kind: 'fixed', bytes: 300 })).toEqual([300, 300, 300, 100]);
@@ -297,7 +298,7 @@ describe('plans', () => {
     );
   });
 
-  test('the lowest failing item is the same for every plan, a failing combine or not', () => {
+  test('the lowest failing item is the same for every plan, even if a combine fails', () => {
     const places = fc.array(
       fc.constantFrom('ok', 'ok', 'ok', 'ok', 'ok', 'trap', 'bad-value', 'out-of-fuel', 'too-deep'),
       { minLength: 1, maxLength: 30 },
@@ -323,7 +324,7 @@ describe('plans', () => {
           const found = done.hashes.slice(32 * place, 32 * place + 32);
           expect(found).toEqual(state === 1 ? hashed : new Uint8Array(32));
         });
-        // What is ok below counts what it used, the lowest failing one all that it had.
+        // Earlier items count the fuel that they used. The lowest failing item counts its whole limit.
         const used = (below * (below + 1)) / 2;
         expect(done.mapFuel).toBe(BigInt(used) + (lowest < 0 ? 0n : fuelItem));
         const whole = lowest < 0 && (combines || items.length === 1);
@@ -335,7 +336,7 @@ describe('plans', () => {
     );
   });
 
-  test('what is no plan is refused', () => {
+  test('an invalid plan is rejected', () => {
     for (const plan of [[], [0, 0, -1], [0, 1], [0, -1, 1], [-1, 0, 1], [0, 2, -1], [0, 1.5, -1]])
       expect(isPlan(plan, 2), plan.join(' ')).toBe(false);
     expect(isPlan([1, 0, -1], 2)).toBe(true);

@@ -1,6 +1,7 @@
-// Goal: an account that sends a hundred times as much as another at most doubles the
-// blocks that the other waits for an answer, also from the same machine.
-// Method: a bare ledger whose blocks are filled from a real pool; in the twin the other sends from the flooding account.
+// Goal: an account that sends a hundred times as much as another at most doubles the number of blocks
+// that the other waits for an answer, even from the same machine.
+// Method: fill the blocks of a bare ledger from a real pool. In the control, the other messages come
+// from the flooding account.
 
 import { expect, test } from 'vitest';
 import { waitingAt } from '../../protocol/ledger/machines/inbox.ts';
@@ -16,7 +17,7 @@ import {
 import { idle, MachineWorld } from '../support/machine-world.ts';
 import { signedTransfer } from '../support/transactions.ts';
 
-/** The most blocks that one of four messages waits for its answer; infinite if one fails. */
+/** The longest wait of four messages for an answer, in blocks. Infinite if one fails. */
 function longestWait(version: number, flood: number, sender = 2): number {
   const world = new MachineWorld(4, 1, { version });
   const { owner, admin } = world.create(({ reply, value }) => ({
@@ -72,6 +73,6 @@ test.each([3, 4])('a flood at most doubles the wait of another sender: rules %i'
   expect(longestWait(version, 100)).toBeLessThanOrEqual(2 * alone);
 });
 
-test('twin: its own sender waits longer, or fails', () => {
+test('control: messages from the flooding account itself wait longer or fail', () => {
   expect(longestWait(3, 100, 1)).toBeGreaterThan(2 * longestWait(3, 0, 1));
 });

@@ -1,6 +1,7 @@
-// Goal: rules 4 keep what rules 2 let happen: a takeover by lapsed views, a forgery that risks no
-// bond, and pay for a claim that was heard after an abstention. No honest seat pays for that.
-// Method: each attack on a bare ledger of both versions; a lone replica for who brings the evidence.
+// Goal: rules 4 prevent what rules 2 allow: a takeover through timed-out views, a forgery that risks no
+// bond, and pay for a claim overheard after abstaining. No honest seat is penalized.
+// Method: run each attack on a bare ledger of both versions. Use one replica to test who submits
+// evidence.
 
 import { describe, expect, test } from 'vitest';
 import type { Action } from '../../protocol/account/transaction.ts';
@@ -54,8 +55,8 @@ const convicts = (world: LedgerWorld): string[] =>
 const statements = (some: readonly SignedStatement[]) =>
   some.map((signed) => ({ kind: 'statement', signed }) as const);
 
-describe('an owner of more than f seats who lets the views of others lapse', () => {
-  /** He has three of seven seats, and asks for one more in each epoch. Returns the seats of others. */
+describe("an owner of more than f seats who makes other seats' views time out", () => {
+  /** The attacker has three of seven seats and adds one per epoch. Returns how many others remain. */
   function othersLeft(world: LedgerWorld, victimCount: number): number {
     const others = [3, 4, 5, 6].map((seat) => hex(keyOf(world, seat)));
     const seated = () => world.nextRules().seats.map(({ publicKey }) => hex(publicKey));
@@ -65,7 +66,7 @@ describe('an owner of more than f seats who lets the views of others lapse', () 
       expect(seats.length - left.length).toBeGreaterThan(faultyMax(seats.length));
       const victims = left.slice(0, victimCount);
       let items = [acts(world, 50, join(world, 100 + epoch, 100n, 50))];
-      // Once he has grown, he need not ask for more.
+      // Once the network has grown, the attacker need not request more seats.
       if (seats.length > 7) items = items.slice(0, left.length < 4 ? 1 : 0);
       for (let block = 0; block < 99 && epochOf(world) === epoch; block++) {
         let skip = 0;
@@ -92,7 +93,7 @@ describe('an owner of more than f seats who lets the views of others lapse', () 
   });
 });
 
-describe('where newcomers must be admitted', () => {
+describe('when newcomers must be admitted', () => {
   const admit = (world: LedgerWorld, owner: number, newcomer: number) =>
     acts(world, owner, { kind: 'admit', key: keyOf(world, newcomer) });
   const joins = (world: LedgerWorld, who: number, bond?: bigint) =>
@@ -108,14 +109,14 @@ describe('where newcomers must be admitted', () => {
     expect(joins(world, 10)).toEqual(['SEAT_NOT_ADMITTED']);
     order(world, admit(world, 2, 10));
     expect(joins(world, 11)).toEqual(['SEAT_NOT_ADMITTED']);
-    // A refusal for another reason does not use the admission up.
+    // A rejection for another reason does not use up the admission.
     expect(joins(world, 10, 2n * funds)).toEqual(['TRANSACTION_TOKENS']);
     expect(joins(world, 10)).toEqual([]);
     expect(order(world, acts(world, 10, { kind: 'leave', key: keyOf(world, 10) }))).toEqual([]);
     expect(joins(world, 10)).toEqual(['SEAT_NOT_ADMITTED']);
   });
 
-  test('an owner counts for the seats that he has now, and for his last eight keys', () => {
+  test("an admission counts the owner's current seats, for the last eight keys admitted", () => {
     const world = worldOf(4, 4, { admits: true, tableBytes: defaultTableBytes });
     const entrust = (seat: number, to: number) =>
       acts(world, seat, { kind: 'entrust', key: keyOf(world, seat), to: keyOf(world, to) });
@@ -129,7 +130,7 @@ describe('where newcomers must be admitted', () => {
     expect([10, 11, 30].map((who) => admitted(world, who))).toEqual([0, 3, 3]);
   });
 
-  test('is only where the genesis says so, and only one of rules 4 with epochs can', () => {
+  test('admission applies only if the genesis enables it, which needs rules 4 and epochs', () => {
     const [open, old] = [worldOf(4, 4), worldOf(3, 4)];
     expect(order(open, admit(open, 0, 10))).toEqual(['SEATS_OPEN']);
     expect(joins(open, 10)).toEqual([]);
@@ -155,7 +156,7 @@ describe('votes for an epoch that has not begun', () => {
   const accuse = (world: LedgerWorld, actions: readonly Action[]) =>
     order(world, ...actions.map((action) => acts(world, 60, action)));
 
-  test('are no evidence under rules 2', () => {
+  test('are not evidence under rules 2', () => {
     const world = worldOf(2, 4);
     world.block();
     const [forged] = evidence(world, resigned(world, { epoch: 1_000 }));
@@ -167,7 +168,7 @@ describe('votes for an epoch that has not begun', () => {
     ]);
   });
 
-  test('cost each signer its bond under rules 4, also after it has changed its key', () => {
+  test('slash each signer under rules 4, even after a key change', () => {
     const world = worldOf(4, 4);
     order(world, acts(world, 10, join(world, 10, 500n)));
     for (let epoch = 0; epoch < 2; epoch++) nextEpoch(world);
@@ -182,7 +183,7 @@ describe('votes for an epoch that has not begun', () => {
     expect(accuse(world, actions.slice(0, 1))).toEqual(['EVIDENCE_KNOWN']);
   });
 
-  test('convict only the key that signed them, for this network', () => {
+  test('slash only the key that signed them, and only for this network', () => {
     const [world, other] = [worldOf(4, 4), worldOf(4, 4, { timeMs: 1 })];
     for (const one of [world, other]) one.block();
     const [action] = evidence(world, resigned(world, { epoch: 1 }));
@@ -196,7 +197,7 @@ describe('votes for an epoch that has not begun', () => {
     expect(accuse(world, [action!])).toEqual([]);
   });
 
-  test('are never those of a true proof, in whatever block they come after it', () => {
+  test('cannot be taken from a genuine proof, in any later block', () => {
     const world = worldOf(4, 4);
     for (let block = 0; block < 20 && !isClosed(world.tip); block++) world.block();
     const closing = world.tip;
@@ -205,7 +206,8 @@ describe('votes for an epoch that has not begun', () => {
       (action) => ({ kind: 'transaction', signed: acts(world, 60, action) }) as const,
     );
     expect(items).toHaveLength(3);
-    // The next epoch may vote once the closing block is final. A block of the old one above it takes nothing.
+    // The next epoch may vote once the closing block is final. Any later block of the old epoch accepts
+    // no items.
     const above = world.transition.draftBlock(
       closing,
       world.seal(world.rules, 99),
@@ -222,7 +224,7 @@ describe('votes for an epoch that has not begun', () => {
   });
 });
 
-describe('a seat that abstains, hears the claim, and commits to it in a block of its own', () => {
+describe('a seat that abstains, overhears the claim, and commits to it in its own block', () => {
   function idleSeat(version: number) {
     const world = worldOf(version, 7, { epochMs: 3_600_000 });
     const terms = { subtasks: 1, spare: 1, fee: 10n ** 6n, slowItemMs: 2_000 };
@@ -236,7 +238,7 @@ describe('a seat that abstains, hears the claim, and commits to it in a block of
     world.block(statements(world.due()));
     const subject = { seat, job, lane: 0, wave: 0, drawId: laneNow().waves[0]!.drawId };
     const abstention = world.sign({ kind: 'abstain', ...subject, class: 'timeout' });
-    // What honest seats say once they have heard it (R75, R76).
+    // What honest seats send once they have received the abstention (R75, R76).
     const rules = hiddenRules(job, world.record(job)!, world.genesis.parameters, 0);
     const at = { height: world.tip.header.height + 1, timeMs: world.tip.header.timeMs };
     let heard = laneNow();
@@ -262,12 +264,12 @@ describe('a seat that abstains, hears the claim, and commits to it in a block of
     return { world, subject, abstention, commit, accuse, isPaid };
   }
 
-  test('is paid for nothing under rules 2, and that is no evidence', () => {
+  test('is paid for no work under rules 2, and cannot be accused', () => {
     const { isPaid, accuse, abstention, commit } = idleSeat(2);
     expect([isPaid, accuse(abstention, commit)]).toEqual([true, ['EVIDENCE_INVALID']]);
   });
 
-  test('is convicted under rules 4, by that pair and by no other', () => {
+  test('is slashed under rules 4, by that pair of statements only', () => {
     const { world, subject, accuse, abstention, commit } = idleSeat(4);
     const abstains = (change: Partial<typeof subject>) =>
       world.sign({ kind: 'abstain', ...subject, class: 'killed', ...change });
@@ -280,7 +282,7 @@ describe('a seat that abstains, hears the claim, and commits to it in a block of
     expect(convicts(world)).toEqual([hex(keyOf(world, subject.seat))]);
   });
 
-  /** A replica at the draw of a lane of three seats among four. */
+  /** A replica at the point where a lane has drawn three of four seats. */
   function drawn(version: number) {
     const lab = laboratory(4, 1, version, { epochMs: 3_600_000, leastBond: 1n });
     const signed = simulatedJob(lab.network, lab.genesis.header, { subtasks: 1, spare: 1 });
@@ -306,7 +308,7 @@ describe('a seat that abstains, hears the claim, and commits to it in a block of
   test.each([
     [2, 0],
     [4, 1],
-  ])('under rules %i, a replica that has heard it brings %i accusations', (version, count) => {
+  ])('under rules %i, a replica that saw both statements submits %i accusations', (version, count) => {
     const { lab, draw, sign, subject, start, other: seat } = drawn(version);
     const { replica } = start();
     const abstention = sign({ kind: 'abstain', ...subject, seat, class: 'timeout' });
@@ -325,7 +327,7 @@ describe('a seat that abstains, hears the claim, and commits to it in a block of
   test.each([
     ['commit', 'abstain'],
     ['abstain', 'commit'],
-  ] as const)('is never an honest one that restarts after its %s', (before, after) => {
+  ] as const)('is never an honest seat that restarted after its %s', (before, after) => {
     const { start } = drawn(4);
     const says = (kind: keyof typeof outcomes, kept: readonly SignedStatement[]) => {
       const { replica, duty } = start(kept);
@@ -335,11 +337,11 @@ describe('a seat that abstains, hears the claim, and commits to it in a block of
     const kept = says(before, []);
     expect(kept.map(({ statement }) => statement.kind)).toEqual([before]);
     expect(says(after, kept)).toEqual([]);
-    // A disk that has lost the first statement does not keep it from the second.
+    // If the disk lost the first statement, the seat does send the second.
     expect(says(after, []).map(({ statement }) => statement.kind)).toEqual([after]);
   });
 
-  test('is told that a job of version 1 could have paid for its combines', () => {
+  test('the duty for a version 1 job is rationed only under rules 4', () => {
     const isRationed = (version: number) => drawn(version).start().duty.isRationed;
     expect([2, 4].map(isRationed)).toEqual([undefined, true]);
   });

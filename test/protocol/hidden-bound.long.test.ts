@@ -1,7 +1,7 @@
-// Goal: a lie is accepted no more often than the plan prints, whatever K seats and lazy ones do; and
-// whoever copies is neither counted nor paid.
-// Method: seeded lanes on the real draw, table and rules of hidden claims. Liars, silent, late and
-// copying seats choose what they say and in which of several blocks a wave is drawn.
+// Goal: a lie is accepted no more often than the plan states, whatever K seats and any lazy seats do. A
+// seat that copies is neither counted nor paid.
+// Method: run seeded lanes with the real draw, table and rules for hidden claims. Lying, silent, late
+// and copying seats choose their statements and in which of several blocks a wave is drawn.
 
 import { describe, expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
@@ -25,7 +25,7 @@ describe('the bound', () => {
   const runs = 3_000;
   test.each(
     sizes.flatMap(([seats, loss]) => attacks.map((attack) => [seats, loss, ...attack] as const)),
-  )('of %i seats at a loss of 1e-%i holds where K seats %s', (seats, loss, _, mix, choices) => {
+  )('for %i seats at a loss of 1e-%i holds when K seats %s', (seats, loss, _, mix, choices) => {
     const plan = planFor({
       ...{ seats, lossExponent: loss, skippedViews: 0 },
       adversarial: Math.floor((seats + 4) / 5),
@@ -39,7 +39,7 @@ describe('the bound', () => {
       const habits = cast(seats, run, ...bad, ['honest', seats]);
       if (isLie(play({ plan, habits, run, choices }))) lies += 1;
     }
-    // What a quote and a receipt print is of the whole job: its lanes share it.
+    // A quote and a receipt state the risk of the whole job, which its lanes share.
     const printed = acceptedRisk({ ...plan, skippedViews: [0] }, plan.adversarial);
     const allowed = Number(printed.numerator) / Number(printed.denominator) / plan.lanesMax;
     expect(lies / runs).toBeLessThanOrEqual(allowed);
@@ -48,7 +48,7 @@ describe('the bound', () => {
   });
 });
 
-describe('whoever copies', () => {
+describe('a copying seat', () => {
   const seven = planFor({ seats: 7, adversarial: 2, lossExponent: 9, skippedViews: 0 });
   const cases: readonly [string, ...(readonly [Habit, number][])][] = [
     ['one liar and one silent seat', ['liar', 1], ['silent', 1], ['honest', 1], ['copier', 7]],
@@ -57,7 +57,7 @@ describe('whoever copies', () => {
     ['nobody faulty', ['honest', 3], ['copier', 7]],
   ];
   test.each(cases)(
-    'beside %s is not counted and not paid, and no lie is accepted',
+    'alongside %s is not counted or paid, and no lie is accepted',
     (name, ...groups) => {
       let copies = 0;
       for (let run = 0; run < 1_000; run++) {
@@ -71,12 +71,12 @@ describe('whoever copies', () => {
           expect([verdicts[at] === 'agreed', paid.has(slot)]).toEqual([false, false]);
         }
       }
-      // Only a lie leads to a wave after names, and so to something to copy.
+      // Only a lie causes another wave after the names, and so leaves something to copy.
       expect(copies > 100).toBe(name.includes('liar'));
     },
   );
 
-  test('of what a liar tells outside, or what can be guessed, is counted: the page says so', () => {
+  test('is counted if the claim was leaked or can be guessed, as documented', () => {
     const told = (guessable: boolean): number => {
       const cast1 = (run: number) =>
         guessable
@@ -87,7 +87,7 @@ describe('whoever copies', () => {
       );
       return runs.filter(Boolean).length / runs.length;
     };
-    // The page names this share.
+    // The specification states this fraction.
     expect(told(true)).toBe(0.277);
     expect(told(false)).toBe(0.277);
   });

@@ -1,5 +1,6 @@
-// Goal: a hidden lane closes no round too early, and takes a claim only from a seat that voted for it.
-// Method: one lane by hand, each rule beside the case that misses it by one.
+// Goal: a hidden lane closes no round too early, and accepts a claim only from a seat that voted for
+// it.
+// Method: drive one lane manually, and test each rule with a case that just misses it.
 import { expect, test } from 'vitest';
 import { claimOf, HiddenScene } from '../support/hidden-scene.ts';
 
@@ -15,7 +16,7 @@ test('a dissenting seat cannot publish the claim that others have the votes for'
   expect(scene.say(scene.publish(2))).toBe(null);
 });
 
-test('a seat with two commits does not help to make commits suffice', () => {
+test('a seat with two commits does not count toward closing the commit round', () => {
   const committed = (): HiddenScene => {
     const scene = new HiddenScene().draw([0, 1, 2]);
     for (const seat of [0, 1, 2]) scene.say(scene.commit(seat));
@@ -31,7 +32,7 @@ test.each([
   [2, 3],
   [1, 6],
 ])(
-  'with %i waves allowed and f = 5, the first leaves a seat out after %i leaders',
+  'with %i waves allowed and f = 5, the first wave drops a seat after %i leaders',
   (waves, least) => {
     const scene = new HiddenScene({ seats: 16, faulty: 5, waves }).draw([0, 1, 2, 3]);
     for (const seat of [0, 1, 2]) scene.say(scene.commit(seat));

@@ -1,5 +1,5 @@
-// Goal: a hidden lane takes no claim on fewer votes than its accept table, or K + 1 seats, demand.
-// Method: lanes by hand, each one vote short of a result, and then with that vote.
+// Goal: a hidden lane accepts no claim with fewer votes than its accept table, or K + 1, requires.
+// Method: build lanes that are one vote short of a result, and then add that vote.
 import { expect, test } from 'vitest';
 import { isEnough } from '../../protocol/lane/hidden/votes.ts';
 import { laneTable } from '../../protocol/lane/lane.ts';
@@ -18,7 +18,7 @@ function reopened(): HiddenScene {
 test.each([
   [2, 'LANE_CLAIM_EARLY'],
   [3, null],
-])('once all seats were drawn, K = 2 and %i votes: %s', (votes, refusal) => {
+])('after all seats were drawn, K = 2 and %i votes: %s', (votes, refusal) => {
   const scene = reopened();
   const claimAt = (seat: number) => claimOf(seat < votes ? 0 : 1);
   for (const seat of range(7)) expect(scene.say(scene.commit(seat, claimAt(seat)))).toBe(null);
@@ -27,7 +27,7 @@ test.each([
   expect(scene.say(scene.publish(0))).toBe(refusal);
 });
 
-test('a seat that was drawn twice is one vote', () => {
+test('a seat that was drawn twice has one vote', () => {
   const { lane, rules } = reopened();
   expect(lane.slots.filter(({ seat }) => seat < 2)).toHaveLength(4);
   expect(isEnough(lane, rules, ({ seat }) => seat < 2)).toBe(false);
@@ -35,7 +35,7 @@ test('a seat that was drawn twice is one vote', () => {
 });
 
 test.each(['dissents', 'is silent', 'abstains'])(
-  'a seat that %s raises the votes needed of those drawn after it',
+  'a seat that %s raises the number of votes needed from seats drawn after it',
   (deed) => {
     const refusal = (otherPlace: 'first' | 'last', moreVotes: (raise: number) => number) => {
       const rules = { seats: 100, adversarial: 33, faulty: 33, loss: ratio(1n, 10n ** 6n) };

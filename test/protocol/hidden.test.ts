@@ -1,6 +1,6 @@
 // Goal: nobody can copy a claim before it is accepted, and silence costs a lane little time.
-// Method: one lane by hand, each rule beside the case that misses it by one; then seeded lanes in
-// which up to K seats do the worst that they can think of.
+// Method: drive one lane manually, and test each rule with a case that just misses it. Then run seeded
+// lanes in which up to K seats misbehave.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../../protocol/brand.ts';
@@ -15,7 +15,7 @@ reachEveryLine('hidden', { H26: 'the ledger makes the rules of a lane: ledger-hi
 
 const lie = claimOf(1);
 
-/** Seats 0, 1 and 2 drawn, of which none has spoken. */
+/** A lane with seats 0, 1 and 2 drawn and no statements yet. */
 const drawn = (): HiddenScene => new HiddenScene().draw([0, 1, 2]);
 
 /** All three committed; the next name closes the round. */
@@ -39,7 +39,7 @@ describe('a claim', () => {
     expect(hiddenVerdicts(scene.lane, scene.rules)).toEqual(['agreed', 'agreed', 'agreed']);
   });
 
-  test('is not published before the votes for it are enough', () => {
+  test('cannot be published before it has enough votes', () => {
     const scene = committed();
     scene.say(scene.name(0));
     scene.say(scene.name(1));
@@ -53,7 +53,7 @@ describe('a claim', () => {
     expect(scene.say(scene.publish(0))).toBe(null);
   });
 
-  test('is nothing to whoever repeats its name with a proof of his own', () => {
+  test('gets no vote from a seat that repeats its name with a made-up proof', () => {
     const scene = drawn();
     const made = hash('dev', 'made up');
     for (const seat of [0, 1]) scene.say(scene.commit(seat));
@@ -62,11 +62,11 @@ describe('a claim', () => {
     expect(scene.say(scene.name(2, truth, made))).toBe(null);
     expect(scene.say(scene.publish(2))).toBe('LANE_CLAIM_EARLY');
     expect(scene.say(scene.publish(0))).toBe('LANE_CLAIM_EARLY');
-    // Its name is ripe: the lane waits for a publication, and only then has others drawn.
+    // The name has enough votes, so the lane waits for a publication before it draws more seats.
     expect(scene.end(1_500).lane.waves[0]!.closed).toBe(null);
     expect(scene.end(2_000).lane.waves[0]!.closed).not.toBe(null);
     scene.draw([2, 1, 0, 3, 4, 5, 6]);
-    // Of three votes that may be made up only one counts: with two others, three must agree.
+    // Of three votes that may be made up, only one counts. Three must agree, so two more are drawn.
     expect(scene.lane.slots.slice(3).map(({ seat }) => seat)).toEqual([3, 4]);
     for (const seat of [3, 4]) scene.say(scene.commit(seat));
     for (const seat of [3, 4]) scene.say(scene.name(seat));
@@ -81,7 +81,7 @@ describe('a claim', () => {
     ]);
   });
 
-  test('waits for a rival that has the votes as well, and two of them are a contradiction', () => {
+  test('waits for a rival with enough votes, and publishing both is a contradiction', () => {
     const play = (): HiddenScene => {
       // A single vote is enough in this lane: any two answers are rivals.
       const scene = new HiddenScene({ adversarial: 0, perLane: 1 }).draw([0, 1]);
@@ -103,7 +103,7 @@ describe('a claim', () => {
 });
 
 describe('a statement', () => {
-  test('is of a drawn seat, in its wave, under its draw', () => {
+  test('must come from a drawn seat and match its wave and draw', () => {
     const scene = drawn();
     const commit = scene.commit(1);
     for (const foreign of [
@@ -114,7 +114,7 @@ describe('a statement', () => {
       expect(scene.say(foreign)).toBe('LANE_NOT_DRAWN');
   });
 
-  test('of a commit counts once, and a second one excludes its seat', () => {
+  test('counts once as a commit, and a conflicting commit excludes its seat', () => {
     const scene = drawn();
     expect(scene.say(scene.commit(0))).toBe(null);
     expect(scene.say(scene.commit(0))).toBe('LANE_KNOWN');
@@ -127,7 +127,7 @@ describe('a statement', () => {
     expect(scene.say(scene.commit(1))).toBe('LANE_ABSTAINED');
   });
 
-  test('of a name opens the commit, and comes when nobody else can commit', () => {
+  test('that is a name must match the commit and wait until no other seat can commit', () => {
     const scene = drawn();
     scene.say(scene.commit(0));
     scene.say(scene.commit(1));
@@ -144,7 +144,7 @@ describe('a statement', () => {
 });
 
 describe('silence', () => {
-  test('has one more seat drawn, and a commit that comes after that counts', () => {
+  test('causes one more seat to be drawn, and a later commit still counts', () => {
     const scene = drawn();
     scene.say(scene.commit(0));
     scene.say(scene.commit(1));
@@ -153,7 +153,7 @@ describe('silence', () => {
     scene.draw([6, 5, 4, 3, 2, 1, 0]);
     expect(scene.lane.slots.map(({ seat }) => seat)).toEqual([0, 1, 2, 6]);
     expect(scene.say(scene.commit(2)), 'nobody has named anything yet').toBe(null);
-    // Three commits suffice: they are closed when seat 6 has had its time as well.
+    // Three commits are enough. The round closes once seat 6 has also had its time.
     expect(scene.end(1_999).wave.commitClose).toBe(null);
     expect(scene.end(1, 2).wave.commitClose, 'three leaders are asked for').toBe(null);
     expect(scene.end().wave.commitClose).not.toBe(null);
@@ -163,21 +163,21 @@ describe('silence', () => {
     expect(scene.end().lane.outcome).toBe('accepted');
   });
 
-  test('of those who committed ends with the reveal window', () => {
+  test('of committed seats ends the wave at the end of the reveal window', () => {
     const scene = committed();
     scene.say(scene.name(0));
     expect(scene.end(999).wave.closed).toBe(null);
     expect(scene.end(1).wave.closed).not.toBe(null);
   });
 
-  test('of everybody has all seats drawn again, and then ends the lane', () => {
+  test('of all seats causes them to be drawn again, and then expires the lane', () => {
     const scene = new HiddenScene({ waves: 12 }).draw([0, 1, 2]);
     for (let wave = 1; wave < 12; wave++) scene.end(60_000).draw();
     expect(scene.lane.waves.some(({ reopened }) => reopened)).toBe(true);
     expect(scene.end(60_000).lane.outcome).toBe('expired');
   });
 
-  test('ends after all seats were drawn: K + 1 distinct seats are enough then', () => {
+  test('can end after all seats were drawn, when K + 1 distinct seats are enough', () => {
     const scene = drawn();
     for (let wave = 1; !scene.wave.reopened; wave++) {
       expect(wave).toBeLessThan(8);
@@ -194,7 +194,7 @@ describe('silence', () => {
 });
 
 describe('abstentions', () => {
-  test('for reasons that lie in the job end it; K of them do not', () => {
+  test('caused by the job end the lane, but K of them do not', () => {
     const scene = drawn();
     scene.say(scene.abstain(0, 'lawless'));
     scene.say(scene.abstain(1, 'lawless'));
@@ -204,7 +204,7 @@ describe('abstentions', () => {
     expect(more.end().lane.outcome).toBe('abstained');
   });
 
-  test('for reasons that pass have others drawn at once, until everybody was asked', () => {
+  test('for temporary reasons draw other seats at once, until all have been drawn', () => {
     const scene = drawn();
     for (const seat of [0, 1, 2]) scene.say(scene.abstain(seat, 'unavailable'));
     expect(scene.end().lane).toMatchObject({ outcome: 'open' });
@@ -227,7 +227,7 @@ describe('abstentions', () => {
 /** What a seat may do; the first four are the adversary's. */
 const habits = ['liar', 'silent', 'late', 'junk', 'honest'] as const;
 
-test('whatever K seats do, the others come to the truth, and to it alone', () => {
+test('whatever K seats do, the lane accepts the true claim and no other', () => {
   fc.assert(
     fc.property(
       fc.shuffledSubarray([0, 1, 2, 3, 4, 5, 6], { minLength: 7 }),
@@ -266,7 +266,7 @@ test('whatever K seats do, the others come to the truth, and to it alone', () =>
   );
 });
 
-test('a lane that accepts nothing pays nobody who could have repeated a name', () => {
+test('a lane without a result pays no seat that could have copied a name', () => {
   const scene = committed(truth, truth, lie);
   for (const seat of [0, 1, 2]) scene.say(scene.name(seat, seat === 2 ? lie : truth));
   scene.end().draw();

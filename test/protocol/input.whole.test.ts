@@ -1,8 +1,7 @@
-// Goal: a file gives the same items whatever program saved it and however it arrives, or a message
-// that names the cause.
-// Method: tables written out in every way that people save them, against their cells; numbers
-// against the digits they were made of; files cut anywhere; fixed files with the items they make for
-// ever; one wrong file a rule.
+// Goal: a file gives the same items whichever program saved it and however it is chunked, or else an
+// error that names the cause.
+// Method: write tables in every common format and compare with their cells. Compare numbers with their
+// digits, split files anywhere, pin the items of fixed files, and use one invalid file per rule.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { concatBytes, utf8 } from '../../protocol/brand.ts';
@@ -30,7 +29,7 @@ const columnForm: InputForm = {
 
 type Read = { items: string[]; parameters: string; notes: readonly string[] };
 
-/** Reads a file that comes in stretches which end at `cuts`. */
+/** Reads a file in chunks that end at `cuts`. */
 function read(
   form: InputForm,
   file: Uint8Array,
@@ -61,7 +60,7 @@ function utf16(text: string, isLittle: boolean): Uint8Array {
   return bytes;
 }
 
-/** The ways in which a text is saved. */
+/** The encodings in which text can be saved. */
 const encodings: Readonly<Record<string, (text: string) => Uint8Array>> = {
   'UTF-8': utf8,
   'UTF-8 with a mark': (text) => utf8(`\ufeff${text}`),
@@ -72,11 +71,11 @@ const encoding = fc.constantFrom(...Object.values(encodings));
 const lineEnd = fc.constantFrom('\n', '\r\n', '\r');
 const cuts = fc.array(fc.nat(), { maxLength: 5 });
 
-describe('a text', () => {
+describe('text', () => {
   const word = fc.constantFrom('cat', 'über', 'Ελλάς', '日本語', '😀', '"', ',', '\t', '');
   const line = fc.array(word, { maxLength: 6 }).map((words) => words.join(' '));
 
-  test('is the same however it was saved, and in whatever stretches it comes', () => {
+  test('is the same for any encoding, line ending and chunking', () => {
     fc.assert(
       fc.property(
         fc.array(line, { minLength: 1, maxLength: 8 }),
@@ -94,12 +93,12 @@ describe('a text', () => {
     );
   });
 
-  test('of letters of ASCII in UTF-16 needs no mark', () => {
+  test('that is ASCII in UTF-16 needs no byte order mark', () => {
     for (const isLittle of [true, false])
       expect(read({ kind: 'text' }, utf16('one two\r\n', isLittle)).items).toEqual(['one two\n']);
   });
 
-  test('keeps its last line as it is; as lines, it gets an end', () => {
+  test('keeps its last line unchanged, but gets a final newline when read as lines', () => {
     expect(readText('text', 'a\nb')).toBe('a\nb');
     expect(readText('lines', 'a\nb')).toBe('a\nb\n');
     expect(readText('lines', 'a\nb\n')).toBe('a\nb\n');
@@ -107,7 +106,7 @@ describe('a text', () => {
     expect(read({ kind: 'lines' }, new Uint8Array(0)).items).toEqual([]);
   });
 
-  test('that is none is refused by what it is', () => {
+  test('is rejected if the file is binary, with an error that names the format', () => {
     const refused: readonly [bytes: number[], found: string][] = [
       [[0x1f, 0x8b, 8, 0, 0, 0], 'gzip'],
       [[...utf8('PK\x03\x04')], 'zip'],
@@ -120,7 +119,7 @@ describe('a text', () => {
     }
   });
 
-  test('with bytes of another encoding is read as far as it is one, and the line is told', () => {
+  test('with invalid bytes is still read, with a note that gives the line', () => {
     const cases: readonly [bytes: number[], kept: number[], line: number][] = [
       [[...utf8('ok\r\nok\ncaf'), 0xe9], [...utf8('ok\nok\ncaf'), 0xe9], 3],
       [[...utf8('a\r'.repeat(9_000)), 0xff, 13], [...utf8('a\n'.repeat(9_000)), 0xff, 10], 9_001],
@@ -138,7 +137,7 @@ describe('a text', () => {
     expect(read({ kind: 'text' }, utf8('café')).notes).toEqual([]);
   });
 
-  test('of a program without a form stays as it is, byte for byte', () => {
+  test('is passed unchanged to a program without an input form', () => {
     const file = Uint8Array.of(0xff, 0xfe, 13, 10, 0, 0x1f, 0x8b);
     const reader = new InputReader(bare, utf8('{}'));
     expect(concatBytes(...reader.push(file), ...reader.finish())).toEqual(file);
@@ -148,14 +147,14 @@ describe('a text', () => {
 describe('lines', () => {
   const long = 'x,'.repeat(itemBytesTarget);
 
-  test('stay whole where they are longer than an item is meant to be', () => {
+  test('stay whole even if longer than the target item size', () => {
     const { items } = read({ kind: 'lines' }, utf8(`a\n${long}\nb\n${long}\n`), '', [7, 3_000_000]);
     expect(items.map(({ length }) => length)).toEqual([2, long.length + 1, 2, long.length + 1]);
-    // Of a text, words stay whole.
+    // In text, only words stay whole.
     expect(read({ kind: 'text' }, utf8(`a\n${long}\n`)).items.length).toBeGreaterThan(2);
   });
 
-  test('of a table are as long as they may be, however they come', () => {
+  test('of a table have the same length limit under any chunking', () => {
     for (const over of [0, 1]) {
       const file = utf8(`a,b\n1,${'x'.repeat(itemBytesMax - 3 + over)}\n`);
       const reading = (...ends: number[]) => expect(() => read({ kind: 'table' }, file, '', ends));
@@ -165,7 +164,7 @@ describe('lines', () => {
     }
   });
 
-  test('longer than an item may be are refused, in a table too', () => {
+  test('longer than the maximum item size are rejected, in tables too', () => {
     const endless = new Uint8Array(itemBytesMax + 2).fill(0x2c);
     for (const form of [{ kind: 'lines' }, { kind: 'table' }] as const)
       expect(() => read(form, endless)).toThrow(
@@ -188,7 +187,7 @@ describe('a table', () => {
   const escaped = (text: string): string =>
     text.replace(/[\\\t\n]/g, (one) => ({ '\\': '\\\\', '\t': '\\t', '\n': '\\n' })[one]!);
 
-  test('is its cells, however a spreadsheet saved it, or a warning says that it is not', () => {
+  test('gives the same cells however a spreadsheet saved it, or else a warning', () => {
     fc.assert(
       fc.property(
         table,
@@ -200,7 +199,7 @@ describe('a table', () => {
         (rows, separator, save, end, ends, isNamed) => {
           const written = (text: string): string =>
             /[",;|\t\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
-          // Without a name, a row without other separators tells which one it is.
+          // Without a `sep=` line, a row that has no other separators identifies the separator.
           const all = isNamed ? rows : [rows[0]!.map(() => 'title'), ...rows];
           const text = all.map((row) => `${row.map(written).join(separator)}\n`).join('');
           const file = save(
@@ -219,7 +218,7 @@ describe('a table', () => {
     );
   });
 
-  test('whose quoted cells outvote its separator keeps its items, with a warning', () => {
+  test('whose quoted cells suggest another separator keeps its items, with a warning', () => {
     const text = 'title,title,title,title\nnorth,"ta\tb","two\nlines","ta\tb"\n';
     expect(read({ kind: 'table' }, utf8(text))).toMatchObject({
       items: ['title,title,title,title\nnorth,"ta\tb","two\nlines","ta\tb"\n'],
@@ -228,13 +227,13 @@ describe('a table', () => {
     expect(readText('table', `sep=,\n${text}`)).toContain('north\tta\\tb\ttwo\\nlines\t');
   });
 
-  test('of very many columns is one still, and they have names', () => {
+  test('with very many columns can still be addressed by column name', () => {
     const names = Array.from({ length: 20_000 }, (_, at) => `gene ${at}`);
     const file = `${names.join()}\n${names.map((_, at) => at).join()}\n`;
     expect(readColumn(file, '{"column":"gene 19999"}').parameters).toBe('{"column":20000}');
   });
 
-  test('with a quote that is never closed names its line, also where the file goes on', () => {
+  test('with an unclosed quote reports its line, even if the file continues', () => {
     expect(() => readText('table', 'a,b\nc,"d\ne,f\n')).toThrow('line 2');
     const endless = utf8(`a,b\n1,"2\n${'3,4\n'.repeat(itemBytesMax / 4)}`);
     expect(() => read({ kind: 'table' }, endless)).toThrow('line 2');
@@ -250,7 +249,7 @@ describe('a number', () => {
     power: fc.integer({ min: -9, max: 9 }),
   });
 
-  test('is its digits, in every style of writing', () => {
+  test('keeps its value in every number format', () => {
     fc.assert(
       fc.property(digits, fc.stringMatching(/^\d{0,6}$/), style, (whole, part, how) => {
         const { sign, minus, power } = how;
@@ -258,7 +257,7 @@ describe('a number', () => {
         const grouped = whole.replace(/\B(?=(\d{3})+$)/g, group);
         const text = `${minus}${grouped}${part === '' ? '' : sign + part}`;
         const read = readDecimal(`${text}${power === 0 ? '' : `e${power}`}`)?.[sign];
-        // Once more, as a whole number of units far behind the point.
+        // Recompute the value as an integer count of 10^-20.
         const units = BigInt(whole + part) * 10n ** BigInt(20 - part.length + power);
         const [, front, back = ''] = /^-?(\d+)(?:\.(\d*[1-9]))?$/.exec(read!.text)!;
         expect(BigInt(front! + back.padEnd(20, '0'))).toBe(units);
@@ -269,15 +268,15 @@ describe('a number', () => {
     );
   });
 
-  test('may be as wide as the letters of its language', () => {
+  test('may use full-width characters', () => {
     expect(readDecimal('－１２．５０')?.['.']?.text).toBe('-12.5');
   });
 
-  test('is told from blanks at once', () => {
+  test('parser rejects a long run of spaces quickly', () => {
     expect(readDecimal(`-${' '.repeat(1_000_000)}x`)).toBeNull();
   });
 
-  test('of a matrix stands alone in its cell; what ends a line is no cell', () => {
+  test('in a matrix must fill its cell, and trailing empty cells are dropped', () => {
     expect(readText('numbers', '1,"2.0",,\n−3,x,4,\n')).toBe('1\t2\n-3\tx\t4\n');
     expect(read({ kind: 'numbers' }, utf8('a,b\n1,2\n3,(4)\n')).notes).toEqual([
       '1 cell holds no number, the first in line 3: "(4)"',
@@ -285,13 +284,13 @@ describe('a number', () => {
   });
 
   test.each(['', '-', '.', 'e5', '1e', '1e31', '1 2', '1,2,3', '12,34.5', '1.2.3', '0x1', 'NaN'])(
-    '%j is none',
+    '%j is not a number',
     (text) => expect(readDecimal(text)).toBeNull(),
   );
 });
 
 describe('a column', () => {
-  // What is written here was computed by people for their jobs: it may never change.
+  // Users' jobs depend on these outputs, so they must never change.
   test.each([
     [
       'a plain CSV',
@@ -318,7 +317,7 @@ describe('a column', () => {
     expect(found.notes).toEqual([]);
   });
 
-  test('goes by its name; other parameters stay as they were written', () => {
+  test('can be selected by name, and other parameters stay as written', () => {
     const file = 'Station,"Temp, °C"\nnorth,21.5\n';
     const given = '{ "bucket": 12345678901234567890, "column": "temp, °c" }';
     expect(readColumn(file, given).parameters).toBe(
@@ -330,14 +329,14 @@ describe('a column', () => {
     expect(() => readColumn(file, '{"column":"Station"}')).toThrow('column "Station"');
   });
 
-  test('is not taken for another member of that name', () => {
+  test('is not confused with a nested or overridden key of the same name', () => {
     const given = '{"a":{"column":"b"},"column":"a","c\\u006flumn" : "t" }';
     expect(readColumn('a;t\n1;2\n', given).parameters).toBe(
       '{"a":{"column":"b"},"column":"a","c\\u006flumn" : 2 }',
     );
   });
 
-  test('has the decimal sign of the whole table, whatever the order of its lines', () => {
+  test('uses the decimal separator of the whole table, regardless of line order', () => {
     const lines = ['a;1.234;2,50 €', 'b;2.500;€ 3,75', 'c;900;1.200,00'];
     for (const all of [lines, [...lines].reverse()]) {
       const file = `name;menge;preis\n${all.join('\n')}\n`;
@@ -353,20 +352,20 @@ describe('a column', () => {
     }
   });
 
-  test('that nobody named is asked for', () => {
+  test('that is missing from the parameters is requested in a note', () => {
     expect(readColumn('a\n1\n', '{"colum":1}').notes).toEqual([
       expect.stringContaining(`needs "column"`),
     ]);
   });
 
-  test('of numbers that could all have groups of three says how they are read', () => {
+  test('whose numbers could all have thousands separators gets a note on how they are read', () => {
     const doubtful = [expect.stringMatching(/line 2 has 1\.234, .* below 1000/)];
     expect(readColumn('a;b\n1.234;x\n25.000;x\n').notes).toEqual(doubtful);
     for (const sure of ['0.123', '1.5', '1234.567'])
       expect(readColumn(`a;b\n1.234;x\n${sure};x\n`).notes).toEqual([]);
   });
 
-  test('tells what it leaves out', () => {
+  test('reports the cells that it skips', () => {
     const { notes } = readColumn('t\n1.25\nn/a\n2\n1.5\n-\n', '{"column":"t","digits":1}');
     expect(notes).toEqual([
       'column 1: 1 number has more than 1 digits behind the point',
@@ -385,12 +384,12 @@ describe('a column', () => {
     ['groups and a comma', 'price\n1.234,50\n', '{"column":"price"}', 'decimal comma'],
     ['thousands or thousandths', 'a,b\nx,"1,234"\n', '{"column":2}', '1.234'],
     ['both signs', 'a;b\nx;1,5\ny;2.25\n', '{"column":2}', 'line 2'],
-  ])('with %s is refused', (_, file, parameters, found) => {
+  ])('with %s is rejected', (_, file, parameters, found) => {
     expect(() => readColumn(file, parameters)).toThrow(InputError);
     expect(() => readColumn(file, parameters)).toThrow(found);
   });
 
-  test('comes out alike in whatever stretches the file comes', () => {
+  test('gives the same result under any chunking', () => {
     const rows = Array.from({ length: 9_000 }, (_, at) => `row ${at};"x\n${at}";${at},${at % 100}`);
     const file = utf8(`a;b;c\n${rows.join('\r\n')}`);
     const whole = read(columnForm, file, '{"column":"c"}');
@@ -404,11 +403,11 @@ describe('a column', () => {
   });
 });
 
-describe('the form of a program', () => {
+describe('the input form of a program', () => {
   const withText = (text: string): Uint8Array =>
     program({}, [], { raw: [{ id: 0, content: custom(formSection, [...utf8(text)]) }] });
 
-  test('is read as it was packed', () => {
+  test('round-trips', () => {
     const forms: InputForm[] = [
       ...(['bytes', 'text', 'lines', 'table', 'numbers'] as const).map((kind) => ({ kind })),
       columnForm,
@@ -417,11 +416,11 @@ describe('the form of a program', () => {
   });
 
   test.each(['', 'bytes', 'Text', 'text\n', 'column a', 'column a a 9', 'column a b 20'])(
-    '%j is none',
+    '%j is not a valid form',
     (text) => expect(() => programForm(withText(text))).toThrow(ProgramError),
   );
 
-  test('stands there once', () => {
+  test('may appear only once', () => {
     const [once, section] = [packForm(bare, { kind: 'text' }), packForm(bare, { kind: 'text' })];
     expect(() => programForm(concatBytes(once, section.subarray(bare.length)))).toThrow(
       ProgramError,
@@ -429,10 +428,10 @@ describe('the form of a program', () => {
   });
 });
 
-test('law: the quick way for simple records gives what the general one gives', () => {
+test('the fast path for simple records gives the same result as the general path', () => {
   const pieces = ['a', 'bc', ',', ';', '\t', '"', '""', ' ', '\n', '\\', '"x"', ',"y",', '"\n'];
   const read = (text: string, separator: number, numbers: 'none' | { readonly column: number }) => {
-    // A column of numbers, here one that no record has, takes the quick way away.
+    // A numeric column, here one that no record has, disables the fast path.
     const reader = new TableReader(numbers);
     try {
       const head = reader.push(utf8(`sep=${String.fromCharCode(separator)}\n${text}`));

@@ -1,7 +1,7 @@
-// Goal: what a rewritten function uses is the sum of the costs of what it executes, and not a unit
-// less is enough; its value is the original's.
-// Method: made-up functions against an interpreter that counts each instruction; calls, bulk
-// instructions, growth and recursion by hand.
+// Goal: a rewritten function uses exactly the sum of the costs of the instructions that it executes,
+// and returns the same value as the original.
+// Method: compare generated functions with an interpreter that counts each instruction. Count calls,
+// bulk instructions, growth and recursion manually.
 import { describe, expect, test } from 'vitest';
 import { engine } from '../../node/executor/engine.ts';
 import { protocolLimits } from '../../protocol/wasm/limits.ts';
@@ -34,7 +34,7 @@ reachEveryLine('execution', linesBut(40, [46, 52], [55, 58], [62, 66]));
 
 const plenty = 10n ** 15n;
 
-describe('made-up functions', () => {
+describe('generated functions', () => {
   const budget = 3_000;
   const locals = new Array<number>(localCount - 1).fill(i32);
   // A loop that is repeated once keeps a function from being prepaid.
@@ -68,14 +68,14 @@ describe('made-up functions', () => {
       ),
     );
 
-  test('values, fuel and traps are those of the interpreter; one unit less is too little', () => {
+  test('match the interpreter in values, fuel and traps, and fail with one unit less', () => {
     const seen = { done: 0, trap: 0, spent: 0, long: 0 };
     for (let seed = 0; seed < 1_500; seed++) {
       const made = makeUp(seed, 3);
       const functions = seed % 2 === 0 ? made : made.map((body) => [...loop, ...body]);
       const bytes = build(functions);
       const run = interpret(functions, { budget, calls: 200 });
-      // Without loops, callees may be prepaid: then it is as if all their arms were taken.
+      // Without loops, callees may be prepaid and are then charged as if all arms were taken.
       const exact = seed % 2 === 1;
       for (const argument of [0, 1, 7]) {
         let expected: { value: number; fuel: number };
@@ -154,12 +154,12 @@ describe('calls', () => {
     const trap = { ...caller(0), params: [i32], body: [0x41, 0, ...op.call(0), 0x1a] };
     expect(used([choose([...work, 0x00]), trap])).toBe(10n + 1n);
     const heavy = new Array<number[]>(64).fill([0x20, 0, 0x45, 0x1a]).flat();
-    // 65 are too many to be prepaid: the arm that is not taken costs nothing then.
+    // 65 is too much to prepay, so the arm that is not taken costs nothing.
     expect(used([choose(heavy), { ...trap, body: [0x41, 0, ...op.call(0), 0x1a] }])).toBe(11n);
     expect(used([choose(heavy.slice(4)), trap])).toBe(10n + 64n);
   });
 
-  test('no chain of calls without loops runs long unseen', () => {
+  test('a long chain of calls without loops still runs out of fuel', () => {
     const work = new Array<number[]>(70).fill([0x41, 0, 0x1a, 0x41, 0, 0x45, 0x1a]).flat();
     const doubling = Array.from(
       { length: 60 },
@@ -171,7 +171,7 @@ describe('calls', () => {
     expect(meter(bytes, 1_000_000n).call('run')).toMatchObject({ outcome: 'out-of-fuel' });
   });
 
-  test('an indirect call costs 16 and finds the function that pays for itself', () => {
+  test('an indirect call costs 16, and the callee pays for itself', () => {
     const table = { 4: [1, 0x70, 0, 1], 9: [1, 0, 0x41, 0, 0x0b, 1, 0] };
     const run: Source = { name: 'run', params: [i32], results: [i32], body: [] };
     const indirect = { ...run, body: [0x20, 0, 0x41, 0, 0x11, 0, 0] };
@@ -180,7 +180,7 @@ describe('calls', () => {
     expect(meter(bytes, plenty).call('run', 1).value).toBe(2);
   });
 
-  test('fuel is right around imports that call back', () => {
+  test('fuel is counted correctly across imports that call back', () => {
     const imports = { 2: [1, 1, 0x65, 1, 0x66, 0, 0] };
     const back: Source = {
       name: 'back',
@@ -190,7 +190,7 @@ describe('calls', () => {
       back,
       { name: 'run', params: [i32], locals: [i32], body: repeat(op.call(0)) },
     ];
-    // One import in front shifts the functions: the exports say 0 and 1, and mean 1 and 2.
+    // One import shifts the function indices, so the exports must refer to 1 and 2, not 0 and 1.
     const shifted = moduleOf(functions, {
       ...imports,
       7: [2, 4, 0x62, 0x61, 0x63, 0x6b, 0, 1, 3, 0x72, 0x75, 0x6e, 0, 2],
@@ -228,7 +228,7 @@ describe('bulk instructions and growth', () => {
       expect(meter(bytes, used - 1n).call('run', length).outcome).toBe('out-of-fuel');
     }
     expect(fuelOf(bytes, (it) => it.call('loop', 16))).toBe(16n * (perTurn + 302n));
-    // What cannot be paid is not begun.
+    // An instruction that cannot be paid for does not start.
     const poor = meter(bytes, 400n);
     expect(poor.call('run', 65_000).outcome).toBe('out-of-fuel');
     expect(
@@ -246,7 +246,7 @@ describe('bulk instructions and growth', () => {
     locals: [i32],
     body: [...repeat([]), ...op.i32(pages), ...op.grow],
   });
-  test('growth is paid by the page and refused above the maximum only', () => {
+  test('growth is charged per page and fails only above the maximum', () => {
     const run = (pages: number, fuel = plenty): Run =>
       meter(rewritten(moduleOf([grow(pages)])), fuel).call('run', 1);
     expect(run(15)).toMatchObject({ outcome: 'ok', value: 1, left: plenty - 1_015_000n - perTurn });
@@ -264,7 +264,7 @@ describe('bulk instructions and growth', () => {
     expect(meter(narrow, plenty).call('run', 1)).toMatchObject({ outcome: 'ok', value: -1 });
   });
 
-  test('a machine that cannot grow ends the run, and the program does not see it', () => {
+  test('a host that cannot grow memory ends the run without the program seeing it', () => {
     // An imported memory whose real maximum is less than the module may expect.
     const imported = { 2: [1, 1, 0x65, 1, 0x6d, 2, 1, 1, 16], 5: [0] };
     const bytes = rewritten(moduleOf([grow(9)], imported), { imports: 'any' });
@@ -302,7 +302,7 @@ describe('depth', () => {
   });
   test('recursion is counted by its frame, and unwound', () => {
     const bytes = rewritten(moduleOf([down(0, 'run')]));
-    // 8, one parameter, two operands at most.
+    // The frame weighs 8, plus one parameter and at most two operands.
     const weight = 11;
     const fits = Math.floor(depthLimit / weight) - 1;
     expect(meter(bytes, plenty).call('run', BigInt(fits))).toMatchObject({
@@ -317,7 +317,7 @@ describe('depth', () => {
     expect(meter(mutual, plenty, 11 * 50).call('run', 50n).outcome).toBe('too-deep');
   });
 
-  test('what is not recursive is not counted, unless a table may lead back', () => {
+  test('non-recursive calls are not counted, unless a table could make them recursive', () => {
     const chain: Source[] = [down(1, 'run'), { params: [i64], results: [i64], body: [0x20, 0] }];
     expect(meter(rewritten(moduleOf(chain)), plenty, 0).call('run', 5n).outcome).toBe('ok');
     const through: Source = {
@@ -368,7 +368,7 @@ describe('depth', () => {
   });
 });
 
-test('costs and lengths are written alike whatever their size', () => {
+test('costs are exact whatever the length of their encoding', () => {
   for (const count of [63, 64, 127, 128, 8_191, 8_192]) {
     const body = new Array<number[]>(count).fill([0x20, 0, 0x45, 0x1a]).flat();
     const bytes = rewritten(moduleOf([{ name: 'run', params: [i32], body }]));

@@ -1,7 +1,7 @@
-// Goal: modules made to break a machine are refused by name, each in its place; the rest is
-// rewritten to modules that count what they do, whatever a host catches meanwhile.
-// Method: the hostile fixtures, admitted and rewritten in this process; instructions that cost
-// nothing, calls that come back, and vectors by hand.
+// Goal: modules designed to break a host are rejected at the right stage with the right code. All
+// others are rewritten to count their work, even if a host catches traps along the way.
+// Method: admit and rewrite the hostile fixtures in this process. Count free instructions, reentrant
+// calls and vectors manually.
 import { describe, expect, test } from 'vitest';
 import { validateModule } from '../../node/executor/engine.ts';
 import { admitProgram } from '../../protocol/wasm/admit.ts';
@@ -31,15 +31,15 @@ const repeat = (count: number, ...code: number[]): number[] =>
   new Array<readonly number[]>(count).fill(code).flat();
 
 describe('the hostile corpus', () => {
-  test('is as large as it says', () => {
+  test('has at least 100 modules', () => {
     expect(Object.keys(refused).length + Object.keys(running).length).toBeGreaterThanOrEqual(100);
   });
 
-  test.each(Object.entries(refused))('%s is refused', (_, { bytes, code, late }) => {
+  test.each(Object.entries(refused))('%s is rejected', (_, { bytes, code, late }) => {
     const admission = admit(bytes);
     if (late === undefined) expect(admission).toMatchObject({ kind: 'rejected', code });
     else expect(admission.kind).toBe('ok');
-    // The rewriter answers to all of them, admitted or not.
+    // The rewriter must handle all of them, admitted or not.
     const made = instrument(bytes);
     if (late !== undefined) expect(made).toMatchObject({ kind: 'rejected', code });
     if (made.kind === 'rejected') expect(made.offset).toBeLessThanOrEqual(bytes.length);
@@ -57,8 +57,8 @@ describe('instructions that cost nothing', () => {
       it.call('run', 3),
     );
 
-  test('each eighth one beyond 32 costs 1, unless the slot is dearer', () => {
-    // A local of its own counts as one.
+  test('cost 1 for every eighth one beyond 32, unless the slot already costs more', () => {
+    // A declared local counts as one.
     expect(used(repeat(16, 0x20, 0, 0x1a), [])).toBe(0n);
     expect(used(repeat(19, 0x20, 0, 0x1a), [])).toBe(0n);
     expect(used(repeat(20, 0x20, 0, 0x1a), [])).toBe(1n);
@@ -72,17 +72,18 @@ describe('instructions that cost nothing', () => {
     expect(used([...sums, ...repeat(30, 0x20, 0, 0x1a)], [])).toBe(4n);
   });
 
-  test('those of a loop are paid each time around, those of an unrepeated one with what is around', () => {
+  test('are charged per iteration in a loop, and with the outer code if it never repeats', () => {
     const idle = repeat(100, 0x20, 0, 0x1a);
     const down = [0x20, 0, 0x41, 1, 0x6b, 0x22, 0, 0x0d, 0];
-    // 205 in the slot of the loop up to its branch: 21 each, and 3 rounds.
+    // The loop's slot has 205 free instructions up to its branch. That costs 21 in each of 3
+    // iterations.
     expect(used([0x03, 0x40, ...idle, ...down, 0x0b])).toBe(3n * 21n);
     expect(used([0x03, 0x40, ...idle, 0x0b], [])).toBe(21n);
   });
 });
 
-describe('calls that come back', () => {
-  // The import is function 0, of the type of the first one here, and shifts the others by one.
+describe('reentrant calls', () => {
+  // The import is function 0, has the type of the first one here, and shifts the others by one.
   const [trap, deep] = [2, 3];
   const down = [0x20, 0, 0x41, 1, 0x6b];
   const module = moduleOf(
@@ -114,7 +115,7 @@ describe('calls that come back', () => {
 });
 
 describe('vectors', () => {
-  test('operands count twice in the frame of a function that may hold some', () => {
+  test('operands count twice in the frame of a function that may hold vectors', () => {
     const zero = [0xfd, 12, ...repeat(16, 0)];
     const recursion = (type: number, one: readonly number[]): Source => ({
       name: 'run',

@@ -1,5 +1,5 @@
-// Goal: that a real module of several megabytes behaves as before when it is rewritten.
-// Method: AssemblyScript's compiler, which is 9 MB of C++, compiles kernels with and without.
+// Goal: a real module of several megabytes behaves the same after it is rewritten.
+// Method: AssemblyScript's compiler, which is 9 MB of C++, compiles kernels with and without rewriting.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -29,12 +29,12 @@ async function compile(name: string, flags: readonly string[]) {
 }
 
 describe('a compiler of 9 MB', () => {
-  test.each(kernelNames)('makes the same of %s', { timeout: 120_000 }, async (name) => {
+  test.each(kernelNames)('compiles %s identically when rewritten', { timeout: 120_000 }, async (name) => {
     const plain = await compile(name, []);
     const rewritten = await compile(name, ['--import', rewriting]);
     const [, bytes, fuel] = /rewritten (\d+) bytes, used (\d+) fuel/.exec(rewritten.stderr)!;
     expect(Number(bytes)).toBeGreaterThan(5_000_000);
-    // It did run there, and not somewhere else.
+    // The work really ran in the rewritten module.
     expect(Number(fuel)).toBeGreaterThan(1_000_000);
     expect(plain.stderr).not.toContain('rewritten');
     expect(rewritten.bytes.equals(plain.bytes)).toBe(true);

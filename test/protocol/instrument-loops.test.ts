@@ -1,5 +1,6 @@
-// Goal: that small loops are written out changes nothing that a program or its host can see.
-// Method: loops in the shapes of compilers, with stores; each limit of fuel, both ways rewritten.
+// Goal: unrolling small loops changes nothing that a program or its host can observe.
+// Method: run loops shaped like compiler output, with stores, at each fuel limit, with and without
+// unrolling.
 import { describe, expect, test } from 'vitest';
 import { validateModule } from '../../node/executor/engine.ts';
 import { linesBut } from '../support/execution-lines.ts';
@@ -20,7 +21,7 @@ const advance: Statement = {
   to: { kind: 'add', a: get(1), b: constant(1) },
 };
 
-/** Statements of a round: what leaves them leads to the round's end at most. */
+/** Statements for one iteration. Their branches go no further than the end of the iteration. */
 function roundOf(pick: (below: number) => number, depth: number): Statement[] {
   return Array.from({ length: 1 + pick(3) }, (): Statement => {
     const inside = (): Statement[] => (depth > 1 ? [] : roundOf(pick, depth + 1));
@@ -35,7 +36,7 @@ function roundOf(pick: (below: number) => number, depth: number): Statement[] {
           body: [...inside(), { kind: 'brIf', label: 0, test }, ...inside()],
         };
       case 2:
-        // A loop that is never repeated is no loop.
+        // A loop that never repeats is not treated as a loop.
         return { kind: 'loop', body: inside() };
       case 3: {
         const guard = { kind: 'lt', a: constant(4), b: get(2) } as const;
@@ -47,7 +48,7 @@ function roundOf(pick: (below: number) => number, depth: number): Statement[] {
   });
 }
 
-/** The loop in the ways in which compilers, and people, write it. */
+/** The same loop in the forms that compilers and people write. */
 function shapes(round: Statement[], last: Statement[]): Record<string, Statement> {
   const again: Statement = { kind: 'brIf', label: 0, test: more };
   const go: Statement = { kind: 'br', label: 1 };
@@ -80,7 +81,7 @@ function shapes(round: Statement[], last: Statement[]): Record<string, Statement
       kind: 'block',
       body: [{ kind: 'loop', body: [...round, advance, again] }],
     },
-    // Found by a review: a round that goes on by the other way has not entered the arm.
+    // An iteration that continues through the other branch has not entered the arm.
     'two arms': {
       kind: 'loop',
       body: [
@@ -120,7 +121,7 @@ function shapes(round: Statement[], last: Statement[]): Record<string, Statement
 }
 
 function modules(statements: readonly Statement[]) {
-  // Memory holds the second local of each round, by the first one: what is done too often, shows.
+  // Each iteration stores the second local at an index from the first, so extra iterations show.
   const address = [0x20, 1, 0x41, 0x3f, 0x71, 0x41, 2, 0x74];
   const store = [...address, 0x20, 2, 0x36, 2, 0];
   const body = [0x02, 0x40, ...codeOf(statements, store), 0x0b, 0x20, 0];
@@ -142,9 +143,9 @@ function look(bytes: Uint8Array, fuel: bigint, argument: number): Seen {
   return { ...run, memory: Buffer.from(metered.memory().subarray(0, 256)).toString('hex') };
 }
 
-describe('loops that are written out', () => {
-  test('name no label outside of them, in dead code neither', () => {
-    // A block of an i32 around; where it is named, a copy would name another one of no operand.
+describe('unrolled loops', () => {
+  test('never refer to an outside label, even in dead code', () => {
+    // An i32 block surrounds the loop. A copy of a branch to it would target a block with no operand.
     const looping = (labels: readonly number[]): Uint8Array => {
       const dead = [0x02, 0x40, 0x0c, 0, 0x41, 0, ...labels, 0x0b];
       const loop = [0x03, 0x40, ...dead, 0x41, 0, 0x0d, 0, 0x0b];
@@ -152,7 +153,7 @@ describe('loops that are written out', () => {
       return moduleOf([{ name: 'run', results: [i32], body }]);
     };
     const sizes = [
-      [0x1a], // dropped: the twin that is written out
+      [0x1a], // dropped: the control, which is unrolled.
       [0x0d, 1, 0x1a, 0x41, 0, 0x1a],
       [0x0d, 3],
       [0x0e, 2, 0, 3, 3],
@@ -168,7 +169,7 @@ describe('loops that are written out', () => {
     expect(sizes[0]).toBeGreaterThan(sizes[2]! + 20);
   });
 
-  test('end as the interpreter says, at its fuel, with one unit less and with all others', () => {
+  test('match the interpreter at its exact fuel, one unit less, and other limits', () => {
     const seen: Record<string, number> = {};
     let grown = 0;
     for (let seed = 0; seed < 6; seed++) {

@@ -1,5 +1,5 @@
-// Goal: no bytes make the rewriter do other than answer, and what it makes of a mutant that the
-// engine takes, the engine takes.
+// Goal: the rewriter returns a result for any bytes, and if the engine accepts a mutant, it also
+// accepts the rewritten mutant.
 // Method: every prefix of both example programs, and seeded mutations of them.
 import { describe, expect, test } from 'vitest';
 import { validateModule } from '../../node/executor/engine.ts';
@@ -9,12 +9,12 @@ import { numbers } from '../support/small-code.ts';
 
 const programs = exampleNames.map(exampleProgram);
 
-describe('broken programs', () => {
-  test('no prefix of a program is more than a rejection', () => {
+describe('corrupted programs', () => {
+  test('a truncated program is at worst rejected', () => {
     for (const bytes of programs)
       for (let length = 0; length < bytes.length; length++) {
         const made = instrument(bytes.subarray(0, length));
-        // What ends between two sections in front of the code may be a module of its own.
+        // A prefix that ends between two sections before the code may be a valid module.
         if (made.kind === 'ok')
           expect(validateModule(made.bytes) || !validateModule(bytes.subarray(0, length))).toBe(
             true,
@@ -23,7 +23,7 @@ describe('broken programs', () => {
       }
   });
 
-  test('4 000 mutations: what the engine takes of them, it takes rewritten', () => {
+  test('of 4,000 mutants, those that the engine accepts are also valid when rewritten', () => {
     const pick = numbers(1729);
     const seen = { invalidRefused: 0, invalidTaken: 0, validRefused: 0, validTaken: 0 };
     for (const bytes of programs)

@@ -1,7 +1,7 @@
-// Goal: no program sees which NaN a processor makes: what is stored, passed on or tested bit by bit
-// is the canonical one, while bits that no arithmetic touched stay as they are.
-// Method: made-up float expressions against an evaluation with exact bits; every vector operation
-// on NaNs of all kinds; the originals show that this machine does make other NaNs.
+// Goal: no program can see which NaN a processor produces. A NaN that is stored, passed on or inspected
+// is canonical, while bits that no arithmetic touched stay unchanged.
+// Method: compare generated float expressions with a bit-exact evaluation, and run every vector
+// operation on all kinds of NaNs. The original modules show that this host does produce other NaNs.
 import { describe, expect, test } from 'vitest';
 import { engine } from '../../node/executor/engine.ts';
 import { unsigned } from '../fixtures/programs/assemble.ts';
@@ -27,14 +27,14 @@ const toBits = (value: number): bigint => {
 };
 const sign = 1n << 63n;
 
-/** Numbers and NaNs of every kind: quiet and not, of both signs, with and without payload. */
+/** Numbers and all kinds of NaNs: quiet and signaling, of both signs, with and without payload. */
 const samples = [
   ...[0, -0, 1.5, -2.5, 1e308, -1e308, 4e-320, Infinity, -Infinity].map(toBits),
   ...[canonical, canonical | sign, canonical | 0xabcn, 0x7ff0_0000_0000_0001n],
   ...[0xfff4_0000_0000_0defn, 0x7fff_ffff_ffff_ffffn],
 ];
 
-/** Memory: samples from 1 024 on, results from 0 on. */
+/** Memory layout: results start at 0, samples at 1,024. */
 const samplesAt = 1_024;
 const load = (at: number): number[] => [0x41, 0, 0x2b, 3, ...unsigned(samplesAt + 8 * at)];
 
@@ -62,7 +62,7 @@ const binary: readonly (readonly [code: number, of: (a: number, b: number) => nu
   [0xa5, Math.max],
 ];
 
-/** An f64 expression with the bits that it must have: every operation canonical at once. */
+/** An f64 expression and its expected bits, with NaNs canonicalized after every operation. */
 function tree(pick: (below: number) => number, depth = 0): Tree {
   const sub = (): Tree => tree(pick, depth + 1);
   switch (depth > 5 ? 0 : pick(12)) {
@@ -124,7 +124,7 @@ const word = (memory: Uint8Array, at: number): bigint =>
   new DataView(memory.buffer).getBigUint64(at, true);
 
 describe('scalars', () => {
-  test('expressions have the bits of an evaluation that is canonical at once', () => {
+  test('expressions match an evaluation that canonicalizes after every operation', () => {
     const store = ({ code }: Tree, at: number): number[] => [
       0x41,
       0,
@@ -159,7 +159,7 @@ describe('scalars', () => {
     expect(others, 'the original makes other NaNs').toBeGreaterThan(50);
   });
 
-  test('f32, and from one width to the other', () => {
+  test('f32 operations and conversions between widths give canonical NaNs', () => {
     const bits = [canonical | 0xabcn, 0xffc0_0123n];
     const wide = load(0);
     const narrow = [0x41, 0, 0x2a, 2, ...unsigned(samplesAt + 8)];
@@ -182,7 +182,7 @@ describe('scalars', () => {
     expect(word(metered.memory(), 8)).toBe(canonical);
   });
 
-  test('what nobody looks at is left alone', () => {
+  test('values whose bits cannot be observed are not canonicalized', () => {
     const sum = [...load(0), ...load(1), 0xa0];
     const size = (code: number[]): number =>
       rewritten(moduleOf([{ name: 'run', locals: [f64, f32], body: code }], data(samples))).length;
@@ -226,7 +226,7 @@ describe('vectors', () => {
   test.each([
     ['f64x2', wide, [0x74, 0x75, 0x7a, 0x94, 0xef], [0xf0, 0xf1, 0xf2, 0xf3, 0xf4, 0xf5]],
     ['f32x4', narrow, [0x67, 0x68, 0x69, 0x6a, 0xe3], [0xe4, 0xe5, 0xe6, 0xe7, 0xe8, 0xe9]],
-  ])('%s makes canonical NaNs only', (shape, lanes, one, two) => {
+  ])('%s produces only canonical NaNs', (shape, lanes, one, two) => {
     let nans = 0;
     const codes = [
       ...one.flatMap((code) => [0, 1].map((at) => [...vector(at), ...simd(code)])),
@@ -243,7 +243,7 @@ describe('vectors', () => {
     expect(nans).toBeGreaterThan(20);
   });
 
-  test('a NaN of one shape is looked at by operations on the other', () => {
+  test('a NaN is canonicalized before an operation of another lane shape reads it', () => {
     // The halves of an f64 NaN with payload would be an f32 number and an f32 NaN.
     const sum = [...vector(0), ...vector(1), ...simd(0xf0)];
     const zero = [0xfd, 12, ...new Array<number>(16).fill(0)];
@@ -253,7 +253,7 @@ describe('vectors', () => {
     expect(alike).toEqual([canonical, canonical]);
   });
 
-  test('bits that no arithmetic touched stay', () => {
+  test('bits that no arithmetic touched are preserved', () => {
     expect(lanes64(make(wide, vector(0)))).toEqual(wide.slice(0, 2));
     // neg flips the sign, pmin gives its first operand.
     expect(lanes64(make(wide, [...vector(0), ...simd(0xed)]))).toEqual(
@@ -264,7 +264,7 @@ describe('vectors', () => {
     );
   });
 
-  test('from one shape to the other', () => {
+  test('conversions between shapes give canonical NaNs', () => {
     expect(lanes32(make(wide, [...vector(0), ...simd(0x5e)]))).toEqual([
       canonical32,
       canonical32,

@@ -1,7 +1,7 @@
-// Goal: the rewriter knows each instruction of WebAssembly 2.0 as the engine does, charges what the
-// specification says, and refuses every other opcode by name.
-// Method: every opcode with operands of all types, to see which ones the engine takes; the costs
-// listed a second time.
+// Goal: the rewriter understands each instruction of WebAssembly 2.0 as the engine does, charges what
+// the specification says, and rejects every other opcode with an error code.
+// Method: try every opcode with operands of all types to see which the engine accepts. Compare the
+// costs with an independent list.
 import { describe, expect, test } from 'vitest';
 import { validateModule } from '../../node/executor/engine.ts';
 import { instrument } from '../../protocol/wasm/instrument.ts';
@@ -44,7 +44,7 @@ describe('the list of instructions', () => {
     ...types.map((type) => [type]),
     ...types.flatMap((a) => types.map((b) => [a, b])),
   ];
-  /** Bytes behind an opcode, by our own list: a wrong one leads the engine astray. */
+  /** The immediate bytes after an opcode, from our own list. A wrong entry makes the engine misparse. */
   const immediates: Record<number, number[]> = {
     [form.plain]: [],
     [form.memoryLane]: [0, 0, 0],
@@ -61,7 +61,7 @@ describe('the list of instructions', () => {
     [form.lanes16]: new Array<number>(16).fill(0),
   };
   type Found = { readonly moves: Set<string>; readonly bytes: Uint8Array[] };
-  /** All the ways in which the engine takes an opcode outside of control flow. */
+  /** Finds all operand lists with which the engine accepts an opcode that is not control flow. */
   const find = (opcode: readonly number[], immediate: readonly number[]): Found => {
     const found: Found = { moves: new Set(), bytes: [] };
     for (const given of operands)
@@ -88,7 +88,7 @@ describe('the list of instructions', () => {
   ]);
   const tableChanges = new Set([0x26, ...[12, 14, 15, 17].map((it) => prefixed[0xfc] + it)]);
 
-  test('each moves the operands that the engine says, and survives the rewriting', () => {
+  test('each has the same stack effect as in the engine, and is valid after rewriting', () => {
     let listed = 0;
     const refused: string[] = [];
     const all = [
@@ -103,7 +103,7 @@ describe('the list of instructions', () => {
       if (control.has(opcode)) continue;
       const name = bytes.map((byte) => byte.toString(16)).join(' ');
       if (forms[opcode] === 0) {
-        // Nothing, or a feature that came later.
+        // Unassigned, or part of a later feature.
         expect(code(run([...bytes, 0, 0])), name).toBe('PROGRAM_UNSUPPORTED');
         refused.push(name);
         continue;
@@ -111,7 +111,7 @@ describe('the list of instructions', () => {
       const { moves, bytes: modules } = find(bytes, immediates[forms[opcode]!] ?? [0]);
       const [taken, given] = [pops[opcode]!, pushes[opcode]!];
       expect(moves.delete(`${taken}>${given}`), name).toBe(true);
-      // What leaves nothing leaves an operand more, if there is one, to the drop.
+      // An instruction without a result also validates with one extra operand for the drop.
       if (given === 0) moves.delete(`${taken + 1}>1`);
       expect([...moves], name).toEqual([]);
       const limits = { ...protocolLimits, tableChanges: 1 };
@@ -121,7 +121,7 @@ describe('the list of instructions', () => {
       }
       listed += 1;
     }
-    // WebAssembly 2.0: 172 at first, 5 for signs, 8 conversions, 7 bulk, 9 references, 236 vectors.
+    // WebAssembly 2.0: 172 original, 5 sign extensions, 8 conversions, 7 bulk, 9 reference, 236 vector.
     expect(listed).toBe(172 + 5 + 8 + 7 + 9 + 236 - control.size);
     expect(refused).toEqual(
       expect.arrayContaining(['12', '13', '6', '8', '18', '1f', 'd3', 'fd 9a 1']),
@@ -136,7 +136,7 @@ describe('the list of instructions', () => {
     const expectAll = (fuel: number, ...opcodes: number[][]) => {
       for (const opcode of opcodes.flat()) expected.set(opcode, fuel);
     };
-    // All of v128 and all else first; then what is dearer or cheaper.
+    // Set the defaults for v128 and for everything else first, then the exceptions.
     expectAll(1, range(0x00, fc - 1), range(fc, fd - 1));
     expectAll(2, range(fd, fd + 255));
     expectAll(0, range(0x00, 0x02), [0x05, 0x0b, 0x1a], range(0x20, 0x22), range(0x41, 0x44));
@@ -177,7 +177,7 @@ describe('the list of instructions', () => {
     ['an exception in dead code', [0x00, 0x08, 0]],
     ['a bulk instruction that is none', [0xfc, 18]],
     ['an opcode that is written long and is none', [0xfd, 0xff, 0xff, 0xff, 0xff, 0x0f]],
-  ])('%s is refused at its place', (_, instruction) => {
+  ])('%s is rejected at its offset', (_, instruction) => {
     const bytes = run([0x01, ...instruction]);
     const made = instrument(bytes);
     expect(made).toMatchObject({ kind: 'rejected', code: 'PROGRAM_UNSUPPORTED' });

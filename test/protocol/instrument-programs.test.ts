@@ -1,6 +1,6 @@
-// Goal: the example programs give the same values rewritten as they are, with fuel that is exact.
-// Method: both are called as the host calls them, with their originals beside them; every call is
-// repeated with its own fuel, with a unit less, and with nine lower limits.
+// Goal: the example programs give the same values after rewriting, and their fuel is exact.
+// Method: call both as the host does and compare with the originals. Repeat every call with its exact
+// fuel, with one unit less, and with nine lower limits.
 import { describe, expect, test } from 'vitest';
 import { depthLimit } from '../../protocol/wasm/outcome.ts';
 import {
@@ -54,7 +54,7 @@ describe('the example programs', () => {
   test.each([
     ['wordcount', () => encode(lines.join('\n'))],
     ['primes', () => item(0n)],
-  ] as const)('%s gives the same values, with fuel that is exact', (name, input) => {
+  ] as const)('%s gives the same values and uses exact fuel', (name, input) => {
     const original = exampleProgram(name);
     const bytes = rewritten(original);
     const plain = (call: Call): Uint8Array => {

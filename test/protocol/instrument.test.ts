@@ -1,6 +1,6 @@
-// Goal: the rewriter takes what its list names and refuses the rest by name; what it makes of a
-// valid module is valid, exports what the original does, and is the same bytes each time.
-// Method: a broken module a rule, with the cap that decides it; small modules that are run.
+// Goal: the rewriter accepts the listed features and rejects the rest with an error code. For a valid
+// module, its output is valid, keeps the original exports, and is deterministic.
+// Method: use one broken module per rule, with the limit that it exceeds, and run small modules.
 import { describe, expect, test } from 'vitest';
 import { engine, validateModule } from '../../node/executor/engine.ts';
 import { instrument } from '../../protocol/wasm/instrument.ts';
@@ -31,7 +31,7 @@ const code = (bytes: Uint8Array, options = {}): string => {
   return made.kind === 'ok' ? 'ok' : made.code;
 };
 
-describe('refusals', () => {
+describe('rejections', () => {
   const nested = (count: number) => [
     ...new Array<number[]>(count).fill([0x02, 0x40]).flat(),
     ...new Array<number>(count).fill(0x0b),
@@ -71,7 +71,10 @@ describe('refusals', () => {
   const memory = (pages: number) => moduleOf([{ body: [] }], { 5: [1, 0, ...unsigned(pages)] });
   const importing = (...entry: number[]) =>
     moduleOf([], { 1: [1, 0x60, 0, 0], 2: [1, 1, 0x65, 1, 0x6e, ...entry], 5: [0], 7: [0] });
-  /** The one type of a function, 16 384 times: enough for an index that is i32, written long. */
+  /**
+   * The only function type, repeated 16,384 times: enough to have an index that is a long encoding of
+   * i32.
+   */
   const signed = moduleOf([{ body: [0x41, 0, 0x1a, 0x02, 0xff, 0x7f, 0x41, 0, 0x0b, 0x1a] }], {
     1: [...unsigned(16_384), ...new Array<number[]>(16_384).fill([0x60, 0, 0]).flat()],
   });
@@ -123,7 +126,7 @@ describe('refusals', () => {
       moduleOf([], { 0: [1, 0x78, ...new Array<number>(4 * 1024 * 1024).fill(0)] }),
       'moduleBytes',
     ],
-  ])('%s: %s, and one cap decides it', (_, expected, bytes, cap) => {
+  ])('%s: %s, because of a single limit', (_, expected, bytes, cap) => {
     expect(validateModule(bytes)).toBe(true);
     expect(code(bytes)).toBe(expected);
     const limits = { ...protocolLimits, [cap]: 2 ** 40 };
@@ -132,7 +135,7 @@ describe('refusals', () => {
     expect(code(bytes, { limits: wide })).toBe('ok');
   });
 
-  test('what just fits is taken', () => {
+  test('a module exactly at a limit is accepted', () => {
     const fits = [
       run(nested(256)),
       run(constructs(499), many),
@@ -143,7 +146,7 @@ describe('refusals', () => {
     for (const bytes of fits) expect(validateModule(rewritten(bytes))).toBe(true);
   });
 
-  test('caps of the engine hold even where the given ones are wide', () => {
+  test("the engine's limits apply even if the configured limits are higher", () => {
     const locals = (count: number) => [
       ...header,
       ...section(1, [1, 0x60, 0, 0]),
@@ -206,7 +209,7 @@ describe('refusals', () => {
     expect(instrument(bytes)).toMatchObject({ kind: 'rejected', offset: expect.any(Number) });
   });
 
-  test('imports of every kind pass where they may', () => {
+  test('imports of every kind are accepted when imports are allowed', () => {
     const entries = [
       [0, 0],
       [1, 0x70, 0, 1],
@@ -216,17 +219,17 @@ describe('refusals', () => {
     for (const entry of entries)
       expect(validateModule(rewritten(importing(...entry), { imports: 'any' }))).toBe(true);
     expect(code(importing(4, 0, 0), { imports: 'any' })).toBe('PROGRAM_UNSUPPORTED');
-    // No import at all is none, whatever the section says.
+    // An empty import section does not count as an import.
     const none = moduleOf([{ body: [] }], { 2: [0] });
     expect(validateModule(rewritten(none))).toBe(true);
   });
 });
 
-describe('the module', () => {
+describe('the rewritten module', () => {
   const names = (bytes: Uint8Array): string[] =>
     engine.Module.exports(new engine.Module(bytes)).map(({ name }) => name);
 
-  test('exports follow those of the original, a start function waits to be called', () => {
+  test('appends its exports to the original ones, and does not run the start function', () => {
     const started = moduleOf(
       [{ name: 'get', results: [i32], body: [0x23, 0] }, { body: [0x41, 9, 0x24, 0] }],
       {
@@ -242,7 +245,7 @@ describe('the module', () => {
     expect(metered.call('get').value).toBe(9);
   });
 
-  test('the smallest module is taken, custom sections go', () => {
+  test('can come from the smallest module, and has no custom sections', () => {
     const empty = rewritten(Uint8Array.from(header));
     expect(names(empty)).toEqual(['__anw_fuel', '__anw_depth']);
     const named = moduleOf([{ name: 'f', body: [] }], { 0: [...text('name'), 1, 2, 3] });
@@ -251,7 +254,7 @@ describe('the module', () => {
     expect(code(bad)).toBe('PROGRAM_MALFORMED');
   });
 
-  test('the same bytes give the same bytes, and the original stays as it was', () => {
+  test('is deterministic, and leaves the original unchanged', () => {
     for (const bytes of programs) {
       const before = bytes.slice();
       expect(rewritten(bytes)).toEqual(rewritten(bytes.slice()));
@@ -259,11 +262,11 @@ describe('the module', () => {
     }
   });
 
-  test('it cannot be rewritten twice', () => {
+  test('cannot be rewritten again', () => {
     for (const bytes of programs) expect(code(rewritten(bytes))).toBe('PROGRAM_UNKNOWN_EXPORT');
   });
 
-  test('functions, blocks and branches with many values', () => {
+  test('supports multi-value functions, blocks and branches', () => {
     const results = [i32, i64, f64];
     const three = [0x41, 1, 0x42, 2, 0x44, ...new Array<number>(8).fill(0)];
     const source = moduleOf([

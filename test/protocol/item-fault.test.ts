@@ -1,4 +1,5 @@
-// Goal: a bug that one item runs into refuses that item, and ends no node; other errors still do.
+// Goal: a bug that one item triggers rejects that item and does not stop the node. Other errors still
+// do.
 // Method: plant throws in the signature check, the genesis and the contracts, which items reach after
 // they have written to the state. Blocks with and without the item must be the same.
 import { describe, expect, test } from 'vitest';
@@ -35,7 +36,7 @@ const [before, unlucky, after] = [transfer(10), transfer(11), transfer(12)];
 const joining = acts(world, 11, join(world, 11));
 const clean = draftBlock(tip, seal, [before, after], world.rules);
 
-/** Rules that throw at the signatures of account 11, and at every bond. */
+/** Rules that throw on the signatures of account 11, and on every bond. */
 function throwing(error: Error): LedgerRules {
   const { suite } = world.rules;
   const verify: typeof suite.verify = (key, ...rest) => {
@@ -65,12 +66,12 @@ describe.each([
 ])('%s', (_, error) => {
   const rules = throwing(error);
 
-  test('refuses its item in a block, and undoes what that has written', () => {
+  test("rejects its item in a block and undoes the item's writes", () => {
     expectRefused(unlucky, rules);
     expect(draftBlock(tip, seal, [unlucky], world.rules).left).toEqual([]);
   });
 
-  test('refuses its item in gossip without blame, and in the pool', () => {
+  test('makes gossip ignore its item without penalty, and the pool reject it', () => {
     const bytes = signedTransactionCodec.encode(joining);
     expect(judgeGossip('jobs', bytes, rules)).toEqual({ verdict: 'ignore', code: 'ITEM_FAULT' });
     expect(transactionFault(tip, joining, rules)).toBe('ITEM_FAULT');
@@ -78,12 +79,12 @@ describe.each([
   });
 });
 
-test('an item whose entry cannot be encoded is found and refused', () => {
+test('an item whose entry cannot be encoded is identified and rejected', () => {
   const rules = { ...world.rules, contracts: { ...world.rules.contracts, escrow: () => -1n } };
   expectRefused({ kind: 'job', signed: world.job(smallProgram) }, rules);
 });
 
-test('a replica that hears such a job goes on without it', () => {
+test('a replica that receives a job that triggers a bug continues without it', () => {
   const lab = laboratory(4, 1, 2);
   const bytes = signedJobCodec.encode(simulatedJob(lab.network, lab.genesis.header));
   const pooledWith = (rules: LedgerRules): number => {

@@ -1,7 +1,7 @@
-// Goal: under rules 4 a bug in work that no block can refuse voids one job or suspends one machine, and
-// all else goes on; under rules 3, and for other errors, it stops the node.
-// Method: throws are planted at the marks of the code, most of them after the work has written to the
-// state. Each state is checked for its tokens and queues, and at the end no work may be left.
+// Goal: under rules 4, a bug in work that a block cannot reject voids one job or suspends one machine,
+// and everything else continues. Under rules 3, and for other errors, it stops the node.
+// Method: plant throws at the marks in the code, mostly after the work has written to the state. Check
+// the tokens and queues of each state, and that no work is left at the end.
 import { afterEach, describe, expect, test } from 'vitest';
 import { AssertionError, observeMarks } from '../../protocol/assert.ts';
 import { CodecError } from '../../protocol/codec/error.ts';
@@ -16,8 +16,9 @@ import { builtIn, logging, MachineWorld } from '../support/machine-world.ts';
 afterEach(() => observeMarks(null));
 
 /**
- * Throws at the last of some lines once they have been reached in this order.
- * @param isLasting - Each time; else only the first time, in the draft and in the check of that block.
+ * Throws at the last of `lines` once they have been reached in order.
+ * @param isLasting - Throw every time. Otherwise only the first time, in both the draft and the check
+ * of that block.
  */
 function plant(
   world: MachineWorld,
@@ -41,7 +42,7 @@ function plant(
   const { draftBlock, applyBlock } = world.transition;
   world.transition = { draftBlock: inBlock(draftBlock), applyBlock: inBlock(applyBlock) };
   observeMarks((line) => {
-    // A block that fails is begun a second time.
+    // A block that fails is started a second time.
     if (line === 'L17') reached = 0;
     if (!isInBlock || line !== lines[reached] || ++reached < lines.length) return;
     height ??= world.tip.header.height;
@@ -60,10 +61,10 @@ function drain(world: MachineWorld): void {
   expect(waitingWork(world)).toEqual([]);
 }
 
-/** Runs two jobs, of which the first to come to the lines has the bug. */
+/** Runs two jobs. The first one to reach `lines` hits the bug. */
 function twoJobs(version: number, lines: readonly string[], error: Error) {
   const world = new MachineWorld(7, 1, { version });
-  // Lanes that have one of them draw a further wave.
+  // A lane that has one of these seats draws another wave.
   for (const seat of [0, 3]) world.roles.set(seat, 'abstain');
   const jobs = [0, 1].map(() => world.job(smallProgram));
   world.claimOf = world.execute;
@@ -103,7 +104,7 @@ const jobWork = [
 ] as const;
 
 const [fault, barred] = ['JOB_FAULT', 'MACHINE_SUSPENDED'];
-/** The lines under rules 3 and 4, and what becomes of a message to each of three machines. */
+/** The spec lines under rules 3 and 4, and the outcome of a message to each of three machines. */
 const machineWork = [
   ['the beginning of a turn', ['U19', 'U15'], ['F32', 'U15'], [fault, 1, 1]],
   ['the beginning of a lane', ['U19', 'J15'], ['F33', 'J15'], [fault, fault, fault]],
@@ -137,7 +138,7 @@ describe.each([
     const { world, machines, sent, suspended } = run(4);
     expect(sent.map((message) => world.fate(message))).toEqual(fates);
     expect(suspended()).toEqual(fates.map((fate) => fate !== 1));
-    // Nothing of the failed work is left, and an administrator can go on.
+    // The failed work leaves no trace, and an administrator can resume the machine.
     const { owner, admin } = machines[1]!;
     const log = () => world.store.entry(owner.to, 'log').get()!.value.text;
     expect(log()).toBe(fates[1] === 1 ? '[0,1]' : '[0]');
@@ -174,10 +175,10 @@ test('an entry that cannot be written is blamed on its lane', () => {
   expect(run(4)).toEqual([fault, [true, false, false]]);
 });
 
-describe('a bug that comes back each time', () => {
+describe('a bug that recurs every time', () => {
   const error = new AssertionError('planted');
 
-  test.each(['F32', 'F33', 'F35', 'U14'])('at %s ends an upgrade', (line) => {
+  test.each(['F32', 'F33', 'F35', 'U14'])('at %s fails an upgrade', (line) => {
     const { world, machines, send } = threeMachines(4);
     plant(world, line === 'U14' ? ['F35', line] : [line], error, true);
     const program = world.program(logging);
@@ -186,7 +187,7 @@ describe('a bug that comes back each time', () => {
     expect(world.fate(upgrade!)).toBe(fault);
   });
 
-  test('in giving a batch back drops it, and returns its tokens', () => {
+  test('in bouncing a batch drops the batch and refunds its tokens', () => {
     const { world, machines, send } = threeMachines(4);
     const { cursor } = world.store;
     const [message] = send(world.message(0, machines[0]!.owner, 'bad', 1, { tokens: 500n }));
@@ -204,7 +205,7 @@ describe('a bug that comes back each time', () => {
     ['random', 'draw'],
     ['clock', 'wake'],
     ['compute', 'run'],
-  ] as const)('in an answer of %s drops it, and holds up no other', (name, method) => {
+  ] as const)('in an answer of %s drops that answer without blocking others', (name, method) => {
     const { world, machines, send } = threeMachines(4);
     const data = {
       timeMs: world.tip.header.timeMs + 3_000,
@@ -213,7 +214,7 @@ describe('a bug that comes back each time', () => {
     };
     const ask = (changes = {}) => world.message(0, builtIn(name), method, data, changes);
     const [, other] = send(ask({ reply: machines[0]!.owner }), ask());
-    // Only what goes to a machine comes to this line.
+    // Only an answer to a machine reaches this line.
     plant(world, ['F30'], error, true);
     drain(world);
     expect(world.answers(other!).map(({ envelope }) => envelope!.method)).toEqual(['answer']);

@@ -1,6 +1,6 @@
-// Goal: a job is split without a gap, admitted only if it can be run, and bound byte for byte.
-// Method: laws of the split; each refusal from one change to a good job, the good one beside it;
-// every field of a job and of a statement is shown to be under its id, its digest, its signature.
+// Goal: a job is split without gaps, is admitted only if it can run, and has every byte authenticated.
+// Method: test the laws of the split. Trigger each rejection with one change to a valid job. Show that
+// every field of a job and of a statement is covered by its id, digest and signature.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Opening } from '../../protocol/algebra/transcript.ts';
@@ -88,7 +88,7 @@ describe('the split', () => {
   });
 });
 
-/** The limits of fuel, and the most that each may be. */
+/** The fuel limits and the maximum of each. */
 const fuelMaxima = [
   ['fuelItem', fuelCallMax],
   ['fuelCombine', fuelCallMax],
@@ -123,11 +123,11 @@ describe('admission', () => {
     ([code, change]) => [code, Object.entries(change).join(), change] as const,
   );
 
-  test.each(named)('refuses %s by its %s', (code, _, change) => {
+  test.each(named)('rejects with %s for %s', (code, _, change) => {
     expect(admitJob(good(change), rules)).toEqual({ verdict: 'reject', code });
   });
 
-  test('takes what fits, up to each limit', () => {
+  test('accepts values up to each limit', () => {
     const list = { kind: 'list', root: hash('item'), items: 1_048_576 } as const;
     const largest: Partial<Job>[] = [
       {},
@@ -148,7 +148,7 @@ describe('admission', () => {
     }
   });
 
-  test('refuses shares of adversaries that n seats do not bear, and no others', () => {
+  test('rejects exactly the adversary shares that n seats cannot tolerate', () => {
     for (let seats = 4; seats <= 40; seats++)
       for (const adversary of adversaryWords) {
         const denominator = adversaryDenominator(adversary);
@@ -164,7 +164,7 @@ describe('admission', () => {
     });
   });
 
-  test('takes no signature but the submitter’s over these bytes for this purpose', () => {
+  test("accepts only the submitter's signature over these bytes for this purpose", () => {
     const signed = good();
     const { job } = signed;
     const refused = { verdict: 'reject', code: 'JOB_SIGNATURE' };
@@ -255,7 +255,7 @@ const signed = (statement: Statement, flip = 0): SignedStatement => {
 };
 
 describe('statements', () => {
-  test('are signed each under its own purpose, for one network', () => {
+  test('are each signed with their own purpose, for one network', () => {
     const messages = statements.flatMap((statement) => [
       statementMessage(statement, rules.network),
       statementMessage(statement, hash('genesis', 'another')),
@@ -268,7 +268,7 @@ describe('statements', () => {
     }
   });
 
-  test('are named by all their bytes, the signature too', () => {
+  test('are hashed over all their bytes, including the signature', () => {
     const all = statements.flatMap((statement) => [
       messageHash(signed(statement)),
       messageHash(signed(statement, 1)),
@@ -281,7 +281,7 @@ describe('statements', () => {
     );
   });
 
-  test('fit into a message whatever they hold', () => {
+  test('fit in a message at their maximum size', () => {
     const largest = [
       { ...reveal, value: new Uint8Array(1_024) },
       {
@@ -299,7 +299,7 @@ describe('statements', () => {
 });
 
 describe('the digest of a commit', () => {
-  test('binds the draw, the job, the lane, the seat and all that is claimed', () => {
+  test('binds the draw, the job, the lane, the seat and the whole claim', () => {
     const { claim } = reveal;
     const changes: readonly Partial<Reveal>[] = [
       { drawId: digest('another') },
@@ -314,7 +314,7 @@ describe('the digest of a commit', () => {
     ];
     const all = [{}, ...changes].map((change) => String(commitDigest({ ...reveal, ...change })));
     expect(new Set(all).size).toBe(all.length);
-    // The wave is in drawId, the value in the claim: neither is needed beside it.
+    // The drawId covers the wave and the claim covers the value, so neither is hashed separately.
     expect(commitDigest({ ...reveal, wave: 5 })).toEqual(commitDigest(reveal));
     const { drawId, job, lane, seat, saltKey, workRoot } = reveal;
     expect(commitDigest(reveal)).toEqual(
@@ -322,7 +322,7 @@ describe('the digest of a commit', () => {
     );
   });
 
-  test('hides the claim behind the salt key', () => {
+  test('depends on the salt key, which hides the claim', () => {
     const guesses = [0, 1].map((bit) =>
       commitDigest({ ...reveal, saltKey: sha256(Uint8Array.of(bit)) }),
     );

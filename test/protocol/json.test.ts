@@ -1,20 +1,19 @@
-// Goal: what a node reads of JSON does not depend on what its process has read before.
-// Method: names with escapes, each after one that begins with the same characters; seeded values
-// through their text and back.
+// Goal: how a node parses JSON does not depend on what its process parsed earlier.
+// Method: parse keys with escapes, each after a key with the same prefix. Round-trip seeded values.
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseJsonText, valueText } from '../../protocol/table/row.ts';
 import { builtIn, logging, MachineWorld } from '../support/machine-world.ts';
 
-test('a name with an escape is not taken for one that was seen before', () => {
+test('a key with an escape is not confused with a key seen earlier', () => {
   for (const name of ['\\', '\n', '"', '\0']) {
     const text = `{"first":1,${JSON.stringify(name)}:2}`;
     expect(Object.keys(parseJsonText(text) as object)).toEqual(['first', name]);
   }
 });
 
-test('nor does the ledger of rules 3, whose nodes would come to different states', () => {
+test('the ledger of rules 3 does not confuse such keys either, which would fork the state', () => {
   const world = new MachineWorld();
   const program = world.program(logging);
   const created = (text: string) =>
@@ -23,7 +22,7 @@ test('nor does the ledger of rules 3, whose nodes would come to different states
   expect(created(`{"unseen":1,"progra\\u006d":"${program}"}`)).toHaveProperty('address');
 });
 
-test('beside an escape, all values are read as they were written', () => {
+test('values next to an escaped key round-trip', () => {
   fc.assert(
     fc.property(fc.jsonValue(), fc.nat(2), (value, indent) => {
       const text = JSON.stringify([{ '\n': value }], null, indent);

@@ -1,7 +1,7 @@
-// Goal: under rules 4 the seats of all waves of a lane are a prefix of one order, whatever the timing;
-// its receipt verifies, and one with another order does not.
-// Method: seeded ledgers with faulty seats, late statements, lapsed views, spare seats and offsets.
-// The order is computed here from the header of h + 1. Under rules 2 the same law fails.
+// Goal: under rules 4, the seats of all waves of a lane are a prefix of one order, whatever the timing.
+// Its receipt verifies, and a receipt with another order does not.
+// Method: run seeded ledgers with faulty seats, late statements, skipped views, spare seats and
+// offsets. The test computes the order from the header of h + 1. Under rules 2 the same law fails.
 import { describe, expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { hash, installSha256 } from '../../protocol/crypto/hash.ts';
@@ -27,7 +27,7 @@ function conclude(world: LedgerWorld, receipt: Receipt) {
   return concludeAudit(audit, rendered);
 }
 
-/** Two jobs of one block, run to their end. Tells of each lane whether it kept to its order. */
+/** Runs two jobs of one block to their end, and reports whether each lane followed its order. */
 function timedLanes(version: number, seed: number) {
   let drawn = 0;
   const below = (count: number): number => hash('dev', 'timing', seed, drawn++)[0]! % count;
@@ -49,7 +49,7 @@ function timedLanes(version: number, seed: number) {
   const { height, beacon } = world.tip.header;
   const { network } = world.rules;
   const all = drawSeats({ network, height: height - 1, wave: 0, beacon, seats });
-  // For a while nobody is heard, so that lanes walk far and are opened again.
+  // No statements are ordered for a while, so that lanes draw many seats and are reopened.
   const quiet = below(32);
   for (let at = 0; at < 300 && ids.some((id) => world.record(id)!.ended === null); at++) {
     const heard = at < quiet ? [] : world.due().filter(() => below(4) > 0);
@@ -84,7 +84,7 @@ test('whatever the timing, a lane walks a prefix of its order, and its receipt v
       expect(conclude(world, issueReceipt(world.pieces(id))).verdict).toBe('verified');
 });
 
-test('under rules 2 it does not', () => {
+test('under rules 2 a lane can leave that order', () => {
   expect(timedLanes(2, 1).lanes.some(({ isPrefix }) => !isPrefix)).toBe(true);
 });
 
@@ -103,13 +103,13 @@ describe('the bound of a receipt of rules 4', () => {
     expect(assuranceSentence(late)).toContain('wrong with at most');
   });
 
-  test('is no number once more than K seats agree', () => {
+  test('is null once more than K seats agree', () => {
     expect(assuranceOf('all', 9)).toMatchObject({ bound: null, validators: [14] });
   });
 });
 
 describe('a quorum that draws later waves from another beacon', () => {
-  /** The receipt of a job with a silent seat, whose record names this beacon from its draw on. */
+  /** The receipt of a job with a silent seat, whose record holds `beacon` from the draw onward. */
   function drawnBy(beacon: Uint8Array | null) {
     const world = hiddenWorld(31, 1, { version: 4 });
     const signed = world.job(smallProgram, { subtasks: 1, lossExponent: 2 });
@@ -137,7 +137,7 @@ describe('a quorum that draws later waves from another beacon', () => {
     expect(hidden).toMatchObject({ verdict: 'refuted', code: 'AUDIT_REPLAY' });
   });
 
-  test('cannot pass the job off as one of earlier rules, or a wave as one with skipped views', () => {
+  test('cannot claim earlier rules for the job, or skipped views for a wave', () => {
     const { as } = drawnBy(null);
     expect(as((told) => told).verdict).toBe('verified');
     const earlier = as(({ rules, beacon, fuelCombine, fuelFold, fuelProgram, ...told }) => told);

@@ -1,5 +1,5 @@
-// Goal: under rules 4 liars who time the waves of a lane win no more jobs than receipts state, also
-// where they beat a loss of 1e-9 under rules 2.
+// Goal: under rules 4, liars who time the waves of a lane win no more jobs than receipts state, even in
+// cases where they beat a loss of 1e-9 under rules 2.
 // Method: the same liars and seeds on the real ledger and auditor of both versions.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';

@@ -15,7 +15,7 @@ const plays = (version: number) =>
     playLateDraws({ version, seed, seats: 100, lossExponent: 1, patience: 3_000 }),
   );
 
-test('under rules 2 liars win most jobs of a loss of 1e-1, and the policy refuses those receipts', () => {
+test('under rules 2 liars win most jobs with a loss of 1e-1, and policy rejects the receipts', () => {
   const won = plays(2).filter(({ isWrong }) => isWrong);
   expect(won.length).toBeGreaterThan(2);
   for (const { audit } of won) expect(concludeAudit(audit, rendered).code).toBe('AUDIT_POLICY');

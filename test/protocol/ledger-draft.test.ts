@@ -1,5 +1,6 @@
-// Goal: whatever a pool offers, drafting makes a block that everybody applies, and never fails.
-// Method: hostile items by the thousand at every stage of a job; all that was ever said, at once.
+// Goal: whatever a pool offers, drafting never fails and produces a block that every node can apply.
+// Method: offer thousands of hostile items at every stage of a job, and offer all of its statements at
+// once.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
@@ -25,7 +26,7 @@ installSha256(nativeSha256);
 reachEveryLine('ledger', linesElsewhere('ledger', [[41, 42]]));
 
 describe('drafting', () => {
-  /** Chains at every height of a lane with two waves, with what is due at each. */
+  /** The chain at every height of a lane with two waves, and the statements due at each height. */
   function stages() {
     const world = fakeWorld(4, 12, { version: 1 });
     world.block([{ kind: 'job', signed: world.job(smallProgram, { subtasks: 1 }) }]);
@@ -33,7 +34,7 @@ describe('drafting', () => {
     const dueAt: (readonly SignedStatement[])[] = [];
     const chains: ChainState[] = [];
     world.block();
-    // The first two seats keep silent, so that a second wave answers and is opened.
+    // The first two seats stay silent, so that a second wave responds and must open its work.
     const job = jobId([...world.jobs.values()][0]!.signed.job);
     for (const { seat } of new StateCursor(world.tip.map).lane(job, 0)!.slots)
       world.roles.set(seat, 'silent');
@@ -99,7 +100,7 @@ describe('drafting', () => {
     statement.map((one) => ({ kind: 'statement', signed: world.sign(one) }) as const),
     fc.constantFrom(...said).map((signed) => ({ kind: 'statement', signed }) as const),
     fc.tuple(fc.constantFrom(...said), fc.nat(63), fc.nat(5)).map(([signed, at, seat]) => {
-      // Another seat's words, or another signature.
+      // The statement of another seat, or a corrupted signature.
       const signature = signed.signature.with(at, signed.signature[at]! ^ 1);
       const foreign = { ...signed.statement, seat };
       return {
@@ -125,7 +126,7 @@ describe('drafting', () => {
     fc.constantFrom(...jobs).map((signed) => ({ kind: 'job', signed }) as const),
   ) as fc.Arbitrary<BlockItem>;
 
-  test('leaves what has no place, by name, and makes a block that everybody applies', () => {
+  test('leaves out invalid items with a code, and makes a block that every node applies', () => {
     const codes = new Set<string>();
     let taken = 0;
     fc.assert(
@@ -141,7 +142,7 @@ describe('drafting', () => {
         for (const { code } of draft.left) codes.add(code);
         const applied = applyBlock(parent, draft.header, draft.items, world.rules);
         expect(applied).toMatchObject({ ok: true });
-        // What was left has no place beside what was taken, either.
+        // An item that was left out is also invalid when appended to the block.
         for (const { item: rest, code } of draft.left.slice(0, 2)) {
           const items = [...draft.items, blockItemCodec.encode(rest)];
           const header = { ...draft.header, itemsRoot: itemsRoot(items) };
@@ -159,7 +160,7 @@ describe('drafting', () => {
       expect(codes).toContain(code);
   });
 
-  test('of all that was ever said takes, at each height, what is due, and that once', () => {
+  test('takes what is due at each height, once, when offered every statement of the job', () => {
     const codes = new Set<string>();
     for (const [at, parent] of chains.entries()) {
       const all = [...said, ...said].map((signed) => ({ kind: 'statement', signed }) as const);
@@ -169,7 +170,7 @@ describe('drafting', () => {
       const taken = draft.items.map(hex);
       expect(taken).toEqual(expect.arrayContaining(due.map(hex)));
       expect(new Set(taken).size).toBe(taken.length);
-      // Beside it, only what a leader could say who knows the beacon of its own block.
+      // Any extra item must be a commit that only a leader who knows its own beacon could make.
       const early = draft.items.filter((bytes) => !due.some((one) => sameBytes(one, bytes)));
       for (const bytes of early) {
         const drawn = blockItemCodec.decode(bytes) as Extract<BlockItem, { kind: 'statement' }>;

@@ -1,5 +1,6 @@
-// Goal: a job ends by a named reason, once, and no token is made or lost on the way.
-// Method: real chains with honest and faulty seats; tokens counted after every block of random ones.
+// Goal: a job ends once, with a named reason, and no token is created or lost on the way.
+// Method: run real chains with honest and faulty seats. Count tokens after every block of random
+// chains.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Contracts } from '../../contracts-sim/contracts.ts';
@@ -34,7 +35,7 @@ import { reachEveryLine } from '../support/lines.ts';
 installSha256(nativeSha256);
 reachEveryLine('ledger', linesElsewhere('ledger', [[34, 40]]));
 
-/** All tokens of a chain: in accounts, and held for jobs. */
+/** All tokens of a chain, in accounts and in the escrow of jobs. */
 function tokensOf({ map }: ChainState): bigint {
   const cursor = new StateCursor(map);
   let sum = 0n;
@@ -64,12 +65,12 @@ describe('the end of a job', () => {
     const failing = fakeWorld(4, 32, { version: 1 });
     const failed = ended(failing, failing.job({ ...smallProgram, failing: 5 }));
     expect(failed).toMatchObject({ state: 'failed', reason: 'JOB_ITEM_FAILED' });
-    // Both lanes are accepted; the lane that failed has no value.
+    // Both lanes are accepted. The lane that failed has no value.
     expect(failed.lanes.map(({ outcome }) => outcome)).toEqual(['accepted', 'accepted']);
     expect(failed.lanes.some(({ claim }) => claim!.valueCid === null)).toBe(true);
   });
 
-  test('is expired when a lane is out of waves; one seat too few can do no more', () => {
+  test('is expired when a lane runs out of waves, but one more active seat settles it', () => {
     const world = roles(fakeWorld(4, 33, { version: 1 }), ['silent', 'silent', 'silent']);
     const record = ended(world, world.job(smallProgram));
     expect(record).toMatchObject({ state: 'expired', reason: 'JOB_OUT_OF_WAVES' });
@@ -79,7 +80,7 @@ describe('the end of a job', () => {
     expect(ended(enough, enough.job(smallProgram)).state).toBe('settled');
   });
 
-  test('is voided when K + 1 seats of a lane abstain, and not by K', () => {
+  test('is voided when K + 1 seats of a lane abstain, but not when K do', () => {
     const world = roles(fakeWorld(4, 34, { version: 1 }), [
       'abstain',
       'abstain',
@@ -92,7 +93,7 @@ describe('the end of a job', () => {
     expect(ended(one, one.job(smallProgram)).state).toBe('settled');
   });
 
-  /** The chain of a running job, with its lanes changed as no honest network would. */
+  /** Alters the lanes of a running job as no honest network would, and returns the job's record. */
   function bent(change: (lane: LaneState, at: number) => LaneState) {
     const world = fakeWorld(4, 35, { version: 1 });
     const signed = world.job(smallProgram);
@@ -106,7 +107,7 @@ describe('the end of a job', () => {
     return cursor.job(id)!;
   }
 
-  test('has the first reason that holds: contradiction, abstention, expiry', () => {
+  test('uses the first reason that applies: contradiction, abstention, expiry', () => {
     const outcome = (name: LaneState['outcome'], only?: number) => (lane: LaneState, at: number) =>
       only === undefined || only === at ? { ...lane, outcome: name, closed: 2 } : lane;
     expect(bent((lane) => lane).state).toBe('running');
@@ -120,7 +121,7 @@ describe('the end of a job', () => {
     });
     const mixed = bent((lane, at) => outcome(at === 0 ? 'expired' : 'contradiction')(lane, at));
     expect(mixed.reason).toBe('LANE_CONTRADICTION');
-    // The other lane was still open, and stands so in the record.
+    // The other lane was still open, and the record shows that.
     const record = bent(outcome('expired', 0));
     expect(record.lanes.map((lane) => lane.outcome)).toEqual(['expired', 'open']);
     expect(record.lanes[1]).toMatchObject({ closed: null, claim: null });
@@ -133,7 +134,7 @@ describe('the end of a job', () => {
     ['unavailable', 'INPUT_UNAVAILABLE'],
     ['inadmissible', 'PROGRAM_INADMISSIBLE'],
     ['lawless', 'PROGRAM_LAWLESS'],
-  ] as const)('by abstention in %s is %s', (name, reason) => {
+  ] as const)('by abstentions of class %s has the reason %s', (name, reason) => {
     const abstains = (slot: Slot, at: number, by: AbstainClass): Slot => ({
       ...slot,
       abstained: by,
@@ -145,7 +146,7 @@ describe('the end of a job', () => {
       slots: lane.slots.map((slot, at) => abstains(slot, at, name)),
     }));
     expect(record).toMatchObject({ state: 'voided', reason });
-    // What one seat says in wave after wave is no reason, however often it says it.
+    // One seat that abstains in many waves does not decide the reason.
     const loud = bent((lane) => ({
       ...lane,
       outcome: 'abstained',
@@ -157,7 +158,7 @@ describe('the end of a job', () => {
       ],
     }));
     expect(loud.reason).toBe(reason);
-    // Of two lanes, the lower one tells.
+    // If two lanes differ, the lower one decides.
     const other = name === 'timeout' ? 'unavailable' : 'timeout';
     const both = bent((lane, place) => ({
       ...lane,
@@ -167,7 +168,7 @@ describe('the end of a job', () => {
     expect(both.reason).toBe(reason);
   });
 
-  test('leaves of each lane its waves, with their seats, and the root of its log', () => {
+  test("records each lane's waves, their seat counts, and the root of its log", () => {
     const world = fakeWorld(4, 37, { version: 1 });
     for (let seat = 0; seat < 4; seat++) world.roles.set(seat, 'silent');
     const signed = world.job(smallProgram, { subtasks: 1 });
@@ -205,7 +206,7 @@ describe('the end of a job', () => {
     expect(closed!).toMatchObject({ outcome: 'accepted', closed: world.tip.header.height });
   });
 
-  test('leaves a record that nothing changes, and that always fits', () => {
+  test('leaves a record that never changes and always fits its size limit', () => {
     const world = fakeWorld(4, 36, { version: 1 });
     const [id] = world.run([world.job(smallProgram)]);
     const record = world.record(id!)!;
@@ -250,7 +251,7 @@ describe('tokens', () => {
     fees: fc.array(fc.constantFrom(0n, 1n, 1_000_003n), { minLength: 1, maxLength: 2 }),
   });
 
-  test('are neither made nor lost in any block, nor ever held too few', () => {
+  test('are conserved in every block', () => {
     const ends = new Set<JobState>();
     const all = (role: SeatRole): SeatRole[] => Array.from({ length: 5 }, () => role);
     const examples = (['honest', 'unopened', 'abstain'] as const).map(
@@ -276,7 +277,7 @@ describe('tokens', () => {
   const balance = (made: LedgerWorld, seat: number): bigint =>
     new StateCursor(made.tip.map).tokens(made.keys.seat(seat).publicKey);
 
-  test('go to the seats whose claim was accepted, by the fuel that it tells', () => {
+  test('go to the seats whose claim was accepted, according to its fuel', () => {
     const made = fakeWorld(4, 41, { version: 1 });
     made.roles.set(3, 'miscount');
     const signed = made.job(smallProgram, { fee: 10n, subtasks: 8 });
@@ -288,7 +289,7 @@ describe('tokens', () => {
     expect(paid[3]).toBe(0n);
     const sum = paid.reduce((a, b) => a + b);
     expect(submitter(made.tip)).toBe(before - sum);
-    // Two lanes, of every other pair of items, each accepted by K + 1 = 2 seats.
+    // Two lanes, each with every other pair of items and each accepted by K + 1 = 2 seats.
     const lanes = [0, 1].map((lane) =>
       Array.from({ length: 16 }, (_, item) => item)
         .filter((item) => Math.floor(item / 2) % 2 === lane)
@@ -298,10 +299,10 @@ describe('tokens', () => {
     expect(sum).toBe(lanes.reduce((all, fuel) => all + 2n * ((fuel * 10n) / 1_000_000n), 0n));
   });
 
-  test('of a job that expired go to seats with a commit, once, however often they were drawn', () => {
+  test('of an expired job go once to each seat that committed, however often it was drawn', () => {
     const made = fakeWorld(4, 42, { version: 1 });
     for (const seat of [0, 1, 2, 3]) made.roles.set(seat, 'silent');
-    // Seat 0 commits in every wave, and never reveals: a `late` seat that is never late enough.
+    // Seat 0 commits in every wave and never reveals.
     const signed = made.job(smallProgram, { fee: 10n, subtasks: 1 });
     const id = jobId(signed.job);
     made.block([{ kind: 'job', signed }]);
@@ -316,14 +317,14 @@ describe('tokens', () => {
     }
     expect(made.record(id)!.state).toBe('expired');
     expect(commits).toBeGreaterThan(5);
-    // A commit alone proves no work: what 16 instances cost, 10 tokens a million.
+    // A commit alone proves no work, so it earns the cost of 16 instances at 10 tokens per million.
     expect(balance(made, 0)).toBe((16n * instanceFuel * 10n) / 1_000_000n);
     expect([1, 2, 3].map((seat) => balance(made, seat))).toEqual([0n, 0n, 0n]);
   });
 
-  test('of a lane without a result do not go by what a seat alone claims', () => {
+  test("paid for a lane without a result do not depend on a single seat's claim", () => {
     const made = fakeWorld(4, 46, { version: 1 });
-    // One tells the truth; the others commit, and it expires before they show anything.
+    // One seat is honest and the others are silent, so the lane expires.
     made.roles.set(1, 'silent').set(2, 'silent').set(3, 'silent');
     const signed = made.job(smallProgram, { fee: 10n, subtasks: 1 });
     const [id] = finished(made, [signed]);
@@ -331,7 +332,7 @@ describe('tokens', () => {
     expect(balance(made, 0)).toBe((16n * instanceFuel * 10n) / 1_000_000n);
   });
 
-  test('of an equivocator are none; a contract that does not add up stops the ledger', () => {
+  test('are not paid to an equivocator, and an unbalanced contract stops the ledger', () => {
     const made = fakeWorld(4, 43, { version: 1 });
     made.roles.set(0, 'equivocate').set(1, 'silent').set(2, 'silent').set(3, 'silent');
     finished(made, [made.job(smallProgram, { fee: 10n })]);
@@ -347,7 +348,7 @@ describe('tokens', () => {
     expect(() => broken.run([broken.job(smallProgram)])).toThrow('the whole escrow');
   });
 
-  test('are not held where contracts ask for none', () => {
+  test('are not held if the contracts require no escrow', () => {
     const { keys, genesis } = fakeWorld(4, 45, { version: 1 });
     const unpaid = new LedgerWorld(keys, { ...genesis, contracts: 'none' });
     Object.assign(unpaid.rules, { contracts: none });

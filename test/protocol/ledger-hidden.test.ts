@@ -1,5 +1,5 @@
-// Goal: in networks of version 2 a full ledger costs little to run and much to fill, no lane is
-// forgotten, and what has ended makes room.
+// Goal: in version 2 networks, a full ledger is cheap to run and expensive to fill, no lane is
+// forgotten, and ended jobs free their space.
 // Method: whole ledgers, block by block, with seats of every kind (test/support/ledger-world.ts).
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
@@ -40,7 +40,7 @@ function tokensOf(world: LedgerWorld, height = world.tip.header.height): bigint 
   return accounts.reduce((sum, { publicKey }) => sum + cursor.tokens(publicKey), 0n);
 }
 
-/** Open lanes that would change if the last block had looked at them. */
+/** Open lanes that would have changed if the last block had checked them. */
 function forgotten({ tip, rules }: LedgerWorld): readonly string[] {
   const cursor = new StateCursor(tip.map);
   const { height, timeMs } = tip.header;
@@ -51,7 +51,7 @@ function forgotten({ tip, rules }: LedgerWorld): readonly string[] {
       const end = endHidden(state, hiddenRules(id, record, rules.genesis.parameters, lane), {
         height,
         timeMs,
-        // A tick late is in time.
+        // Being one tick late is allowed.
         isOver: ({ dueMs, leaders }) => leaders === 1 && timeMs >= dueMs + 64,
       });
       return end === state ? [] : [`lane ${lane} of ${hex(id)} at height ${height}`];
@@ -87,7 +87,7 @@ describe('the agenda', () => {
   });
 });
 
-test('a block applies as it was drafted, and not with another root or a changed item', () => {
+test('a drafted block applies, but not with a different root or a changed item', () => {
   const world = hiddenWorld(4, 4);
   world.run([world.job(smallProgram)]);
   for (const [height, parent] of world.chains.slice(0, -1).entries()) {
@@ -104,30 +104,30 @@ test('a block applies as it was drafted, and not with another root or a changed 
   }
 });
 
-test('a block orders 64 jobs, and leaves a further one to the next', () => {
+test('a block orders 64 jobs and leaves the 65th for the next block', () => {
   const world = hiddenWorld(4, 4);
   const left = world.block(Array.from({ length: 65 }, () => jobItem(world)));
   expect(left.map(({ code }) => code)).toEqual(['BLOCK_TOO_MANY_JOBS']);
   expect(world.block([left[0]!.item])).toEqual([]);
 });
 
-describe('an entry', () => {
-  /** A network in which a million units of fuel cost ten tokens at least. */
+describe('the fee to order a job', () => {
+  /** A network with a minimum fee of ten tokens per million units of fuel. */
   const priced = (): LedgerWorld => hiddenWorld(4, 5, { version: 2, leastFee: 10n });
   const codeOf = (world: LedgerWorld, changes = {}): string | undefined =>
     world.block([jobItem(world, changes)])[0]?.code;
 
-  test('asks for the least fee, and destroys what items cost before they run', () => {
+  test('must reach the minimum, and the base cost of the items is burned', () => {
     const world = priced();
     expect(codeOf(world, { fee: 9n })).toBe('JOB_FEE_TOO_LOW');
     const before = tokensOf(world);
     const [id] = world.run([world.job(smallProgram, { fee: 10n })]);
     expect(world.record(id!)!.state).toBe('settled');
-    // 16 items of 16,384 units at ten tokens a million, rounded up.
+    // 16 items of 16,384 units at ten tokens per million, rounded up.
     expect(before - tokensOf(world)).toBe(3n);
   });
 
-  test('doubles with each eighth of the jobs that are open: the last one in still gets in', () => {
+  test('doubles each time another eighth of the open-job limit is used', () => {
     const world = priced();
     const step = openJobCountMax / 8;
     let refused: string | undefined;
@@ -141,7 +141,7 @@ describe('an entry', () => {
     expect(codeOf(world, { fee: 20n })).toBe(undefined);
   });
 
-  test('is for named submitters where nobody pays', () => {
+  test('is replaced by a list of allowed submitters in a network without fees', () => {
     const world = hiddenWorld(4, 6, { contracts: 'none', accounts: [] });
     expect(codeOf(world)).toBe('JOB_SUBMITTER_UNKNOWN');
     expect(codeOf(hiddenWorld(4, 6, { contracts: 'none' }))).toBe(undefined);
@@ -162,7 +162,7 @@ test.each<[JobState, string, readonly SeatRole[], Partial<WorldProgram>]>([
   expect(record).toMatchObject({ state, reason, escrow: 0n, ended: world.tip.header.height });
   const values = record.lanes.map(({ claim }) => claim?.valueCid ?? null);
   expect(values.includes(null), 'a lane has no value').toBe(state !== 'settled');
-  // Without a least fee nothing is destroyed: until the end, accounts lack just the escrow.
+  // Without a minimum fee nothing is burned, so accounts lack only the escrow until the job ends.
   const total = tokensOf(world, 0);
   for (let height = 1; height <= record.ended!; height++) {
     const { escrow } = new StateCursor(world.chains[height]!.map).job(id!)!;
@@ -174,7 +174,7 @@ test.each<[JobState, string, readonly SeatRole[], Partial<WorldProgram>]>([
   expect(new StateCursor(world.tip.map).hidden(id!, 0)).toBeNull();
 });
 
-test('an ended record leaves the state after its time, not before', () => {
+test('an ended record is removed from the state after its retention period, not before', () => {
   const world = hiddenWorld(4, 7);
   const [id] = world.run([world.job(smallProgram)]);
   const ended = world.record(id!)!.ended!;
@@ -184,14 +184,14 @@ test('an ended record leaves the state after its time, not before', () => {
   expect(world.record(id!)).toBe(null);
 }, 120_000);
 
-test('a block may end a job for which it draws more seats: nobody has anything to do for it', () => {
+test('a block that both draws more seats for a job and ends it starts no duties', () => {
   const world = hiddenWorld(7, 9);
   const [late, other] = [jobItem(world, { subtasks: 1 }), jobItem(world, { subtasks: 1 })];
   world.block([late, other]);
   world.block();
   const id = jobId(late.signed.job);
   const ofLate = () => world.due().filter(({ statement }) => hex(statement.job) === hex(id));
-  // All commit, and one shows its name so late that others are to be drawn for it.
+  // All seats commit, and one sends its name so late that another draw is due.
   const [missing] = new StateCursor(world.tip.map).hidden(id, 0)!.slots;
   const tell = (said: readonly SignedStatement[]) =>
     world.block(said.map((signed) => ({ kind: 'statement', signed })));
@@ -215,12 +215,12 @@ test('a block may end a job for which it draws more seats: nobody has anything t
   }
 });
 
-test('a block may end a job while another lane of it asks for more seats: the chain goes on', () => {
+test('the chain continues if a block ends a job while another lane requests more seats', () => {
   const world = hiddenWorld(4);
   const item = jobItem(world);
   world.block([item]);
   world.block();
-  // The seats of lane 0 refuse the program, those of lane 1 merely have no time.
+  // The seats of lane 0 reject the program, while the seats of lane 1 only time out.
   const abstentions = world.due().flatMap(({ statement }) => {
     if (statement.kind !== 'commit') return [];
     const { digest: _, ...subject } = statement;
@@ -234,7 +234,7 @@ test('a block may end a job while another lane of it asks for more seats: the ch
 });
 
 test.each([4, 7, 16])(
-  'any number of spare seats is drawn among %i, and outvotes a liar',
+  'any number of spare seats can be drawn among %i, and a liar is outvoted',
   (seats) => {
     const world = hiddenWorld(seats);
     const jobs = Array.from({ length: spareCountMax + 1 }, (_, spare) => spare);

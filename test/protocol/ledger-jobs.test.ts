@@ -1,5 +1,7 @@
-// Goal: each item of a block moves money, draws and records as the ledger lines say, or is refused.
-// Method: cases at every limit on small worlds; all lines of the page but the chain's are reached.
+// Goal: each item of a block moves tokens, draws seats and writes records as the ledger spec says, or
+// is rejected.
+// Method: test every limit on small worlds. Reach all lines of the ledger spec except those about the
+// chain.
 
 import { describe, expect, test } from 'vitest';
 import type { Contracts } from '../../contracts-sim/contracts.ts';
@@ -46,14 +48,14 @@ describe.each(worlds)('ordering a job, under rules $rules', ({ newWorld }) => {
     return world;
   }
 
-  test('moves the escrow, uses the nonce, and begins a record', () => {
+  test('moves the escrow, uses the nonce, and creates a record', () => {
     const world = grown();
     const signed = world.job(smallProgram, { fee: 5n, slowItemMs: 7 });
     const cursor = new StateCursor(world.tip.map);
     const before = cursor.tokens(signed.job.submitter);
-    // 16 items at 2^23 units, 5 tokens a million, rounded up, for each of 4 seats.
+    // 16 items of 2^23 units at 5 tokens per million, rounded up, for each of 4 seats.
     const escrow = 672n * 4n;
-    // The anchor is the tip, which the block at hand makes known.
+    // The anchor is the tip, which the current block would add to the recent blocks.
     const { header, hash: anchorHash } = world.tip;
     cursor.setRecent({ ...header, hash: anchorHash });
     expect(order(world, signed, { cursor })).toBeNull();
@@ -76,14 +78,14 @@ describe.each(worlds)('ordering a job, under rules $rules', ({ newWorld }) => {
     });
   });
 
-  test('refuses what is not admissible by that name', () => {
+  test('rejects an inadmissible job with the admission code', () => {
     const world = grown();
     expect(order(world, world.job(smallProgram, { waves: 11 }))).toBe('JOB_TOO_FEW_WAVES');
     const { job, signature } = world.job(smallProgram);
     expect(order(world, { job, signature: signature.with(0, 1) })).toBe('JOB_SIGNATURE');
   });
 
-  test('takes no job after its time, none with an unknown anchor, none that lives too long', () => {
+  test('rejects a job that is late, has an unknown anchor, or lives too long', () => {
     const world = grown();
     const { header, hash: id } = world.chains[1]!;
     const anchored = (change: Partial<Job>): SignedJob =>
@@ -105,7 +107,7 @@ describe.each(worlds)('ordering a job, under rules $rules', ({ newWorld }) => {
       expect(order(world, anchored({ includeByMs: timeMs, ...change }))).toBe('JOB_ANCHOR_UNKNOWN');
   });
 
-  test('takes a nonce once, whatever else the job says, until its time is over', () => {
+  test("accepts a nonce only once until it expires, whatever the job's other fields", () => {
     const world = grown();
     const nonce = 77n;
     const { header } = world.tip;
@@ -119,7 +121,7 @@ describe.each(worlds)('ordering a job, under rules $rules', ({ newWorld }) => {
     expect(again()).toBe('JOB_REPLAYED');
     expect(again({ fee: 2n })).toBe('JOB_REPLAYED');
     expect(again({ nonce: 78n })).toBeUndefined();
-    // Another submitter's nonce is another nonce.
+    // Nonces are tracked per submitter.
     const cursor = new StateCursor(world.tip.map);
     expect(cursor.usedNonce(world.keys.account(1).publicKey, nonce)).toBe(false);
     while (world.tip.header.timeMs < untilMs) {
@@ -127,13 +129,13 @@ describe.each(worlds)('ordering a job, under rules $rules', ({ newWorld }) => {
       expect(new StateCursor(world.tip.map).usedNonce(first.job.submitter, nonce)).toBe(true);
     }
     world.block();
-    // Forgotten, and the first job cannot come back: its time is over.
+    // The nonce is forgotten, but the first job has expired and cannot be replayed.
     expect(new StateCursor(world.tip.map).usedNonce(first.job.submitter, nonce)).toBe(false);
     expect(world.block([{ kind: 'job', signed: first }])[0]!.code).toBe('JOB_NOT_INCLUDED_IN_TIME');
     expect(again()).toBeUndefined();
   });
 
-  test('takes no more jobs than may be open, and no job that cannot be paid', () => {
+  test('rejects a job beyond the open-job limit, or one that cannot be paid for', () => {
     const world = grown();
     const ids = Array.from({ length: 4_096 }, (_, at) => hash('dev', at));
     const cursor = new StateCursor(world.tip.map);
@@ -143,7 +145,7 @@ describe.each(worlds)('ordering a job, under rules $rules', ({ newWorld }) => {
     cursor.setOpen(ids);
     expect(order(world, signed, { cursor })).toBe('LEDGER_JOBS_FULL');
     cursor.setOpen(ids.slice(1));
-    const escrow = 403n * 4n; // 16 items at 2^23 units, 3 tokens a million, 4 seats
+    const escrow = 403n * 4n; // 16 items of 2^23 units at 3 tokens per million, 4 seats.
     cursor.setTokens(signed.job.submitter, escrow - 1n);
     expect(order(world, signed, { cursor })).toBe('JOB_ESCROW');
     expect(cursor.tokens(signed.job.submitter)).toBe(escrow - 1n);
@@ -208,7 +210,7 @@ describe('the draw', () => {
     expect(cursor.open()).toEqual(jobs.map(({ job }) => jobId(job)));
   });
 
-  test('counts the views since the anchor, where those are more', () => {
+  test('counts the views since the anchor if there are more of them', () => {
     const world = fakeWorld(4, 23);
     world.block();
     const signed = world.job(smallProgram);
@@ -216,16 +218,16 @@ describe('the draw', () => {
     world.block([{ kind: 'job', signed }]);
     world.block();
     const record = world.record(jobId(signed.job))!;
-    expect(record.plan!.skippedViews).toBe(30); // lapsed since the anchor
+    expect(record.plan!.skippedViews).toBe(30); // views that timed out since the anchor.
     expect(record).toMatchObject({ anchorView: 1, anchorHeight: 1 });
     const patient = world.job(smallProgram);
     for (let block = 0; block < 20; block++) world.block();
     world.block([{ kind: 'job', signed: patient }]);
     world.block();
-    expect(world.record(jobId(patient.job))!.plan!.skippedViews).toBe(22 - 10); // just passed
+    expect(world.record(jobId(patient.job))!.plan!.skippedViews).toBe(22 - 10); // views that simply passed.
   });
 
-  test('of a later wave pays for all views that lapsed since the commits were closed', () => {
+  test('of a later wave accounts for all views skipped since the commits closed', () => {
     const world = fakeWorld(4, 27, { version: 1 });
     for (let seat = 0; seat < 4; seat++) world.roles.set(seat, 'silent');
     const signed = world.job(smallProgram, { subtasks: 1 });
@@ -239,7 +241,7 @@ describe('the draw', () => {
     expect(lane().waves.map(({ skippedViews }) => skippedViews)).toEqual([7, 4 + 1]);
   });
 
-  test('of a later wave follows the block that closed the one before, and pays for its views', () => {
+  test('of a later wave follows the block that closed the previous one, and counts its views', () => {
     const world = fakeWorld(7, 24, { version: 1 });
     for (let seat = 0; seat < 7; seat++) world.roles.set(seat, 'silent');
     const signed = world.job(smallProgram, { subtasks: 1 });
@@ -273,7 +275,7 @@ describe('the draw', () => {
   });
 });
 
-/** The block after a world's tip, as far as statements look at it. */
+/** The context of the block after a world's tip, with the fields that statements need. */
 function blockOf({ tip: { header, hash: parentHash } }: LedgerWorld): BlockContext {
   const { height, view, timeMs, proposer, beacon } = header;
   const parent = { hash: parentHash, height, view, timeMs };
@@ -289,7 +291,7 @@ function blockOf({ tip: { header, hash: parentHash } }: LedgerWorld): BlockConte
 }
 
 describe('ordering a statement', () => {
-  test('takes those of drawn seats about running jobs, under their own signature', () => {
+  test('accepts only statements of drawn seats, about running jobs, with their own signature', () => {
     const world = fakeWorld(4, 25);
     const signed = world.job(smallProgram);
     world.block([{ kind: 'job', signed }]);
@@ -326,7 +328,7 @@ describe('ordering a statement', () => {
   });
 });
 
-test('leaders are counted once each, above a height, as far as blocks are known', () => {
+test('distinct leaders above a height are counted as far back as blocks are known', () => {
   const world = fakeWorld(4, 26);
   const cursor = new StateCursor(world.tip.map);
   const proposers = [0, 1, 1, 2, 1, 3, 3];
@@ -338,7 +340,7 @@ test('leaders are counted once each, above a height, as far as blocks are known'
   );
   expect(counts).toEqual([4, 3, 3, 3, 2, 2, 2, 1, 0, 0]);
   expect(leadersSince(cursor, block, 0, 2)).toBe(2);
-  // Height 4 is forgotten: what lies below it cannot be counted.
+  // Height 4 is forgotten, so the blocks below it cannot be counted.
   cursor.setRecent({ height: 4 + 8_192, hash: hash('header'), view: 1, timeMs: 1, proposer: 0 });
   expect(leadersSince(cursor, block, 0, 99)).toBe(2);
 });

@@ -1,6 +1,6 @@
-// Goal: as in ledger-limits.test.ts, also where seats lie, abstain or are silent; and no number of
-// lanes that are due together stops the chain.
-// Method: the same inputs from more seeds; a state whose agenda is crowded already.
+// Goal: as in ledger-limits.test.ts, but also with seats that lie, abstain or are silent. No number of
+// lanes that are due together can stop the chain.
+// Method: run the same inputs with more seeds, and use a state whose agenda is already crowded.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { hash, installSha256 } from '../../protocol/crypto/hash.ts';
@@ -14,7 +14,7 @@ import { hiddenWorld, smallProgram } from '../support/ledger-world.ts';
 
 installSha256(nativeSha256);
 
-test('jobs at their limits are drawn and end, in each way that a job can', () => {
+test('jobs at their limits are drawn and reach every possible end state', () => {
   const seeds = Array.from({ length: Number(process.env.WORLDS ?? 48) }, (_, seed) => seed);
   const states = seeds.flatMap((seed) => runJobsAtLimits(seed, 10));
   expect(states.length).toBeGreaterThan(3 * seeds.length);
@@ -29,7 +29,7 @@ test('more lanes can be due in one tick than one block can draw', () => {
   const tick = Math.ceil(
     (header.timeMs + 1_000 + world.genesis.parameters.commitWindowMs) / tickMs,
   );
-  // As many as 4,096 open jobs of the tier `none` have among 64 seats.
+  // The number of lanes that 4,096 open jobs of tier `none` have with 64 seats.
   const count = blockJobCountMax * seatCountMax;
   const crowded = new StateCursor(map);
   crowded.setDue(tick, new Array(count).fill({ job: hash('dev', 'another job'), lane: 0 }));
@@ -40,7 +40,7 @@ test('more lanes can be due in one tick than one block can draw', () => {
   expect(world.record(jobId(signed.job))!.state).toBe('settled');
 });
 
-test.each([3, 4, 'switch'] as const)('all inputs at their limits, under rules %s', (rules) => {
+test.each([3, 4, 'switch'] as const)('the chain survives all inputs at their limits, under rules %s', (rules) => {
   const seen = new Map<string, number>();
   const [first, worlds] = [Number(process.env.SEED ?? 2), Number(process.env.WORLDS ?? 8)];
   for (let seed = first; seed < first + worlds; seed++)

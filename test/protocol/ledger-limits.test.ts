@@ -1,4 +1,4 @@
-// Goal: no ordered input stops the chain, makes or loses tokens, or leaves work that never ends.
+// Goal: no ordered input stops the chain, creates or loses tokens, or leaves work that never ends.
 // Method: seeded jobs, transactions, statements and lane results with each field at or beyond its limits,
 // on real blocks; each state is checked, and each block is applied again from bytes.
 import { expect, test } from 'vitest';
@@ -13,7 +13,7 @@ test.each([1, 2, 3, 4])('jobs at the limits of version %i are drawn and end', (v
   expect(runJobsAtLimits(version - 1, 48)).toContain('settled');
 });
 
-test.each([3, 4, 'switch'] as const)('all inputs at their limits, under rules %s', (rules) => {
+test.each([3, 4, 'switch'] as const)('the chain survives all inputs at their limits, under rules %s', (rules) => {
   const seen = new Map<string, number>();
   // A quarter of the blocks come before the switch, so that case needs more to reach a shared lane.
   playAtLimits(rules, Number(process.env.SEED ?? 1), rules === 'switch' ? 24 : 16, seen);

@@ -1,5 +1,7 @@
-// Goal: state is a function of what was ordered, alike for everybody, and forgets what it may.
-// Method: a second replica that has nothing but the bytes; changes in every order, with detours.
+// Goal: the state is a function of what was ordered, is the same on every node, and drops what it no
+// longer needs.
+// Method: run a second replica from the bytes alone. Apply changes in every order, with temporary
+// entries.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { fees } from '../../contracts-sim/fees.ts';
@@ -23,7 +25,7 @@ const worlds = [
 ];
 
 describe.each(worlds)('another replica, under rules $rules', ({ newWorld }) => {
-  test('that has the bytes alone comes to the same state at every height', () => {
+  test('reaches the same state at every height from the bytes alone', () => {
     const world = newWorld(7, 8);
     world.roles.set(2, 'lie').set(5, 'silent');
     world.run([world.job(smallProgram), world.job(smallProgram)]);
@@ -46,7 +48,7 @@ describe.each(worlds)('another replica, under rules $rules', ({ newWorld }) => {
       expect(chain.hash).toEqual(world.chains[height]!.hash);
     }
     expect(mapRoot(chain.map)).toEqual(mapRoot(world.tip.map));
-    // Under other contracts it is another network's chain.
+    // With different contracts, the same blocks do not apply.
     const unpaid: LedgerRules = { ...rules, contracts: none };
     const results = world.chains
       .slice(1)
@@ -60,7 +62,7 @@ describe.each(worlds)('another replica, under rules $rules', ({ newWorld }) => {
 });
 
 describe('the state', () => {
-  test('has a root of its content alone: no order, no detour, no past', () => {
+  test('has a root that depends only on its content, not on order or history', () => {
     const [a, b] = [hash('dev', 'a'), hash('dev', 'b')];
     const changes: readonly ((cursor: StateCursor) => void)[] = [
       (cursor) => cursor.setTokens(a, 5n),
@@ -101,7 +103,7 @@ describe('the state', () => {
     expect(() => new StateCursor(emptyMap).setTokens(a, -1n)).toThrow('overdrawn');
   });
 
-  test('forgets every nonce of a second at once, and none of another', () => {
+  test('forgets all nonces that expire in a given second, and no others', () => {
     const nonces = fc.array(fc.tuple(fc.nat(2), fc.bigInt({ min: 0n, max: 9n }), fc.nat(4_999)));
     fc.assert(
       fc.property(nonces, fc.nat(4), (used, second) => {
@@ -125,7 +127,7 @@ describe('the state', () => {
     );
   });
 
-  test('knows the last 8,192 blocks, whatever height it is asked for', () => {
+  test('knows the last 8,192 blocks and returns null for other heights', () => {
     const world = fakeWorld(4, 6);
     for (let height = 1; height < 5; height++) world.block();
     const cursor = new StateCursor(world.tip.map);
@@ -138,7 +140,7 @@ describe('the state', () => {
     expect(cursor.recent(3 + 8_192)).not.toBeNull();
   });
 
-  test('keeps of a finished job its record, and no more', () => {
+  test('keeps only the record of a finished job', () => {
     const world = fakeWorld(4, 9);
     const names = (): string[] =>
       [...mapEntries(world.tip.map)].map(({ key }) => String.fromCharCode(...key).split('/')[0]!);

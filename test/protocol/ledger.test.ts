@@ -1,5 +1,6 @@
-// Goal: a genesis and its blocks give every host the same state, and a wrong byte is refused by name.
-// Method: chains as leaders draft them; each field, and bytes by chance, changed by one.
+// Goal: a genesis and its blocks give every host the same state, and any wrong byte is rejected with a
+// code.
+// Method: draft chains as leaders do, then change one field or one byte at a time.
 import { describe, expect, test } from 'vitest';
 import { fees } from '../../contracts-sim/fees.ts';
 import { nativeSha256 } from '../../node/crypto.ts';
@@ -38,7 +39,7 @@ reachEveryLine('ledger', linesElsewhere('ledger', [[1, 18]]));
 describe('a genesis', () => {
   const { genesis } = fakeWorld(4, 1);
 
-  test('names its network by every field', () => {
+  test('gives a network id that depends on every field', () => {
     const first = genesis.seats[0]!;
     const changes: readonly Partial<Genesis>[] = [
       { version: 2 },
@@ -82,7 +83,7 @@ describe('a genesis', () => {
     expect(mapSize(map)).toBe(5);
   });
 
-  test('has no more tokens than one account can hold', () => {
+  test('cannot have more tokens than one account can hold', () => {
     const most = (tokens: readonly bigint[]): Genesis => ({
       ...genesis,
       accounts: tokens.map((held, at) => ({ key: hash('dev', at), tokens: held })),
@@ -110,7 +111,7 @@ describe('applying a block', () => {
     expect(draft.header.itemsRoot).toEqual(listRoot([...draft.items]));
   });
 
-  test('refuses each wrong field of a header by name', () => {
+  test('rejects each wrong header field with its own code', () => {
     const { world, parent, draft } = busy();
     const { header, items } = draft;
     const other = hash('dev', 'another');
@@ -139,7 +140,7 @@ describe('applying a block', () => {
         ok: false,
         code,
       });
-    // Where a quorum vouches for the block, its beacon is taken for granted, and nothing else is.
+    // For a certified block, only the checks of the beacon are skipped.
     for (const [change, code] of wrong) {
       const applied = applyBlock(parent, { ...header, ...change }, items, world.rules, true);
       if (code === 'BLOCK_VRF') expect(applied.ok).toBe(true);
@@ -147,7 +148,7 @@ describe('applying a block', () => {
     }
   });
 
-  test('takes the shortest and the longest step of time, and any later view by its leader', () => {
+  test('accepts the shortest and longest time steps, and any later view from its leader', () => {
     const { world, parent } = busy();
     for (const [stepMs, skip] of [
       [250, 0],
@@ -160,7 +161,7 @@ describe('applying a block', () => {
     }
   });
 
-  test('refuses a header with any one wrong byte, but for a time that fits as well', () => {
+  test('rejects a header with any one wrong byte, except for another valid timestamp', () => {
     const { world, parent, draft } = busy();
     const bytes = headerCodec.encode(draft.header);
     for (let at = 0; at < bytes.length; at++)
@@ -169,7 +170,7 @@ describe('applying a block', () => {
         const header = tryDecode(headerCodec, bent);
         if (header === null) continue;
         if (!applyBlock(parent, header, draft.items, world.rules).ok) continue;
-        // The time is the leader's to choose: another block, which its signature does not cover.
+        // The leader chooses the time. This is a different block, which its signature does not cover.
         expect({ ...header, timeMs: draft.header.timeMs }, `byte ${at}`).toEqual(draft.header);
         expect(header.timeMs).not.toBe(draft.header.timeMs);
         const { proposer } = header;
@@ -179,7 +180,7 @@ describe('applying a block', () => {
       }
   });
 
-  test('refuses a body with any one wrong byte, also under a header that names it', () => {
+  test('rejects a body with any one wrong byte, even if the header commits to it', () => {
     const { world, parent, draft } = busy();
     const codes = new Set<string>();
     for (const [place, item] of draft.items.entries())
@@ -200,7 +201,7 @@ describe('applying a block', () => {
       expect(codes).toContain(code);
   });
 
-  test('decodes a body once for all who read it, and anew to apply it', () => {
+  test('shares one decoded body among readers, but decodes it again to apply it', () => {
     const { world, parent, draft } = busy();
     const items = [...draft.items];
     const apply = () =>
@@ -217,7 +218,7 @@ describe('applying a block', () => {
     expect(apply()).toMatchObject({ code: 'BLOCK_STATE_ROOT' });
   });
 
-  test('refuses items that are missing, doubled, reordered past their sense, or foreign', () => {
+  test('rejects items that are missing, duplicated, reordered or malformed', () => {
     const { world, parent, draft, seal } = busy(1);
     const { rules } = world;
     const reroot = (items: readonly Uint8Array[]) =>
@@ -228,7 +229,7 @@ describe('applying a block', () => {
     expect(reroot([...items, items.at(-1)!])).toMatchObject({ code: 'JOB_REPLAYED' });
     expect(reroot([...items, Uint8Array.of(1, 2)])).toMatchObject({ code: 'BLOCK_ITEM_MALFORMED' });
     expect(reroot([...items, Uint8Array.of()])).toMatchObject({ code: 'BLOCK_ITEM_MALFORMED' });
-    // Another order is another block: its lanes have another log, and its own state root.
+    // A different order is a different block, with different lane logs and its own state root.
     const turned = [items[1]!, items[0]!, ...items.slice(2)];
     expect(reroot(turned)).toMatchObject({ code: 'BLOCK_STATE_ROOT' });
     const offered = turned.map((bytes) => blockItemCodec.decode(bytes));
@@ -237,7 +238,7 @@ describe('applying a block', () => {
     expect(applyBlock(parent, other.header, other.items, rules).ok).toBe(true);
   });
 
-  test('refuses bodies above the limits before it reads them', () => {
+  test('rejects oversized bodies before parsing them', () => {
     const { world, parent, draft } = busy();
     const fits = (items: readonly Uint8Array[]): boolean => {
       const header = { ...draft.header, itemsRoot: itemsRoot(items) };
@@ -261,7 +262,7 @@ describe('applying a block', () => {
     const left = world.block(jobs.map((signed) => ({ kind: 'job', signed })));
     expect(left.map(({ code }) => code)).toEqual(['BLOCK_TOO_MANY_JOBS']);
     expect(world.bodies.at(-1)).toHaveLength(64);
-    // A leader who takes one more anyway is refused.
+    // A block that includes one more anyway is rejected.
     const { parent, header } = { parent: world.chains.at(-2)!, header: world.tip.header };
     const items = [...world.bodies.at(-1)!, blockItemCodec.encode(left[0]!.item)];
     expect(

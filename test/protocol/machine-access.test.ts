@@ -1,5 +1,5 @@
-// Goal: a machine never sees a revoked capability of its own, and takes batches with priority first.
-// Method: scenes on a bare ledger of real blocks, each beside the same scene without the cause.
+// Goal: a machine never sees a revoked capability of its own, and takes priority batches first.
+// Method: run scenarios on a bare ledger of real blocks, each with a control that lacks the cause.
 import { expect, test } from 'vitest';
 import { inTurnOrder } from '../../protocol/ledger/machines/inbox.ts';
 import { narrowed, publicCapability } from '../../protocol/machine/capability.ts';
@@ -53,7 +53,7 @@ test.each([
   expect(logOf(world, owner)).toEqual(log);
 });
 
-/** The order in which batches are taken, as their places in the inbox. */
+/** The order in which batches are taken, as indices into the inbox. */
 function orderOf(...inbox: readonly (readonly [sender: number, priority: number])[]): number[] {
   const waiting = inbox.map(([sender, priority], batch) => ({
     batch,
@@ -64,12 +64,12 @@ function orderOf(...inbox: readonly (readonly [sender: number, priority: number]
   return inTurnOrder(waiting).map(({ batch }) => batch);
 }
 
-test('higher priority goes first, but passes no earlier batch of its sender', () => {
+test('higher priority goes first, but never overtakes an earlier batch of the same sender', () => {
   expect(orderOf([0, 0], [1, 1], [2, 2], [3, 1])).toEqual([2, 1, 3, 0]);
   expect(orderOf([0, 0], [1, 0], [1, 2], [2, 1])).toEqual([3, 0, 1, 2]);
 });
 
-test('priority takes half a turn at most', () => {
+test('priority batches take at most half of a turn', () => {
   const urgent = Array.from({ length: turnBatchCountMax }, () => [1, 1] as const);
   expect(orderOf([0, 0], ...urgent).indexOf(0)).toBe(turnBatchCountMax / 2);
 });

@@ -1,5 +1,5 @@
-// Goal: an update multiplies no capability that is for one use, and pays for each revocation.
-// Method: updates of one account by hand, each beside the one that is just allowed.
+// Goal: an update cannot duplicate a single-use capability, and pays for each revocation.
+// Method: compare handwritten updates of one account with the closest update that is allowed.
 import { expect, test } from 'vitest';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { madeBy } from '../../protocol/machine/capability.ts';
@@ -15,7 +15,7 @@ import { conservationCases, conservationVector } from '../support/conservation-c
 const address = hash('dev', 'owner');
 const foreign = madeBy(hash('dev', 'maker'), 'note', 'note');
 
-/** The balance after an update of an account that holds `held` under the key `a`, or the refusal. */
+/** The balance after updating an account that holds `held` under key `a`, or the error code. */
 function after(held: Capability, tokens: bigint, update: Partial<Update>): bigint | string {
   const entry = { value: jsonValue(0, [held]), deposit: 0n, envelope: null };
   const owner: Owner = {
@@ -27,7 +27,7 @@ function after(held: Capability, tokens: bigint, update: Partial<Update>): bigin
   return typeof accounted === 'string' ? accounted : accounted.tokens;
 }
 
-test.each(['once', 'linear'] as const)('a capability of use %s moves, and has no copy', (use) => {
+test.each(['once', 'linear'] as const)('a capability with use %s can be moved but not copied', (use) => {
   const held = { ...foreign, use };
   const write = (...placed: Capability[]) =>
     after(held, 100n, { writes: [{ key: 'a', value: jsonValue(1, placed) }] });
@@ -36,7 +36,7 @@ test.each(['once', 'linear'] as const)('a capability of use %s moves, and has no
   expect(write(held, { ...held, use: 'many' })).toBe('CAPABILITY_NOT_HELD');
 });
 
-test.each(Object.entries(conservationCases))('the vectors that are to be %s', (code, cases) => {
+test.each(Object.entries(conservationCases))('the conservation vectors that expect %s', (code, cases) => {
   for (const [name, setting] of Object.entries(cases)) {
     const { gives } = conservationVector(name, setting);
     expect(typeof gives === 'string' ? gives : 'allowed', name).toBe(code);

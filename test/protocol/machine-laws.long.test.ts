@@ -1,5 +1,6 @@
-// Goal: as in machine-laws.whole.test.ts, for many more seeds; random programs alone catch a bug for each law.
-// Method: the same worlds from SEED on, WORLDS of them with random programs.
+// Goal: as in machine-laws.whole.test.ts, with many more seeds. Random programs alone catch a bug for
+// each law.
+// Method: run the same worlds with random programs, for WORLDS seeds starting at SEED.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
@@ -17,7 +18,7 @@ installSha256(nativeSha256);
 const first = Number(process.env.SEED ?? 1_000);
 const seeds = Array.from({ length: Number(process.env.WORLDS ?? 100) }, (_, at) => first + at);
 
-test('random programs, people and faulty seats keep the laws', () => {
+test('the laws hold with random programs, users and faulty seats', () => {
   const worlds = seeds.map((seed) => {
     try {
       return programs(seed, undefined, worldRules[seed % 3]);
@@ -44,7 +45,7 @@ test.each(seeds.filter((seed) => seed % 8 === 0))('thieves and writers: seed %i'
 });
 
 test.each([
-  // A program has no way to write the context of another's capability; it can try another method.
+  // A program cannot write the context of another's capability, but it can try another method.
   ...plantedBugs.filter(([law]) => law !== 'no right comes from nowhere'),
   [
     'no right comes from nowhere',

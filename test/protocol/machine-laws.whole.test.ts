@@ -1,7 +1,7 @@
 // Goal: whatever accounts, programs and captured machines do, tokens and linear capabilities are
-// conserved and no right grows; with K bad seats, batches count wholly, in order, and once. A restart
-// changes nothing.
-// Method: seeded worlds of real blocks, judged by their raw state. Each law catches a planted bug.
+// conserved and no right grows. With K bad seats, batches apply atomically, in order and once. A
+// restart changes nothing.
+// Method: run seeded worlds of real blocks and check their raw state. Each law catches a planted bug.
 import { expect, test } from 'vitest';
 import {
   loadMachineTwin,
@@ -25,7 +25,7 @@ test.each(worlds)('writers are served in order: seed %i, rules %s', (seed, rules
   writers(seed, undefined, rules),
 );
 
-test.each(worlds)('random programs keep the laws: seed %i, rules %s', (seed, rules) => {
+test.each(worlds)('the laws hold with random programs: seed %i, rules %s', (seed, rules) => {
   expect(programs(seed, undefined, rules).applied).toBeGreaterThan(0);
 });
 

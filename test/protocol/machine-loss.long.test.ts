@@ -1,6 +1,6 @@
-// Goal: over its whole life a machine accepts a wrong state no more often than its loss says.
-// Method: seeded lives on the real ledger. K seats tell one lie in every turn, and keep the machine busy.
-// A twin in which each turn has the whole loss must exceed it.
+// Goal: over its lifetime, a machine accepts a wrong state no more often than its loss allows.
+// Method: run seeded lifetimes on the real ledger. K seats tell the same lie in every turn and keep the
+// machine busy. A control that gives each turn the whole loss must exceed it.
 import { expect, test } from 'vitest';
 import { installHashes } from '../../node/runtime/hashes.ts';
 import { faultyMax } from '../../protocol/consensus/seats.ts';
@@ -31,7 +31,7 @@ function wrongShare(seats: number, lives: number, twin?: MachineWorld['transitio
   return wrong / lives;
 }
 
-test.each([16, 31])('with %i seats, a third of them lying', async (seats) => {
+test.each([16, 31])('the loss holds with %i seats, a third of them lying', async (seats) => {
   const cut = {
     file: 'ledger/machines/machines.ts',
     text: 'turnLossExponent(machine, block.height)',

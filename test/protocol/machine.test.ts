@@ -1,5 +1,6 @@
-// Goal: each rule of spec/protocol/machine.md; a machine that misbehaves harms nobody, and can be repaired.
-// Method: scenes on a bare ledger of real blocks, each of which also counts all tokens.
+// Goal: each rule of spec/protocol/machine.md holds. A misbehaving machine harms nobody and can be
+// repaired.
+// Method: run scenarios on a bare ledger of real blocks, and count all tokens in each.
 import { expect, test } from 'vitest';
 import { signedTransactionCodec } from '../../protocol/account/transaction.ts';
 import { signedStatementCodec } from '../../protocol/job/statement.ts';
@@ -24,7 +25,7 @@ test('a message takes three blocks, and its seats are paid', () => {
   expect(earned.sort()).toEqual([0n, 0n, 1n, 1n]);
 });
 
-test('rules 2 know no updates, and no long transactions', () => {
+test('rules 2 reject updates and long transactions', () => {
   const write = (length: number) =>
     [0, { writes: [{ key: 'a', value: jsonValue('x'.repeat(length)) }] }] as const;
   expect(new MachineWorld(4, 1, { version: 2 }).step(write(1), write(5_000))).toEqual([
@@ -37,7 +38,7 @@ test('rules 2 know no updates, and no long transactions', () => {
 test.each([
   [2, 'reject'],
   [3, 'accept'],
-])('gossip of rules %i: %s what only machines need', (version, verdict) => {
+])('gossip under rules %i must %s messages that only machines need', (version, verdict) => {
   const world = hiddenWorld(4, 1, { version });
   const [first, keys] = [new Uint8Array(1_200), world.keys.account(0)];
   const accuse = { kind: 'accuse', about: 'votes', first, second: first } as const;
@@ -66,7 +67,7 @@ test.each([
   expect(left[0]?.code, 'no signed job publishes so much').toBe('LANE_VALUE_MISMATCH');
 });
 
-test('an update that breaks a rule is refused', () => {
+test('an update that breaks a rule is rejected', () => {
   const world = new MachineWorld();
   const many = jsonValue(0, Array(32).fill(builtIn('null')));
   const send = (changes: object) => ({
@@ -85,7 +86,7 @@ test('an update that breaks a rule is refused', () => {
   );
 });
 
-test('a copy is never stronger', () => {
+test('a copy of a capability is never stronger than the original', () => {
   const world = new MachineWorld();
   const { owner } = world.create(logging);
   const expiresMs = world.tip.header.timeMs + 3_000;
@@ -124,7 +125,7 @@ test('a copy is never stronger', () => {
   expect(world.call(owner, 'add', 0, { value: jsonValue(0, [given]) })).toBe('CAPABILITY_EXPIRED');
 });
 
-test('what a failed batch brought returns to its sender, and only null destroys a linear capability', () => {
+test('a failed batch is returned to its sender, and only null destroys a linear capability', () => {
   const world = new MachineWorld();
   const { owner } = world.create(() => idle);
   const value = jsonValue(0, [{ ...madeBy(world.address(0), 'note', ''), use: 'linear' }]);
@@ -150,7 +151,7 @@ test.each<readonly [string, Step]>([
   ['STEP_OUTPUT', () => ({ ...idle, sends: [{ ...toSelf, to: { handle: 9 } }] })],
   ['UPDATE_TOKENS', () => ({ ...idle, writes: [['a', large]] })],
   ['UPDATE_TOO_LARGE', () => ({ ...idle, writes: [...'abcd'].map((key) => [key, large]) })],
-])('a machine that fails with %s is repaired, and is no upgrade', (code, step) => {
+])('a program that fails with %s can be replaced, but cannot be upgraded to', (code, step) => {
   const world = new MachineWorld();
   const { owner, admin } = world.create(step, {}, 20n);
   expect(world.call(owner, 'add', 1)).toBe(code);
@@ -159,7 +160,7 @@ test.each<readonly [string, Step]>([
   expect(world.call(owner, 'add', 2)).toBe(2);
 });
 
-test('a machine that floods itself comes to an end', () => {
+test('a machine that floods itself stops when its budget runs out', () => {
   const world = new MachineWorld();
   const { owner } = world.create(() => ({ ...idle, sends: [toSelf] }));
   world.step(world.sending(0, world.message(0, owner, 'go', 0, { budget: 40n })));
@@ -170,7 +171,7 @@ test('a machine that floods itself comes to an end', () => {
   });
 });
 
-test('a machine that floods its neighbour delays others by one turn, and its administrator stops it', () => {
+test('a machine that floods another delays other senders by one turn, and can be suspended', () => {
   const world = new MachineWorld(4, 1, { version: 3 });
   const victim = world.create(({ reply, value }) => ({
     ...idle,
@@ -199,7 +200,7 @@ test('a machine that floods its neighbour delays others by one turn, and its adm
   });
 });
 
-test("a full inbox returns the flood, and serves the other sender's message first", () => {
+test("a full inbox bounces the flood and serves another sender's message first", () => {
   const world = new MachineWorld(4, 1, { version: 3 });
   const { owner, admin } = world.create(({ reply, value }) => ({
     ...idle,
@@ -223,7 +224,7 @@ test("a full inbox returns the flood, and serves the other sender's message firs
   world.settle();
 });
 
-test('a turn that nobody can run fails, and the machine goes on', () => {
+test('a turn that no seat can run fails, and the machine continues', () => {
   const world = new MachineWorld();
   const { owner } = world.create(logging);
   for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'abstain');
@@ -275,7 +276,7 @@ test('the result of a turn cannot be published without its bytes', () => {
   );
 });
 
-test('an administrator suspends, edits, withdraws and revokes, each batch wholly or not at all', () => {
+test('an administrator can suspend, edit, withdraw and revoke, in atomic batches', () => {
   const world = new MachineWorld();
   const { owner, admin } = world.create(logging);
   world.step(
@@ -296,7 +297,7 @@ test('an administrator suspends, edits, withdraws and revokes, each batch wholly
   expect(world.call(builtIn('admin'), 'suspend')).toBe('MESSAGE_METHOD');
 });
 
-test('clock, random and compute answer', () => {
+test('the built-in clock, random and compute machines answer', () => {
   const world = new MachineWorld();
   const timeMs = world.tip.header.timeMs + 5_000;
   expect(world.call(builtIn('clock'), 'wake', { timeMs })).toBe(timeMs + 1_000);
@@ -311,7 +312,7 @@ test('clock, random and compute answer', () => {
   expect(world.call(builtIn('compute'), 'run', job, { budget: 100n })).toBe('MESSAGE_BUDGET');
 });
 
-test('under rules 4 the jobs of a computation take their loss by their height', () => {
+test("under rules 4 the loss of a computation's jobs depends on their height", () => {
   const jobsOf = (version: number) => {
     const world = new MachineWorld(4, 1, { version });
     for (let blocks = 0; blocks < 16; blocks++) world.step();

@@ -1,5 +1,5 @@
-// Goal: a content id is the one that other software computes, and only its own bytes pass for it.
-// Method: multiformats and dag-cbor as the second implementation; sizes at the edges of a block.
+// Goal: content ids match the ones that other software computes, and only the right bytes verify.
+// Method: use multiformats and dag-cbor as a second implementation, with sizes around block boundaries.
 import * as dagCbor from '@ipld/dag-cbor';
 import fc from 'fast-check';
 import { encode } from 'multiformats/block';
@@ -34,7 +34,7 @@ describe('against multiformats', () => {
   });
 
   test.each([1, 2, 3].flatMap((blocks) => [-1, 0, 1].map((more) => [blocks, more] as const)))(
-    'the id of a blob of %i blocks and %i bytes',
+    'the id matches for a blob of %i blocks plus %i bytes',
     async (blocks, more) => {
       const bytes = filled(blocks * blobBlockBytes + more);
       const manifest = blob.manifestOf(bytes);
@@ -67,7 +67,7 @@ describe('against multiformats', () => {
 });
 
 describe('a draft', () => {
-  test('names a blob as if it had been at hand whole', () => {
+  test('gives the same id as hashing the whole blob at once', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 3 * blobBlockBytes }), (size) => {
         const bytes = filled(size);
@@ -86,7 +86,7 @@ describe('a draft', () => {
     );
   });
 
-  test('stops when blocks are not pushed whole: that is a bug of ours', () => {
+  test('throws on a block after a partial one, or on an invalid block size', () => {
     const digest = sha256(new Uint8Array(1));
     const short = blob.pushBlock(blob.emptyBlob, digest, 1);
     expect(() => blob.pushBlock(short, digest, 1)).toThrow('only the last block');
@@ -96,7 +96,7 @@ describe('a draft', () => {
 });
 
 describe('hostile bytes', () => {
-  test('only its own bytes pass for an id: any flipped bit is refused', () => {
+  test('any flipped bit in the bytes or the id is rejected', () => {
     const bytes = filled(blobBlockBytes + 5);
     const manifest = blob.manifestCodec.encode(blob.manifestOf(bytes)!);
     const list = blob.listBlob([filled(36), filled(0), filled(7)]);
@@ -118,7 +118,7 @@ describe('hostile bytes', () => {
     }
   });
 
-  test('a manifest whose hash is right is still refused when it does not make sense', () => {
+  test('an inconsistent manifest is rejected even if its hash is correct', () => {
     const [first, second] = [blob.rawCid(sha256(filled(1))), blob.rawCid(sha256(filled(2)))];
     const size = blobBlockBytes + 1;
     const named = (value: unknown) => {
@@ -142,7 +142,7 @@ describe('hostile bytes', () => {
       expect(named(bad), JSON.stringify(bad)).toBeNull();
   });
 
-  test('any bytes and any id get an answer', () => {
+  test('verification handles arbitrary bytes and ids without throwing', () => {
     const entry = fc.uint8Array({ maxLength: 40 });
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), fc.array(entry), (bytes, entries) => {
@@ -155,7 +155,7 @@ describe('hostile bytes', () => {
     );
   });
 
-  test('an entry of a list has a limit', () => {
+  test('a list entry has a size limit', () => {
     expect(blob.listBlob([filled(blob.listEntryBytesMax)]).bytes.length).toBeGreaterThan(1_024);
     expect(() => blob.listBlob([filled(blob.listEntryBytesMax + 1)])).toThrow('1025 bytes');
   });

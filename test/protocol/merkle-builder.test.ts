@@ -1,11 +1,11 @@
-// Goal: the builder makes the very tree that updates make, whether its bins are empty or full.
-// Method: both are given the same entries, and the same changes afterwards.
+// Goal: the builder produces the same tree as updates do, whether its bins are empty or full.
+// Method: give both the same entries, and then the same changes.
 import { expect, test } from 'vitest';
 import { utf8 } from '../../protocol/brand.ts';
 import { emptyMap, mapChanges, mapRoot, mapSize, mapUpdate } from '../../protocol/merkle/map.ts';
 import { mapBuilder } from '../../protocol/merkle/map-builder.ts';
 
-test.each([0, 1, 2, 3, 100, 3_000])('a map of %i entries', (count) => {
+test.each([0, 1, 2, 3, 100, 3_000])('the builder matches updates for a map of %i entries', (count) => {
   const entries = Array.from({ length: count }, (_, at) => ({
     key: utf8(`key ${at}`),
     value: utf8('v'.repeat(at % 200)),
@@ -23,7 +23,7 @@ test.each([0, 1, 2, 3, 100, 3_000])('a map of %i entries', (count) => {
   expect(mapChanges(updated, later), 'twin').toHaveLength(count === 0 ? 1 : 2);
 });
 
-test('a key that comes twice is a bug', () => {
+test('a duplicate key throws', () => {
   const builder = mapBuilder();
   for (const value of ['a', 'b']) builder.add(utf8('key'), utf8(value));
   expect(builder.finish).toThrow('two keys have two paths');

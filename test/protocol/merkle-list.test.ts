@@ -1,6 +1,6 @@
-// Goal: of lists of 1 to 40 leaves, every true claim verifies and no false one does.
-// Method: all sizes and all indexes against the definition of RFC 9162, written as it stands
-// there; what a root alone cannot tell (its size) is pinned exactly, not glossed over.
+// Goal: for lists of 1 to 40 leaves, every true claim verifies and no false one does.
+// Method: compare all sizes and indexes with a literal implementation of RFC 9162. Pin exactly what a
+// root alone cannot prove: the size of its list.
 import { createHash, hash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -30,7 +30,7 @@ function definition(data: readonly Uint8Array[]): Buffer {
   return sha.update('\x01').update(left).update(right).digest();
 }
 
-/** On which sides the siblings of a leaf stand, from the leaf up. */
+/** The side of each sibling of a leaf, from the leaf up. */
 function sides(index: number, size: number): string {
   if (size === 1) return '';
   const k = powerBelow(size);
@@ -43,7 +43,7 @@ const flip = (bytes: Uint8Array, bit: number): Uint8Array => {
 };
 
 describe('every size', () => {
-  test('root, and root by appending, are the definition', () => {
+  test('the root, computed at once or by appending, matches the definition', () => {
     let frontier = list.emptyFrontier;
     for (const [size, prefix] of prefixes.entries()) {
       expect(hex(roots[size]!)).toBe(definition(prefix).toString('hex'));
@@ -66,7 +66,7 @@ describe('every size', () => {
       }
   });
 
-  test('a false size passes only where the siblings stand on the same sides', () => {
+  test('a wrong size passes only if the siblings are on the same sides', () => {
     let ambiguous = 0;
     for (const size of sizes)
       for (let index = 0; index < size; index++) {
@@ -82,7 +82,7 @@ describe('every size', () => {
     expect(ambiguous, 'so the size must come from where the root comes from').toBeGreaterThan(0);
   });
 
-  test('a false size and a false index together pass only in the same way', () => {
+  test('a wrong size and index together pass only if the siblings are on the same sides', () => {
     const places = sizes.slice(0, 14).flatMap((size) => prefixes[size]!.map((_, i) => [i, size]));
     for (const [index, size] of places as [number, number][]) {
       const proof = proofs[size]![index]!;
@@ -96,7 +96,7 @@ describe('every size', () => {
     }
   });
 
-  test('a flipped bit anywhere, a proof cut, extended or turned round, does not pass', () => {
+  test('a flipped bit, or a truncated, extended or reversed proof, is rejected', () => {
     let bit = 1;
     const nextBit = (): number => (bit = (bit * 1_103_515_245 + 12_345) % 2 ** 31);
     for (const size of sizes)
@@ -121,7 +121,7 @@ describe('every size', () => {
   });
 });
 
-test('any garbage gets an answer, and it is no', () => {
+test('garbage is rejected without throwing', () => {
   const number = fc.oneof(fc.nat(9), fc.maxSafeNat(), fc.double());
   const garbage = fc.record({
     root: fc.uint8Array({ maxLength: 40 }),
@@ -138,7 +138,7 @@ test('any garbage gets an answer, and it is no', () => {
 });
 
 test('sizes above 2^32 are counted exactly', () => {
-  // A frontier as of 2^40 + 1 leaves: the right border of a list nobody can hold.
+  // The frontier of 2^40 + 1 leaves: the right edge of a list that is too large to build.
   const wide = list.leafHash(leaves[0]!);
   const size = 2 ** 40 + 1;
   const frontier = { size, peaks: [wide, list.leafHash(leaves[1]!)] };
@@ -150,7 +150,7 @@ test('sizes above 2^32 are counted exactly', () => {
   expect([next.size, next.peaks.length]).toEqual([2 ** 40 + 2, 2]);
 });
 
-test('a proof travels as written and comes back', () => {
+test('a proof round-trips through its codec', () => {
   const proofCodec = codec('list proof', 4_096, list.listProofShape);
   const proof = list.inclusionProof(leaves, 33);
   expect(proofCodec.decode(proofCodec.encode(proof)).map(hex)).toEqual(proof.map(hex));

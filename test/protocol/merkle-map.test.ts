@@ -1,6 +1,6 @@
-// Goal: a keyed state is its content and nothing else, and only what is true can be proved of it.
-// Method: a model (a plain map, its root computed anew with node:crypto) follows random batches;
-// keys include pairs ground to share many turns, so that deep leaves are grown and lifted again.
+// Goal: a keyed state depends only on its content, and only true statements about it can be proved.
+// Method: compare random batches with a model: a plain map whose root is recomputed with node:crypto.
+// Some keys are brute-forced to share a long path prefix, so that leaves move deep down and back up.
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -35,7 +35,7 @@ const pathOf = (key: Uint8Array): Buffer => {
 const turnsOf = (path: Uint8Array): string =>
   [...path].map((byte) => byte.toString(2).padStart(8, '0')).join('');
 
-/** The root by its definition: text of turns, no sharing, no memo. */
+/** The root by its definition, with paths as bit strings and without sharing or caching. */
 function modelRoot(model: Model): string {
   const placed = [...model].map(([key, value]) => ({
     path: turnsOf(pathOf(unhex(key)!)),
@@ -55,7 +55,7 @@ function subtree(placed: readonly Placed[], depth: number): Buffer {
   return sha(sha(bytes, valueHash), sha('anwansi/leaf/v1'));
 }
 
-/** Of many keys, the two whose paths share the most turns, with the count. */
+/** Among many keys, the two whose paths share the longest prefix, and its length. */
 function closePair(): { readonly keys: readonly Uint8Array[]; readonly shared: number } {
   const byPath = Array.from({ length: 30_000 }, (_, i) => Uint8Array.of(255, i >> 8, i & 255))
     .map((key) => ({ key, path: pathOf(key) }))
@@ -96,11 +96,11 @@ const build = (changes: readonly map.MapChange[]): map.StateMap =>
   map.mapUpdate(map.emptyMap, changes);
 
 describe('content', () => {
-  test('the ground keys share so many turns that leaves go deep', () => {
+  test('the brute-forced keys share a prefix long enough to create deep leaves', () => {
     expect(close.shared).toBeGreaterThanOrEqual(20);
   });
 
-  test('after any batches a map is its model, and so is every map it came from', () => {
+  test('after any batches, a map and all its earlier versions match the model', () => {
     fc.assert(
       fc.property(fc.array(batch, { maxLength: 8 }), (batches) => {
         let state = map.emptyMap;
@@ -110,7 +110,7 @@ describe('content', () => {
           state = map.mapUpdate(state, changes);
           model = apply(model, changes);
           versions.push({ state, model });
-          // Some roots are asked for at once, others only when later versions stand on them.
+          // Some roots are computed at once, and others only after later versions were built on them.
           if (changes.length % 2 === 0) expect(hex(map.mapRoot(state))).toBe(modelRoot(model));
         }
         for (const { state, model } of versions) {
@@ -130,7 +130,7 @@ describe('content', () => {
     );
   });
 
-  test('the changes between two maps make one into the other, and name nothing else', () => {
+  test('the changes between two maps turn one into the other, and include nothing else', () => {
     fc.assert(
       fc.property(entries, batch, batch, (start, first, second) => {
         const before = build(start);
@@ -145,7 +145,7 @@ describe('content', () => {
     );
   });
 
-  test('neither order nor batching nor keys that came and went leave a trace', () => {
+  test('order, batching and deleted keys do not affect the root', () => {
     const visitors = fc.array(key, { maxLength: 20 });
     fc.assert(
       fc.property(entries, visitors, fc.infiniteStream(fc.nat()), (kept, gone, order) => {
@@ -168,7 +168,7 @@ describe('content', () => {
     );
   });
 
-  test('what a batch does not touch is shared, and what changes nothing is the map itself', () => {
+  test('untouched nodes are shared, and a no-op batch returns the same map', () => {
     const state = build(Array.from({ length: 64 }, (_, n) => ({ key: at(n), value: at(n) })));
     map.mapRoot(state);
     const next = map.mapUpdate(state, [{ key: at(5), value: at(0) }]);
@@ -180,7 +180,7 @@ describe('content', () => {
     expect(map.mapUpdate(next, [])).toBe(next);
   });
 
-  test('no node is hashed twice, and a batch costs its own paths only', () => {
+  test('no node is hashed twice, and a batch hashes only its own paths', () => {
     let hashes = 0;
     installPairHasher();
     installSha256((bytes) => {
@@ -202,7 +202,7 @@ describe('content', () => {
     expect(cost).toBeLessThan(16 * (8 + 4 + 2));
   });
 
-  test('roots are the same with and without the addon, and a wrong one is refused', async () => {
+  test('roots are the same with and without the addon, and a wrong hasher is rejected', async () => {
     const many = Array.from({ length: 3_001 }, (_, n) => ({ key: wide(n), value: wide(7 * n) }));
     const root = modelRoot(new Map(many.map(({ key, value }) => [hex(key), value])));
     installPairHasher();
@@ -212,7 +212,7 @@ describe('content', () => {
     expect(() => installPairHasher((_, digests) => digests.fill(1))).toThrow('SHA-256');
   });
 
-  test('values of every length around that of a packed one are told apart', () => {
+  test('values are distinguished at every length around the packing threshold', () => {
     const values = [0, 1, 127, 128, 129, 130].flatMap((size) =>
       [0, 255].map((byte) => new Uint8Array(size).fill(byte, -1)),
     );
@@ -231,7 +231,7 @@ describe('content', () => {
 
   const wide = (n: number): Uint8Array => Uint8Array.of(n >> 8, n & 255);
 
-  test('bytes that the caller writes to later do not reach the map', () => {
+  test("later writes to the caller's buffers do not affect the map", () => {
     const [key, value] = [Buffer.from([1]), Buffer.from([2])];
     const state = build([{ key, value }]);
     key[0] = value[0] = 9;
@@ -254,7 +254,7 @@ describe('content', () => {
 describe('proofs', () => {
   const proofCodec = codec('map proof', 16_384, mapProofShape);
 
-  test('every key is proved to hold what it holds, and nothing else', () => {
+  test("a proof verifies for the key's actual value and no other", () => {
     fc.assert(
       fc.property(entries, fc.array(key, { maxLength: 10 }), value, (held, asked, lie) => {
         const state = build(held);
@@ -274,7 +274,7 @@ describe('proofs', () => {
     );
   });
 
-  test('no bit of a proof is free: each one flipped is refused', () => {
+  test('flipping any bit of a proof invalidates it', () => {
     const held = Array.from({ length: 40 }, (_, n) => ({
       key: Uint8Array.of(n),
       value: Uint8Array.of(n),
@@ -302,7 +302,7 @@ describe('proofs', () => {
     expect(root).not.toEqual(map.mapRoot(deep));
   });
 
-  test('a key is not proved absent by the leaf that is its own', () => {
+  test('a key cannot be proved absent with its own leaf', () => {
     const held = Array.from({ length: 20 }, (_, n) => ({
       key: Uint8Array.of(n),
       value: close.keys[0]!,
@@ -315,7 +315,7 @@ describe('proofs', () => {
     }
   });
 
-  test('an empty sibling has one way to be told', () => {
+  test('an empty sibling has only one encoding', () => {
     const [one, two] = close.keys;
     const state = build([one!, two!].map((key) => ({ key, value: key })));
     const root = map.mapRoot(state);
@@ -330,7 +330,7 @@ describe('proofs', () => {
     expect(verifyMapProof(root, one!, one!, told)).toBe(false);
   });
 
-  test('a proof of one key, or with its parts moved, proves nothing of another', () => {
+  test('a proof for another key, or with rearranged parts, is rejected', () => {
     fc.assert(
       fc.property(entries, key, key, fc.nat(), fc.nat(), (held, one, two, i, j) => {
         const state = build(held);
@@ -354,7 +354,7 @@ describe('proofs', () => {
         for (const forged of forgeries) {
           const known = forged.bitmap.length <= mapDepthMax / 8;
           if (known && hex(proofCodec.encode(forged)) === same) continue;
-          // Two absent keys may end at one place; then one proof is the other, byte by byte.
+          // Two absent keys may end at the same node, and then their proofs are identical.
           expect(verifyMapProof(root, one, truth, forged)).toBe(false);
         }
         const value = map.mapGet(state, two) ?? Uint8Array.of(0);
@@ -365,7 +365,7 @@ describe('proofs', () => {
     );
   });
 
-  test('any garbage gets an answer, and it is no', () => {
+  test('garbage is rejected without throwing', () => {
     const bytes = fc.uint8Array({ minLength: 31, maxLength: 33 });
     const garbage = fc.record({
       bitmap: fc.uint8Array({ maxLength: 34 }),

@@ -1,4 +1,4 @@
-// Goal: packed trees, lists and messages give the bytes of the plain ones, in stretches or at once.
+// Goal: packed trees, lists and messages give the same bytes as plain ones, incrementally or at once.
 // Method: the plain functions are the oracle, on all sizes around the blocks and on mutated bytes.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -31,7 +31,7 @@ const hasher: LeafHasher = (index, target, at) => target.set(leafHash(entry(inde
 const entries = (count: number): Uint8Array[] =>
   Array.from({ length: count }, (_, index) => entry(index));
 
-/** Work that is done step by step, and how often it stopped. */
+/** Runs resumable work to its end and counts how often it yielded. */
 function counted<T>(work: Resumable<T>): { readonly value: T; readonly stops: number } {
   for (let stops = 0; ; stops++) {
     const { done, value } = work.next();
@@ -43,7 +43,7 @@ describe('a packed tree', () => {
   const blocks = [1, 2, 3, 4, 33].map((count) => count * treeBlockLeafCount);
   const sizes = [1, 2, 3, 5, ...blocks.flatMap((size) => [size - 1, size, size + 1, size + 3])];
 
-  test.each(sizes)('has the root and the proofs of a list of %i', (size) => {
+  test.each(sizes)('has the same root and proofs as a plain list of %i', (size) => {
     const tree = atOnce(listTreeStretches(size, hasher));
     const list = entries(size);
     expect(tree.root).toEqual(listRoot(list));
@@ -53,13 +53,13 @@ describe('a packed tree', () => {
     expect(() => treeProof(tree, size, hasher)).toThrow('in its list');
   });
 
-  test('has other ones for another leaf', () => {
+  test('has a different root if one leaf differs', () => {
     const wrong: LeafHasher = (index, target, at) => hasher(index === 70 ? 71 : index, target, at);
     expect(atOnce(listTreeStretches(200, wrong)).root).not.toEqual(listRoot(entries(200)));
     expect(() => atOnce(listTreeStretches(0, hasher))).toThrow('leaves');
   });
 
-  test('is built in stretches, and keeps a fraction of its nodes', () => {
+  test('is built incrementally and keeps only a fraction of its nodes', () => {
     const size = 20_000;
     const { value, stops } = counted(listTreeStretches(size, hasher));
     expect(stops).toBeGreaterThan(10);
@@ -78,7 +78,7 @@ describe('a packed list', () => {
     { maxLength: 40 },
   );
 
-  test('is written and read as the codec does', () => {
+  test('is written and read as the codec would', () => {
     fc.assert(
       fc.property(lists, (list) => {
         const { cid, bytes } = listBlob(list);
@@ -91,7 +91,7 @@ describe('a packed list', () => {
     );
   });
 
-  test('is refused where the codec refuses it, byte by byte', () => {
+  test('is rejected exactly when the codec rejects it, for single-bit changes', () => {
     const { bytes } = listBlob([utf8('a'), new Uint8Array(24), new Uint8Array(256), utf8('')]);
     let refused = 0;
     const places = [...bytes.keys()].filter((at) => at < 40 || at > bytes.length - 3);
@@ -102,7 +102,7 @@ describe('a packed list', () => {
         if (decoded === null) refused += 1;
         const root = listRoot(decoded ?? []);
         expect(verifyListBlob(listCid(root), bad)).toEqual(decoded);
-        // The same bytes under the first list's name are never it.
+        // The corrupted bytes never verify against the id of another list.
         expect(isListBlob(listBlob([utf8('a')]).cid, bad)).toBe(false);
       }
     expect(refused).toBeGreaterThan(50);
@@ -114,7 +114,7 @@ describe('a packed list', () => {
       ]);
   });
 
-  test('that was checked once is still refused with other bytes', () => {
+  test('that was already verified is still rejected with different bytes', () => {
     const { cid, bytes } = listBlob(entries(300));
     expect(isListBlob(cid, bytes)).toBe(true);
     expect(isListBlob(cid, bytes)).toBe(true);
@@ -124,7 +124,7 @@ describe('a packed list', () => {
     expect(isListBlob(listCid(sha256(bytes)), bytes)).toBe(false);
   });
 
-  test('is made and read in stretches', () => {
+  test('is built and read incrementally', () => {
     const list = entries(9_000);
     const made = counted(listBlobStretches(list));
     expect(made.stops).toBeGreaterThan(3);
@@ -152,7 +152,7 @@ test('a frame gives the hash of its parts', () => {
   );
 });
 
-test('plans and shuffles are the same in stretches', () => {
+test('plans and shuffles are the same when computed incrementally', () => {
   const seed = sha256(utf8('seed'));
   const planned = counted(foldPlanStretches(seed, 9_000));
   expect(planned.stops).toBeGreaterThan(3);

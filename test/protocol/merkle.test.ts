@@ -1,6 +1,6 @@
-// Goal: roots, proofs and content ids are the bytes that others compute, line by line.
-// Method: published RFC 6962 vectors; map and content-id vectors computed apart by another
-// program (Python's hashlib); then, for each kind of check, a twin that must be refused.
+// Goal: roots, proofs and content ids match what other implementations compute, for each spec line.
+// Method: use published RFC 6962 vectors, and map and content-id vectors computed independently with
+// Python's hashlib. Each kind of check has a control that must be rejected.
 import { describe, expect, test } from 'vitest';
 import { hex, unhex, utf8 } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
@@ -52,7 +52,7 @@ const paths: readonly (readonly [index: number, size: number, path: readonly unk
   [1, 5, [roots[1], node23, leaf4]],
 ];
 
-describe('lists, by published vectors', () => {
+describe('lists, against published vectors', () => {
   test.each(roots.map((root, size) => [size, root] as const))('root of %i leaves', (size, root) => {
     const prefix = leaves.slice(0, size);
     expect(hex(list.listRoot(prefix))).toBe(root);
@@ -68,7 +68,7 @@ describe('lists, by published vectors', () => {
     expect(list.verifyInclusion({ ...claim, leaf: utf8('no') })).toBe(false);
   });
 
-  test('malformed claims are refused, whatever is in them', () => {
+  test('malformed claims are rejected', () => {
     const root = unhex(roots[8]!)!;
     const proof = list.inclusionProof(leaves, 5);
     const claim = { root, size: 8, index: 5, leaf: leaves[5]!, proof };
@@ -84,7 +84,7 @@ describe('lists, by published vectors', () => {
       expect(list.verifyInclusion({ ...claim, ...bad }), JSON.stringify(bad)).toBe(false);
   });
 
-  test('an inner node does not pass as a leaf, nor a doubled last leaf as another list', () => {
+  test('an inner node does not pass as a leaf, and repeating the last leaf changes the root', () => {
     const four = leaves.slice(0, 4);
     const inside = new Uint8Array(64);
     inside.set(list.leafHash(four[0]!));
@@ -98,7 +98,7 @@ describe('lists, by published vectors', () => {
   });
 });
 
-describe('keyed state, by vectors computed apart', () => {
+describe('keyed state, against independently computed vectors', () => {
   const entry = (key: string, value: string) => ({ key: utf8(key), value: utf8(value) });
   const four = [entry('alpha', '1'), entry('beta', '2'), entry('gamma', ''), entry('delta', '4')];
   const hundred = Array.from({ length: 100 }, (_, i) => ({
@@ -118,7 +118,7 @@ describe('keyed state, by vectors computed apart', () => {
     expect(map.mapSize(state)).toBe(size);
   });
 
-  test('a batch: the later change counts, sameness and deletion leave no trace', () => {
+  test('in a batch the later change wins, and no-ops and deletions leave no trace', () => {
     const one = map.mapUpdate(map.emptyMap, four.slice(0, 1));
     const twice = map.mapUpdate(map.emptyMap, [entry('alpha', '0'), entry('alpha', '1')]);
     expect(hex(map.mapRoot(twice))).toBe(hex(map.mapRoot(one)));
@@ -135,7 +135,7 @@ describe('keyed state, by vectors computed apart', () => {
     expect(map.mapGet(all, utf8('epsilon'))).toBeNull();
   });
 
-  test('presence and absence are proved, and each is refused for the other', () => {
+  test('presence and absence are provable, and neither proof passes for the other', () => {
     const state = map.mapUpdate(map.emptyMap, hundred);
     const root = map.mapRoot(state);
     for (const { key, value } of hundred) {
@@ -151,7 +151,7 @@ describe('keyed state, by vectors computed apart', () => {
       ends.add(proof.other === null ? 'at nothing' : 'at another leaf');
       expect(verifyMapProof(root, key, null, proof)).toBe(true);
       expect(verifyMapProof(root, key, Uint8Array.of(i, i), proof)).toBe(false);
-      // The neighbour that stands in the way is no neighbour of a present key.
+      // The other leaf of an absence proof cannot prove that a present key is absent.
       const present = { ...proveKey(state, hundred[7]!.key), other: proof.other };
       expect(verifyMapProof(root, hundred[7]!.key, null, present)).toBe(false);
     }
@@ -162,7 +162,7 @@ describe('keyed state, by vectors computed apart', () => {
 
   const none: MapProof = { bitmap: new Uint8Array(0), siblings: [], other: null };
 
-  test('malformed proofs are refused', () => {
+  test('malformed proofs are rejected', () => {
     const state = map.mapUpdate(map.emptyMap, hundred);
     const { key, value } = hundred[3]!;
     const proof = proveKey(state, key);
@@ -180,7 +180,7 @@ describe('keyed state, by vectors computed apart', () => {
       expect(verifyMapProof(map.mapRoot(state), key, value, { ...proof, ...bad })).toBe(false);
   });
 
-  test('an inner node does not pass as a leaf that stands in the way', () => {
+  test('an inner node does not pass as the other leaf of an absence proof', () => {
     const { top } = map.mapUpdate(map.emptyMap, hundred);
     if (top?.kind !== 'inner') throw new Error('a hundred keys have an inner node');
     const root = map.nodeHash(top);
@@ -191,7 +191,7 @@ describe('keyed state, by vectors computed apart', () => {
   });
 });
 
-describe('content ids, by vectors computed apart', () => {
+describe('content ids, against independently computed vectors', () => {
   const longer = new Uint8Array(blobBlockBytes + 1);
   const entries = [new Uint8Array(0), Uint8Array.of(1), utf8('three')];
 
@@ -219,11 +219,11 @@ describe('content ids, by vectors computed apart', () => {
     expect(blob.verifyBlock(first!, longer.subarray(0, blobBlockBytes))).toBe(true);
     expect(blob.verifyBlock(second!, longer.subarray(blobBlockBytes))).toBe(true);
     expect(blob.verifyBlock(second!, longer.subarray(0, blobBlockBytes))).toBe(false);
-    // A block longer than a block is none, even when its hash is right.
+    // An oversized block is invalid even if its hash is correct.
     expect(blob.verifyBlock(blob.rawCid(sha256(longer)), longer)).toBe(false);
   });
 
-  test('a manifest that does not make up its size is refused, on both ways', () => {
+  test('a manifest that does not match its size is rejected by encoder and decoder', () => {
     const { version, size, blocks } = blob.manifestOf(longer)!;
     const [first, second] = [blocks[0]!, blocks[1]!];
     for (const bad of [
@@ -238,7 +238,7 @@ describe('content ids, by vectors computed apart', () => {
       expect(() => blob.manifestCodec.encode(bad)).toThrowError(
         expect.objectContaining({ code: expect.stringMatching(/^CODEC_(SHAPE|RANGE)$/) }),
       );
-    // The same from outside: the size, written as 0x00040001, made one block too long.
+    // The same when decoding: make the size, written as 0x00040001, one block too long.
     const bytes = blob.manifestCodec.encode({ version, size, blocks });
     bytes[4] = bytes[4]! + 4;
     expect(() => blob.manifestCodec.decode(bytes)).toThrowError(
@@ -246,7 +246,7 @@ describe('content ids, by vectors computed apart', () => {
     );
   });
 
-  test('a blob too long to be named is refused by name', () => {
+  test('an oversized blob is rejected with BLOB_TOO_LONG', () => {
     let draft = blob.emptyBlob;
     const anyHash = sha256(utf8('block'));
     for (let i = 0; i < blobBytesMax / blobBlockBytes; i++)
@@ -267,7 +267,7 @@ describe('content ids, by vectors computed apart', () => {
     expect(blob.verifyListBlob(cid, bytes)).toEqual(entries);
     expect(blob.verifyBlock(cid, bytes)).toBe(true);
     const other = blob.listBlob(entries.slice(1)).bytes;
-    const loose = unhex('834041015805' + hex(utf8('three')))!; // a length in two bytes, for one
+    const loose = unhex('834041015805' + hex(utf8('three')))!; // a non-minimal length encoding.
     for (const bad of [other, loose, new Uint8Array(0), bytes.subarray(1)])
       expect(blob.verifyListBlob(cid, bad)).toBeNull();
     expect(blob.verifyListBlob(blob.rawCid(sha256(bytes)), bytes)).toBeNull();
@@ -275,7 +275,7 @@ describe('content ids, by vectors computed apart', () => {
     expect(blob.readManifest(cid, bytes)).toBeNull();
   });
 
-  test('what is not an id of ours is none', () => {
+  test('ids in other formats are rejected', () => {
     const cid = blob.rawCid(sha256(utf8('x')));
     expect(blob.isCid(cid)).toBe(true);
     for (const [at, byte] of [

@@ -1,5 +1,6 @@
-// Goal: a job of version 2 pays for all that its seats may have to run, and its escrow covers that.
-// Method: a bare ledger whose seats claim what they like; seeded jobs, and one of version 1 as twin.
+// Goal: a version 2 job pays for everything that its seats may have to run, and its escrow covers that.
+// Method: use a bare ledger whose seats claim arbitrary fuel, with seeded jobs and a version 1 job as
+// control.
 import { expect, test } from 'vitest';
 import { type Job, jobId } from '../../protocol/job/job.ts';
 import { laneItemCount, laneSubtasks } from '../../protocol/job/split.ts';
@@ -19,7 +20,7 @@ import { hiddenWorld, type LedgerWorld, smallProgram } from '../support/ledger-w
 const fee = 10n ** 6n;
 const generated = (items: number) => ({ kind: 'generated', items }) as const;
 
-/** The most that a lane may claim, and what it is paid for beside that. */
+/** The most that a lane may claim, and the fuel that it is paid for in addition. */
 function laneFuel(job: Job, lanes: number, lane: number) {
   const items = BigInt(laneItemCount(job.input.items, job.subtasks, lanes, lane));
   const subtasks = BigInt(laneSubtasks(job.subtasks, lanes, lane).length);
@@ -30,7 +31,7 @@ function laneFuel(job: Job, lanes: number, lane: number) {
   };
 }
 
-/** Runs a job whose seats claim the most, and `more`. */
+/** Runs a job whose seats claim the maximum plus `more`. */
 function runDearest(world: LedgerWorld, changes: Partial<Job>, more = 0n) {
   const signed = world.job(smallProgram, { fee, ...changes });
   const { job } = signed;
@@ -46,7 +47,7 @@ function runDearest(world: LedgerWorld, changes: Partial<Job>, more = 0n) {
   return { job, record, payments, spent: before - tokens() };
 }
 
-test('work that is all in the combines is paid only by a job of version 2', () => {
+test('work done in combines is paid only by a version 2 job', () => {
   const terms = { input: generated(100), subtasks: 2, fuelItem: 20_000n, fuelCombine: fuelCallMax };
   const spent = (rules: number, version: number) =>
     runDearest(hiddenWorld(4, 1, { version: rules }), { ...terms, version }).spent;
@@ -56,7 +57,7 @@ test('work that is all in the combines is paid only by a job of version 2', () =
   expect(() => spent(3, 2)).toThrow(/JOB_VERSION/);
 });
 
-test('each seat gets all that its lanes may cost, and the escrow has that for every seat', () => {
+test('each seat is paid the full cost of its lanes, and the escrow covers every seat', () => {
   let isItemsShort = false;
   for (let seed = 0; seed < 24; seed++) {
     const { below, percent } = chance(seed, 'paid');
@@ -88,7 +89,7 @@ test('each seat gets all that its lanes may cost, and the escrow has that for ev
   expect(isItemsShort).toBe(true);
 });
 
-test.each([2, 8])('no lane of a job with %i subtasks is accepted with a unit more', (subtasks) => {
+test.each([2, 8])('a lane of a job with %i subtasks is not accepted with one unit too much', (subtasks) => {
   const world = hiddenWorld(4, 1, { version: 4 });
   expect(runDearest(world, { version: 2, subtasks }, 1n).record.state).not.toBe('settled');
 });
@@ -96,7 +97,7 @@ test.each([2, 8])('no lane of a job with %i subtasks is accepted with a unit mor
 test.each([
   [1, 2n ** 20n, 0n],
   [2, fuelCallMax, 2n ** 26n],
-])('a reader of version %i gives a combine of a fold %i units', (version, combine, fold) => {
+])('an audit of a version %i job gives each combine of the fold %i units', (version, combine, fold) => {
   const world = hiddenWorld(4, 1, { version: 4 });
   const signed = world.job(smallProgram, { version });
   world.run([signed]);
@@ -106,7 +107,7 @@ test.each([
   });
   expect(work!.fuel.combine).toBe(combine);
   const tasks = reexecution!.value!;
-  /** The first subtask of each lane takes all of its fuel but so much. */
+  /** The first subtask of each lane uses all of the lane's fuel except `rest`. */
   const holds = (rest: bigint) => {
     const outcomes = tasks.map(({ expected: result, lane, subtask }) => ({
       ...{ result, mapFuel: subtask === lane.number ? lane.mapFuel - rest : 0n },

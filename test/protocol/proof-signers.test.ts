@@ -1,6 +1,5 @@
-// Goal: a quorum cannot sign a time or an epoch that has not come, and a reader learns whose keys a
-// file rests on.
-// Method: state proofs whose header a quorum signs after it was changed; a world whose seats change.
+// Goal: a quorum cannot sign a future time or epoch, and a reader learns whose keys a file depends on.
+// Method: have a quorum re-sign altered headers of state proofs, and use a world whose seats change.
 import { describe, expect, test } from 'vitest';
 import type { Header } from '../../protocol/ledger/header.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
@@ -25,7 +24,7 @@ const auditOf = (world: LedgerWorld, proof: StateProof, trust: Trust, nowMs?: nu
     ...(nowMs === undefined ? {} : { nowMs }),
   });
 
-describe('a header that a quorum made up', () => {
+describe('a header forged by a quorum', () => {
   const world = changing();
   nextEpoch(world);
   const { timeMs: startMs, parameters } = world.genesis;
@@ -50,7 +49,7 @@ describe('a header that a quorum made up', () => {
     expect(renewTrust(trust, signed(possible))).not.toBe(trust);
   });
 
-  test('is not believed before its time, and renews nothing', () => {
+  test('is not trusted before its timestamp, and renews nothing', () => {
     const proof = signed({});
     const earliestMs = nowMs - parameters.clockSlackMs - readerSlackMs;
     expect(auditOf(world, proof, trust, earliestMs).verdict).toBe('verified');
@@ -61,7 +60,7 @@ describe('a header that a quorum made up', () => {
     expect(renewTrust(trust, proof, earliestMs - 1)).toBe(trust);
   });
 
-  test('that has spoilt a trust file refutes no true proof', () => {
+  test('that has corrupted a trust file cannot refute a genuine proof', () => {
     const changes = [{ after: 0, seats: world.tip.hash }];
     const spoilt = { ...trust, renewed: { epoch: 2 ** 32, timeMs: 2 ** 48, changes } };
     expect(auditOf(world, signed({}), spoilt, nowMs).code).toBe('AUDIT_FUTURE');
@@ -81,18 +80,18 @@ describe('the signers of a file', () => {
   const told = (proof: StateProof, trust: Trust, nowMs = late.final.timeMs): string =>
     signerSentences(auditOf(world, proof, trust, nowMs).signers!).join(' ');
 
-  test('need no word where the trust file knows them and is young', () => {
+  test('need no warning if a recent trust file knows them', () => {
     expect(told(early, first, early.final.timeMs)).toBe('');
     expect(told(late, renewed)).toBe('');
   });
 
-  test('are counted where they joined since, with the keys that left and the price of a takeover', () => {
+  test('that joined later are reported, with the keys that left and the cost of a takeover', () => {
     expect(told(late, first)).toMatch(
       /^2 of the 5 seats joined since your trust file\..* 2 are enough .* 200 tokens.* rests on a key that has left/,
     );
   });
 
-  test('are said to have changed, or that an old trust file cannot tell', () => {
+  test('are reported as changed, or as possibly changed if the trust file is old', () => {
     expect(told(early, renewed)).toMatch(/the seats that signed it changed after epoch \d/);
     expect(told(early, first)).toMatch(/may rest on keys that have left/);
   });

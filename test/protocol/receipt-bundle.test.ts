@@ -1,5 +1,5 @@
 // Goal: a bundle proves a result over exactly its items, with the sum of its segments' bounds.
-// Method: jobs on one simulated ledger, bundled honestly and in each way that would mislead.
+// Method: run jobs on one simulated ledger, and bundle them honestly and in each misleading way.
 import { expect, test } from 'vitest';
 import { utf8 } from '../../protocol/brand.ts';
 import type { Job } from '../../protocol/job/job.ts';
@@ -77,14 +77,14 @@ test('each item of a copy counts once, in any order', () => {
   expect(codeOf([first, second], { input: { refusal: 'no text' } })).toBe('AUDIT_OTHER_INPUT');
 });
 
-test('the same job twice refutes it, with or without a copy of the input', () => {
+test('a duplicate job refutes the bundle, with or without a copy of the input', () => {
   expect(codeOf([first, second, second])).toBe('AUDIT_DUPLICATE_PART');
   const input = { cids: cidsOf('cdcd') };
   expect(codeOf([second, second], { input })).toBe('AUDIT_DUPLICATE_PART');
   expect(codeOf([second, segment('cd')], { input })).toBeNull();
 });
 
-test('a segment of other items, parameters or another program refutes it', () => {
+test('a segment with different items, parameters or program refutes the bundle', () => {
   expect(codeOf([first, { ...second, cids: cidsOf('ce') }])).toBe('AUDIT_SEGMENT');
   expect(codeOf([first, { ...second, cids: cidsOf('c') }])).toBe('AUDIT_SEGMENT');
   expect(codeOf([first, segment('cd', { parameters: utf8('{"n":2}') })])).toBe('AUDIT_SEGMENT');
@@ -93,13 +93,13 @@ test('a segment of other items, parameters or another program refutes it', () =>
   expect(codeOf([first, second], { program: smallProgram.program })).toBeNull();
 });
 
-test('the policy is held against the sum of the losses', () => {
+test('the policy is checked against the sum of the losses', () => {
   const weak = segment('a', { lossExponent: 3 });
   expect(codeOf([weak])).toBeNull();
   expect(codeOf([weak, second])).toBe('AUDIT_POLICY');
 });
 
-test('no bundle that is cut off or has a changed bit is verified', () => {
+test('a truncated bundle, or one with a flipped bit, is not verified', () => {
   const bytes = encodeBundle([first, second]);
   for (let at = 0; at < bytes.length; at += at < 48 ? 1 : bytes.length >> 3) {
     const changed = bytes.with(at, bytes[at]! ^ 1);

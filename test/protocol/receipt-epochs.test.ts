@@ -1,7 +1,7 @@
-// Goal: a reader who knows only the genesis verifies what later seats have signed, however often the
-// seats have changed since; nobody else can hand them over.
-// Method: real ledgers whose seats join, leave and change keys over many epochs; jobs in some of them.
-// Then one thing at a time is forged about the changes that a receipt carries.
+// Goal: a reader who knows only the genesis can verify what later seats signed, however often the seats
+// have changed. Nobody else can forge a handover.
+// Method: run jobs on real ledgers whose seats join, leave and change keys over many epochs. Then forge
+// one thing at a time in the handovers that a receipt carries.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { nativeSuite } from '../../node/crypto.ts';
@@ -34,7 +34,7 @@ import { auditOf, proofOf } from '../support/state-proof-scene.ts';
 
 reachEveryLine('receipt', elsewhere('epochs'));
 
-/** Runs a job; it may end in another epoch than it began in. */
+/** Runs a job, which may end in a later epoch than it began in. */
 function runJob(world: LedgerWorld): Uint8Array {
   // The closing block of an epoch orders no job.
   while (world.tip.header.timeMs + 1_000 >= endOf(world)) nextEpoch(world);
@@ -53,13 +53,13 @@ function concluded(world: LedgerWorld, receipt: Receipt): Conclusion {
   return concludeAudit(auditReceipt(receiptCodec.encode(receipt), trust, { suite }), rendered);
 }
 
-/** Sets of seats that follow one another on the chain, by their digests. */
+/** The digests of the successive seat sets on the chain. */
 const setsOf = (world: LedgerWorld): readonly string[] =>
   world.chains
     .map(({ header }) => hex(header.seatSetHash))
     .filter((digest, at, all) => digest !== all[at - 1]);
 
-describe('whatever owners ask for in ten epochs and more', () => {
+describe('with any owner requests over ten or more epochs', () => {
   const wish = fc.record({
     who: fc.nat({ max: 9 }),
     what: fc.constantFrom('join', 'leave', 'rekey'),
@@ -105,14 +105,14 @@ describe('whatever owners ask for in ten epochs and more', () => {
   }, 120_000);
 });
 
-test('a job that is drawn again after its epoch has ended keeps the seats that drew it first', () => {
+test('a job that is redrawn after its epoch has ended keeps its original seat set', () => {
   const world = changing(5);
   const leave: Action = { kind: 'leave', key: keyOf(world, 0) };
   order(world, acts(world, 7, join(world, 7)), acts(world, 0, leave));
   nextEpoch(world);
   while (endOf(world) - world.tip.header.timeMs > 3_000) world.block();
   const first = world.nextRules().seatSet;
-  // Nobody speaks until others were drawn.
+  // All seats stay silent until another wave is drawn.
   world.roles.get = () => {
     const cursor = new StateCursor(world.tip.map);
     const [open] = cursor.open();
@@ -129,7 +129,7 @@ test('a job that is drawn again after its epoch has ended keeps the seats that d
   expect(verdict).toBe('verified');
 });
 
-test('where the first seats have come back, the changes between cannot be left out or doubled', () => {
+test('handovers cannot be omitted or repeated even if the original seats have returned', () => {
   const world = changing(5);
   for (const action of [join(world, 7), { kind: 'leave', key: keyOf(world, 7) } as const]) {
     order(world, acts(world, 7, action));
@@ -167,7 +167,7 @@ describe('a receipt is refuted', () => {
   const second = (changes: Partial<Handover>): string | null =>
     told({ handovers: handovers.with(1, { ...handovers[1]!, ...changes }) });
 
-  test('unless nothing is changed; then it tells the epochs that it crossed', () => {
+  test('only if altered: the original is verified and reports the epochs that it crossed', () => {
     expect(handovers.length).toBe(3);
     const { verdict, findings } = concluded(world, honest);
     expect(verdict).toBe('verified');
@@ -176,7 +176,7 @@ describe('a receipt is refuted', () => {
     expect(finality.because).toMatch(`; epochs 0 to ${epoch}, in which the seats changed 3 times`);
   });
 
-  test('without a change, with one twice, or in another order', () => {
+  test('with a handover missing, repeated or out of order', () => {
     const { handovers: _, ...without } = honest;
     expect(concluded(world, without).code).toBe('AUDIT_FINAL_HEADER');
     for (const at of [0, 1])
@@ -186,7 +186,7 @@ describe('a receipt is refuted', () => {
     expect(told({ handovers: handovers.toReversed() })).toBe('AUDIT_HANDOVER');
   });
 
-  test('with other seats than the state names, or the same ones written in another way', () => {
+  test('with seats that differ from the state, or with a non-canonical change', () => {
     const { change: made } = handovers[1]!;
     const stranger = { place: 0, seat: seatOf(world, 40) };
     for (const wrong of [
@@ -201,14 +201,14 @@ describe('a receipt is refuted', () => {
       expect(second({ change: wrong })).toBe('AUDIT_HANDOVER');
   });
 
-  test('with votes of too few seats, of seats before, or for another header', () => {
+  test('with too few votes, votes of earlier seats, or votes for another header', () => {
     const { votes, header } = handovers[1]!;
     expect(second({ votes: votes.slice(1) })).toBe('AUDIT_HANDOVER');
     expect(second({ votes: handovers[0]!.votes })).toBe('AUDIT_HANDOVER');
     expect(second({ header: { ...header, stateRoot: handovers[0]!.header.stateRoot } })).toBe(
       'AUDIT_HANDOVER',
     );
-    // The seats of the genesis sign the last header, as if they still were the seats.
+    // The genesis seats sign the last header as if they were still the current seats.
     const { final } = honest;
     const { epoch, view } = final;
     const subject = { kind: 'final', epoch, view, block: headerHash(final) } as const;
@@ -235,7 +235,7 @@ describe('a receipt is refuted', () => {
   });
 });
 
-test('after thirty epochs with ten changes of two seats it is small, with few signatures to check', () => {
+test('a receipt after thirty epochs and ten seat changes is small and needs few signatures', () => {
   const plain = devWorld(7, 2);
   const world = devWorld(7, 2, changingGenesis(plain));
   let next = 7;
@@ -258,7 +258,7 @@ test('after thirty epochs with ten changes of two seats it is small, with few si
   const audit = auditReceipt(bytes, devTrust, { suite: { ...nativeSuite, verify } });
   expect(concludeAudit(audit, rendered).verdict).toBe('verified');
   expect(bytes.length).toBeLessThan(50_000);
-  // Each change has at most the votes of eight seats, and so has the receipt itself; its lanes have some.
+  // Each handover, and the receipt itself, has at most eight votes. The lanes add a few signatures.
   expect(checks).toBeLessThan(12 * 8);
   expect(checks).toBeGreaterThan(10 * 5);
 }, 120_000);

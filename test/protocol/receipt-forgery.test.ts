@@ -1,6 +1,6 @@
-// Goal: every check of the auditor is needed: without it, some false receipt would be verified.
-// Method: a forger who holds all keys re-signs and re-proves everything around one lie, so that
-// only the check of that lie can find it; then each place of honest receipts is damaged in turn.
+// Goal: every check of the auditor is necessary: without it, some false receipt would be verified.
+// Method: a forger who holds all keys re-signs and re-proves everything around one lie, so that only
+// the check for that lie can detect it. Then corrupt each part of honest receipts in turn.
 import * as dagCbor from '@ipld/dag-cbor';
 import { describe, expect, test } from 'vitest';
 import type { LaneLeaf } from '../../protocol/algebra/result.ts';
@@ -41,14 +41,14 @@ type Made = ReturnType<typeof scene>;
 const audited = ({ world, trust }: Made, receipt: Receipt): Audit =>
   auditReceipt(receiptCodec.encode(receipt), trust, { suite: world.keys.suite });
 
-/** The code by which a forged receipt is refuted. */
+/** The code that refutes a forged receipt, or the verdict if it is not refuted. */
 function refutation(made: Made, forgery: Forgery): string | null {
   const audit = audited(made, forge(made.world, parseReceipt(made.bytes), forgery));
   const { verdict, code } = concludeAudit(audit, rendered);
   return verdict === 'refuted' ? code : verdict;
 }
 
-test('the forger is a faithful one: without a lie, his receipts are verified', () => {
+test("control: the forger's receipts are verified if they contain no lie", () => {
   for (const made of [quiet, disturbed, failed]) expect(refutation(made, {})).toBe('verified');
   expect(refutation(quiet, { logsFit: true, job: {} })).toBe('verified');
 });
@@ -58,7 +58,7 @@ describe('a lie, signed by a quorum', () => {
     expect(refutation(quiet, forgery)).toBe(code);
   });
 
-  test('what the same seats said of another job of the block', () => {
+  test('statements by the same seats about another job of the block', () => {
     const world = fakeWorld(4, 1, { version: 1 });
     world.block();
     const [own, other] = world
@@ -82,7 +82,7 @@ describe('a lie, signed by a quorum', () => {
     expect(told.at(-1)).toBe('policy skipped');
   });
 
-  test('a minority, recorded as what was accepted', () => {
+  test('a minority claim recorded as accepted', () => {
     const receipt = parseReceipt(disturbed.bytes);
     const lane = receipt.lanes.findIndex(({ log }) =>
       log.some(({ signed }) => signed.statement.seat === 1 && signed.statement.kind === 'reveal'),
@@ -106,7 +106,7 @@ describe('a lie, signed by a quorum', () => {
   });
 });
 
-describe('nonsense on which all seats of a lane agree', () => {
+describe('invalid leaves on which all seats of a lane agree', () => {
   const ok = (subtask: number): LaneLeaf => ({
     subtask,
     result: { ok: true, valueHash: zeroDigest },
@@ -144,7 +144,7 @@ describe('nonsense on which all seats of a lane agree', () => {
   });
 });
 
-describe('damage', () => {
+describe('a corrupted receipt', () => {
   test.each<[string, (receipt: Receipt) => Receipt, string]>([
     ['another value', (r) => withLane(r, { value: utf8('other') }), 'AUDIT_VALUE'],
     ['no value', (r) => withLane(r, { value: null }), 'AUDIT_VALUE'],
@@ -158,7 +158,7 @@ describe('damage', () => {
     expect(concludeAudit(audit, rendered)).toMatchObject({ verdict: 'refuted', code });
   });
 
-  test('no leaf of the structure is free: changed and written canonically, it is not verified', () => {
+  test('is not verified if any one field is changed and re-encoded canonically', () => {
     for (const made of [failed, scene({ version: 1, seats: 4, job: { subtasks: 2 } })]) {
       const wire = dagCbor.decode<Wire>(made.bytes);
       let count = 0;
@@ -173,7 +173,7 @@ describe('damage', () => {
     }
   });
 
-  test('no bit is free: 500 flips in each receipt, none verified', () => {
+  test('is not verified after any of 500 bit flips per receipt', () => {
     const hidden = scene({ seats: 4, roles: { 1: 'lie' }, network: hiddenWorld });
     for (const made of [failed, disturbed, hidden]) {
       const chance = stream(hash('dev', 'flips'));
@@ -188,7 +188,7 @@ describe('damage', () => {
     }
   });
 
-  test('cut short anywhere, it is no receipt', () => {
+  test('is not verified if truncated', () => {
     for (let length = 0; length < failed.bytes.length; length += 7) {
       const { verdict } = auditReceipt(failed.bytes.subarray(0, length), failed.trust);
       expect(verdict).not.toBe('verified');

@@ -1,6 +1,7 @@
-// Goal: the receipt of a job in a network of version 2 is checked offline like any other, whatever the
-// seats did, and says what each of them did.
-// Method: real ledgers with honest and faulty seats; one changed statement refutes what was verified.
+// Goal: the receipt of a job in a version 2 network verifies offline like any other, whatever the seats
+// did, and reports what each seat did.
+// Method: run real ledgers with honest and faulty seats. Changing one statement refutes a verified
+// receipt.
 import { describe, expect, test } from 'vitest';
 import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
 import { issueReceipt } from '../../protocol/receipt/issue.ts';
@@ -28,7 +29,7 @@ test.each<[string, Omit<Scene, 'network'>, string]>([
     'silent',
   ],
   ['skipped views', { seats: 31, job: { lossExponent: 1 }, skip: 2 }, 'agreed'],
-])('%s: verified, and each seat by its verdict', (_, setting, word) => {
+])('%s: verified, with a verdict for each seat', (_, setting, word) => {
   const found = hiddenScene(setting).audit();
   const conclusion = concludeAudit(found, rendered);
   expect(conclusion.findings.filter(({ status }) => status !== 'ok')).toEqual([]);
@@ -37,7 +38,7 @@ test.each<[string, Omit<Scene, 'network'>, string]>([
   expect(verdicts).toContain(word);
 });
 
-test('without checks it says so, and no usual policy accepts it', () => {
+test('a receipt of an unchecked job says so, and the development policy rejects it', () => {
   const found = hiddenScene({ seats: 7, job: { tier: 'none' } }).audit();
   const conclusion = concludeAudit(found, rendered);
   expect(conclusion).toMatchObject({ verdict: 'cannot-tell', code: 'AUDIT_POLICY' });
@@ -45,7 +46,7 @@ test('without checks it says so, and no usual policy accepts it', () => {
   expect(found.assurance!.validators).toEqual(found.assurance!.validators.map(() => 1));
 });
 
-test('is good under the header that ended its job, and under any later final one', () => {
+test('a receipt verifies under the header that ended its job and any later final header', () => {
   const { world, id, trust } = hiddenScene({ seats: 4 });
   world.block();
   for (let height = world.record(id)!.ended!; height < world.chains.length; height++) {
@@ -55,7 +56,7 @@ test('is good under the header that ended its job, and under any later final one
   }
 });
 
-describe('a receipt that was changed', () => {
+describe('an altered receipt', () => {
   const { bytes, trust, world } = hiddenScene({ seats: 7, roles: { 6: 'silent' } });
   const verdictOf = (change: (receipt: ReturnType<typeof parseReceipt>) => object) => {
     const receipt = parseReceipt(bytes);
@@ -64,7 +65,7 @@ describe('a receipt that was changed', () => {
     return concludeAudit(audit, rendered);
   };
 
-  test('in nothing is verified; without one statement of a lane it is refuted', () => {
+  test('is refuted if it lacks one statement of a lane, while the original is verified', () => {
     expect(verdictOf(() => ({})).verdict).toBe('verified');
     const without = verdictOf(({ lanes }) => ({
       lanes: lanes.map((lane, at) => (at === 0 ? { ...lane, log: lane.log.slice(1) } : lane)),
@@ -72,7 +73,7 @@ describe('a receipt that was changed', () => {
     expect(without).toMatchObject({ verdict: 'refuted', code: 'AUDIT_LOG' });
   });
 
-  test('to another version, or without the header that proves its record, is not verified', () => {
+  test('is not verified with another version, or without the header that proves its record', () => {
     expect(verdictOf(() => ({ version: 1 })).code).toBe('AUDIT_NETWORK_VERSION');
     const { ended } = parseReceipt(bytes).headers.reduce(
       (last, { header }) => ({ ended: Math.max(last.ended, header.height) }),

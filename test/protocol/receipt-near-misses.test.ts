@@ -1,5 +1,5 @@
-// Goal: the auditor tells a header or a program from one that differs in a single respect.
-// Method: each check on a case that only it can refuse, beside the nearest case that passes.
+// Goal: the auditor distinguishes a header or a program from one that differs in a single respect.
+// Method: give each check a case that only it can reject, and the nearest case that passes.
 import { expect, test } from 'vitest';
 import { type InputForm, packForm } from '../../protocol/input/form.ts';
 import { whyImpossible } from '../../protocol/receipt/chain-time.ts';
@@ -10,7 +10,7 @@ import { packSource } from '../../protocol/wasm/source.ts';
 import { acts, changing, join, nextEpoch, order } from '../support/changing-world.ts';
 import { auditOf, resigned } from '../support/state-proof-scene.ts';
 
-test('a final header must name the last seats, even if these have signed it', () => {
+test('a final header must name the latest seat set, even if those seats signed it', () => {
   const world = changing();
   const { seatSetHash: first } = world.tip.header;
   order(world, acts(world, 7, join(world, 7)));
@@ -22,14 +22,14 @@ test('a final header must name the last seats, even if these have signed it', ()
 
 test('no chain has more epochs than blocks, however much time has passed', () => {
   const { genesis: plain } = changing();
-  // Only where a block can span more than an epoch does time alone allow it.
+  // Time alone would allow this only if a block can span more than an epoch.
   const genesis = { ...plain, parameters: { ...plain.parameters, stepMaxMs: 2 * plain.epochMs! } };
   const [height, timeMs] = [3, genesis.timeMs + 4 * genesis.epochMs!];
   expect(whyImpossible({ height, timeMs, epoch: 3 }, genesis)).toBe(null);
   expect(whyImpossible({ height, timeMs, epoch: 4 }, genesis)).toMatch('is of epoch 4');
 });
 
-test('the same source with another cut or form of input is another program', () => {
+test('the same source with a different cut or input form is a different program', () => {
   const build = (name: string, cut: CutRule, form: InputForm): Uint8Array => {
     const module = packForm(packSource(moduleMagic, 'export const map=()=>42'), form);
     return packProgram(module, { abi: 1, name, version: '1', cut });

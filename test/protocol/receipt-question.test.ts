@@ -1,5 +1,6 @@
-// Goal: an audit says what was asked, believes no program's name, and compares the reader's copies.
-// Method: receipts of made-up modules, among them one that takes the name of an example.
+// Goal: an audit reports the job's program and input, trusts no program's name, and compares the
+// reader's copies.
+// Method: audit receipts of made-up modules, including one that uses the name of an example.
 
 import { globSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -29,8 +30,8 @@ const cids = items.map(blobCid);
 const { audit, world, id } = scene({ seats: 4, program: { program: impostor }, job: changes });
 const codeWith = (copies: AuditOptions) => concludeAudit(audit(undefined, copies), rendered).code;
 
-test('every example program is known by its content, under its own name and version', () => {
-  // Modules under another name than their folder's are parts that get linked, and no programs.
+test('every example program is recognized by its content, with its own name and version', () => {
+  // A module whose name differs from its folder is a part for linking, not a program.
   const files = globSync(join(packageRoot, 'programs', '*', '*.wasm')).filter(
     (file) => basename(file, '.wasm') === basename(dirname(file)),
   );
@@ -53,7 +54,7 @@ test('a program that takes the name of an example is unknown', () => {
   expect(identify(utf8('no module'))).toMatchObject({ bundled: null, name: '' });
 });
 
-test('a given input must be the job’s, item for item', () => {
+test("a supplied input must match the job's input item for item", () => {
   expect(codeWith({ input: { cids } })).toBeNull();
   for (const other of [cids.slice(1), cids.toReversed(), [...cids, cids[0]!], []])
     expect(codeWith({ input: { cids: other } })).toBe('AUDIT_OTHER_INPUT');
@@ -65,7 +66,7 @@ test('a given input must be the job’s, item for item', () => {
   });
 });
 
-test('a given program must have the bytes of the job’s; the same source inside is not enough', () => {
+test('a supplied program must match byte for byte, and the same source is not enough', () => {
   expect(codeWith({ program: impostor })).toBeNull();
   expect(codeWith({ program: named('other', 'export const map=()=>42') })).toBe(
     'AUDIT_OTHER_BUILD',
@@ -82,10 +83,10 @@ test('a source of any size is read back, unless it would make the program too la
   expect(programSource(packSource(moduleMagic, 'x'.repeat(programBytesMax)))).toBeNull();
 });
 
-test('functions are found among data that is made to be slow to search', () => {
+test('functions are found in data that is crafted to be slow to search', () => {
   const data = `${'a'.repeat(3_000_000)}\0function map(a){return a}\0`;
   const module = packSource(moduleMagic, data);
-  // Another name for the section, so that it is data like any other.
+  // Rename the section so that it is ordinary data.
   module[moduleMagic.length + 6]! ^= 1;
   expect(programSource(module)).toEqual({ text: 'function map(a){return a}', isWhole: false });
 });

@@ -1,5 +1,6 @@
-// Goal: a receipt is read only as it was written, and trusted only as far as the reader's trust goes.
-// Method: one receipt, many readers; real keys once, for the development network.
+// Goal: a receipt is parsed only in its exact encoding, and trusted only as far as the reader's trust
+// allows.
+// Method: audit one receipt as many different readers. Use real keys once, for the development network.
 
 import { readFileSync } from 'node:fs';
 import { beforeAll, describe, expect, test } from 'vitest';
@@ -56,7 +57,7 @@ describe('trust', () => {
       () => ({ ...checkpointOf(made.world.genesis, devPolicy), seats: devSeats(4) }),
       'AUDIT_TRUST_CONTRADICTION',
     ],
-  ])('%s: cannot tell, whatever is run', (_, trust, code) => {
+  ])('%s: cannot tell, even if the fold is run', (_, trust, code) => {
     const found = made.audit(trust());
     expect(found.findings.find(({ check }) => check === 'network')).toMatchObject({
       status: 'unknown',
@@ -92,7 +93,7 @@ describe('trust', () => {
   test.each<[string, Policy]>([
     ['loss', { ...devPolicy, loss: '1e-10' }],
     ['tier', { ...devPolicy, tiers: ['proved'] }],
-  ])('a policy that asks for more %s: valid, but weaker', (_, policy) => {
+  ])('a policy with a stricter %s reports the receipt as valid but too weak', (_, policy) => {
     const found = made.audit({ ...made.trust, policy });
     const finding = found.findings.find(({ check }) => check === 'policy');
     expect(finding).toMatchObject({ status: 'unknown', code: 'AUDIT_POLICY' });
@@ -100,7 +101,7 @@ describe('trust', () => {
     expect(concludeAudit(found, rendered).verdict).toBe('cannot-tell');
   });
 
-  test('a policy that assumes more adversaries, and one that consensus cannot bear', () => {
+  test('a policy may assume more adversaries than the job, or than consensus tolerates', () => {
     const { audit, trust } = scene({ seats: 13, job: { adversary: '1/20' } });
     const asked = (adversary: Policy['adversary']): string =>
       concludeAudit(audit({ ...trust, policy: { ...devPolicy, adversary } }), rendered).verdict;
@@ -114,7 +115,7 @@ describe('trust', () => {
     expect(concludeAudit(ofFour({ ...trustOfFour, policy }), rendered).verdict).toBe('verified');
   });
 
-  test('files are read as they were written, and nothing else is', () => {
+  test('files round-trip, and malformed ones are rejected', () => {
     const text = formatTrust(checkpointOf(made.world.genesis, devPolicy));
     expect(parseTrust(text)).toEqual(checkpointOf(made.world.genesis, devPolicy));
     const weakest = text.replace('"1e-1"', '"1"');
@@ -150,7 +151,7 @@ describe('trust', () => {
 });
 
 describe('development networks', () => {
-  test('real keys, trusted without a file', () => {
+  test('are trusted without a trust file, using real keys', () => {
     const seatKeys = [0, 1, 2, 3].map(devSeatKeys);
     const keys = {
       suite: portableSuite,
@@ -188,7 +189,7 @@ describe('reading', () => {
     return `${verdict} ${findings[0]!.status} ${findings[0]!.code}`;
   };
 
-  test('no receipt at all, another version, and not the form', () => {
+  test('distinguishes a non-receipt, an unknown version and a malformed receipt', () => {
     const { bytes } = scene({ seats: 4 });
     const noArray = bytes.with(0, 0x4d);
     const none = [new Uint8Array(0), utf8('PK zip'), bytes.subarray(1), utf8('{}'), noArray];
@@ -203,7 +204,7 @@ describe('reading', () => {
       expect(codes(broken)).toBe('refuted failed RECEIPT_MALFORMED');
   });
 
-  test('is total: random bytes, behind a true beginning too', () => {
+  test('never throws on random bytes, even after a valid prefix', () => {
     const { bytes } = scene({ seats: 4 });
     for (let seed = 0; seed < 200; seed++) {
       const noise = Array.from({ length: 40 }, (_, at) => [...hash('dev', seed, at)]).flat();
@@ -215,7 +216,7 @@ describe('reading', () => {
 });
 
 describe('issuing', () => {
-  test('is refused by name', () => {
+  test('fails with a specific code for missing or invalid pieces', () => {
     const { world, id } = scene({ seats: 4, version: 1 });
     const pieces = world.pieces(id);
     const refused = (changes: Partial<typeof pieces>): string =>

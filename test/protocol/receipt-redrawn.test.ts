@@ -1,6 +1,6 @@
 // Goal: a receipt states no bound that liars can beat by timing the later draws of a lane.
-// Method: lanes of 64 seats of which some of the first draw are silent. The expected figure is the
-// hypergeometric tail, computed here by binomials.
+// Method: use lanes among 64 seats, with some seats of the first draw silent. The expected value is the
+// hypergeometric tail, computed here from binomials.
 import { expect, test } from 'vitest';
 import { defaultSpare } from '../../node/client/job.ts';
 import { compare, formatRatio, ratio } from '../../protocol/ratio.ts';
@@ -30,7 +30,7 @@ test('a lane that ends with its first draw has a bound within the signed loss', 
   expect(codeAt(whole, '1e-9')).toBeNull();
 });
 
-test('after a further draw, the bound is that of the first draw alone, and the policy sees it', () => {
+test('after a redraw, the bound covers only the first draw, and the policy checks it', () => {
   const late = redrawnScene({ silent: 1 });
   const assurance = late.audit('1e-1').assurance!;
   const { seats: n, adversarial: k, perLane: l, lanesMax, validators, waves } = assurance;
@@ -46,8 +46,8 @@ test('after a further draw, the bound is that of the first draw alone, and the p
   expect([codeAt(late, '1e-9'), codeAt(late, '1e-7')]).toEqual(['AUDIT_POLICY', null]);
 });
 
-test('votes of later draws alone prove nothing, unless they are more than K', () => {
-  // The first draw is silent, and the later ones are as kind to a result as liars could make them.
+test('votes from later draws alone prove nothing unless there are more than K', () => {
+  // The first draw is silent, and the later draws are as favorable as liars could make them.
   const timed = redrawnScene({
     silent: 'all',
     world: hiddenWorld(256, 1, { version: 2 }),
@@ -64,7 +64,7 @@ test('votes of later draws alone prove nothing, unless they are more than K', ()
   expect(codeAt(many, '1e-9')).toBeNull();
 });
 
-test('the spare seat that clients draw in large networks rides out a silent one', () => {
+test('the default spare seat in large networks makes up for one silent seat', () => {
   const spareOf = (seats: number, version: number): number =>
     defaultSpare({ lossExponent: 9, adversary: '1/5' }, { seats, rules: version });
   expect([spareOf(7, 2), spareOf(41, 2), spareOf(64, 1), spareOf(64, 4)]).toEqual([0, 0, 0, 0]);

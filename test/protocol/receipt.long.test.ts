@@ -1,6 +1,6 @@
-// Goal: no bit of a receipt is free.
-// Method: every single-bit flip of a failed job's receipt and of one with a second wave; the quick
-// tests take a sample of them.
+// Goal: changing any bit of a receipt invalidates it.
+// Method: flip every single bit of a failed job's receipt and of a receipt with a second wave. The
+// quick tests check only a sample.
 import { expect, test } from 'vitest';
 import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
 import { rendered, type Scene, scene } from '../support/receipt-scene.ts';
@@ -10,7 +10,7 @@ const settings: readonly [string, Scene][] = [
   ['a second wave', { seats: 7, roles: { 1: 'lie', 3: 'silent' } }],
 ];
 
-test.each(settings)('every bit of the receipt of %s', (_, setting) => {
+test.each(settings)('no bit flip is verified in the receipt of %s', (_, setting) => {
   const { bytes, trust, world } = scene(setting);
   const { suite } = world.keys;
   expect(concludeAudit(auditReceipt(bytes, trust, { suite }), rendered).verdict).toBe('verified');

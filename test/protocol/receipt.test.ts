@@ -1,6 +1,6 @@
-// Goal: whoever keeps a receipt can check the job offline, whatever the seats did.
-// Method: real ledgers (test/support/ledger-world.ts) with honest and faulty seats; the executor's
-// part is told, not run.
+// Goal: anyone who has a receipt can check the job offline, whatever the seats did.
+// Method: run real ledgers (test/support/ledger-world.ts) with honest and faulty seats. The executor's
+// results are supplied, not computed.
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -57,7 +57,7 @@ describe('an honest receipt', () => {
     expect(receiptCodec.encode(parseReceipt(bytes))).toEqual(bytes);
   });
 
-  test('is the same from any node, and good under any later final header', () => {
+  test('is the same from any node, and verifies under any later final header', () => {
     const { world, id, bytes, trust } = scene({ seats: 4 });
     expect(receiptCodec.encode(issueReceipt(world.pieces(id)))).toEqual(bytes);
     const ended = world.record(id)!.ended!;
@@ -73,7 +73,7 @@ describe('an honest receipt', () => {
     expect(concludeAudit(audit(), rendered).verdict).toBe('verified');
   });
 
-  test('covers a job that was ordered in the last moment', () => {
+  test('covers a job that was ordered at the last moment', () => {
     const world = fakeWorld(4);
     world.block();
     const includeByMs = world.tip.header.timeMs + 1_000;
@@ -85,7 +85,7 @@ describe('an honest receipt', () => {
     expect(concludeAudit(audit, rendered).verdict).toBe('verified');
   });
 
-  test('covers jobs that share a block: another offset, another path', () => {
+  test('covers jobs that share a block, each with its own offset and path', () => {
     const world = fakeWorld(13);
     world.block();
     const jobs = [1, 2, 3].map(() => world.job(smallProgram, { subtasks: 2, lossExponent: 2 }));
@@ -107,14 +107,14 @@ describe('an honest receipt', () => {
     expect(concludeAudit(found, rendered).verdict).toBe('verified');
   });
 
-  test('states the fuel of each lane, and of all, as the items of the job add up to', () => {
+  test('states the fuel of each lane and in total, as the sum over the items', () => {
     for (const failing of [16, 5]) {
       const { audit, world, id } = scene({ seats: 7, program: { failing } });
       const found = audit();
       const { job } = world.jobs.get(hex(id))!.signed;
       const fuels = found.lanes!.map((_, lane) => {
         let fuel = 0n;
-        // Subtask t holds items 2t and 2t + 1; the first that fails is the last that counts.
+        // Subtask t holds items 2t and 2t + 1. The first item that fails is the last one counted.
         for (let first = 2 * lane; first < 16; first += 2 * found.lanes!.length)
           for (const item of [first, first + 1]) {
             fuel += item < failing ? simulatedFuel(job, item) : job.fuelItem;
@@ -133,13 +133,13 @@ describe('an honest receipt', () => {
     }
   });
 
-  test('hands the limits of the fold and of the rendering to whoever runs them', () => {
+  test('passes on the fuel limits for folding and rendering', () => {
     const job = { fuelCombine: 99n, fuelFold: 12_345n, fuelRender: 678n };
     const limits = { combine: 99n, fold: 12_345n, render: 678n };
     expect(scene({ seats: 4, job }).audit().work!.fuel).toEqual(limits);
   });
 
-  test('prints a bound only where it is not a certainty', () => {
+  test('states a probability bound only if the result is not certain', () => {
     const small = scene({ seats: 7 }).audit();
     expect(small.assurance).toMatchObject({ bound: null, condition: 'more than 2 of 7 collude' });
     const large = scene({ seats: 31, job: { lossExponent: 1, adversary: 'max' } }).audit();
@@ -148,7 +148,7 @@ describe('an honest receipt', () => {
     expect(bound!.numerator * loss.denominator <= loss.numerator * bound!.denominator).toBe(true);
     expect(validators).toEqual(validators.map(() => perLane));
     expect(assuranceSentence(large.assurance!)).toContain('wrong with at most');
-    // Ten of 31 seats lead two views in a row about once in ten blocks; four draws are paid for.
+    // Ten of 31 seats lead two views in a row about once in ten blocks. The bound covers four draws.
     const chance = Number(bound!.numerator) / Number(bound!.denominator) / 4;
     const expected = (31 / 10) ** 2 / chance;
     expect(Number(large.assurance!.patientBlocks) / expected).toBeCloseTo(1, 1);
@@ -184,13 +184,13 @@ describe('faulty seats', () => {
     }
   });
 
-  test('a lane that all but opened again: K + 1 votes of distinct seats', () => {
+  test('a lane that was nearly reopened is verified with K + 1 votes of distinct seats', () => {
     const { audit } = scene({ seats: 4, roles: { 0: 'late', 1: 'silent' } });
     const found = audit();
     expect(concludeAudit(found, rendered).verdict).toBe('verified');
   });
 
-  test('a job that only silence meets expires, and has no receipt', () => {
+  test('a job on which all seats abstain is voided and has no receipt', () => {
     const world = fakeWorld(4);
     for (let seat = 0; seat < 4; seat++) world.roles.set(seat, 'abstain');
     world.block();
@@ -224,7 +224,7 @@ describe('failed jobs', () => {
     expect(fold.because).toContain(`${conclusion.failure!.class} in`);
   });
 
-  test('of two lanes whose folds fail, the first tells', () => {
+  test('if the folds of two lanes fail, the first lane is reported', () => {
     const bend: NonNullable<WorldProgram['bend']> = ({ leaves }) => ({
       leaves: [...leaves, laneFoldFailure(2)],
       value: null,
@@ -235,7 +235,7 @@ describe('failed jobs', () => {
     expect(failureSentence(found.failure!)).toContain('the fold of lane 0');
   });
 
-  test('an unrenderable result is verified, and there are no bytes', () => {
+  test('an unrenderable result is verified without result bytes', () => {
     const { audit } = scene({ seats: 4 });
     const trap = { kind: 'unrenderable', step: 'render', class: 'trap' } as const;
     const fold = { ...trap, limit: 1_000n };
@@ -243,7 +243,7 @@ describe('failed jobs', () => {
   });
 });
 
-/** What honest machines make of tasks. */
+/** The results that an honest host would compute for the tasks. */
 function ranAgain(
   world: LedgerWorld,
   id: Uint8Array,
@@ -257,10 +257,10 @@ function ranAgain(
   });
 }
 
-describe('running subtasks again', () => {
+describe('re-executing subtasks', () => {
   const seed = hash('dev', 'reader');
 
-  test('agrees, differs, or was not run', () => {
+  test('reports whether the results agree, differ, or were not computed', () => {
     const { audit, trust, world, id } = scene({ seats: 7 });
     const found = audit(trust, { reexecute: { count: 3, seed, cids: null } });
     const tasks = found.reexecution!.value!;
@@ -282,7 +282,7 @@ describe('running subtasks again', () => {
     expect(found.verdict, 'nothing was run').toBe('cannot-tell');
   });
 
-  test('of a failed job, failures are compared as well', () => {
+  test('also compares the failures of a failed job', () => {
     const { audit, trust, world, id } = scene({ seats: 4, program: { failing: 5 } });
     const wish = { count: 99, seed, cids: null };
     const tasks = audit(trust, { reexecute: wish }).reexecution!.value!;
@@ -293,7 +293,7 @@ describe('running subtasks again', () => {
     expect(checkReexecution(tasks, outcomes).status).toBe('failed');
   });
 
-  test('fuel is compared: of a whole lane exactly, of a part that it is no more', () => {
+  test('compares fuel exactly for a whole lane, and as an upper bound for part of one', () => {
     const { audit, trust, world, id } = scene({ seats: 4 });
     const wish = { count: 99, seed, cids: null };
     const tasks = audit(trust, { reexecute: wish }).reexecution!.value!;
@@ -307,19 +307,19 @@ describe('running subtasks again', () => {
       expect(ruling).toMatchObject({ status: 'failed', code: 'AUDIT_REEXECUTION' });
       expect(ruling.because).toContain('lane 1');
     }
-    // One subtask of four: only what is more than the whole lane claims can be told.
+    // With one subtask of four, only fuel above the whole lane's claim can be detected.
     const { mapFuel } = tasks[first]!.lane;
     const own = outcomes[first]!.mapFuel;
     const alone = (fuel: bigint) =>
       checkReexecution([tasks[first]!], [{ ...outcomes[first]!, mapFuel: fuel }]).status;
     expect([own, mapFuel, mapFuel + 1n].map(alone)).toEqual(['ok', 'ok', 'failed']);
-    // Where one of the lane could not be run, the others are only a part.
+    // If one subtask could not be run, the others are only part of the lane.
     const lost = off(-1n).map((one, at) => (at === tasks.length - 1 ? null : one));
     expect(tasks.at(-1)!.lane.number).toBe(1);
     expect(checkReexecution(tasks, lost)).toMatchObject({ code: 'AUDIT_NOT_RUN' });
   });
 
-  test('a blob input must be given, and be the right one', () => {
+  test("requires the correct input if the job's input is a list of blobs", () => {
     const { items, changes } = listInput(20);
     const { audit, trust } = scene({ seats: 4, job: changes });
     const cids = items.map(blobCid);
@@ -336,7 +336,7 @@ describe('running subtasks again', () => {
   });
 });
 
-test('the auditor reaches no host: no import of node, no package but those of codec and crypto', () => {
+test('the auditor imports nothing from Node, and only the codec and crypto packages', () => {
   const seen = new Set<string>();
   const packages = new Set<string>();
   const walk = (path: string): void => {

@@ -1,5 +1,5 @@
-// Goal: a replica gets every block that it needs, from whoever has it, and keeps no junk.
-// Method: one replica in a laboratory that holds all keys; the test plays all peers.
+// Goal: a replica fetches every block that it needs from any peer that has it, and keeps no junk.
+// Method: run one replica in a harness that holds all keys. The test plays all peers.
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
 import { certificateId } from '../../protocol/consensus/message.ts';
@@ -21,7 +21,7 @@ reachEveryLine('replica', linesBut(12, 31));
 
 const lab = laboratory(4);
 const { genesis, leader, certificate } = lab;
-/** Every block orders a job, so that it has a body that must be asked for. */
+/** Every block orders a job, so that it has a body that must be requested. */
 const block: Laboratory['block'] = (parent, view, choice = {}) => {
   const signed = simulatedJob(lab.network, genesis.header, { nonce: BigInt(view) });
   return lab.block(parent, view, { items: [{ kind: 'job', signed }], ...choice });
@@ -51,7 +51,7 @@ const stretchOf = (blocks: readonly ComputedValue[]) =>
   }) as const;
 
 describe('a proposal', () => {
-  test('is asked for at once, applied, and voted for; a second body teaches nothing', () => {
+  test('is requested at once, applied and voted for, and a duplicate has no effect', () => {
     const [first] = chainOf(1) as [ComputedValue];
     const one = lone(lab, { seat: leader(2) });
     const heard = one.hear('proposals', first.proposal);
@@ -63,7 +63,7 @@ describe('a proposal', () => {
     expect(notarized(one.hear('proposals', first.proposal))).toEqual([]);
   });
 
-  test('brings its jobs to disk before it is voted for, and its body too', () => {
+  test('has its jobs and body stored before it is voted for', () => {
     const made = block(genesis, 1);
     expect(made.sealed.items).toHaveLength(1);
     const kinds = lone(lab, { seat: leader(2) })
@@ -73,7 +73,7 @@ describe('a proposal', () => {
     expect(kinds).toEqual(['store-job', 'store-block', 'log-vote', 'publish']);
   });
 
-  test('with an empty body, or a body that is pushed, needs no question', () => {
+  test('with an empty or pushed body needs no request', () => {
     const empty = lab.block(genesis, 1);
     const one = lone(lab, { seat: leader(2) });
     const heard = one.hear('proposals', empty.proposal);
@@ -85,14 +85,14 @@ describe('a proposal', () => {
     const pushedHere = two.hear('proposals', pushed);
     expect([asked(pushedHere), notarized(pushedHere)]).toEqual([[], [hex(first.hash)]]);
     expect(asked(two.hear('proposals', first.proposal))).toEqual([]);
-    // A body that comes after its header answers the question that is out.
+    // A body that arrives after its header satisfies the pending request.
     const three = lone(lab, { seat: leader(2) });
     expect(asked(three.hear('proposals', first.proposal))).toHaveLength(1);
     expect(notarized(three.hear('proposals', pushed))).toEqual([hex(first.hash)]);
     expect(three.state().wanted.size).toBe(0);
   });
 
-  test('with a body of other items stays asked for', () => {
+  test('is requested again if the body has the wrong items', () => {
     const [first] = chainOf(1) as [ComputedValue];
     const one = lone(lab, { seat: leader(2) });
     one.hear('proposals', first.proposal);
@@ -104,7 +104,7 @@ describe('a proposal', () => {
     expect(notarized(good)).toEqual([hex(first.hash)]);
   });
 
-  test('with a wrong state root is refused, and so is all that grows from it', () => {
+  test('with a wrong state root is rejected, along with its descendants', () => {
     const wrong = block(genesis, 1, { change: { stateRoot: hash('dev', 'lunacy') } });
     const one = lone(lab, { seat: leader(2) });
     const effects = one.shown(wrong);
@@ -129,7 +129,7 @@ describe('a proposal', () => {
     expect(notarized(one.tick(1))).toEqual([hex(early.hash)]);
   });
 
-  test('of a final height or view is ignored', () => {
+  test('for a finalized height or view is ignored', () => {
     const [first, second] = chainOf(2) as [ComputedValue, ComputedValue];
     const one = lone(lab, { seat: leader(2) });
     one.settle(first);
@@ -139,7 +139,7 @@ describe('a proposal', () => {
     expect(one.state().tree.size + one.state().orphans.size).toBe(0);
   });
 
-  test('of a far view waits until its view comes near', () => {
+  test('for a distant view waits until that view is near', () => {
     const far = block(genesis, 6);
     const one = lone(lab, { seat: leader(2) });
     expect(asked(one.hear('proposals', far.proposal))).toEqual([]);
@@ -158,7 +158,7 @@ describe('junk', () => {
       block(genesis, view, { timeMs: genesis.header.timeMs + 250 + i }),
     );
 
-  test('of one leader is bounded by views; what a quorum vouches for is not junk', () => {
+  test('from one leader is limited per view, but certified blocks are exempt', () => {
     const one = lone(lab, { seat: leader(2) });
     const [a, b, third] = twins(1, 3) as [ComputedValue, ComputedValue, ComputedValue];
     for (const made of [a, b, third]) one.hear('proposals', made.proposal);
@@ -171,11 +171,11 @@ describe('junk', () => {
     expect(one.state().finalRef.id).toBe(hex(third.hash));
   });
 
-  test('a block that consensus let go by is recalled when a certificate names it', () => {
+  test('a block that consensus dropped is offered again when a certificate names it', () => {
     const one = lone(lab, { seat: leader(2) });
     const [a, b, third] = twins(1, 3) as [ComputedValue, ComputedValue, ComputedValue];
     for (const made of [a, b]) one.shown(made);
-    // Vouched for by its child only: here, but for consensus one of too many.
+    // Only its child is certified, so the block is in the tree but exceeds the engine's limit.
     const child = block(third.chain, 2);
     one.certified(certificate('notar', 2, child.hash));
     one.answer(key(child), { kind: 'block', block: child.sealed });
@@ -186,7 +186,7 @@ describe('junk', () => {
     expect(one.state().engine.blocks.get(hex(third.hash))?.validated).toBe(true);
   });
 
-  test('ten thousand headers of a faulty leader leave little behind, and stop nobody', () => {
+  test('10,000 headers from a faulty leader use little memory and do not block progress', () => {
     const one = lone(lab, { seat: leader(2) });
     const liar = leader(3);
     const honest = block(genesis, lab.viewOf(liar, 3));
@@ -215,8 +215,8 @@ describe('junk', () => {
   });
 });
 
-describe('what is missing below', () => {
-  test('headers in reverse order find their places when the first comes', () => {
+describe('missing ancestors and certificates', () => {
+  test('headers that arrive in reverse order are linked once the first one arrives', () => {
     const blocks = chainOf(60);
     const one = lone(lab, { seat: leader(2) });
     for (const made of blocks.slice(1).reverse()) one.hear('proposals', made.proposal);
@@ -226,7 +226,7 @@ describe('what is missing below', () => {
     expect([...one.state().tree.keys()]).toEqual(blocks.map((made) => hex(made.hash)));
   });
 
-  test('the certificates of a proposal are asked for where consensus lacks them', () => {
+  test("a proposal's certificates are requested if consensus lacks them", () => {
     const [first, second] = chainOf(2) as [ComputedValue, ComputedValue];
     const notar = certificate('notar', 1, first.hash);
     const rested = block(first.chain, 2, { rests: [notar] });
@@ -236,7 +236,7 @@ describe('what is missing below', () => {
     expect(asked(heard)).toEqual([`block ${hex(second.hash)}`, 'certificates']);
     one.answer(key(rested), { kind: 'block', block: rested.sealed });
     const wantKey = `certificates/${hex(certificateId(notar))}`;
-    // A certificate that nobody asked for is left out; the question is asked again.
+    // An unrequested certificate is ignored, and the request is repeated.
     const junk = certificate('skip', 1);
     one.answer(wantKey, { kind: 'certificates', certificates: [junk] });
     expect(one.state().engine.view).toBe(1);
@@ -244,14 +244,14 @@ describe('what is missing below', () => {
     const effects = one.answer(wantKey, { kind: 'certificates', certificates: [notar] });
     expect(notarized(effects)).toContain(hex(rested.hash));
     expect(one.state().wanted.size).toBe(0);
-    // Linked by a certificate of other seats: nothing to ask.
+    // A certificate from other seats already links the block, so none is requested.
     const two = lone(lab, { seat: leader(4) });
     two.shown(first);
     two.certified(certificate('notar', 1, first.hash, [0, 1, 2]));
     expect(asked(two.hear('proposals', rested.proposal))).toEqual([`block ${hex(second.hash)}`]);
   });
 
-  test('a certified block and its ancestors come one by one, from anybody, for as long as it takes', () => {
+  test('a certified block and its ancestors are fetched one by one, with unlimited retries', () => {
     const blocks = chainOf(3);
     const [first, second, third] = blocks as [ComputedValue, ComputedValue, ComputedValue];
     const one = lone(lab, { seat: leader(2) });
@@ -271,7 +271,7 @@ describe('what is missing below', () => {
     expect(one.state().finalRef.height).toBe(3);
   });
 
-  test('a question that is lost is asked again; one whose view is over is dropped', () => {
+  test('a lost request is repeated, and dropped once its view is over', () => {
     const [first] = chainOf(1) as [ComputedValue];
     const one = lone(lab, { seat: leader(2) });
     one.hear('proposals', first.proposal);
@@ -281,11 +281,11 @@ describe('what is missing below', () => {
     one.certified(certificate('skip', 1));
     expect(one.state().wanted.size).toBe(0);
     expect(one.state().asked.size).toBe(0);
-    // A Notar certificate that comes late makes it worth having again.
+    // A late Notar certificate makes the block needed again.
     expect(asked(one.certified(certificate('notar', 1, first.hash)))).toHaveLength(1);
   });
 
-  test('a body that was given up is asked for again once its block is certified', () => {
+  test('an abandoned body is requested again once its block is certified', () => {
     const [first] = chainOf(1) as [ComputedValue];
     const one = lone(lab, { seat: leader(2) });
     one.hear('proposals', first.proposal);
@@ -297,8 +297,8 @@ describe('what is missing below', () => {
   });
 });
 
-describe('an answer', () => {
-  test('is no other block than the one asked for, and signed by its leader', () => {
+describe('a response', () => {
+  test('must be the requested block, signed by its leader', () => {
     const blocks = chainOf(2);
     const [first, second] = blocks as [ComputedValue, ComputedValue];
     const one = lone(lab, { seat: leader(2) });
@@ -317,7 +317,7 @@ describe('an answer', () => {
     expect(one.feed({ kind: 'answered', id: 9_999, response: null })).toHaveLength(1);
   });
 
-  test('brings a replica that slept through many heights to the end, stretch by stretch', () => {
+  test('with ranges of final blocks catches up a replica that missed many heights', () => {
     const blocks = chainOf(40);
     const last = blocks.at(-1)!;
     const one = lone(lab, { seat: leader(2) });
@@ -327,7 +327,7 @@ describe('an answer', () => {
     expect(asked(effects)).toContain('final');
     const stretch = (from: number, to: number) =>
       one.answer('final', stretchOf(blocks.slice(from, to)));
-    // An answer without blocks is no progress and no hurry.
+    // A response without blocks is not progress and causes no immediate retry.
     expect(asked(one.answer('final', { kind: 'final', blocks: [], certificate: null }))).toEqual(
       [],
     );
@@ -336,7 +336,7 @@ describe('an answer', () => {
     expect(finals.map(({ chain }) => chain.header.height)).toEqual([16]);
     expect(one.state().wanted.get('final')?.request).toEqual({ kind: 'final', from: 17 });
     stretch(16, 32);
-    // The rest may overlap what is final by now.
+    // The last range may overlap blocks that are already final.
     stretch(30, 40);
     expect(one.state().finalRef.height).toBe(40);
     expect(one.state().certified).toBeNull();
@@ -346,7 +346,7 @@ describe('an answer', () => {
     expect(one.state().wanted.size).toBe(0);
   });
 
-  test('with a stretch that does not prove itself is none', () => {
+  test('with a range of blocks that is not properly certified is ignored', () => {
     const blocks = chainOf(8);
     const last = blocks.at(-1)!;
     const good = stretchOf(blocks);
@@ -375,7 +375,7 @@ describe('an answer', () => {
       expect(one.state().tree.size).toBe(0);
       one.tick(300);
     }
-    // Bodies that do not fit are asked for one by one; all else is taken.
+    // Bodies that do not match are requested one by one. Everything else is accepted.
     one.answer('final', swap({ ...sealed, items: [new Uint8Array(1)] }));
     expect(one.state().finalRef.height).toBe(0);
     expect(one.state().tree.size).toBe(8);

@@ -1,6 +1,6 @@
-// Goal: a drawn seat does its duty once, says it until it is ordered, and after any stop goes on
-// without ever signing what excludes what it signed before.
-// Method: one replica in a laboratory that holds all keys; and whole worlds for later waves.
+// Goal: a drawn seat performs its duty once, repeats its statements until they are ordered, and resumes
+// after any restart without signing conflicting statements.
+// Method: run one replica in a harness that holds all keys, and complete worlds for later waves.
 import { describe, expect, test } from 'vitest';
 import { type Hex, hex } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -42,7 +42,7 @@ function next(
   return block(parent, view, { items, timeMs: parent.header.timeMs + ms });
 }
 
-// Which seats are drawn depends on who leads; so ours is chosen first, by looking.
+// The draw depends on who leads, so search for a seat that is drawn in its own scenario.
 const scene = (() => {
   for (let seat = 0; seat < 7; seat++) {
     const ordered = next(genesis, seat, [{ kind: 'job', signed }]);
@@ -86,7 +86,7 @@ function drawnReplica() {
 const outcomeOf = (duty: Parameters<typeof simulateLane>[0]): LaneOutcome => simulateLane(duty, {});
 
 describe('a duty', () => {
-  test('begins with the valid block, is signed when that is final, and said until ordered', () => {
+  test('starts on a valid block, is signed once that is final, and is repeated until ordered', () => {
     const { one, duty } = drawnReplica();
     expect(duty).toMatchObject({ seat, lane: 0, wave: 0, beacon: drawn.chain.header.beacon });
     const early = one.feed({ kind: 'executed', key: duty.key, outcome: outcomeOf(duty) });
@@ -113,7 +113,7 @@ describe('a duty', () => {
     expect(one.state().said.size).toBe(2);
   });
 
-  test('that fails here abstains, and never commits afterwards', () => {
+  test('that fails locally abstains, and never commits afterward', () => {
     const { one, duty } = drawnReplica();
     one.settle(drawn);
     const local: LaneOutcome = { kind: 'local', class: 'unavailable' };
@@ -146,20 +146,20 @@ describe('a duty', () => {
     return { one, duty };
   }
 
-  test('whose outcome comes after the commit phase ends without a word', () => {
+  test('whose outcome arrives after the commit phase ends without a statement', () => {
     const { one, duty } = lateReplica();
     const late = one.feed({ kind: 'executed', key: duty.key, outcome: outcomeOf(duty) });
     expect(logged(late)).toEqual([]);
     expect(only(late, 'forget')).toEqual([{ kind: 'forget', key: duty.key }]);
   });
 
-  test('that cannot be run says so also after the commit phase', () => {
+  test('that cannot be run abstains even after the commit phase', () => {
     const { one, duty } = lateReplica();
     const outcome = { kind: 'local', class: 'timeout' } as const;
     expect(logged(one.feed({ kind: 'executed', key: duty.key, outcome }))).toEqual(['abstain']);
   });
 
-  test('that is late ends when its seat is drawn anew for the lane', () => {
+  test('that is late ends when its seat is drawn again for the lane', () => {
     const { one, duty } = drawnReplica();
     one.settle(drawn);
     const begun: Duty[] = [];
@@ -178,10 +178,10 @@ describe('a duty', () => {
     expect(forgotten).toEqual([duty.key]);
   });
 
-  test('of a branch that lost ends with it, unsigned', () => {
+  test('on a losing branch is dropped without being signed', () => {
     const { one, duty } = drawnReplica();
     one.feed({ kind: 'executed', key: duty.key, outcome: outcomeOf(duty) });
-    // The job was ordered in the block that is final; another child of it drew other seats.
+    // The job was ordered in the final block, and another child of that block drew other seats.
     let view = drawn.view + 1;
     while (lab.leader(view) === seat) view += 1;
     const rival = block(ordered.chain, view, { timeMs: drawn.chain.header.timeMs + 1 });
@@ -207,7 +207,7 @@ function restartOf(final: ChainState, statements: readonly SignedStatement[]) {
   };
 }
 
-test('a replica whose clock is slow follows the others, and does its duty', () => {
+test('a replica with a slow clock follows the others and performs its duty', () => {
   const one = lone(lab, { seat, startMs: network.startMs - 10_000 });
   const effects = [...one.settle(ordered), ...one.settle(drawn)];
   expect(one.state().finalRef.height).toBe(2);
@@ -220,7 +220,7 @@ test('a replica whose clock is slow follows the others, and does its duty', () =
   expect(logged(done)).toEqual(['commit']);
 });
 
-describe('after a stop', () => {
+describe('after a restart', () => {
   const committed = () => {
     const { one, duty } = drawnReplica();
     one.settle(drawn);
@@ -228,7 +228,7 @@ describe('after a stop', () => {
     return { duty, statements: said(effects) };
   };
 
-  test('what was committed is said again as it was, and revealed', () => {
+  test('a commit is repeated unchanged and then revealed', () => {
     const { duty, statements } = committed();
     const one = lone(lab, { seat, kept: restartOf(drawn.chain, statements) });
     expect(said(one.booted)).toEqual(statements);
@@ -239,7 +239,7 @@ describe('after a stop', () => {
     expect(logged(one.settle(made))).toEqual(['reveal']);
   });
 
-  test('a failure of the second run does not abstain beside the commit', () => {
+  test('a failed second run does not abstain if the seat has committed', () => {
     const { duty, statements } = committed();
     const one = lone(lab, { seat, kept: restartOf(drawn.chain, statements) });
     const failure: LaneOutcome = { kind: 'local', class: 'host-oom' };
@@ -248,7 +248,7 @@ describe('after a stop', () => {
     expect(logged(one.settle(made))).toEqual([]);
   });
 
-  test('a draw below the final block begins anew with the beacon that drew it', () => {
+  test('a duty drawn below the final block restarts with its original beacon', () => {
     const { duty, statements } = committed();
     const own: BlockItem = { kind: 'statement', signed: statements[0]! };
     const later = next(drawn.chain, seat, [own]);
@@ -272,7 +272,7 @@ describe('after a stop', () => {
   });
 });
 
-test('seats of later waves open what a later beacon picks, and count only then', () => {
+test('seats of later waves open the items that a later beacon picks, and count only then', () => {
   const opened = new Set<Hex>();
   let waves = 0;
   for (let seed = 0; seed < 6; seed++) {
@@ -288,7 +288,7 @@ test('seats of later waves open what a later beacon picks, and count only then',
     for (const { disk, state } of world.honest()) {
       for (const { statement } of disk.statements)
         if (statement.kind === 'open') opened.add(hex(statement.drawId));
-      // With the job, everything that was remembered for it has gone.
+      // Everything that was stored for the job is gone with it.
       expect([state!.said.size, state!.duties.size, state!.jobs.size]).toEqual([0, 0, 0]);
     }
     for (const { job } of world.nodes[0]!.clients.slice(0, 1)) {

@@ -1,5 +1,5 @@
-// Goal: who pays more is served first, and gets in where others have filled the pool.
-// Method: a pool that is full of cheap jobs; jobs are told apart by their fees alone.
+// Goal: a higher fee is served first, and gets into a pool that others have filled.
+// Method: fill a pool with cheap jobs, and distinguish jobs only by their fees.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
@@ -27,7 +27,7 @@ const job = (fee: bigint, submitter: number) =>
 const offered = (pool: Pool): readonly bigint[] =>
   offeredItems(pool, chain).flatMap((item) => (item.kind === 'job' ? [item.signed.job.fee] : []));
 
-test('the highest fee is offered first, among equals the oldest', () => {
+test('the highest fee is offered first, and the oldest job wins a tie', () => {
   const pool = emptyPool();
   const jobs = [2n, 1n, 3n, 2n].map((fee, at) => job(fee, at));
   for (const signed of jobs) insertJob(pool, signed, false);
@@ -36,7 +36,7 @@ test('the highest fee is offered first, among equals the oldest', () => {
   expect([first, second]).toMatchObject([{ signed: jobs[0] }, { signed: jobs[3] }]);
 });
 
-test('a full pool makes room for whoever pays more, not for whoever pays as much, and keeps its own', () => {
+test('a full pool evicts for a higher fee but not an equal one, and keeps its own jobs', () => {
   const pool = emptyPool();
   for (let at = 0; at < pooledJobCountMax; at++)
     expect(insertJob(pool, job(at === 7 ? 1n : 2n, at), at === 7)).toBe('new');

@@ -1,6 +1,6 @@
-// Goal: what is certified becomes final, what waits is bounded and offered, and a leader proposes
-// once, in time, on the best parent.
-// Method: one replica in a laboratory that holds all keys; the test plays all peers.
+// Goal: certified blocks become final, pending items are bounded and offered, and a leader proposes
+// once, on time, on the best parent.
+// Method: run one replica in a harness that holds all keys. The test plays all peers.
 
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
@@ -42,7 +42,7 @@ const jobsHeard = (one: ReturnType<typeof lone>, signed: SignedJob): number => {
 };
 
 describe('finality', () => {
-  test('waits for the body of a certified block, and takes its ancestors along', () => {
+  test('waits for the body of a certified block, and includes its ancestors', () => {
     const first = block(genesis, 1);
     const second = block(first.chain, 2, { items: [{ kind: 'job', signed: job(1n) }] });
     const one = lone(lab, { seat: leader(3) });
@@ -56,11 +56,11 @@ describe('finality', () => {
     expect(final?.blocks).toEqual([first.sealed, second.sealed]);
     expect(final?.certificate).toEqual(certificate('final', 2, second.hash));
     expect(one.state().final.hash).toEqual(second.hash);
-    // What consensus says twice is final once.
+    // A repeated certificate does not finalize the block again.
     expect(only(one.certified(certificate('final', 2, second.hash)), 'finalize')).toEqual([]);
   });
 
-  test('forgets the branches that lost, and keeps those that grow from it', () => {
+  test('drops the losing branches and keeps the descendants of the final block', () => {
     const first = block(genesis, 1);
     const rival = block(genesis, 2);
     const second = block(first.chain, 3);
@@ -80,7 +80,7 @@ describe('finality', () => {
 });
 
 describe('the pool', () => {
-  test('keeps a job that its node submits, and says it until it is ordered', () => {
+  test('keeps a locally submitted job and rebroadcasts it until it is ordered', () => {
     const one = lone(lab, { seat: leader(2) });
     const signed = job(1n);
     const bytes = signedJobCodec.encode(signed);
@@ -102,7 +102,7 @@ describe('the pool', () => {
     expect(said(again)).toEqual([]);
   });
 
-  test('repeats a job that others told of first once it is submitted here', () => {
+  test('adopts a job first seen in gossip once it is submitted locally', () => {
     const one = lone(lab);
     const signed = job(1n);
     expect(jobsHeard(one, signed)).toBe(1);
@@ -110,7 +110,7 @@ describe('the pool', () => {
     expect([...one.state().pool.own]).toEqual([hex(jobId(signed.job))]);
   });
 
-  test('forgets a job whose time is over', () => {
+  test('drops an expired job', () => {
     const one = lone(lab, { seat: leader(2) });
     const includeByMs = genesis.header.timeMs + 300;
     expect(jobsHeard(one, job(1n, { includeByMs }))).toBe(1);
@@ -120,7 +120,7 @@ describe('the pool', () => {
     expect(only(refused, 'notice')[0]?.notice).toMatchObject({ code: 'JOB_NOT_INCLUDED_IN_TIME' });
   });
 
-  test('takes from strangers only what the chain could order now', () => {
+  test('accepts from peers only jobs that the chain could order now', () => {
     const one = lone(lab, { seat: leader(2) });
     const { timeMs } = genesis.header;
     const bad: Partial<SignedJob['job']>[] = [
@@ -131,16 +131,16 @@ describe('the pool', () => {
       { fee: 10n ** 15n },
     ];
     for (const change of bad) expect(jobsHeard(one, job(1n, change))).toBe(0);
-    // A signature costs nothing: a key without tokens has no place.
+    // A signature costs nothing, so a key without tokens gets no space.
     expect(jobsHeard(one, strangerJob(network, genesis.header))).toBe(0);
     expect(one.state().busy).toBe(false);
-    // Its own node waits with a job for its escrow, but not for ever.
+    // A locally submitted job may wait for its escrow, but not forever.
     one.feed({ kind: 'submitted', signed: strangerJob(network, genesis.header) });
     expect(one.state().pool.jobs.size).toBe(1);
     expect(one.state().busy).toBe(true);
   });
 
-  test('knows anchors among recent final blocks and in the tree', () => {
+  test('finds anchors among recent final blocks and in the tree', () => {
     const first = block(genesis, 1);
     const second = block(first.chain, 2);
     const one = lone(lab, { seat: leader(3) });
@@ -155,7 +155,7 @@ describe('the pool', () => {
     expect(jobsHeard(one, anchored(second, 3n))).toBe(3);
   });
 
-  test('is full for one submitter before it is full for all', () => {
+  test('has a limit per submitter below its total limit', () => {
     const one = lone(lab);
     for (let nonce = 1n; nonce <= 513n; nonce++) jobsHeard(one, job(nonce));
     expect(one.state().pool.jobs.size).toBe(512);
@@ -180,19 +180,19 @@ describe('the pool', () => {
     one.hear('statements', signedStatementCodec.encode(signed));
   };
 
-  test('keeps two statements of a seat about one thing, and so many of a seat', () => {
+  test('keeps two statements per seat and subject, and a limited number per seat', () => {
     const one = lone(lab, { seat: leader(2) });
     for (let n = 0; n < 10; n++) said(one, commit(1, n, 0));
     expect(one.state().pool.statements.size).toBe(2);
     for (let n = 0; n < 3_000; n++) said(one, commit(2, n, n));
     expect(one.state().pool.ofSeat.get(2)).toBe(pooledStatementsOfSeatMax);
-    // No chain knows these jobs: with the next final block they are gone.
+    // No chain knows these jobs, so the next final block removes their statements.
     one.settle(block(genesis, 1));
     const { statements, ofSeat, ofSubject } = one.state().pool;
     expect([statements.size, ofSeat.size, ofSubject.size]).toEqual([0, 0, 0]);
   });
 
-  test('ignores what the final chain has no place for, under rules 1', () => {
+  test('ignores statements that do not fit the final chain, under rules 1', () => {
     const lab = laboratory(4, 1, 1);
     const { network, genesis, leader, block } = lab;
     const signed = simulatedJob(network, genesis.header);
@@ -221,7 +221,7 @@ describe('the pool', () => {
     expect(one.state().pool.statements.size).toBe(size + 1);
   });
 
-  test('drops what a draft shows to have no place on any chain, under rules 1', () => {
+  test('drops statements that drafting shows to be invalid on any chain, under rules 1', () => {
     const lab = laboratory(4, 1, 1);
     const { network, genesis, leader, block } = lab;
     const signed = simulatedJob(network, genesis.header, { subtasks: 1 });
@@ -266,7 +266,7 @@ describe('a leader', () => {
   const view = 1;
   const seat = leader(view);
 
-  test('with work proposes a least step after the parent, else a heartbeat', () => {
+  test('proposes after the minimum step if there is work, and otherwise after a heartbeat', () => {
     const idle = lone(lab, { seat });
     expect(proposals(idle.tick(heartbeatMs - 1))).toEqual([]);
     const [empty] = proposals(idle.tick(1));
@@ -298,7 +298,7 @@ describe('a leader', () => {
       expect(header).toEqual(proposals(effects)[0]!.header);
   });
 
-  test('pushes a small body ahead of its announcement, and leaves a large one to be asked for', () => {
+  test('pushes a small body before its announcement, and leaves a large one to be requested', () => {
     const pushes = (change: Partial<SignedJob['job']>): boolean[] => {
       const one = lone(lab, { seat });
       one.hear('jobs', signedJobCodec.encode(job(1n, change)));
@@ -311,20 +311,20 @@ describe('a leader', () => {
     expect(pushes({ parameters: new Uint8Array(32_000) })).toEqual([false]);
   });
 
-  test('after an outage gives chain time that catches up in steps', () => {
+  test('catches chain time up in steps after an outage', () => {
     const one = lone(lab, { seat, startMs: network.startMs + 3_600_000 });
     const [made] = proposals(one.booted);
     expect(made?.header.timeMs).toBe(genesis.header.timeMs + stepMaxMs);
   });
 
-  test('forgets a view that is over, and builds on a better parent that comes in time', () => {
+  test('abandons a finished view, and builds on a better parent that arrives in time', () => {
     const second = lab.viewOf(seat, 2);
     const one = lone(lab, { seat });
     expect(one.state().leadership?.view).toBe(view);
     for (let skipped = view; skipped < second; skipped++)
       one.certified(certificate('skip', skipped));
     expect(one.state().leadership).toMatchObject({ view: second, parent: { view: 0 } });
-    // The block of the view before turns out to be notarized as well.
+    // The block of the previous view turns out to be notarized as well.
     const better = block(genesis, second - 1);
     one.certified(certificate('notar', second - 1, better.hash));
     one.answer(`block/${hex(better.hash)}`, { kind: 'block', block: better.sealed });
@@ -333,7 +333,7 @@ describe('a leader', () => {
     expect(one.state().leadership?.view ?? 0).not.toBe(second);
   });
 
-  test('does not propose again when a better parent comes after its block', () => {
+  test('does not propose again if a better parent arrives after its block', () => {
     const second = lab.viewOf(seat, 2);
     const one = lone(lab, { seat });
     for (let skipped = view; skipped < second; skipped++)
@@ -349,8 +349,8 @@ describe('a leader', () => {
     expect(only(one.tick(heartbeatMs), 'log-proposal')).toEqual([]);
   });
 
-  test('that stopped between its block and its vote stands by that block', () => {
-    // Seat of view 1; its disk has the block and not the vote, so nobody has seen it.
+  test('that crashed between logging its block and its vote reuses that block', () => {
+    // The leader of view 1 has the block on disk but not the vote, so no peer has seen it.
     const before = block(genesis, view, { timeMs: genesis.header.timeMs + heartbeatMs });
     const one = lone(lab, { seat, kept: { blocks: [before.sealed] } });
     expect(one.state().proposed.get(view)).toBe(hex(before.hash));
@@ -360,7 +360,7 @@ describe('a leader', () => {
     expect(proposals(effects).map(({ header }) => header)).toContainEqual(before.sealed.header);
   });
 
-  test('names no more certificates than an announcement holds', () => {
+  test('lists no more certificates than an announcement can hold', () => {
     const one = lone(lab, { seat });
     const skips = Array.from({ length: 2_000 }, (_, i) => certificate('skip', i + 1));
     const parent = one.state().finalRef;

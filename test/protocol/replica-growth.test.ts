@@ -1,7 +1,7 @@
-// Goal: a long outage costs a replica as much as it was long, and not its square: at a start with
-// many open views, and when it catches up one certificate or one block at a time.
-// Method: count the steps in maps of histories of one length and of four times it, in one run; a
-// replica that copied its views at every input shows what a square looks like.
+// Goal: recovering from a long outage takes linear, not quadratic, work, both at a start with many open
+// views and when catching up one certificate or one block at a time.
+// Method: count map operations for one history and for one four times as long, in the same run. Copying
+// the views on every input serves as the quadratic control.
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
 import type { Certificate, Vote } from '../../protocol/consensus/message.ts';
@@ -13,9 +13,9 @@ const lab = laboratory(4);
 const { genesis, block, certificate, vote } = lab;
 const short = 64;
 const long = 4 * short;
-/** Four times as long: 4 is linear, 16 a square. */
+/** For a history four times as long, a ratio of 4 is linear and 16 is quadratic. */
 const linear = 5;
-/** The clock of whoever was away: no block is from the future. */
+/** The clock of a replica that was offline, late enough that no block is in the future. */
 const startMs = lab.network.startMs + 3_600_000;
 
 const chain: ComputedValue[] = [];
@@ -25,7 +25,7 @@ const notars = chain.map(({ view, hash }) => certificate('notar', view, hash));
 
 /** How many times more steps the long history takes. */
 function growth(live: (length: number) => void): number {
-  live(8); // What is remembered for ever is remembered before.
+  live(8); // Warm up the permanent caches first.
   const less = mapSteps(() => live(short));
   return mapSteps(() => live(long)) / less;
 }
@@ -67,14 +67,14 @@ describe.each([
     expect(growth(live)).toBeLessThan(linear);
   });
 
-  test('hears one certificate after the other', () => {
+  test('receives certificates one at a time', () => {
     const live = (certificates: readonly Certificate[]) => (length: number) => {
       const one = lone(lab, { seat, startMs });
       for (const each of certificates.slice(0, length)) one.certified(each);
       expect(one.state().engine.view).toBe(length + 1);
     };
     expect(growth(live(notars))).toBeLessThan(linear);
-    // A leader is given the Skips below its view, up to a number that is above these lengths.
+    // A leader is given the Skips below its view, up to a limit that exceeds these lengths.
     if (seat === null) expect(growth(live(skips))).toBeLessThan(linear);
   });
 
@@ -94,7 +94,7 @@ describe.each([
     expect(growth(live)).toBeLessThan(linear);
   });
 
-  /** All are placed; a seat that leads the next view may have proposed on top of them. */
+  /** Checks that all blocks are in the tree. The next leader may have proposed one more on top. */
   const expectAll = (one: ReturnType<typeof lone>, length: number): void => {
     const { tree } = one.state();
     expect(chain.slice(0, length).filter(({ hash }) => !tree.has(hex(hash)))).toEqual([]);
@@ -117,7 +117,7 @@ describe.each([
     expect(growth(live)).toBeLessThan(linear);
   });
 
-  test('gets blocks from the first up, whose descendants are there, in pieces', () => {
+  test('gets blocks from the first up, with fragments of their descendants present', () => {
     const live = (length: number): void => {
       const one = lone(lab, { seat, startMs });
       for (const each of notars.slice(0, length)) one.certified(each);
@@ -135,7 +135,7 @@ describe.each([
   });
 });
 
-test('the measure tells a square from a line', () => {
+test('the measurement distinguishes quadratic from linear growth', () => {
   const walk = (length: number): void => {
     let views: ReadonlyMap<number, number> = new Map();
     for (let view = 0; view < length; view++) views = new Map(views).set(view, view);

@@ -1,5 +1,6 @@
-// Goal: every relay says the same of a gossip message, and blames only what is false for ever.
-// Method: true messages of a laboratory that holds all keys, and each with one thing made false.
+// Goal: every relay gives the same verdict on a gossip message, and rejects only what can never be
+// valid.
+// Method: use valid messages from a harness that holds all keys, and copies with one thing changed.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hash, zeroDigest } from '../../protocol/crypto/hash.ts';
@@ -40,12 +41,12 @@ describe('proposals', () => {
       proposalCodec.encode({ header: changed, signature: signed, rests: [] }),
     );
   };
-  test('of the leader are accepted, whatever their chain is', () => {
+  test('from the leader are accepted, whatever their chain', () => {
     expect(said({})).toBe('accept');
     expect(said({ height: 77, stateRoot: hash('dev', 'any') })).toBe('accept');
     expect(judge('proposals', made.proposal)).toBe('accept');
   });
-  test('of another network, epoch, seat or signer are not', () => {
+  test('with the wrong network, epoch, seat or signer are not accepted', () => {
     expect(said({ network: hash('dev', 'other') })).toBe('reject GOSSIP_OTHER_NETWORK');
     expect(said({ epoch: 1 })).toBe('ignore GOSSIP_OTHER_EPOCH');
     expect(said({ view: 0 })).toBe('reject PROPOSAL_NOT_LEADER');
@@ -69,13 +70,13 @@ test('pushed blocks are accepted with their own body, and with no other', () => 
 });
 
 describe('votes and certificates', () => {
-  test('true ones are accepted, near and far', () => {
+  test('valid ones are accepted, for near and distant views', () => {
     expect(ballot({ kind: 'vote', vote: lab.vote(1, 'notar', 1, made.hash) })).toBe('accept');
     expect(ballot({ kind: 'vote', vote: lab.vote(1, 'skip', 2 ** 40) })).toBe('accept');
     const certificate = lab.certificate('final', 3, made.hash);
     expect(ballot({ kind: 'certificate', certificate })).toBe('accept');
   });
-  test('false votes are rejected', () => {
+  test('invalid votes are rejected', () => {
     const vote = lab.vote(1, 'notar', 1, made.hash);
     const code = 'reject VOTE_SIGNATURE';
     expect(ballot({ kind: 'vote', vote: { ...vote, seat: 2 } })).toBe(code);
@@ -87,7 +88,7 @@ describe('votes and certificates', () => {
     expect(ballot({ kind: 'vote', vote: nothing })).toBe('reject VOTE_SUBJECT');
     expect(ballot({ kind: 'vote', vote: { ...vote, epoch: 3 } })).toBe('ignore GOSSIP_OTHER_EPOCH');
   });
-  test('false certificates are rejected', () => {
+  test('invalid certificates are rejected', () => {
     const of = (seats: readonly number[]): string =>
       ballot({ kind: 'certificate', certificate: lab.certificate('skip', 2, zeroDigest, seats) });
     expect(of([0, 1, 2])).toBe('accept');
@@ -104,7 +105,7 @@ describe('votes and certificates', () => {
   });
 });
 
-test('statements are as good as their signature', () => {
+test('statements are judged by their signature', () => {
   const digest = hash('dev', 'digest');
   const statement = {
     kind: 'commit',
@@ -124,14 +125,14 @@ test('statements are as good as their signature', () => {
   expect(said({ statement: { ...statement, seat: 4_000 }, signature })).toBe(code);
 });
 
-test('jobs are judged by their own page', () => {
+test('jobs are judged by the admission rules', () => {
   const signed = simulatedJob(network, genesis.header);
   expect(judge('jobs', signedJobCodec.encode(signed))).toBe('accept');
   const forged = { ...signed, job: { ...signed.job, fee: 2n } };
   expect(judge('jobs', signedJobCodec.encode(forged))).toBe('reject JOB_SIGNATURE');
 });
 
-test('any bytes have a verdict, and a message of one topic is none of another', () => {
+test('random bytes and messages of another topic are rejected as malformed', () => {
   fc.assert(
     fc.property(fc.constantFrom(...topics), fc.uint8Array({ maxLength: 300 }), (topic, bytes) => {
       expect(judge(topic, bytes)).toBe('reject GOSSIP_MALFORMED');
@@ -145,7 +146,7 @@ test('any bytes have a verdict, and a message of one topic is none of another', 
   expect(judge('proposals', longer)).toBe('reject GOSSIP_MALFORMED');
 });
 
-test('a message of another network is refused whatever it is', () => {
+test('any message from another network is rejected', () => {
   const other = laboratory(4, 2);
   const there = other.block(other.genesis, 1);
   const vote = ballotCodec.encode({ kind: 'vote', vote: other.vote(1, 'notar', 1, there.hash) });

@@ -1,7 +1,8 @@
-// Goal: a peer that lies to a node which catches up can waste its time, and nothing else: no wrong
-// block is final or vouched for, nothing throws, and one honest peer is enough.
-// Method: one replica, an honest past, a liar that tells every lie there is about stretches and
-// blocks, alone and among honest answers; the same without the check of the certificate must fail.
+// Goal: a peer that lies to a node that is catching up can only waste its time. No wrong block becomes
+// final or counts as certified, nothing throws, and one honest peer is enough.
+// Method: give one replica an honest history and a liar that tells every possible lie about block
+// ranges and blocks, alone and among honest responses. Without the certificate check, the test must
+// fail.
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
@@ -19,12 +20,12 @@ const history = past(lab, length);
 const retryMs = 300;
 
 type Question = Extract<Effect, { kind: 'request' }>;
-/** What a peer says; undefined when it never answers. */
+/** A peer's response, or undefined if it never responds. */
 type Peer = (question: Question) => SyncResponse | null | undefined;
 const honest: Peer = ({ request }) => truth(history, request);
 const names = Object.keys(stretchLies);
 
-/** A peer that tells one lie about stretches, or any. */
+/** A peer that tells the named lie about block ranges, or random lies if `name` is null. */
 function liar(name: string | null, seed = 1): Peer {
   const { below } = chance(seed, 'lies');
   const some = <T>(all: readonly T[]): T => all[below(all.length)]!;
@@ -39,7 +40,7 @@ function liar(name: string | null, seed = 1): Peer {
   };
 }
 
-/** Nothing wrong is final or vouched for, and what is held is bounded. */
+/** Checks that no wrong block is final or counts as certified, and that memory is bounded. */
 function lawful(one: Lone, effects: readonly Effect[]): void {
   for (const { blocks } of only(effects, 'finalize'))
     for (const { header } of blocks)
@@ -51,7 +52,7 @@ function lawful(one: Lone, effects: readonly Effect[]): void {
   expect(wanted.size + asked.size).toBeLessThanOrEqual(2 * length + 8);
 }
 
-/** Catches up; the questions that it took, or null if that many were not enough. */
+/** Catches up. Returns the number of requests needed, or null if `questionsMax` was not enough. */
 function caughtUp(peer: Peer, questionsMax: number, machine = realMachine): number | null {
   const one = lone(lab, { seat: null, machine });
   let questions = 0;
@@ -70,7 +71,7 @@ function caughtUp(peer: Peer, questionsMax: number, machine = realMachine): numb
       const response = peer(question);
       if (response !== undefined) look(one.feed({ kind: 'answered', id: question.id, response }));
     }
-    // A question that never came back counts as lost after some retries.
+    // An unanswered request counts as lost after a few retry intervals.
     if (asked.length === 0) look(one.tick(retryMs));
   }
   expect(hex(one.state().final.hash)).toBe(hex(history.made.at(-1)!.hash));
@@ -78,18 +79,18 @@ function caughtUp(peer: Peer, questionsMax: number, machine = realMachine): numb
 }
 
 describe('a liar', () => {
-  test.each([...names, 'silence'])('%s: alone it stops nobody from being right', (name) => {
+  test.each([...names, 'silence'])('%s: on its own, it gets no wrong block accepted', (name) => {
     caughtUp(liar(name), 120);
   });
 
-  test.each([...names, 'silence'])('%s: with an honest peer the chain is reached', (name) => {
+  test.each([...names, 'silence'])('%s: the replica catches up if there is also an honest peer', (name) => {
     const lies = liar(name);
     let turn = 0;
     const peers: Peer = (question) => (turn++ % 2 === 0 ? lies(question) : honest(question));
     expect(caughtUp(peers, 6 * length)).not.toBeNull();
   });
 
-  test('all lies together, one answer of four honest', () => {
+  test('telling all lies cannot stop catch-up if one response in four is honest', () => {
     for (let seed = 0; seed < 20; seed++) {
       const lies = liar(null, seed);
       const { below } = chance(seed, 'peers');
@@ -98,7 +99,7 @@ describe('a liar', () => {
     }
   });
 
-  test('without the check of its certificate a stretch of the liar is vouched for', async () => {
+  test('gets its fork accepted if the certificate check is removed', async () => {
     const machine = await loadMachine([
       {
         file: 'replica/sync.ts',

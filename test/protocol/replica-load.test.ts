@@ -1,6 +1,6 @@
-// Goal: load does not feed itself: repeats back off, a busy leader lets work gather, and transactions
-// that are dear to apply take a bounded share of each block and of each pruning.
-// Method: one replica alone; a real ledger with machines, whose work is counted and not timed.
+// Goal: load does not amplify itself: repeats back off, a busy leader lets work accumulate, and
+// expensive transactions take a bounded share of each block and of each pruning pass.
+// Method: use a single replica, and a real ledger with machines whose work is counted, not timed.
 
 import { describe, expect, test } from 'vitest';
 import { devParameters } from '../../protocol/ledger/genesis.ts';
@@ -33,8 +33,8 @@ const signed = simulatedJob(network, genesis.header, {});
 const saysJob = (effects: readonly Effect[]): boolean =>
   only(effects, 'publish').some(({ topic }) => topic === 'jobs');
 
-describe('a job that waits', () => {
-  test('is said again ever less often, but never given up', () => {
+describe('a pending job', () => {
+  test('is rebroadcast with backoff, but never abandoned', () => {
     const one = lone(lab, { seat: null });
     one.feed({ kind: 'submitted', signed });
     const seconds = Array.from({ length: 17 }, (_, at) => at + 1);
@@ -44,7 +44,7 @@ describe('a job that waits', () => {
   test.each([
     [true, false],
     [false, true],
-  ])('in a notarized block (%s) is said again: %s', (isIn, isSaid) => {
+  ])('in a notarized block (%s) is rebroadcast: %s', (isIn, isSaid) => {
     const one = lone(lab, { seat: null });
     one.feed({ kind: 'submitted', signed });
     const made = lab.block(genesis, 1, { items: isIn ? [{ kind: 'job', signed }] : [] });
@@ -69,7 +69,7 @@ test('a leader waits twice the time of a block, but at most a fifth of a timeout
   expect([1, 140, 10_000].map(waitedMs)).toEqual([stepMinMs, 280, mostMs]);
 });
 
-describe('transactions that are dear to apply', () => {
+describe('transactions that are expensive to apply', () => {
   const world = new MachineWorld(4, 1, { version: 3, leastFee: 1n });
   const { tip, rules } = world;
   const nothing = { text: '', capabilities: [] };
@@ -92,7 +92,7 @@ describe('transactions that are dear to apply', () => {
     return pool;
   };
 
-  test('fill only a part of a block, and take turns with those of other accounts', () => {
+  test('fill only part of a block, and alternate with those of other accounts', () => {
     const [pool, cheap] = [poolOf(dear), sign(2, transfer(1n))];
     insertTransaction(pool, cheap, false, tryTransaction(tip, cheap, rules));
     const offered = offeredTransactions(pool, tip);
@@ -107,7 +107,7 @@ describe('transactions that are dear to apply', () => {
     sign(1, update, update, update, transfer(2n ** 63n)),
   );
 
-  test('count for a block also if they fail, which costs their account nothing', () => {
+  test("count toward a block's work even if they fail, at no cost to their account", () => {
     const offered = offeredTransactions(poolOf(failing), tip);
     const { left, chain } = draftBlock(tip, seal, offered, rules, draftedWorkMax);
     const tried = left.filter(({ code }) => code === 'TRANSACTION_TOKENS');
@@ -116,7 +116,7 @@ describe('transactions that are dear to apply', () => {
     expect(tokensAt(chain)).toBe(tokensAt(tip));
   });
 
-  test('are tried again a few with each final block, and take their untried like along', () => {
+  test("are rechecked a few per final block, and a failure drops the account's untried ones", () => {
     const others = [2, 3, 4, 5, 6, 7].map((account) =>
       sign(account, update, update, update, transfer(2n ** 63n)),
     );
@@ -132,7 +132,7 @@ describe('transactions that are dear to apply', () => {
     expect([pool.trials.size, hasOffer(pool, tip)]).toEqual([0, false]);
   });
 
-  test('are tried once on a chain', () => {
+  test('are tried only once per chain state', () => {
     const { chain } = draftBlock(tip, seal, [], rules);
     const first = tryTransaction(tip, dear[1]!, rules);
     expect(tryTransaction(tip, dear[1]!, rules)).toBe(first);

@@ -1,7 +1,7 @@
-// Goal: what is not ordered is said again and again, each thing in its turn, and a long queue costs
-// a round no more than a short one.
-// Method: laws over random queues of jobs and statements; two ways of breaking them show that the
-// laws tell.
+// Goal: unordered items are rebroadcast in rotation, and a long queue costs no more per round than a
+// short one.
+// Method: check laws over random queues of jobs and statements. Broken schedules show that the laws
+// detect violations.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type Hex, hex } from '../../protocol/brand.ts';
@@ -19,7 +19,7 @@ reachEveryLine('replica', linesBut(71, 71));
 const lab = laboratory(4);
 const { network, genesis, block } = lab;
 
-/** What one round said: names and bytes. */
+/** What one round broadcast: names and sizes. */
 type Round = readonly { readonly name: string; readonly bytes: number }[];
 
 const jobsOf = (effects: readonly Effect[]): Round =>
@@ -35,7 +35,10 @@ const statementsOf = (effects: readonly Effect[]): Round =>
       : [],
   );
 
-/** R71, of rounds in which `waiting` waited all the time. Says whether more than one was needed. */
+/**
+ * Checks R71 for rounds during which all of `waiting` was pending. Returns whether the queue needed
+ * more than one round.
+ */
 function checkTurns(waiting: ReadonlyMap<string, number>, rounds: readonly Round[]): boolean {
   const total = [...waiting.values()].reduce((sum, bytes) => sum + bytes, 0);
   const largest = Math.max(...waiting.values(), 0);
@@ -64,7 +67,7 @@ const sizes = fc.array(fc.integer({ min: 0, max: 32_000 }), {
   size: 'max',
 });
 
-describe('jobs that were submitted here', () => {
+describe('locally submitted jobs', () => {
   const submit = (one: ReturnType<typeof lone>, nonce: number, bytes: number): [string, number] => {
     const parameters = new Uint8Array(bytes);
     const signed = simulatedJob(network, genesis.header, { nonce: BigInt(nonce), parameters });
@@ -77,7 +80,7 @@ describe('jobs that were submitted here', () => {
     return [name, said[0]!.bytes];
   };
 
-  test('are said again within their turn, whoever comes and goes meanwhile', () => {
+  test('are rebroadcast in rotation, even as other jobs come and go', () => {
     let long = 0;
     fc.assert(
       fc.property(sizes, sizes, fc.nat(), (first, more, gone) => {
@@ -98,7 +101,7 @@ describe('jobs that were submitted here', () => {
     expect(long, 'queues of more than one round').toBeGreaterThan(7);
   });
 
-  test('are 512 of 30 KB, and a round has 256 KiB of them and not 15 MB', () => {
+  test('are rebroadcast at 256 KiB per round, not 15 MB, when 512 jobs of 30 KB wait', () => {
     const one = lone(lab, { seat: null });
     const jobs = Array.from({ length: 512 }, (_, nonce) => submit(one, nonce, 30_000));
     const rounds = Array.from({ length: 130 }, () => jobsOf(one.tick(1_000)));
@@ -106,7 +109,7 @@ describe('jobs that were submitted here', () => {
     expect(rounds.map((round) => round.length)).toEqual(rounds.map(() => 9));
   });
 
-  test('a leader is offered them in the order in which they came, whatever was said again', () => {
+  test('are offered to a leader in arrival order, regardless of rebroadcasts', () => {
     const one = lone(lab, { seat: null });
     const jobs = Array.from({ length: 30 }, (_, nonce) => submit(one, nonce, 30_000));
     for (let round = 0; round < 3; round++) one.tick(1_000);
@@ -120,7 +123,7 @@ describe('jobs that were submitted here', () => {
   });
 });
 
-test('own statements are said again within their turn', () => {
+test("a seat's own statements are rebroadcast in rotation", () => {
   const seat = 0;
   const statements = Array.from({ length: 1_500 }, (_, n) => {
     const statement = {
@@ -143,7 +146,7 @@ test('own statements are said again within their turn', () => {
   expect(checkTurns(waiting, rounds)).toBe(true);
 });
 
-test('the laws tell a round without end, and one that always begins with the same', () => {
+test('the laws detect an unbounded round, and a rotation that leaves jobs out', () => {
   const all = Array.from({ length: 40 }, (_, n) => ({ name: `job ${n}`, bytes: 30_000 }));
   const waiting = new Map(all.map(({ name, bytes }) => [name, bytes]));
   const turns = Array.from({ length: 24 }, (_, round) =>

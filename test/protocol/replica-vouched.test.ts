@@ -1,5 +1,6 @@
-// Goal: what is withdrawn is said no more; what a quorum made final is not proved a second time.
-// Method: one replica in a laboratory that holds all keys, and a block whose beacon is not proved.
+// Goal: a withdrawn job is no longer broadcast, and blocks that a quorum finalized are not verified
+// again.
+// Method: run one replica in a harness that holds all keys, with a block whose VRF proof is invalid.
 import { expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
 import { jobId, type SignedJob } from '../../protocol/job/job.ts';
@@ -15,7 +16,7 @@ const lab = laboratory(4);
 const { network, genesis, block, certificate } = lab;
 const job = (nonce: bigint): SignedJob => simulatedJob(network, genesis.header, { nonce });
 
-test('a stretch that a quorum made final costs no VRF, a block that comes alone does', () => {
+test('the VRF check is skipped for a finalized range of blocks, but not for a single block', () => {
   const first = block(genesis, 1);
   const bent = {
     ...first.sealed,
@@ -39,7 +40,7 @@ test('a stretch that a quorum made final costs no VRF, a block that comes alone 
   expect([...two.state().tree.values()].map(({ fault }) => fault)).toEqual(['BLOCK_VRF']);
 });
 
-test('a withdrawn job is announced and offered no more, until somebody else tells of it', () => {
+test('a withdrawn job is neither announced nor offered until it is submitted again', () => {
   const one = lone(lab);
   const signed = job(1n);
   one.feed({ kind: 'submitted', signed });

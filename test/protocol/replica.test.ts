@@ -1,6 +1,6 @@
-// Goal: a replica says what it has to say until it is heard, serves what it has, follows any clock,
-// and starts again from its disk as the one it was.
-// Method: one replica in a laboratory that holds all keys; properties over random inputs.
+// Goal: a replica repeats its messages until they are received, serves what it has, tolerates any
+// clock, and restarts from disk in the same state.
+// Method: run one replica in a harness that holds all keys, and test properties over random inputs.
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -43,12 +43,12 @@ const announced = (effects: readonly Effect[]): number[] =>
     if (message?.topic !== 'proposals' || message.items !== null) return [];
     return [message.proposal.header.view];
   });
-/** A block with a body that must be asked for. */
+/** A block whose body must be requested. */
 const full = (view: number): ComputedValue =>
   block(genesis, view, { items: [{ kind: 'job', signed: job(1n) }] });
 
-describe('saying it again', () => {
-  test('in a view that goes on: votes, the way into it, and the own proposal', () => {
+describe('rebroadcasting', () => {
+  test('repeats votes, the entry certificate and the proposal while a view continues', () => {
     const seat = leader(2);
     const one = lone(lab, { seat });
     one.settle(block(genesis, 1));
@@ -58,7 +58,7 @@ describe('saying it again', () => {
     const made = one.tick(500 - quarter);
     expect(announced(made)).toEqual([2]);
     expect(ballots(made)).toEqual(['vote notar 2']);
-    // The view had lasted 500 ms when we spoke: we speak again after as long.
+    // The view had lasted 500 ms when we broadcast, so we repeat after the same interval.
     expect(ballots(one.tick(499))).toEqual([]);
     const again = one.tick(1);
     expect(announced(again)).toEqual([2]);
@@ -66,13 +66,13 @@ describe('saying it again', () => {
     expect(ballots(one.tick(499))).toEqual([]);
   });
 
-  test('not while everything is final', () => {
+  test('stops while everything is final', () => {
     const one = lone(lab, { seat: leader(3) });
     one.settle(block(genesis, 1));
     expect(ballots(one.tick(heartbeatMs - 1))).toEqual([]);
   });
 
-  test('everything, at a standstill', () => {
+  test('repeats everything at a standstill', () => {
     const one = lone(lab, { seat: leader(3) });
     const first = block(genesis, 1);
     one.shown(first);
@@ -83,7 +83,7 @@ describe('saying it again', () => {
     );
   });
 
-  test('work starts the clock of a view, and its absence is told', () => {
+  test('work starts the view timer, and the engine is told when no work is left', () => {
     const one = lone(lab, { seat: leader(2) });
     one.hear('jobs', signedJobCodec.encode(job(1n)));
     expect(one.state().busy).toBe(true);
@@ -102,7 +102,7 @@ describe('saying it again', () => {
 });
 
 describe('votes and certificates', () => {
-  test('that are too large for gossip are kept for those who ask', () => {
+  test('that are too large for gossip are not published', () => {
     const large = laboratory(1_500);
     const one = lone(large, { seat: null });
     const skip = large.certificate('skip', 1);
@@ -116,7 +116,7 @@ describe('votes and certificates', () => {
     expect(published!.bytes.length).toBeLessThan(gossipBytesMax);
   });
 
-  test('are logged when they are adopted; bodies before they are voted for', () => {
+  test('are logged when adopted, and a body is stored before it is voted for', () => {
     const one = lone(lab, { seat: leader(3) });
     const first = block(genesis, 1);
     const effects = [
@@ -143,7 +143,7 @@ describe('votes and certificates', () => {
     ]);
   });
 
-  test('an own block on a parent that lost meanwhile is neither announced nor kept', () => {
+  test("a seat's own block is neither announced nor kept if its parent has since lost", () => {
     const seat = leader(3);
     const one = lone(lab, { seat });
     const lost = block(genesis, 1);
@@ -151,7 +151,7 @@ describe('votes and certificates', () => {
     one.certified(certificate('notar', 1, lost.hash));
     one.certified(certificate('skip', 2));
     expect(one.state().leadership).toMatchObject({ view: 3, parent: { id: hex(lost.hash) } });
-    // View 2 turns out to be final, its block unseen: nothing can be built on view 1 any more.
+    // View 2 turns out to be final, with an unseen block, so nothing can be built on view 1 now.
     const other = block(genesis, 2);
     one.certified(certificate('final', 2, other.hash));
     const effects = one.tick(heartbeatMs + 250);
@@ -170,7 +170,7 @@ describe('serving', () => {
     serveFromMemory(one.state(), request);
   const notar = certificate('notar', 1, first.hash);
 
-  test('gives blocks of the tree whose body is here', () => {
+  test('returns blocks of the tree whose body is available', () => {
     expect(ask({ kind: 'block', hash: first.hash })).toBeNull();
     one.hear('proposals', first.proposal);
     expect(ask({ kind: 'block', hash: first.hash })).toBeNull();
@@ -181,7 +181,7 @@ describe('serving', () => {
     });
   });
 
-  test('gives certificates that were adopted, and no others', () => {
+  test('returns only certificates that were adopted', () => {
     one.certified(notar);
     const ids = [certificateId(notar), hash('dev', 'unknown')];
     expect(ask({ kind: 'certificates', ids })).toEqual({
@@ -190,7 +190,7 @@ describe('serving', () => {
     });
   });
 
-  test('has no final blocks above its own, and leaves the others to the disk', () => {
+  test('returns no final blocks above its own, and leaves earlier ones to the disk', () => {
     const empty = { kind: 'final', blocks: [], certificate: null };
     expect(ask({ kind: 'final', from: 1 })).toEqual(empty);
     one.certified(certificate('final', 1, first.hash));
@@ -199,7 +199,7 @@ describe('serving', () => {
     expect(ask({ kind: 'block', hash: first.hash })).toBeNull();
   });
 
-  test('gives no more certificates than fit into an answer', () => {
+  test('returns no more certificates than fit in a response', () => {
     const large = laboratory(1_000);
     const two = lone(large, { seat: null });
     const each = large.certificate('skip', 1);
@@ -213,7 +213,7 @@ describe('serving', () => {
 });
 
 describe('the clock', () => {
-  test('may be set back by an hour: nothing waits for it to return', () => {
+  test('can be set back by an hour without stalling anything', () => {
     const one = lone(lab, { seat: leader(2) });
     one.feed({ kind: 'submitted', signed: job(1n) });
     one.hear('proposals', full(1).proposal);
@@ -228,7 +228,7 @@ describe('the clock', () => {
     expect(only(effects, 'request')).toHaveLength(1);
   });
 
-  test('always has a next time, also when nothing is to do', () => {
+  test('always has a next wake time, even when idle', () => {
     const one = lone(lab, { seat: null });
     for (const ms of [0, 1, 999, 60_000, 3_600_000]) {
       const wakes = only(one.tick(ms), 'wake');
@@ -238,12 +238,12 @@ describe('the clock', () => {
   });
 });
 
-describe('a new start', () => {
+describe('a restart', () => {
   const first = block(genesis, 1);
   const second = block(first.chain, 2);
   const seat = [0, 1, 2, 3].find((n) => n !== leader(1) && n !== leader(2) && n !== leader(3))!;
 
-  test('brings votes, certificates and bodies back: a quorum that stops at once goes on', () => {
+  test('restores votes, certificates and bodies, so a quorum that crashed together continues', () => {
     const one = lone(lab, { seat });
     const effects = [
       ...one.shown(first),
@@ -273,7 +273,7 @@ describe('a new start', () => {
     expect(only(on, 'finalize')[0]?.blocks).toEqual([first.sealed, second.sealed]);
   });
 
-  test('keeps what was said about jobs that have not ended', () => {
+  test('keeps statements about jobs that have not ended', () => {
     const said = (n: number) => {
       const statement = {
         kind: 'commit',
@@ -292,14 +292,14 @@ describe('a new start', () => {
     expect(one.state().pool.statements.size).toBe(2);
   });
 
-  test('without the bodies asks for them again', () => {
+  test('requests missing bodies again', () => {
     const one = lone(lab, { seat, kept: { certificates: [certificate('notar', 1, first.hash)] } });
     expect(only(one.booted, 'request').map(({ request }) => request)).toEqual([
       { kind: 'block', hash: first.hash },
     ]);
   });
 
-  test('from any prefix of what was logged signs nothing that excludes it', () => {
+  test('from any prefix of the vote log signs no conflicting vote', () => {
     const one = lone(lab, { seat });
     const rival = block(genesis, 1, { timeMs: genesis.header.timeMs + 999 });
     const effects = [
@@ -330,7 +330,7 @@ describe('a new start', () => {
   });
 });
 
-test('any input has an answer in any state, and holds little', () => {
+test('any input is handled in any state, with bounded memory', () => {
   const made: ComputedValue[] = [block(genesis, 1), block(genesis, 2)];
   const messages: [Topic, Uint8Array][] = [
     ...made.map(({ proposal }): [Topic, Uint8Array] => ['proposals', proposal]),

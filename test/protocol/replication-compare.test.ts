@@ -1,5 +1,7 @@
-// Goal: vectors and comparisons of regions bring all that a peer lacks, in few hops and bounded messages.
-// Method: simulated peers whose messages go through the codec; peers without these messages as the twin.
+// Goal: vectors and region comparisons deliver everything that a peer lacks, in few hops and bounded
+// messages.
+// Method: simulate peers whose messages go through the codec. Peers without these messages are the
+// control.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
@@ -15,7 +17,7 @@ function apart(seed = 0) {
   world.groups = [];
   const [a, b] = world.peers as [SimulatedPeer, SimulatedPeer];
   let serial = 0;
-  /** Writes some entries, of which the other peer hears those that are chosen. */
+  /** Writes entries, and delivers to the other peer the ones that `isHeard` selects. */
   const write = (
     by: SimulatedPeer,
     length: number,
@@ -55,7 +57,7 @@ test('whatever two peers hold, one exchange makes them equal and sends no entry 
   }
 });
 
-test('a small collection exchanges vectors and then only what is newer; a large one compares', () => {
+test('a small collection exchanges vectors and newer entries, and a large one compares', () => {
   const { world, a, b, write } = apart();
   write(a, 100);
   write(b, 100);
@@ -71,7 +73,7 @@ test('a small collection exchanges vectors and then only what is newer; a large 
   expect(a.root).toBe(b.root);
 });
 
-test('what equal vectors hide still arrives: a lost entry, and both sides of a fork', () => {
+test('a lost entry and both sides of a fork are synced even if the vectors are equal', () => {
   const { world, a, b, write } = apart();
   write(a, 40, (at) => at !== 20);
   const forker = new PeerWorld(3).peers[2]!;
@@ -112,7 +114,7 @@ test('100 differences among 5,000 take at most 10 hops, and more with a peer tha
   expect(a.root).toBe(b.root);
 });
 
-test('the greediest request has one reply that fits, and endless replies fill no queue', () => {
+test('the largest request gets one bounded reply, and endless replies overflow no queue', () => {
   const { world, a, b, write } = apart();
   write(a, 40, never, JSON.stringify('x'.repeat(32_000)));
   for (let burst = 0; burst < 256; burst++, world.nowMs += 4) write(a, 2, never);

@@ -1,5 +1,6 @@
-// Goal: rule sets share facts by `reads`, rivals are reported, and only what is not monotone waits for cuts.
-// Method: laws over seeded orders of entries; real peers whose frames are counted.
+// Goal: rule sets share facts through `reads`, conflicts are reported, and only non-monotone rules wait
+// for cuts.
+// Method: check laws over seeded orders of entries, and count the frames of real peers.
 import { expect, test } from 'vitest';
 import { duplexPair, type LocalPeer, latest } from '../../node/replicate/index.ts';
 import { makeCut, reactor, reportRules } from '../../node/replicate/react.ts';
@@ -28,7 +29,7 @@ const entriesOf = (facts: readonly StatedFact[]) =>
 const texts = (facts: readonly Fact[]): string[] => facts.map((one) => JSON.stringify(one)).sort();
 const kinds = (facts: readonly Fact[]): string[] => facts.map(({ kind }) => kind).sort();
 
-test('readers change nothing for takers, and what is monotone stays in any order of more entries', () => {
+test('reading rules do not affect taking rules, and monotone facts persist in any order', () => {
   const givens = new Set<string>();
   const monotones = new Set<string>();
   for (let seed = 0; seed < 100; seed++) {
@@ -51,7 +52,7 @@ test('readers change nothing for takers, and what is monotone stays in any order
   expect([monotones.size, givens.size]).toEqual([1, 2]);
 });
 
-test('a rule that takes and reads fires once for each fact that it takes, whichever comes first', () => {
+test('a rule that takes and reads fires once per taken fact, whichever arrives first', () => {
   const all = rules({
     charge: { takes: ['order'], reads: ['price'], gives: (n, p) => [['due', n * p]] },
   });
@@ -68,7 +69,7 @@ test('a rule that takes and reads fires once for each fact that it takes, whiche
   expect(reportRules(all, facts.slice(0, 3)).checks).toMatchObject([{ commutative: true }]);
 });
 
-test('namesakes in two sets give facts of different names; bad and endless readers are refused', () => {
+test('same-named rules give distinct facts, and invalid or endless readers are caught', () => {
   const twice = [1, 2].flatMap(() =>
     rules({ log: { reads: ['order'], gives: () => [['line', 1]] } }),
   );
@@ -105,7 +106,7 @@ test('the report labels each rule and the program, and names the kinds that two 
   expect(reportRules(rules({ ship, bill: billing[0]! }), examples).contested).toEqual([]);
 });
 
-test('a reactor warns of two sets that take one kind, and not of one that reads it', () => {
+test('a reactor warns when two sets take the same kind, but not when one only reads it', () => {
   const warnings: unknown[] = [];
   const orders = testPeer({ warn: (one) => warnings.push(one) }).collection('orders', latest);
   reactor(orders, [...shop, ...mail]);
@@ -114,7 +115,7 @@ test('a reactor warns of two sets that take one kind, and not of one that reads 
   expect(warnings).toMatchObject([{ code: 'RULES_CONTESTED' }]);
 });
 
-test('a monotone rule is certain after no message; another after an exchange with the orderer and a cut', async () => {
+test('a monotone rule is certain without messages, and others need a sync and a cut', async () => {
   const peers = [testPeer(), testPeer()] as [LocalPeer, LocalPeer];
   const order = await peers[0].publicKey();
   const [office, branch] = peers.map((peer) => peer.collection('shop', latest, { order }));

@@ -1,5 +1,5 @@
-// Goal: a seal vouches for its entries alone, also where digests stand for some of them.
-// Method: one seal of two entries, whole and in part; then one thing at a time is changed.
+// Goal: a seal authenticates exactly its entries, even if some are replaced by their digests.
+// Method: use one seal of two entries, complete and partial, and change one thing at a time.
 import { expect, test } from 'vitest';
 import { concatBytes } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -20,7 +20,7 @@ const message = signedMessage('entries', collection, sealDigest(author, digests)
 test.each([
   ['whole', second],
   ['with a digest for an entry', digests[1]!],
-])('a seal %s is signed only as it was written', (_, other) => {
+])('a seal %s verifies only if unchanged', (_, other) => {
   const sealed = { author, signature: writer.sign(message), items: [first, other] };
   const isSigned = (change: Partial<SealedEntries>, id = collection): boolean =>
     openSeal({ ...sealed, ...change }).isSigned(id, keys.suite.verify);

@@ -1,5 +1,6 @@
 // Goal: entries, regions, algebras, rules and the channel follow spec/protocol/replication.md.
-// Method: seeded laws against plain definitions; vectors, which `UPDATE_VECTORS=1` writes.
+// Method: check seeded laws against simple definitions, and compare with vectors that
+// `UPDATE_VECTORS=1` writes.
 import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
@@ -48,7 +49,7 @@ reachEveryLine('replication', {
   P21: 'test/integration/collections-proved.whole.test.ts',
 });
 
-/** P10, as it is written. */
+/** A literal implementation of P10. */
 function rootOf(names: readonly string[], depth = 0): Uint8Array {
   if (names.length <= 32) return hash('region', 0, names.toSorted().join(''));
   const parts = [...'0123456789abcdef'].map((digit) => names.filter((one) => one[depth] === digit));
@@ -56,7 +57,7 @@ function rootOf(names: readonly string[], depth = 0): Uint8Array {
   return hash('region', 1, ...digests);
 }
 
-test('the root depends on the held names alone, and another peer comes to it', () => {
+test('the root depends only on the names held, and another peer converges to it', () => {
   const batches = fc.array(fc.array(fc.nat(90), { maxLength: 70, size: 'max' }), { maxLength: 6 });
   fc.assert(
     fc.property(batches, (all) => {
@@ -99,7 +100,7 @@ test('one entry among 4,000 is found in a few messages', () => {
   expect(world.sent.bytes - bytes).toBeLessThan(5_000);
 });
 
-test('a copy in the same place becomes a new author when it hears its own later entry', () => {
+test('a peer restored from a snapshot becomes a new author on seeing its own later entry', () => {
   const world = new PeerWorld(2);
   const [a, b] = world.peers;
   world.write(a!, [addDraft(algebras.sum, 'n', 1)]);
@@ -117,7 +118,7 @@ test('a copy in the same place becomes a new author when it hears its own later 
   });
 });
 
-test('a stamp from the far future stops no writer, and spreads to no other key', () => {
+test('a stamp from the far future blocks no writer and does not spread to other keys', () => {
   const world = new PeerWorld(2);
   const [a, b] = world.peers;
   a!.skewMs = 3_000_000_000_000;
@@ -129,7 +130,7 @@ test('a stamp from the far future stops no writer, and spreads to no other key',
   expect(added[1]!.stamp).toBeLessThan((world.nowMs + 1) * 1_024);
 });
 
-test('a peer takes nothing from a key that may not write, and nothing beyond its quota', () => {
+test('a peer rejects entries from an unauthorized key or beyond its quota', () => {
   const open = new PeerWorld(2);
   const world = new PeerWorld(2, 0, realCore, { writers: [hex(open.peers[0]!.key)] });
   const [a, b] = world.peers;
@@ -149,7 +150,7 @@ test('a peer takes nothing from a key that may not write, and nothing beyond its
   expect([taken(), a!.at('k').length]).toEqual([undefined, 1]);
 });
 
-test('removals pass the quota, but long ones cannot multiply it', () => {
+test('removals are exempt from the quota, but large ones cannot more than double it', () => {
   const world = new PeerWorld(2);
   const [a, b] = world.peers;
   const keys = Array.from({ length: 16 }, (_, at) => `${at}`);
@@ -169,7 +170,7 @@ test('removals pass the quota, but long ones cannot multiply it', () => {
   expect(bytes()).toBeLessThanOrEqual(2 * b!.bytesMax);
 });
 
-test('a value with too many fields is refused before its titles are made', () => {
+test('a value with too many fields is rejected before its column names are built', () => {
   let reads = 0;
   const cell = {
     get x() {
@@ -197,7 +198,7 @@ test.each<[Partial<EntryBody>, RegExp]>([
 const entriesOf = (...values: readonly (string | null)[]): NamedEntry[] =>
   values.map((value, at) => ({ stamp: at, key: 'k', seen: [], value, author: '', name: `${at}` }));
 
-test('the supplied algebras merge siblings, and pass over what is none of their values', () => {
+test('the built-in algebras merge siblings and skip values of the wrong type', () => {
   const { latest, max, removeWins, siblings, sum, union, guessOf, checkAlgebra } = algebras;
   const deep = `${'['.repeat(200)}${']'.repeat(200)}`;
   const mixed = entriesOf('2', '[2,1]', '{', null, '[1]', '3', deep, '1e999');
@@ -217,7 +218,7 @@ test('the supplied algebras merge siblings, and pass over what is none of their 
 const factsOf = (facts: readonly StatedFact[]): NamedEntry[] =>
   entriesOf(...facts.map((fact) => JSON.stringify(fact)));
 
-test('readings in 1,000 orders come to one sum for each time, beside other rules', () => {
+test('readings in 1,000 orders give one sum per time, alongside other rules', () => {
   const readings = [1, 2, 3, 4, 5, 6].map((S): StatedFact => ['reading', { S, N: 1, T: S % 2 }]);
   const both = [...rules({ average }), ...rules({ ship })];
   const outcomes = new Set<string>();
@@ -231,7 +232,7 @@ test('readings in 1,000 orders come to one sum for each time, beside other rules
   expect([...outcomes]).toEqual(['{"S":12,"N":3,"T":0},{"S":9,"N":3,"T":1},{"to":"a","unit":1}']);
 });
 
-test('the checker tells rules that need an order, and those that never end', () => {
+test('the checker detects rules that depend on order and rules that never end', () => {
   const examples: StatedFact[] = [
     ...[1, 2, 3].map((S): StatedFact => ['reading', { S, N: 1, T: 0 }]),
     ...['a', 'b', 'c'].map((by): StatedFact => ['order', { by }]),
@@ -257,7 +258,7 @@ test('the checker tells rules that need an order, and those that never end', () 
   expect([facts.length, [...errors.keys()]]).toEqual([2, ['ship']]);
 });
 
-test('the channel delivers each message once and in order at 30 % loss, with doubles and delays', () => {
+test('the channel delivers each message once, in order, despite 30% loss, copies and delays', () => {
   const numbers = Array.from({ length: 150 }, (_, at) => at);
   for (let seed = 0; seed < 200; seed++) {
     const { below, percent } = chance(seed, 'channel');
@@ -280,7 +281,7 @@ test('the channel delivers each message once and in order at 30 % loss, with dou
   }
 });
 
-test('records are stored as they were', () => {
+test('the storage encoding of records is unchanged', () => {
   const world = new PeerWorld(2);
   for (const peer of world.peers) {
     world.write(
@@ -375,13 +376,13 @@ async function makeVectors() {
   return JSON.parse(JSON.stringify(all, (_, one) => (one instanceof Uint8Array ? hex(one) : one)));
 }
 
-test('the vectors', async () => {
+test('the vectors match this implementation', async () => {
   const file = new URL('../../spec/vectors/replication.json', import.meta.url);
   const made = await makeVectors();
   if (process.env.UPDATE_VECTORS === '1') writeFileSync(file, `${JSON.stringify(made, null, 2)}\n`);
   expect(JSON.parse(readFileSync(file, 'utf8'))).toEqual(made);
   expect(made.P20.table).toBe('"at[0]"\t"room"\t"value"\n"1.5"\t"a ""b"""\t""\n""\t""\t"7"\n');
-  // One name once more, by the words of K1 and P2.
+  // Recompute one name directly from K1 and P2.
   const [{ stamp, key, value, name }] = made.P2.entries;
   const long = (number: number): Uint8Array => unhex(number.toString(16).padStart(16, '0'))!;
   const digest = createHash('sha256').update('anwansi/1/entry\0');

@@ -1,6 +1,6 @@
-// Goal: the accept table is exact, equal to known ones, and safe against every behaviour.
-// Method: a second, slower table made of conditional probabilities; every arrangement of bad seats
-// for n <= 8, and every behaviour of theirs; each bound has a weaker twin that breaks it.
+// Goal: the accept table is exact, matches known tables, and is safe against every behavior.
+// Method: compare with a second, slower table built from conditional probabilities. Enumerate every
+// arrangement and behavior of bad seats for n <= 8. Each bound has a weaker variant that must break it.
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -24,7 +24,7 @@ function captured(seats: number, bad: number, drawn: number): Ratio {
   return chance;
 }
 
-/** The table by another way: chances of walks, one conditional draw after the other. */
+/** Computes the table independently from the probabilities of walks, one conditional draw at a time. */
 function slowTable(seats: number, bad: number, loss: Ratio, rows: number): number[] {
   const table: number[] = [];
   let above = new Map<number, Ratio>();
@@ -75,7 +75,7 @@ function tableRisk(question: TableQuestion): Ratio {
 }
 
 describe('the accept table', () => {
-  test('is the same when it is made of conditional probabilities', () => {
+  test('matches the table built from conditional probabilities', () => {
     const sizes = fc.integer({ min: 1, max: 24 }).chain((seats) =>
       fc.record({
         seats: fc.constant(seats),
@@ -108,7 +108,7 @@ describe('the accept table', () => {
     [85, 256, '19 21 24 26 28 30 31 32 34 35', '4.7e-10'],
     [338, 1024, '20 22 25 28 30 32 34 35 37 38', '5.0e-10'],
   ])(
-    'K = %i of n = %i at 1e-9 is the one that was computed apart',
+    'for K = %i of n = %i at 1e-9 matches the independently computed one',
     (adversarial, seats, rows, risk) => {
       const table = acceptTable({
         seats,
@@ -124,13 +124,13 @@ describe('the accept table', () => {
     },
   );
 
-  test('is that of the worked example in the specification', () => {
+  test('matches the worked example in the specification', () => {
     const page = readFileSync(new URL('../../spec/protocol/sampling.md', import.meta.url), 'utf8');
     const rows = page.split('### A worked example')[1]!.match(/^\| \d.*$/gm)!;
     const table = slowTable(64, 13, power(9), rows.length);
     const paths = (d: number, b: number): bigint =>
       d === 0 || b === 0 ? 1n : paths(d, b - 1) + (b < table[d - 1]! ? paths(d - 1, b) : 0n);
-    /** Chance that the walk has d honest seats when the last of these votes comes. */
+    /** The probability that the walk has d honest seats when the last of these votes arrives. */
     const chance = (d: number, votes: number): Ratio => {
       let all = ratio(paths(d, votes - 1));
       for (let i = 0; i < votes; i++) all = multiply(all, share(Math.max(0, 13 - i), 64 - i));
@@ -148,7 +148,7 @@ describe('the accept table', () => {
     expect(table).toEqual([11, 12, 13, 14, 14]);
   });
 
-  test('is capped at K + 1, and lives on beyond its last row', () => {
+  test('is capped at K + 1 and extends beyond its last row', () => {
     const question = { seats: 64, adversarial: 13, loss: power(9) };
     const rows = acceptTable({ ...question, rows: 4 });
     expect(needed(rows, 3, 13)).toBe(14);
@@ -160,7 +160,7 @@ describe('the accept table', () => {
     expect(() => table.needed(-1)).toThrow('row');
   });
 
-  test('remembers no more than it may, and answers alike when it forgot', () => {
+  test('gives the same rows after being evicted from the cache', () => {
     const first = { seats: 40, adversarial: 8, loss: power(3) };
     const rows = Array.from({ length: 40 }, (_, d) => laneTable(first).needed(d));
     for (let parts = 2; parts < 100; parts++)
@@ -169,7 +169,7 @@ describe('the accept table', () => {
     expect(Array.from({ length: 40 }, (_, d) => again.needed(39 - d)).reverse()).toEqual(rows);
   });
 
-  test('takes equality for enough, where a double would not', () => {
+  test('accepts exact equality, which floating point would misjudge', () => {
     expect(0.1 ** 9 > 1e-9).toBe(true);
     let misjudged = 0;
     for (let seats = 4; seats <= 40; seats++)
@@ -190,7 +190,7 @@ describe('the accept table', () => {
   });
 });
 
-/** Whether a wrong value is acceptable in some prefix; `votes[i]`: seat i of the order tells it. */
+/** Whether a wrong value is acceptable in some prefix. `votes[i]` is whether seat i claims it. */
 function acceptable(votes: readonly boolean[], rows: (d: number) => number): boolean {
   let told = 0;
   return votes.some((vote, place) => {
@@ -224,7 +224,7 @@ describe('theorem 3', () => {
           const risk = chance(rows);
           expect(compare(risk, loss)).toBeLessThanOrEqual(0);
           expect(risk).toEqual(tableRisk({ seats, adversarial: bad, loss }));
-          // Twins: one vote fewer; and silent or dissenting seats that cost nothing.
+          // Controls: one vote fewer, and silent or dissenting seats that cost nothing.
           const lax = chance((d) => Math.max(1, rows(d) - 1));
           const free = chance(() => rows(0));
           if (compare(lax, loss) > 0) twinsBroken += 1;
@@ -234,7 +234,7 @@ describe('theorem 3', () => {
     expect(twinsBroken).toBeGreaterThan(50);
   });
 
-  test('bad seats gain nothing by silence, dissent or patience', () => {
+  test('bad seats gain nothing by withholding their votes', () => {
     for (const [seats, bad] of [
       [6, 2],
       [7, 3],
@@ -262,7 +262,7 @@ describe('theorem 3', () => {
     );
   });
 
-  test('chance agrees with the exact risk for K = 21 of 64', () => {
+  test('a Monte Carlo estimate agrees with the exact risk for K = 21 of 64', () => {
     const question = { seats: 64, adversarial: 21, loss: ratio(1n, 20n) };
     const { needed: rows } = laneTable(question);
     const chance = stream(hash('dev', 'monte carlo'));

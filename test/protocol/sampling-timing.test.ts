@@ -1,7 +1,7 @@
-// Goal: the figures behind theorems 4 to 6: whoever chooses times stays below the printed bound under
-// rules 4, and exceeds it under rules 2.
-// Method: arrangements of the liars are counted in integers over the real tables and sizes of waves;
-// the weights of the draws that leaders can foresee are summed as fractions over the real S9 and S13.
+// Goal: check the figures behind theorems 4 to 6. An adversary who controls timing stays below the
+// printed bound under rules 4, and exceeds it under rules 2.
+// Method: count arrangements of liars exactly, using the real tables and wave sizes. Sum the weights of
+// the draws that leaders can foresee as fractions, using the real S9 and S13.
 import { describe, expect, test } from 'vitest';
 import { laneTable } from '../../protocol/lane/lane.ts';
 import { turnLossExponent } from '../../protocol/ledger/machines/task.ts';
@@ -38,7 +38,7 @@ const tableOf = (plan: DrawPlan, version: number, wave: number) =>
 
 const unit = 2n ** 256n;
 
-/** The chance, in units and rounded down, that one of 2^k tries hits. */
+/** The probability that one of 2^k tries hits, scaled by `unit` and rounded down. */
 function anyHit(hits: bigint, all: bigint, k: number): bigint {
   let miss = unit - (hits * unit) / all;
   for (let at = 0; at < k; at++) miss = (miss * miss + unit - 1n) / unit;
@@ -46,14 +46,15 @@ function anyHit(hits: bigint, all: bigint, k: number): bigint {
 }
 
 /**
- * The chance of liars in one lane of four waves, if they may pass the 8,192 beacons of a later wave
- * until one gives an order that is good enough. Exact where all beacons give one order, else rounded
- * down. The lane is lost to them once the truth is ripe, or a wave has none of them to hold it open.
+ * The probability that liars win one lane of four waves if they may skip through the 8,192 beacons of a
+ * later wave until one gives a good enough order. Exact if all beacons give the same order, and
+ * otherwise rounded down. The liars lose once the true claim has enough votes, or once a wave has no
+ * liar to keep it open.
  */
 function timedChance(plan: DrawPlan, version: number): Ratio {
   const { seats, adversarial } = plan;
   const rest = (bad: number, good: number) => binomial(seats - bad - good, adversarial - bad);
-  // Of the arrangements of the seats that are left, how many are won.
+  // How many arrangements of the remaining seats the liars win.
   const won: (wave: number, bad: number, good: number) => bigint = memo((wave, bad, good) => {
     if (wave === 4) return 0n;
     const table = tableOf(plan, version, wave);
@@ -74,7 +75,7 @@ function timedChance(plan: DrawPlan, version: number): Ratio {
       }
       paths = next;
     }
-    // From the best end of the wave to the worst: more liars are better.
+    // The outcomes of the wave from best to worst. More liars are better.
     const ends = [1, 0].flatMap((ripe) =>
       [...paths.entries()].reverse().flatMap(([more, pair]) => {
         const [b, g, ways] = [bad + more, good + size - more, pair[ripe]!];
@@ -96,7 +97,7 @@ function timedChance(plan: DrawPlan, version: number): Ratio {
   return ratio(won(0, 0, 0), rest(0, 0));
 }
 
-/** The best of all strategies on one order: no honest seat is heard, and the lane walks to its end. */
+/** The best strategy for a single order: silence all honest seats and draw the lane to its end. */
 function bestChance(plan: DrawPlan): Ratio {
   const { seats, adversarial } = plan;
   const { needed } = tableOf(plan, 4, 11);
@@ -117,7 +118,7 @@ describe.each([
   const plan = planFor({ seats, adversarial, lossExponent: 9, skippedViews: 0 });
   const printed = acceptedRisk({ ...plan, skippedViews: [0] }, adversarial);
 
-  test('under rules 4 the best strategy in all lanes together gets a quarter of the printed bound', () => {
+  test('under rules 4 the best strategy over all lanes reaches a quarter of the printed bound', () => {
     const best = bestChance(plan);
     expect(multiply(best, ratio(4n * BigInt(plan.lanesMax)))).toEqual(printed);
     expect(compare(printed, plan.loss)).toBe(-1);
@@ -126,7 +127,7 @@ describe.each([
     expect(compare(timed, best)).toBeLessThanOrEqual(0);
   });
 
-  test('under rules 2 timing gets more than that bound in one lane', () => {
+  test('under rules 2 timing exceeds that bound in a single lane', () => {
     expect(compare(timedChance(plan, 2), printed)).toBe(1);
   });
 });
@@ -151,7 +152,7 @@ describe('the weight of the draws that a job can have', () => {
         const points = views.map((at, height) => ({ view: at, height }));
         const [parent, ordering, next] = points.slice(-3);
         if (isSigned && ordering!.view <= 0) return zero;
-        // The author signs in view 1. Lapses before the chain, or before view 1, count for nothing.
+        // The author signs in view 1. Skipped views before the chain or before view 1 do not count.
         const after = views.filter((at) => at > Math.max(0, first - 1)).length;
         const before = Math.max(0, first - 1);
         const anchor = isSigned ? { view: 0, height: next!.height - after - before } : parent!;
@@ -163,10 +164,10 @@ describe('the weight of the draws that a job can have', () => {
   }
 
   const third = ratio(1n, 3n);
-  // Longer chains number 2^(m - 2) for each span m, and half of them have s >= 1.
+  // There are 2^(m - 2) longer chains for each span m, and half of them have s >= 1.
   const longer = multiply(ratio(2n ** BigInt(spanMax + 1), 3n ** BigInt(spanMax)), ratio(7n, 192n));
 
-  test('is at most 13/216 a view for chains of faulty leaders, and below 0.323 for all others', () => {
+  test('is at most 13/216 per view for chains of faulty leaders, and below 0.323 otherwise', () => {
     for (const view of range(2, 12))
       for (const isSigned of [true, false])
         expect(compare(add(foreseen(view, third, isSigned), longer), ratio(13n, 216n))).toBe(-1);
@@ -183,7 +184,7 @@ describe('the weight of the draws that a job can have', () => {
     expect(compare(sum(range(2, 11).map((view) => foreseen(view, one, true))), one)).toBe(1);
   });
 
-  test('falls with the height by powers of ten, from a tenth of the loss on', () => {
+  test('falls with the height by powers of ten, starting at a tenth of the loss', () => {
     const machine = { lossExponent: 0, createdHeight: 0 };
     const exponents = range(0, 48).map((k) => turnLossExponent(machine, 2 ** k - 1));
     expect(exponents[0]).toBe(1);

@@ -1,6 +1,7 @@
-// Goal: bounds, plans, draws and beacons follow the specification to the entry.
-// Method: bounds against counted arrangements; plans against the decided table and, for random
-// questions, against the accept table; draws as laws. The table itself: sampling-theorem.test.ts.
+// Goal: bounds, plans, draws and beacons follow the specification exactly.
+// Method: compare bounds with counted arrangements. Compare plans with the specified table and, for
+// random inputs, with the accept table. Test draws as laws. For the table itself, see
+// sampling-theorem.test.ts.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -64,7 +65,7 @@ function arrangements(seats: number, bad: number): boolean[][] {
 }
 
 describe('bounds', () => {
-  test('are the counted chances of arrangements', () => {
+  test('equal the probabilities found by counting arrangements', () => {
     for (const [seats, bad] of [
       [5, 2],
       [8, 3],
@@ -87,7 +88,7 @@ describe('bounds', () => {
     }
   });
 
-  test('grow with dissent, fall with votes; exactly d others alone would fall with dissent', () => {
+  test('grow with dissent and fall with votes, unlike the chance of exactly d others', () => {
     const at = (votes: number, others: number) => ({ seats: 16, adversarial: 4, votes, others });
     for (let votes = 1; votes <= 4; votes++)
       for (let others = 0; others < 8; others++) {
@@ -98,7 +99,7 @@ describe('bounds', () => {
     expect(arrivalProbability(at(1, 0))).toEqual(ratio(1n, 4n));
     expect(arrivalProbability(at(1, 1))).toEqual(ratio(1n, 5n));
     expect(laneBound(at(5, 3))).toEqual(zero);
-    // A lane that was opened again has more slots than there are seats.
+    // A reopened lane has more slots than there are seats.
     for (const others of [12, 13, 40]) {
       expect(laneBound(at(4, others))).toEqual(one);
       expect(laneBound(at(5, others))).toEqual(zero);
@@ -107,7 +108,7 @@ describe('bounds', () => {
     expect(() => laneBound(at(0, 0))).toThrow('vote');
   });
 
-  test('of l unanimous votes are theorem 1, and a job pays for its lanes and draws', () => {
+  test("for l unanimous votes match theorem 1, and scale with a job's lanes and draws", () => {
     expect(formatRatio(laneBound({ seats: 256, adversarial: 85, votes: 19, others: 0 }))).toBe(
       '1.8e-10',
     );
@@ -121,7 +122,7 @@ describe('bounds', () => {
 const shares: readonly AdversaryDenominator[] = [20, 10, 5, 0];
 
 describe('the plan', () => {
-  test('with spare seats accepts while so many of them are silent, and needs no more without', () => {
+  test('with spare seats still accepts when that many seats are silent', () => {
     for (const seats of [4, 7, 16, 31, 64])
       for (const spare of [0, 1, 2]) {
         const asked = { seats, adversarial: adversarialSeats(seats, 0), lossExponent: 3 };
@@ -147,14 +148,14 @@ describe('the plan', () => {
     [256, '13; 8; 32', '26; 11; 23', '52; 15; 17', '85; 22; 11'],
     [1024, '52; 10; 102', '103; 12; 85', '205; 17; 60', '341; 24; 42'],
     [4096, '205; 10; 409', '410; 13; 315', '820; 18; 227', '1365; 26; 157'],
-  ])('of %i seats at 1e-9 is the decided one', (seats, ...entries) => {
+  ])('for %i seats at 1e-9 matches the specified values', (seats, ...entries) => {
     for (const [index, adversary] of shares.entries()) {
       const plan = drawPlan({ seats, adversary, lossExponent: 9, skippedViews: 0 });
       expect(`${plan.adversarial}; ${plan.perLane}; ${plan.lanesMax}`).toBe(entries[index]);
     }
   });
 
-  test('is the least l with l >= min(L(0), K + 1), by the table itself', () => {
+  test('is the smallest l with l >= min(L(0), K + 1) according to the table', () => {
     const question = fc.record({
       seats: fc.integer({ min: 4, max: 120 }),
       adversary: fc.constantFrom(...shares),
@@ -195,13 +196,13 @@ describe('the plan', () => {
     expect(plan.certain).toBe(false);
   });
 
-  test('prints the bound of what was assumed beside that of all that consensus bears', () => {
+  test('gives bounds for both the assumed adversary and the most that consensus tolerates', () => {
     const plan = drawPlan({ seats: 256, adversary: 10, lossExponent: 9, skippedViews: 0 });
     expect(plan.bound).toEqual(multiply(captured(256, 26, 11), whole(23 * 4)));
     expect(plan.boundAtFaulty).toEqual(multiply(captured(256, 85, 11), whole(23 * 4)));
   });
 
-  test('names a share that does not fit', () => {
+  test('rejects an adversary share that is too large, with an error that names it', () => {
     for (const [seats, adversary, adversarial, most] of [
       [6, 5, 2, 1],
       [3, 20, 1, 0],
@@ -225,11 +226,11 @@ describe('the plan', () => {
     }
     expect(defaultAdversary(16)).toBe(5);
     expect(adversarialSeats(3, 0)).toBe(0);
-    // Two of six are more than consensus bears.
+    // Two of six are more than consensus tolerates.
     expect([4, 6, 7, 16].map((seats) => tolerableSeats(seats, 5))).toEqual([1, 1, 2, 4]);
   });
 
-  test('counts the draws that could have been', () => {
+  test('counts the draws that an adversary could have chosen from', () => {
     expect(drawBudget([0])).toBe(4n);
     expect(drawBudget([3])).toBe(2n * 16n * 5n);
     expect(drawBudget([0, 0])).toBe(16n);
@@ -240,18 +241,18 @@ describe('the plan', () => {
     const since = (anchor: number) => ({ next: at(9, 12), anchor: at(anchor, anchor + 3) });
     expect(skippedViews({ ...since(3), parent: at(7, 10) })).toBe(0);
     expect(skippedViews({ ...since(3), parent: at(7, 7) })).toBe(3);
-    // Lapses since the anchor count also where the last views brought a block each.
+    // Skipped views since the anchor count even if each of the last views produced a block.
     expect(skippedViews({ next: at(9, 14), parent: at(7, 12), anchor: at(6, 6) })).toBe(5);
     expect(skippedViews({ next: at(39, 40), parent: at(37, 38), anchor: at(2, 3) })).toBe(27);
     const wave = { next: at(20, 40), commitClose: at(18, 38) };
     expect(skippedWaveViews({ ...wave, parent: at(18, 38) })).toBe(0);
     expect(skippedWaveViews({ ...wave, parent: at(18, 33) })).toBe(5);
-    // A leader who closes the wave in time does not wash away what lapsed before.
+    // A leader who closes the wave on time does not erase the views skipped before.
     expect(skippedWaveViews({ ...wave, parent: at(18, 38), commitClose: at(10, 20) })).toBe(10);
   });
 
   test('a lane never accepts on fewer votes than its plan has seats', () => {
-    // n = 11, K = 3, loss 1e-1: a table of its own would accept three liars of a lane of four.
+    // n = 11, K = 3, loss 1e-1: the table alone would accept three liars in a lane of four.
     const asked = { seats: 11, adversary: 0, lossExponent: 1, skippedViews: 0 } as const;
     const { adversarial, perLane, lanesMax, loss, certain } = drawPlan(asked);
     expect([adversarial, perLane, certain]).toEqual([3, 4, true]);
@@ -268,7 +269,7 @@ describe('the plan', () => {
       }
   });
 
-  test('the risk of a table is all its rows, and stays within its loss', () => {
+  test('the risk of a table covers all its rows and stays within its loss', () => {
     for (const [seats, adversarial, exponent] of [
       [20, 6, 2],
       [31, 10, 2],
@@ -286,7 +287,7 @@ describe('the plan', () => {
     expect(tableRisk(laneTable({ seats: 1_024, adversarial: 9, loss: power(2) }), 9)).toBeNull();
   });
 
-  test('grows stricter with each wave and each skipped view; a wave draws what is missing', () => {
+  test('gets stricter with each wave and skipped view, and a wave draws the missing seats', () => {
     const lane = { seats: 256, adversarial: 52, loss: power(9), lanesMax: 17, perLane: 15 };
     const rows = (views: readonly number[]): number[] => {
       const table = waveTable({ ...lane, skippedViews: views });
@@ -319,7 +320,7 @@ const digest = (name: string): Uint8Array => hash('dev', name);
 describe('the draw', () => {
   const question = { network: digest('n'), height: 7, wave: 0, beacon: digest('r'), seats: 64 };
 
-  test('is a permutation that every part of the question moves', () => {
+  test('is a permutation that depends on every input', () => {
     const order = drawSeats(question);
     expect([...order].sort((a, b) => a - b)).toEqual(Array.from({ length: 64 }, (_, i) => i));
     expect(drawSeats({ ...question })).toEqual(order);
@@ -330,11 +331,11 @@ describe('the draw', () => {
       { ...question, beacon: digest('s') },
     ])
       expect(drawSeats(other)).not.toEqual(order);
-    // Ranks do not depend on how many there are: a smaller set keeps its order.
+    // Ranks do not depend on the number of seats, so a smaller set keeps its order.
     expect(drawSeats({ ...question, seats: 10 })).toEqual(order.filter((seat) => seat < 10));
   });
 
-  test('puts each seat at each place equally often', () => {
+  test('puts each seat at each position equally often', () => {
     const counts = Array.from({ length: 8 }, () => new Array<number>(8).fill(0));
     for (let height = 0; height < 1_600; height++)
       for (const [place, seat] of drawSeats({ ...question, height, seats: 8 }).entries())
@@ -343,7 +344,7 @@ describe('the draw', () => {
     for (const count of counts.flat()) expect(Math.abs(count - 200)).toBeLessThan(66);
   });
 
-  test('is cut into lanes that share no seat, around the ring of cuts', () => {
+  test('is cut into disjoint lanes, whose cuts wrap around', () => {
     const order = drawSeats(question);
     const cuts = Array.from({ length: 5 }, (_, cut) => cutLane(order, 12, cut));
     expect(cuts.flat()).toEqual(order.slice(0, 60));
@@ -352,7 +353,7 @@ describe('the draw', () => {
     expect(lanes).toEqual([3, 4, 0, 1]);
   });
 
-  test('has an id that every part of the drawing moves', () => {
+  test('has an id that depends on every input', () => {
     const [network, blockHash, beacon] = [digest('n'), digest('b'), digest('r')];
     const drawing = { network, height: 3, blockHash, wave: 0, beacon };
     const ids = [

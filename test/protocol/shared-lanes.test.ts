@@ -1,6 +1,6 @@
-// Goal: under rules 4 turns share a lane and stay independent of each other; an inbox has room for
-// everybody; a machine can be deleted, and a failure says whom to blame.
-// Method: scenes on a bare ledger of real blocks, each of which also counts all tokens.
+// Goal: under rules 4, turns share a lane and stay independent of each other. An inbox has room for
+// every sender, a machine can be deleted, and a failure identifies who is responsible.
+// Method: run scenarios on a bare ledger of real blocks, and count all tokens in each.
 import { expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
 import { waitingAt } from '../../protocol/ledger/machines/inbox.ts';
@@ -56,7 +56,7 @@ test.each([
   expect(sent.map((one) => world.fate(one))).toEqual([1, 2, 3, 4, 5]);
 });
 
-test('new machines, upgrades and those that opt out run singly', () => {
+test('new machines, upgrades and machines that opt out run in their own lanes', () => {
   const world = four();
   const [alone, upgraded, ...others] = proven(world, 4);
   expect(world.call(alone!.admin, 'alone', { alone: 1 })).toBe('MESSAGE_INVALID');
@@ -74,7 +74,7 @@ test('new machines, upgrades and those that opt out run singly', () => {
   world.settle();
 });
 
-test('only turns with the same K and l share, and the lane has the least of their losses', () => {
+test('only turns with the same K and l share a lane, which uses their smallest loss', () => {
   const world = four(16);
   const [lax, strict] = [3, 12].map(
     (lossExponent) => proven(world, 1, logging, { lossExponent })[0]!,
@@ -96,7 +96,7 @@ test('a lane has at most eight programs', () => {
   ).toEqual([8, 2]);
 });
 
-test('a trap is the outcome of its turn alone', () => {
+test('a trap fails only its own turn', () => {
   const world = four();
   const [bad] = proven(world, 1, (input) => (input.method === 'go' ? 'trap' : echo(input)));
   const [before, after] = proven(world, 2);
@@ -113,7 +113,7 @@ test.each<readonly [string, number, Step, bigint]>([
     1n,
   ],
   ['fuel', 5, echo, 2n ** 27n - 1n],
-])('turns beyond the %s of a lane return to the head of the queue', (_, done, step, fuel) => {
+])("turns over a lane's limit on %s return to the head of the queue", (_, done, step, fuel) => {
   const world = four();
   const machines = proven(world, 7, step);
   world.stepFuel = fuel;
@@ -130,7 +130,7 @@ test.each<readonly [string, number, Step, bigint]>([
   expect(sent.map((one) => world.fate(one))).toEqual([1, 2, 3, 4, 5, 6, 7]);
 });
 
-test('the turns of a lane without a result run again singly, and pay once', () => {
+test('turns of a lane without a result are rerun separately and pay once', () => {
   const world = four();
   const { sent } = sendAll(world, proven(world, 3));
   const [id] = world.store.cursor.ordered();
@@ -156,7 +156,7 @@ test('a contradiction suspends all machines of the lane', () => {
   expect(sent.map((one) => world.fate(one))).toEqual(['MACHINE_SUSPENDED', 'MACHINE_SUSPENDED']);
 });
 
-test('a result that is heavier than honest seats make it is none', () => {
+test('a result that is heavier than an honest seat would produce fails the turn', () => {
   const world = four();
   const [{ owner }] = proven(world, 1) as [ReturnType<MachineWorld['create']>];
   const writes = times(64, (at) => ({ key: `${at}`, value: null }));
@@ -186,7 +186,7 @@ test.each([
   },
 );
 
-test('a flood leaves places in an inbox to others, who are served first', () => {
+test('a flood leaves inbox space for other senders, who are served first', () => {
   const world = four();
   const { owner, admin } = world.create(echo);
   world.call(admin, 'publish', { methods: ['add'] });
@@ -206,7 +206,7 @@ test('a flood leaves places in an inbox to others, who are served first', () => 
   expect(world.fate(flood[767]!)).toBe(1);
 });
 
-test('delete fails the inbox, and returns deposits and capabilities without copies', () => {
+test('delete fails the inbox, and returns deposits and non-copyable capabilities', () => {
   const world = four();
   const { owner, admin } = world.create(({ value, method }) => ({
     ...idle,
@@ -244,7 +244,7 @@ test('delete fails the inbox, and returns deposits and capabilities without copi
   expect(old.call(old.create(echo).admin, 'delete')).toBe('MESSAGE_INVALID');
 });
 
-test('a failure names the program, and through whom the message came', () => {
+test('a failure names the program and the links that the message came through', () => {
   const world = four();
   const program = world.program(logging);
   const { owner } = world.create(logging, { program });

@@ -1,7 +1,7 @@
-// Goal: what the functions of the specification give for some inputs is pinned in files that any
-// implementation can be checked with.
-// Method: the values are made again here and compared. `UPDATE_VECTORS=1` writes the files, as a
-// decision.
+// Goal: the results of the specification's functions are pinned for sample inputs, in files that can
+// check any implementation.
+// Method: recompute the values and compare them. `UPDATE_VECTORS=1` rewrites the files, which must be a
+// deliberate decision.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
@@ -20,13 +20,13 @@ beforeAll(() => {
 });
 
 test.each(['types', 'crypto', 'merkle', 'sampling', 'algebra', 'receipt', 'table', 'machine'])(
-  '%s',
+  'the %s vectors match this implementation',
   (name) => {
     expect(JSON.parse(readFileSync(fileOf(name), 'utf8'))).toEqual(found[name]);
   },
 );
 
-test('the worked example of the accept rule', () => {
+test('the vectors match the worked example of the accept rule', () => {
   const { acceptTable } = found.sampling as Record<
     string,
     { readonly cases: readonly { readonly gives: { readonly needed: readonly number[] } }[] }

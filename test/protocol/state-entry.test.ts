@@ -1,5 +1,6 @@
-// Goal: keys of the state have one text each, and what they hold is said as the ledger means it.
-// Method: random bytes to text and back; every entry of a real ledger, and values that are none.
+// Goal: each state key has one string form, and its value is decoded as the ledger means it.
+// Method: round-trip random bytes through strings. Decode every entry of a real ledger, and invalid
+// values.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { concatBytes, hex, unhex, utf8 } from '../../protocol/brand.ts';
@@ -17,7 +18,7 @@ import { fakeWorld, smallProgram } from '../support/ledger-world.ts';
 const id = hash('dev', 'a job');
 const shown = hex(id);
 
-/** The only key that a text can be of. */
+/** The only key that can be formatted as this string. */
 function bytesOf(text: string): Uint8Array {
   const [, named, owner = '', name] =
     /^(entry\/(?=\w{64}\/)|behind(?=\/))(\w{64})?\/(.+)$/.exec(text) ?? [];
@@ -36,7 +37,7 @@ function bytesOf(text: string): Uint8Array {
   return concatBytes(front, ...numbers);
 }
 
-describe('keys as text', () => {
+describe('keys as strings', () => {
   test.each<[Uint8Array, string]>([
     [stateKeys.job(id), `job/${shown}`],
     [stateKeys.lane(id, 3), `lane/${shown}/3`],
@@ -48,19 +49,19 @@ describe('keys as text', () => {
     [stateKeys.expiry(1_700_000_000, 2), 'expiry/1700000000/2'],
     [stateKeys.ordered(), 'ordered'],
     [stateKeys.open(), 'open'],
-  ])('%#: as `state get` takes them', (key, text) => {
+  ])('%#: are formatted as `state get` accepts them', (key, text) => {
     expect(formatStateKey(key)).toBe(text);
   });
 
   test.each(['', 'job', 'job/short', 'job/', 'opens', `Job/${shown.slice(0, 32)}`])(
-    'of "%s", which the ledger never writes to, in hexadecimal',
+    'are hexadecimal for "%s", which the ledger never writes',
     (other) => {
       expect(formatStateKey(utf8(other))).toBe(hex(utf8(other)));
       expect(readStateKey(utf8(other))).toBeNull();
     },
   );
 
-  test('any bytes have one text', () => {
+  test('round-trip for any bytes', () => {
     const front = fc.constantFrom('', ...stateKeyKinds.flatMap((kind) => [kind, `${kind}/`]));
     const tails = fc.oneof(
       fc.uint8Array({ maxLength: 50 }),
@@ -76,7 +77,7 @@ describe('keys as text', () => {
   });
 });
 
-describe('what is held', () => {
+describe('a decoded entry', () => {
   const world = fakeWorld(4, 1, { version: 1 });
   world.block();
   const jobs = [world.job(smallProgram), world.job(smallProgram)];
@@ -88,7 +89,7 @@ describe('what is held', () => {
   const cursor = new StateCursor(map);
   const submitter = world.keys.account(0).publicKey;
 
-  test('is said of every entry of a ledger that somebody may ask for', () => {
+  test('exists for every ledger entry that a user may request', () => {
     const said = new Map<string, number>();
     for (const { key } of mapEntries(map)) {
       const { kind } = readStateKey(key)!;
@@ -102,7 +103,7 @@ describe('what is held', () => {
     expect(said.get('recent')).toBeGreaterThan(5);
   });
 
-  test('is what the ledger means', () => {
+  test("matches the ledger's own view", () => {
     expect(read(stateKeys.account(submitter))).toEqual({
       kind: 'account',
       tokens: cursor.tokens(submitter),
@@ -126,7 +127,7 @@ describe('what is held', () => {
     expect(read(stateKeys.nonce(submitter, 1n))).toEqual({ kind: 'nonce', used: true });
   });
 
-  test('of the recent blocks, is one of the last two heights at its place', () => {
+  test('for a recent block must have one of the last two heights of its slot', () => {
     const value = (height: number): Uint8Array => mapGet(map, stateKeys.recent(height))!;
     const at = (place: number, height: number): number | undefined => {
       const entry = readStateEntry(stateKeys.recent(place), value(3), height);
@@ -136,14 +137,14 @@ describe('what is held', () => {
     expect([at(3, 2), at(4, 9), at(3, 3 + 3 * 8_192)]).toEqual([undefined, undefined, undefined]);
   });
 
-  test('is nothing, or no tokens, where there is nothing', () => {
+  test('for an absent key is null, zero tokens or an unused nonce', () => {
     expect(read(stateKeys.account(id))).toEqual({ kind: 'account', tokens: 0n });
     expect(read(stateKeys.nonce(id, 1n))).toEqual({ kind: 'nonce', used: false });
     for (const key of [stateKeys.job(id), stateKeys.lane(id, 0), stateKeys.seat(4), utf8('x')])
       expect(read(key)).toBeNull();
   });
 
-  test('is not said of values that no ledger writes', () => {
+  test('is null for values that no ledger writes', () => {
     const keys = [
       ...[stateKeys.job(id), stateKeys.lane(id, 0), stateKeys.account(id), stateKeys.seat(0)],
       ...[stateKeys.recent(0), stateKeys.nonce(id, 1n), stateKeys.open(), stateKeys.ordered()],

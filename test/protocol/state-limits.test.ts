@@ -1,6 +1,6 @@
-// Goal: whatever the rules can write to the state can be written, and read again after a restart.
-// Method: for each kind of key the largest value is written through the accessors of the ledger, and read
-// from a copy of its bytes. A kind of key without such a value, or a key of no kind, fails the test.
+// Goal: every value that the rules can put in the state can be written, and read back after a restart.
+// Method: for each kind of key, write the largest value through the ledger's accessors and read it from
+// a copy of its bytes. The test fails if a kind has no such value, or if a key has no kind.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
@@ -93,7 +93,7 @@ const logged = { kind: 'publish', seat: seats - 1, wave, height, message: id } a
 const lane = { outcome: 'accepted', accepted: laneSlotCountMax, closed: height } as const;
 const ref = { job: id, lane: seats - 1 };
 const ids = times(limit.openJobCountMax, id);
-/** More items than a codec reads unless it says otherwise. No rule bounds these lists. */
+/** More items than a codec reads by default. No rule bounds these lists. */
 const refs = times(2 ** 15, ref);
 
 const closed = {
@@ -145,7 +145,7 @@ const message = {
   budget: tokens,
   reply: capability,
 };
-/** An update has at most the bytes of a transaction; a batch of the ledger has one message. */
+/** An update is at most as large as a transaction. A batch from the ledger has one message. */
 const part = { ...message, value: { text: '', capabilities: [] } };
 const parts = times(
   Math.floor(limit.ledgerValueBytesMax / messageCodec.encode(part).length) + 1,
@@ -167,7 +167,7 @@ const { job } = hiddenWorld(4).job(smallProgram, {
     fee: tokens,
   },
 });
-/** The batches of a lane are bounded by their weight. One turn has most, all others their share. */
+/** A lane's batches are bounded by weight. One turn has the maximum, and the others their share. */
 const share = Math.ceil(resultWeightMax / batchWeight / laneTurnCountMax);
 const turn = { machine: id, program: cid, batches: times(share, serial), tokens, hints };
 
@@ -300,7 +300,7 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
     (c, one) => c.setDrawn(one),
     refs,
   ),
-  // A list of older rules becomes one page.
+  // A list from older rules becomes one page.
   'due-page': at(({ cursor }) => cursor.duePage(0, 0), refs),
   'due-pages': at(({ cursor }) => cursor.duePages(0), 2 ** 32),
   epoch: by(
@@ -465,7 +465,7 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
 function writeAndRead([place, written]: Largest): readonly (StateKeyKind | undefined)[] {
   const cursor = new StateCursor(emptyMap);
   place(machineStore(cursor)).set(written as never);
-  // Copies, because what was written is remembered by the identity of its bytes.
+  // Copy the bytes, because written values are cached by the identity of their bytes.
   const entries = [...mapEntries(cursor.finish())].map((one) => ({
     key: one.key,
     value: one.value.slice(),
@@ -480,13 +480,13 @@ test.each(stateKeyKinds)('the largest values under %s are read back', (kind) => 
   for (const one of largest[kind]) expect(writeAndRead(one)).toContain(kind);
 });
 
-test('a record with a lane for each of the most seats has room only for ordinary numbers', () => {
+test('a record with one lane for each possible seat does not fit with maximal numbers', () => {
   const [place] = largest.job[0]!;
   const lanes = times(seats, closed);
   expect(() => writeAndRead([place, { ...oldRecord, lanes }])).toThrow(CodecError);
 });
 
-test('each key that the ledger names is of a known kind', () => {
+test('every key that the ledger uses has a known kind', () => {
   const folder = new URL('../../protocol/ledger/', import.meta.url);
   const named = readdirSync(folder, { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.ts'))

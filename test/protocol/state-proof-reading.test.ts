@@ -1,5 +1,5 @@
-// Goal: a state proof is read only as it was written, and issued only of what fits together.
-// Method: one proof and what is nearly it; a store that lacks this or that.
+// Goal: a state proof is parsed only in its exact encoding, and issued only from consistent pieces.
+// Method: use one proof and near misses of it, and a store with pieces missing.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { AssertionError } from '../../protocol/assert.ts';
@@ -46,7 +46,7 @@ describe('bytes', () => {
     return `${verdict} ${code}`;
   };
 
-  test('that do not begin like a state proof are none', () => {
+  test('without the state proof prefix are not a state proof', () => {
     const none = [new Uint8Array(), utf8('a text'), honest.subarray(0, front), honest.subarray(1)];
     for (const given of none) {
       expect(told(given)).toBe('cannot-tell STATE_PROOF_NOT_A_PROOF');
@@ -59,14 +59,14 @@ describe('bytes', () => {
     expect(codeOf(() => parseReceipt(honest))).toBe('RECEIPT_NOT_A_RECEIPT');
   });
 
-  test('of another version cannot be told', () => {
+  test('of another version give cannot-tell', () => {
     for (const given of [version(0), version(5), version(23), version(24, 99), version(25, 1, 0)]) {
       expect(told(given)).toBe('cannot-tell STATE_PROOF_VERSION');
       expect(proofKindOf(given)).toBe('state-proof');
     }
   });
 
-  test('that are not the one encoding are refuted', () => {
+  test('that are not the canonical encoding are refuted', () => {
     const others = [
       version(24, 1),
       honest.subarray(0, -1),
@@ -77,7 +77,7 @@ describe('bytes', () => {
     for (const given of others) expect(told(given)).toBe('refuted STATE_PROOF_MALFORMED');
   });
 
-  test('whatever they are give an audit that verifies nothing', () => {
+  test('that are truncated and padded with noise are never verified', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat(honest.length), (noise, at) => {
         const spliced = Uint8Array.from([...honest.subarray(0, at), ...noise]);
@@ -89,7 +89,7 @@ describe('bytes', () => {
 });
 
 describe('issuing', () => {
-  test('is refused without a certificate, for a long key, and without the history', () => {
+  test('fails without a certificate, for a long key, and without the history', () => {
     // Rules with machines allow longer keys.
     const whole = piecesOf(emptyWorld(4, 6, 1, 2), account);
     const codes = (change: Partial<typeof whole> | { certificate: null }): string =>
@@ -102,7 +102,7 @@ describe('issuing', () => {
     expect(codes({ history })).toBe('STATE_PROOF_PIECE_MISSING');
   });
 
-  test('of what does not fit together is a bug, and stops', () => {
+  test('from inconsistent pieces fails an assertion', () => {
     const whole = piecesOf(world, account);
     const before = world.chains[5]!;
     const { certificate } = whole;

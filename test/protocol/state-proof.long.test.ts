@@ -1,6 +1,6 @@
-// Goal: no bit of a state proof is free.
-// Method: every single-bit flip of proofs of presence, of absence in an empty place and of absence
-// beside a stranger; the quick tests take a sample of them.
+// Goal: changing any bit of a state proof invalidates it.
+// Method: flip every single bit of proofs of presence, of absence in an empty subtree, and of absence
+// next to another key. The quick tests check only a sample.
 import { expect, test } from 'vitest';
 import { utf8 } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -11,7 +11,7 @@ import { auditOf, emptyWorld, proofOf } from '../support/state-proof-scene.ts';
 
 const world = emptyWorld(4, 6);
 
-/** The proof of the first absent key that ends as asked. */
+/** The proof of the first absent key whose path ends at another leaf, or at none, as requested. */
 function absent(besideStranger: boolean): StateProof {
   for (let turn = 0; ; turn++) {
     const proof = proofOf(world, stateKeys.account(hash('dev', 'nobody', turn)));
@@ -24,7 +24,7 @@ test.each<[string, StateProof]>([
   ['a short key that is not there', proofOf(world, utf8('x'))],
   ['a key in an empty place', absent(false)],
   ['a key beside a stranger', absent(true)],
-])('every bit of the proof of %s', (_, proof) => {
+])('no bit flip is verified in the proof of %s', (_, proof) => {
   const bytes = stateProofCodec.encode(proof);
   expect(auditOf(world, bytes).verdict).toBe('verified');
   const flipped = bytes.slice();

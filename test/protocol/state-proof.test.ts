@@ -1,7 +1,7 @@
-// Goal: whoever keeps a state proof can check offline what a final state held under a key, and
-// nothing else passes for it.
-// Method: random maps under signed headers; one lie at a time around honest proofs; every place of
-// a proof damaged in turn, and a sample of its bits (all of them in state-proof.long.test.ts).
+// Goal: anyone who has a state proof can check offline what a final state held under a key, and nothing
+// else passes as such a proof.
+// Method: use random maps under signed headers, and add one lie at a time to honest proofs. Corrupt
+// each field of a proof in turn, and a sample of its bits (all of them in state-proof.long.test.ts).
 
 import * as dagCbor from '@ipld/dag-cbor';
 import fc from 'fast-check';
@@ -47,7 +47,7 @@ const entries = fc.uniqueArray(fc.record({ key: bytes(stateKeyBytesMax), value: 
 });
 
 describe('a proof of a random map', () => {
-  test('of each key is verified, and says what the map holds, or that it holds nothing', () => {
+  test('is verified for each key, and shows its value or its absence', () => {
     fc.assert(
       fc.property(entries, fc.array(bytes(stateKeyBytesMax), { maxLength: 4 }), (held, asked) => {
         const map = mapUpdate(emptyMap, held);
@@ -66,7 +66,7 @@ describe('a proof of a random map', () => {
     );
   });
 
-  test('says nothing else: another value, absence, presence, another key, another map', () => {
+  test('is refuted for another value, false absence or presence, another key or another map', () => {
     fc.assert(
       fc.property(entries, bytes(stateKeyBytesMax), bytes(80), (held, key, value) => {
         const map = mapUpdate(emptyMap, held);
@@ -95,13 +95,13 @@ describe('a proof of a random map', () => {
     );
   });
 
-  test('is the same from any node, and comes back from its bytes', () => {
+  test('is the same from any node, and round-trips', () => {
     const proof = proofOf(world, account);
     expect(proofOf(world, account)).toEqual(proof);
     expect(parseStateProof(stateProofCodec.encode(proof))).toEqual(proof);
   });
 
-  test('can be had of every height but 0, and of any network', () => {
+  test('is available for every height except 0, in any network', () => {
     const hidden = hiddenWorld(4);
     hidden.run([hidden.job(smallProgram)]);
     for (const made of [emptyWorld(4, 9, 3), emptyWorld(7, 2), emptyWorld(13, 1), hidden])
@@ -132,7 +132,7 @@ describe('trust', () => {
       { ...checkpoint, seats: other.genesis.seats },
       'AUDIT_TRUST_CONTRADICTION',
     ],
-  ])('%s: cannot tell, though a lie is refuted all the same', (_, trust, code) => {
+  ])('%s: cannot tell, but a lie is still refuted', (_, trust, code) => {
     const proof = proofOf(world, account);
     const audit = auditOf(world, proof, trust);
     expect(audit).toMatchObject({ verdict: 'cannot-tell', code, proved: null, proof });
@@ -141,7 +141,7 @@ describe('trust', () => {
     expect(lie).toMatchObject({ verdict: 'refuted', code: 'AUDIT_STATE' });
   });
 
-  test('has a policy that does not matter here', () => {
+  test('has a policy that does not apply to state proofs', () => {
     const policy = { tiers: [], loss: '0', adversary: 'max' } as const;
     expect(auditOf(world, proofOf(world, account), { ...checkpoint, policy }).verdict).toBe(
       'verified',
@@ -158,7 +158,7 @@ describe('trust', () => {
       verdict: 'cannot-tell',
       code: 'AUDIT_NETWORK_VERSION',
     });
-    // By other rules even this may be right.
+    // Under other rules, even this could be valid.
     const strange = { ...proofOf(later, account), votes: [] };
     expect(auditOf(later, strange).verdict).toBe('cannot-tell');
     const unread = { ...proofOf(world, account), genesis: utf8('genesis') };
@@ -284,10 +284,10 @@ describe('a forged proof', () => {
       expect([status, none]).toEqual(['skipped', 'AUDIT_NOT_REACHED']);
   });
 
-  test('of another network, whole, is none of ours: cannot tell', () => {
+  test('that comes entirely from another network: cannot tell', () => {
     const audit = auditOf(elsewhere, other, checkpointOf(world.genesis, devPolicy));
     expect(audit).toMatchObject({ verdict: 'cannot-tell', code: 'AUDIT_OTHER_NETWORK' });
-    // Nor does our genesis make it one of ours.
+    // Inserting our genesis does not make it a proof of our network.
     const adopted = { ...other, genesis: genesisCodec.encode(world.genesis) };
     expect(auditOf(world, adopted)).toMatchObject({
       verdict: 'refuted',
@@ -295,7 +295,7 @@ describe('a forged proof', () => {
     });
   });
 
-  test('damaged in any one place is never verified', () => {
+  test('with any one field corrupted is never verified', () => {
     for (const proof of [honest, absent]) {
       const tree = dagCbor.decode<Wire>(stateProofCodec.encode(proof));
       let count = 0;
@@ -308,7 +308,7 @@ describe('a forged proof', () => {
     }
   });
 
-  test('with a bit turned is never verified (a sample)', () => {
+  test('with a flipped bit is never verified (a sample)', () => {
     const whole = stateProofCodec.encode(absent);
     const chance = stream(hash('dev', 'bits of a state proof'));
     for (let turn = 0; turn < 800; turn++) {

@@ -1,6 +1,7 @@
-// Goal: a ledger changes its rules with the first block of an epoch and a valid certificate, and by
-// nothing else; who knows only the genesis verifies files from both sides.
-// Method: real ledgers of rules 2 and 3; each refusal differs in one thing from a block that applies.
+// Goal: a ledger changes its rules only in the first block of an epoch, with a valid certificate. A
+// reader who knows only the genesis can verify files from before and after the switch.
+// Method: use real ledgers of rules 2 and 3. Each rejected block differs from a valid one in one
+// respect.
 
 import { describe, expect, test } from 'vitest';
 import { nativeSuite } from '../../node/crypto.ts';
@@ -44,7 +45,7 @@ reachEveryLine('four', linesElsewhere('four', [[1, 6]]));
 
 type Forgery = { items?: readonly BlockItem[]; version?: number | null };
 
-/** What others say of the next block, drafted from `offered`, with other items or another version. */
+/** The verdict on the next block, drafted from `offered`, with its items or version replaced. */
 function verdictOn(
   world: LedgerWorld,
   offered: readonly BlockItem[],
@@ -64,7 +65,7 @@ function verdictOn(
   return applied.ok ? `version ${applied.chain.header.version ?? 'of the genesis'}` : applied.code;
 }
 
-test('five sixths are needed, and never fewer than a quorum', () => {
+test('a switch needs five sixths of the seats, and never fewer than a quorum', () => {
   expect([4, 5, 6, 7, 12, 13, 100].map(readyQuorum)).toEqual([4, 5, 5, 6, 10, 11, 84]);
 });
 
@@ -75,7 +76,7 @@ describe.each([2, 3])('a ledger of rules %i', (version) => {
     return world;
   };
 
-  test('changes with a certificate, for good, and goes on without one', () => {
+  test('switches permanently with a certificate, and continues unchanged without one', () => {
     const world = closed();
     expect(verdictOn(world, [])).toBe('version of the genesis');
     switchRules(world);
@@ -86,7 +87,7 @@ describe.each([2, 3])('a ledger of rules %i', (version) => {
     expect(world.nextRules().features.machines).toBe(true);
   });
 
-  test('refuses every other set of signers', () => {
+  test('rejects every invalid set of signers', () => {
     const world = closed();
     const valid = switchItem(world);
     const [first, ...others] = valid.signers;
@@ -112,7 +113,7 @@ describe.each([2, 3])('a ledger of rules %i', (version) => {
     }
   });
 
-  test('refuses a certificate at another place, and for a version that is no step up', () => {
+  test('rejects a misplaced certificate, or one for a version that is not a valid upgrade', () => {
     const world = switchable(version);
     const refusal = (item: BlockItem) => verdictOn(world, [], { items: [item], version: 4 });
     expect(refusal(switchItem(world)), 'in epoch 0').toBe('BLOCK_SWITCH');
@@ -131,7 +132,7 @@ describe.each([2, 3])('a ledger of rules %i', (version) => {
     expect(refusal(switchItem(world)), 'a second time').toBe('BLOCK_SWITCH');
   });
 
-  test('refuses headers that name another version than their block has', () => {
+  test('rejects a header whose version differs from that of its block', () => {
     const world = closed();
     const valid = switchItem(world);
     expect(verdictOn(world, [], { version: 4 })).toBe('BLOCK_RULES');
@@ -144,7 +145,7 @@ describe.each([2, 3])('a ledger of rules %i', (version) => {
     expect(asRelease('later', () => verdictOn(world, [], { version: 5 }))).toBe('BLOCK_RULES');
   });
 
-  test('takes transactions of rules 4 only once it has them', () => {
+  test('accepts rules 4 transactions only after the switch', () => {
     const world = switchable(version);
     const keys = world.keys.seat(0);
     const bytes = new Uint8Array(32);
@@ -162,7 +163,7 @@ describe.each([2, 3])('a ledger of rules %i', (version) => {
   });
 });
 
-test('the seats of the epoch that begins sign, not those of the one that ends', () => {
+test('a switch is signed by the seats of the new epoch, not those of the old one', () => {
   const world = switchable(2);
   const leave = { kind: 'leave', key: keyOf(world, 0) } as const;
   order(world, acts(world, 9, join(world, 9)), acts(world, 0, leave));
@@ -174,7 +175,7 @@ test('the seats of the epoch that begins sign, not those of the one that ends', 
   expect(verdictOn(world, [valid])).toBe('version 4');
 });
 
-test.each([1, 2, 3])('a network of rules %i without epochs cannot change', (version) => {
+test.each([1, 2, 3])('a network of rules %i without epochs cannot switch', (version) => {
   const world = devWorld(4, version, version === 1 ? {} : { epochMs: 0 });
   world.block();
   for (const epoch of [0, 1]) {
@@ -184,7 +185,7 @@ test.each([1, 2, 3])('a network of rules %i without epochs cannot change', (vers
 });
 
 test.each([1, 2, 3])(
-  'turns go on, each once, if rules 3 become 4 %i blocks after a message',
+  'each turn runs once if rules 3 switch to 4 %i blocks after a message',
   (blocks) => {
     const world = new MachineWorld(4, 1, { version: 3, epochMs: 20_000 });
     const { owner } = world.create(logging);
@@ -196,7 +197,7 @@ test.each([1, 2, 3])(
     const open = new StateCursor(world.tip.map).open();
     switchRules(world);
     expect(open.map((id) => world.record(id)!.ended)).toEqual([null]);
-    // Its price is that of the load now.
+    // Its price now depends on the load.
     const update = {
       kind: 'update',
       ...emptyUpdate,
@@ -272,7 +273,7 @@ describe.each([2, 3])('files of a network that went from rules %i to 4', (versio
       expect(audit(one, devPolicy, renewed).verdict).toBe('verified');
   });
 
-  test('are never refuted by a reader who lacks rules 4, nor verified under another version', () => {
+  test('are not refuted by a reader without rules 4, nor verified under another version', () => {
     const { world, receipts, audit } = history();
     const proof = proofOf(world, stateKeys.epoch());
     const told = asRelease('earlier', () => [
@@ -285,7 +286,7 @@ describe.each([2, 3])('files of a network that went from rules %i to 4', (versio
     expect(auditOf(world, { ...proof, version }).verdict).toBe('cannot-tell');
   });
 
-  test('meet a policy by the rules that ordered their job', () => {
+  test('are checked against a policy using the rules that ordered their job', () => {
     const { world, receipts, audit } = history();
     const verified = (rules: readonly number[]) =>
       Object.entries(receipts).flatMap(([name, one]) =>

@@ -1,6 +1,6 @@
-// Goal: no writer or program makes seats hold, do or keep much more than was paid for, and a holder's
-// word counts only for the buckets that it was given for.
-// Method: the dearest batches and answers of each kind, each beside a twin that is allowed.
+// Goal: no writer or program makes seats hold, compute or store much more than was paid for, and a
+// holder's confirmation counts only for the buckets that it was given for.
+// Method: use the most expensive batches and answers of each kind, each with a control that is allowed.
 
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
@@ -23,7 +23,7 @@ import { TableWorld } from '../support/table-world.ts';
 
 installSha256(nativeSha256);
 
-/** The failure of a batch on an empty table, or null; and the calls that it took. */
+/** The failure of a batch on an empty table (or null), and the number of calls that it took. */
 function transit(batch: string, input: Partial<TransitionInput>, answer = '=1\n', fuel = 1n) {
   const [host, zero] = [new TableHost(), new Uint8Array(32)];
   let calls = 0;
@@ -40,7 +40,7 @@ function transit(batch: string, input: Partial<TransitionInput>, answer = '=1\n'
   return { failure: 'failure' in result ? result.failure : null, calls };
 }
 
-test('a long line is not parsed, of a batch or of an answer', () => {
+test('an overlong line in a batch or an answer is rejected without parsing', () => {
   const padded = (length: number): string => `${'["a",1]'.padEnd(length)}\n`;
   expect(transit(padded(2 ** 17), {}).failure).toBeNull();
   expect(transit(padded(2 ** 17 + 1), {}).failure).toMatchObject({ code: 'TABLE_BATCH', line: 1 });
@@ -48,7 +48,7 @@ test('a long line is not parsed, of a batch or of an answer', () => {
   expect([answered(2 ** 17), answered(2 ** 17 + 1)?.code]).toEqual([null, 'STEP_OUTPUT']);
 });
 
-test('the lines of a batch are counted before any is looked at', () => {
+test('the lines of a batch are counted before any is parsed', () => {
   const failure = (lines: number) => transit('\n'.repeat(lines), {}).failure?.code;
   expect([failure(2 ** 21), failure(2 ** 21 + 1)]).toEqual(['TABLE_BATCH', 'TABLE_TOO_LARGE']);
 });
@@ -56,8 +56,8 @@ test('the lines of a batch are counted before any is looked at', () => {
 test.each([
   ['the fuel that each call has beside its messages', '=1\n', 2n ** 22n],
   ['the bytes of answers', `=${'1'.padEnd(2 ** 17)}\n`, 1n],
-])('a step does not get for nothing %s', (_, answer, used) => {
-  // A message of 16 KiB would pay for much; many short ones make the most calls.
+])('a step is charged for %s', (_, answer, used) => {
+  // A 16 KiB message would pay for a lot. Many short ones cause the most calls.
   const batch = '["a",0]\n'.repeat(24 * 1_024);
   const [cheap, paid] = [1n, 8_192n].map((fuel) => transit(batch, { fuel }, answer, used));
   expect(paid).toEqual({ failure: null, calls: 24 });
@@ -65,7 +65,7 @@ test.each([
   expect(cheap!.calls).toBeLessThan(10);
 });
 
-test('law: the sort that pauses is the stable one', () => {
+test('the resumable sort matches the stable sort', () => {
   const { below } = stream(hash('dev', 'sorted'));
   for (const count of [0, 1, 4_096, 4_097, 13_000]) {
     const all = Array.from({ length: count }, (_, at) => ({ at, rank: below(50) }));
@@ -76,7 +76,7 @@ test('law: the sort that pauses is the stable one', () => {
   }
 });
 
-test('a record that stays in the state is paid by the size of its message', () => {
+test('a record that stays in the state is charged by the size of its message', () => {
   const world = new TableWorld();
   const table = world.create();
   const burnt = (): bigint => new StateCursor(world.tip.map).tokens(builtInAddress('null'));
@@ -88,7 +88,7 @@ test('a record that stays in the state is paid by the size of its message', () =
   expect([fees, world.surplus()]).toEqual([[4n, 20n], 0n]);
 });
 
-test('when the seats change, holders must say again that they have stored', () => {
+test('when the seats change, holders must confirm storage again', () => {
   const world = new TableWorld(7);
   const table = world.create();
   world.step([0, world.wish(table, [['a', 1]], { isEdit: true })]);

@@ -1,7 +1,7 @@
-// Goal: with at most K liars, crashes, partitions and changing seats, a table is what one plain
-// interpreter makes of its batches, and its pages are kept.
-// Method: seeded lives on a bare ledger, checked after each block. For each law a bug is planted in the
-// rules, which that law must catch.
+// Goal: with at most K liars, crashes, partitions and changing seats, a table equals what a simple
+// interpreter computes from its batches, and its pages are kept.
+// Method: run seeded table lifetimes on a bare ledger, checked after each block. Each law must catch a
+// bug that is planted in the rules.
 import { afterEach, expect, test, vi } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
@@ -68,7 +68,7 @@ vi.mock('../../protocol/ledger/machines/task.ts', async (original) => {
   return { ...real, turnLossExponent };
 });
 
-test('laws: all hold, through failures and changes of seats', () => {
+test('all laws hold through failures and seat changes', () => {
   const lives = [1, 2, 3, 4, 5, 6].map((seed) => liveTable(seed, 5));
   expect(lives.flatMap(({ broken }) => broken)).toEqual([]);
   const ends = lives.flatMap((life) => life.ends);
@@ -88,12 +88,12 @@ test.each([
   ['pages are not joined', tableLaws.root],
   ['two holders too few', tableLaws.kept],
   ['each job has the whole loss of the table', tableLaws.loss],
-])('twin: %s, against "%s"', (bug, law) => {
+])('planted bug "%s" breaks the law "%s"', (bug, law) => {
   planted.bug = bug;
   expect(caught(law)).toBe(true);
 });
 
-test('twin: more than K liars give a table other rows', () => {
+test("control: more than K liars can change a table's rows", () => {
   expect(caught(tableLaws.sequential, 3)).toBe(true);
 });
 
@@ -118,7 +118,7 @@ test.each([
   expect(reportedFailure(gather, parts)).toBe('PART_2');
 });
 
-test('twin: a gather that reports the highest failed part is caught', async () => {
+test('control: a gather that reports the highest failed part is caught', async () => {
   const twin = await loadCutFile<{ gather: typeof gather }>({
     file: 'protocol/table/gather.ts',
     text: '.sort((a, b) => a.part - b.part);',

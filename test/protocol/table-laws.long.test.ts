@@ -1,4 +1,4 @@
-// Goal: the laws of tables hold in many more lives than the quick test has.
+// Goal: the laws of tables hold for many more seeds than the quick test runs.
 // Method: as in table-laws.apart.test.ts, with other seeds and more batches.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
@@ -7,6 +7,6 @@ import { liveTable } from '../support/table-laws.ts';
 
 installSha256(nativeSha256);
 
-test.each(Array.from({ length: 90 }, (_, at) => 100 + at))('seed %i', (seed) => {
+test.each(Array.from({ length: 90 }, (_, at) => 100 + at))('the laws of tables hold: seed %i', (seed) => {
   expect(liveTable(seed, 10).broken).toEqual([]);
 });

@@ -1,7 +1,7 @@
-// Goal: the forms `rows` and `series` tell titles, captions and totals from data, and name what they
-// leave out; the forms that pass on every record keep their items, and warn.
-// Method: tables as people keep them, with the items they make for ever; a twin for each rule that
-// must be left alone; files cut anywhere; the job's own parameters read the file alike.
+// Goal: the forms `rows` and `series` separate headers, captions and totals from data, and report what
+// they omit. The forms that pass on every record keep their items and warn.
+// Method: pin the items of realistic tables, with a control for each rule that must stay unchanged.
+// Split files anywhere, and check that the job's own parameters read the file identically.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../../protocol/brand.ts';
@@ -19,7 +19,7 @@ const bare = packProgram(program(), defaultManifest);
 const series = { kind: 'series', column: 'column', digits: 'digits', digitsMax: 9 } as const;
 const rows = { kind: 'rows' } as const;
 
-/** `file` has ` / ` for its line ends. */
+/** In `file`, ` / ` marks a line end. */
 function read(form: InputForm, file: string, parameters: object = {}, chunkBytes = 2 ** 30) {
   const reader = new InputReader(packForm(bare, form), utf8(JSON.stringify(parameters)));
   const bytes = utf8(file.replaceAll(' / ', '\n'));
@@ -49,7 +49,7 @@ function column(file: string, name: string | number, more: object = {}) {
 
 const saying = (...texts: string[]) => texts.map((text) => expect.stringContaining(text));
 
-describe('titles', () => {
+describe('column headers', () => {
   test.each([
     ['region,2022,2023 / north,1,10 / south,2,20', 1],
     ['id,2022,2023 / 1,1,10 / 2,2,20', 1],
@@ -72,12 +72,12 @@ describe('titles', () => {
     ['north,10 / south,20', [10, 20]],
     ['Ann,1990,2015 / Bob,1985,2011', [1990, 1985]],
     ['north,n/a / south,20', [20]],
-  ])('%s has none', (file, numbers) => {
+  ])('%s has no header row', (file, numbers) => {
     expect(column(file, 2)).toMatchObject({ numbers, reading: expect.stringContaining('without') });
     expect(column(file, 2).notes).toEqual([]);
   });
 
-  test('that could be data are named, and a name or a parameter decides', () => {
+  test('that could be data are reported, and a column name or a parameter decides', () => {
     const file = 'region,2023 / north,10 / south,20';
     const notes = saying('line 1 ("region, 2023") is read as data');
     expect(column(file, 2)).toMatchObject({ numbers: [2023, 10, 20], notes });
@@ -88,12 +88,12 @@ describe('titles', () => {
     expect(read(rows, 'north,10 / south,20').notes).toEqual(saying('is read as column titles'));
   });
 
-  test('do not decide the decimal sign or the digits', () => {
+  test('do not determine the decimal separator or the number of digits', () => {
     const { numbers, parameters } = column('size;2.125 / a;1,5 / b;2', '2.125');
     expect([numbers, parameters]).toEqual([[1.5, 2], { column: 2, digits: 1, headerLine: 1 }]);
   });
 
-  test('of files that were joined are left out', () => {
+  test('that repeat in concatenated files are omitted', () => {
     const file = 'r,2022,2023 / a,1,10 / \ufeffr,2022,2023 / b,2,20';
     const notes = saying('repeats the column titles, and is left out');
     expect(column(file, '2023')).toMatchObject({ numbers: [10, 20], notes });
@@ -104,7 +104,7 @@ describe('titles', () => {
     [{ column: 2, headerLine: '1' }, 'INPUT_HEADER'],
     [{ column: '10' }, 'INPUT_COLUMN'],
     [{ column: 'price' }, 'INPUT_COLUMN'],
-  ])('%j is refused', (parameters, code) => {
+  ])('%j is rejected', (parameters, code) => {
     expect(() => read(series, 'site,amount / a,10 / b,20', parameters)).toThrow(
       expect.objectContaining({ code }),
     );
@@ -116,14 +116,14 @@ describe('totals', () => {
   test.each([
     ...['Total', 'TOTAL:', 'Grand Total', 'Total 2023', 'Summe', 'Gesamtergebnis', 'Totaal'],
     ...['Total général', 'Итого', 'ВСЕГО', '合计', '销售合計', '합계', 'Razem', 'All'],
-  ])('%s is left out, and named', (label) => {
+  ])('a row labeled %s is omitted and reported', (label) => {
     expect(column(`${table} / ${label};60,50 € / `, 'amount')).toMatchObject({
       numbers: [10, 20.5, 30],
       notes: saying(`line 5 ("${label}, 60.5") is a total of rows above, and is left out`),
     });
   });
 
-  test('of groups, and of all of them', () => {
+  test('of groups are omitted along with the grand total', () => {
     const file =
       'area,site,amount / N,a,1 / N,b,4 / N Total,,5 / S,c,7 / ,Subtotal,7 / Grand Total,,12';
     const notes = saying('lines 4, 6, 7 ');
@@ -134,7 +134,7 @@ describe('totals', () => {
     });
   });
 
-  test('are told by another column, too', () => {
+  test('are also recognized by another column', () => {
     const file = 'site,sold,price / a,10,2.5 / b,25,3.5 / Total,35,3';
     expect(column(file, 'price').numbers).toEqual([2.5, 3.5]);
   });
@@ -145,7 +145,7 @@ describe('totals', () => {
     [`${table} / whole year;60,5`, 'line 5 ("whole year, 60.5") equals the sum'],
     ['site;amount / a;10 / b;20 / ;30 / c;5', 'line 4 (", 30") equals the sum'],
     ['id;amount;firm / 1;5;BP / 2;7;Eni / 3;9;Total Energies', 'by its label'],
-  ])('%s is counted, and named', (file, note) => {
+  ])('in %s the doubtful row is kept and reported', (file, note) => {
     const { numbers, notes } = column(file, 'amount');
     expect([numbers.length, notes]).toEqual([file.split(' / ').length - 1, saying(note)]);
   });
@@ -155,14 +155,14 @@ describe('totals', () => {
     'site,amount / summer,10 / Totally,20 / all,31 / consumer,7',
     'id,amount / 0,5 / 1,5 / 2,5 / 3,5',
     'site,total / a,0 / b,0 / c,0 / d,0',
-  ])('%s has none', (file) => {
+  ])('%s has no total row', (file) => {
     const { numbers, notes } = column(file, 2);
     expect([numbers.length, notes]).toEqual([file.split(' / ').length - 1, []]);
   });
 });
 
 describe('rows', () => {
-  test('have their titles in every item, and keep the numbers of their lines', () => {
+  test('have the header row in every item, and keep their line numbers', () => {
     const note = 'x'.repeat(990);
     const lines = Array.from({ length: 2_200 }, (_, at) => `${at},"${note}\n",1`);
     const file = `Report,, / id,note,amount / ${lines.join('\n')} / Total,,2200`;
@@ -176,18 +176,18 @@ describe('rows', () => {
     expect(passed).toEqual(saying('only the first of 3 items has line 2', 'gets it as data'));
   });
 
-  test('have an empty line for each line that is no data', () => {
+  test('have an empty line for each line that is not data', () => {
     const file = 'a,b /  / x,1 / y,4 / "Total / north",5 / , / z,2 /  / ';
     expect(read(rows, file).items).toEqual(['a\tb\n\nx\t1\ny\t4\n\n\n\nz\t2\n']);
   });
 
-  test('have a title of its own for each column', () => {
+  test('have a unique name for each column', () => {
     const { items, notes } = read(rows, ' a ,,a,"b\tc", / 1,2,3,4,');
     expect(items).toEqual(['a\t2\ta (3)\tb\\tc\n1\t2\t3\t4\t\n']);
     expect(notes).toEqual(saying('a (3)'));
   });
 
-  test('get declared titles as they were declared, and plain numbers', () => {
+  test('use the declared column names, and normalize declared numbers', () => {
     const form = { ...rows, columns: { site: 'text', 'größe in m': 'number' } } as const;
     expect(programForm(packForm(bare, form))).toEqual(form);
     const file = 'Code;GRÖßE  IN M;Site / 007;1.234,50;1,2 / 1.10;n/a;b';
@@ -201,13 +201,13 @@ describe('rows', () => {
   });
 
   test.each(['a,b / 1,2 / 3 / 4,5', 'a,b / 1,2 / 3,4,5 / 6,7', 'a,b / x,2 / Source: us,'])(
-    'of %s name the line that does not fit',
+    'of %s report the line that does not fit',
     (file) => {
       expect(read(rows, file).notes).toEqual([expect.stringMatching(/^line 3 .* one cell for/)]);
     },
   );
 
-  test('leave out a line of units, and name a first cell that holds no number', () => {
+  test('omit a line of units, and report the first cell that is not a number', () => {
     const form = { ...rows, columns: { amount: 'number' } } as const;
     expect(read(form, 'site,day,amount / ,(d),(EUR) / a,1,soon / b,2,5 / c,3,7')).toMatchObject({
       items: ['site\tday\tamount\na\t1\tsoon\nb\t2\t5\nc\t3\t7\n'],
@@ -215,13 +215,13 @@ describe('rows', () => {
     });
   });
 
-  test('are divided as their quotes say', () => {
+  test('are split according to their quotes', () => {
     const { items } = read(rows, 'a,b,c,d / north,"ta\tb","two\nlines","ta\tb"');
     expect(items).toEqual(['a\tb\tc\td\nnorth\tta\\tb\ttwo\\nlines\tta\\tb\n']);
     expect(read(rows, 'a\tb / 5" pipe, long\t1').items).toEqual(['a\tb\n5" pipe, long\t1\n']);
   });
 
-  test('that are not there are refused', () => {
+  test('are rejected if there is no data, or if the cut is by size', () => {
     expect(() => read(rows, 'a,b / ')).toThrow('no rows of data: line 1 has the column titles');
     const cut = { kind: 'fixed', bytes: 8 } as const;
     const fixed = packForm(packProgram(program(), { ...defaultManifest, cut }), rows);
@@ -229,7 +229,7 @@ describe('rows', () => {
   });
 
   test.each(['rows {}', 'rows {"a":"date"}', 'rows { "a":"text"}', 'rows {'])(
-    '%s is no form',
+    '%s is not a valid form',
     (text) => {
       const section = [13, ...utf8(`anwansi.input${text}`)];
       const packed = Uint8Array.of(...bare, 0, section.length, ...section);
@@ -241,7 +241,7 @@ describe('rows', () => {
 test.each([
   [true, 'x,y / 2022,2023 / 1,7 / x,y / total,2030', [2023, 7, 2030]],
   [false, 'a,2022,2023 / b,1,7 / total,2023,2030', [2022, 1, 2023]],
-])('a table that a program wrote keeps every row (titles: %s)', (hasTitles, file, numbers) => {
+])('a table that a program wrote keeps every row (header: %s)', (hasTitles, file, numbers) => {
   const all = JSON.parse(everyRowParameters(series, '{"column":2}', hasTitles));
   expect(column(file, 2, all).numbers).toEqual(numbers);
   expect(column(file, 2).numbers).not.toEqual(numbers);
@@ -249,7 +249,7 @@ test.each([
   expect(everyRowParameters({ kind: 'table' }, '', true)).toBe('');
 });
 
-test('a table comes out alike in whatever stretches it comes', () => {
+test('a table gives the same result under any chunking', () => {
   const group = (at: number): string => `a ${at};${at},5 / b;2 /  / Summe;${at + 2},5`;
   const file = `site;amount / ${Array.from({ length: 2_500 }, (_, at) => group(at)).join(' / ')}`;
   for (const form of [rows, series]) {

@@ -1,6 +1,6 @@
-// Goal: each line of spec/protocol/table.md does what it says, also for hostile programs, writers and provers.
-// Method: transitions in memory against a plain interpreter and at their limits; scenes on a bare ledger;
-// proofs, true, forged and damaged.
+// Goal: each line of spec/protocol/table.md holds, even with hostile programs, writers and provers.
+// Method: run transitions in memory against a simple interpreter and at their limits. Run scenarios on
+// a bare ledger, and check genuine, forged and corrupted proofs.
 import { describe, expect, test } from 'vitest';
 import { nativeSha256, nativeSuite } from '../../node/crypto.ts';
 import { publicSeat } from '../../protocol/account/seat.ts';
@@ -55,7 +55,7 @@ function transit(
 }
 
 describe('transitions', () => {
-  test('law: rows, refusals and root are those of the interpreter, with any size of page', () => {
+  test('rows, refusals and root match the interpreter for any page size', () => {
     for (let seed = 0; seed < 24; seed++) {
       const [chance, host] = [stream(hash('dev', 'transitions', seed)), new TableHost()];
       const limits = { rows: 1 + chance.below(9), bytes: 100 + chance.below(300) };
@@ -77,7 +77,7 @@ describe('transitions', () => {
     }
   });
 
-  test('so are they with many parts, and a row whose messages need several calls', () => {
+  test('match the interpreter with many parts, and with a row that needs several calls', () => {
     const host = new TableHost();
     const rows = new Map(
       Array.from({ length: 5_000 }, (_, at) => [`k${at}`, { cents: 50, seen: 0 }]),
@@ -96,7 +96,7 @@ describe('transitions', () => {
     expect(host.lines(found.refusals)).toEqual(expected.refusals);
   });
 
-  test('a value has one text, as in RFC 8785', () => {
+  test('a value has one canonical string, as in RFC 8785', () => {
     const text = (json: string): string => valueText(parseJsonText(json));
     expect(text('[333333333.33333329, 4.50, 2e-3, 0.000000000000000000000000001, -0]')).toBe(
       '[333333333.3333333,4.5,0.002,1e-27,0]',
@@ -144,7 +144,7 @@ describe('transitions', () => {
     expect(world.head(table)).toMatchObject({ version: 0, ...emptySize });
   });
 
-  test('a trap, a lack of fuel, and a list that liars have made', () => {
+  test('fail on a trap, on running out of fuel, and on a corrupt page list', () => {
     const host = new TableHost();
     for (const [ending, code] of [
       ['trap', 'STEP_TRAPPED'],
@@ -175,7 +175,7 @@ describe('the ledger', () => {
   const tokensOf = (world: TableWorld, account: number): bigint =>
     new StateCursor(world.tip.map).tokens(world.address(account));
 
-  test('who may do what', () => {
+  test('enforces the permissions and validity of each table action', () => {
     const world = new TableWorld();
     const table = world.create({ writers: [world.address(1)] });
     const wish = (changes = {}) => world.wish(table, rich, changes);
@@ -249,7 +249,7 @@ describe('the ledger', () => {
     expect(world.surplus()).toBe(0n);
   });
 
-  test('a batch runs only under the program that its writer means', () => {
+  test('a batch runs only under the program that its writer specified', () => {
     const world = new TableWorld();
     const table = world.create();
     const wish = (changes = {}) => [1, world.wish(table, [pay('a', 'b', 1)], changes)] as const;
@@ -267,11 +267,11 @@ describe('the ledger', () => {
     expect(world.records(table).map(endOf)).toEqual(['done', 'TABLE_OTHER_PROGRAM']);
   });
 
-  test('the writer deposits for growth, the owner gets it back, and the genesis limits all tables', () => {
+  test('the writer deposits for growth, the owner is refunded, and the genesis caps all tables', () => {
     const world = new TableWorld(4, 1, { admits: false, tableBytes: 9_000 });
     const [table, other] = [world.create(), world.create({ name: 'other' })];
     const rows = Array.from({ length: 100 }, (_, at) => [`k${at}`, { cents: 20, seen: 0 }]);
-    // Both fit alone, so both are stored.
+    // Each would fit on its own, so both are stored.
     world.step(
       [0, world.wish(table, rows, { isEdit: true })],
       [0, world.wish(other, rows, { isEdit: true })],
@@ -292,7 +292,7 @@ describe('the ledger', () => {
     expect(world.surplus()).toBe(0n);
   });
 
-  test('the head waits for K + 1 holders, and not for ever', () => {
+  test('the head waits for K + 1 holders, up to a timeout', () => {
     const world = new TableWorld(7);
     const table = world.create();
     for (const seat of [0, 1]) world.full.add(seat);
@@ -327,7 +327,7 @@ describe('the ledger', () => {
     expect(world.surplus()).toBe(0n);
   });
 
-  test('a table that is deleted in mid-transition comes back empty, with later versions', () => {
+  test('a table deleted mid-transition is recreated empty, and its versions continue', () => {
     const world = new TableWorld();
     const table = world.create();
     world.apply(table, rich, { isEdit: true });
@@ -374,7 +374,7 @@ describe('proofs', () => {
     expect(audit(bytes)).toMatchObject({ verdict: 'refuted', code, proved: null });
   });
 
-  test('follow the policy of their reader', () => {
+  test("are checked against the reader's policy", () => {
     const codeFor = (policy: Partial<Policy>) =>
       audit(honest.done, checkpointOf(world.genesis, { ...devPolicy, ...policy })).code;
     expect(codeFor({ loss: '1e-6', adversary: '1/5', rules: [4] })).toBeNull();
@@ -387,7 +387,7 @@ describe('proofs', () => {
       expect(codeFor(stricter)).toBe('AUDIT_POLICY');
   });
 
-  test('law: a turned bit never changes what is shown of a key', () => {
+  test('a flipped bit never changes the value that is proved for a key', () => {
     const { below } = stream(hash('dev', 'turned bits of a row'));
     for (let turn = 0; turn < 150; turn++) {
       const at = turn % 2 === 0 ? below(honest.row.length) : honest.row.length - 1 - below(400);
@@ -399,7 +399,7 @@ describe('proofs', () => {
   });
 });
 
-test('only so many jobs of tables are under way, cancelled ones too, and the others get their turn', () => {
+test('running table jobs are limited, counting canceled ones, and the rest run later', () => {
   const world = new TableWorld();
   const tables = Array.from({ length: placeCountMax + 6 }, (_, at) =>
     world.create({ name: `t${at}` }),
@@ -430,7 +430,7 @@ test('only so many jobs of tables are under way, cancelled ones too, and the oth
   expect([world.store.waiting(5).get(), world.surplus()]).toEqual([null, 0n]);
 });
 
-test('the word of holders does not raise the price of transactions, as paid ones do', () => {
+test("holders' confirmations do not raise the transaction price, unlike paid transactions", () => {
   const world = new TableWorld();
   const tables = Array.from({ length: 16 }, (_, at) => world.create({ name: `t${at}` }));
   world.stepMs = 250;

@@ -1,6 +1,6 @@
-// Goal: only an offer that will really be paid displaces another, and a flood keeps neither a better
-// bid nor a holder's confirmation nor evidence out of a block.
-// Method: the real pool on a bare ledger; random sequences of offers against the pool's invariants.
+// Goal: only an offer that will actually be paid displaces another, and a flood cannot keep a better
+// bid, a holder's confirmation or evidence out of a block.
+// Method: run the real pool on a bare ledger, and check its invariants over random sequences of offers.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Action, SignedTransaction, Transaction } from '../../protocol/account/transaction.ts';
@@ -95,12 +95,12 @@ describe('a pool that is full of heavy transactions at 5 tokens per part', () =>
     ['a price that its transfer leaves no tokens for', { price: 9n, actions: [transfer(funds)] }],
     ['bogus evidence', { actions: [evidence(0)] }],
     ['a confirmation by a stranger', { actions: [stored] }],
-  ])('refuses an offer with %s', (_, terms) => {
+  ])('rejects an offer with %s', (_, terms) => {
     const signed = sign(user, terms);
     expect([overtakes(pool, signed, trialOf(signed)), offer(signed)]).toEqual([false, 'full']);
   });
 
-  test('refuses a high price that would not be paid if the action fails', () => {
+  test('rejects a high price that would not be paid if the action fails', () => {
     const actions = [{ kind: 'table', change: world.creation({ name: 'other' }) }] as const;
     const terms = { price: 1_000n, actions };
     expect(offer(signedTransfer(keys.account(user), root, world.tip, terms))).toBe('full');
@@ -111,7 +111,7 @@ describe('a pool that is full of heavy transactions at 5 tokens per part', () =>
     expect(offers.map(offer)).toEqual(['kept', 'kept', 'full']);
   });
 
-  test('quotes a price that gets in, and reserves one place for each genuine subject', () => {
+  test('quotes a price that gets in, and reserves one slot for each genuine subject', () => {
     expect(entryPrice(pool, 1n)).toBe(6n);
     const bid = sign(user, { price: 6n });
     expect(overtakes(pool, bid, trialOf(bid))).toBe(true);
@@ -169,14 +169,14 @@ test('a bid replaces one with its nonce only if it is over an eighth better, and
   expect(new StateCursor(world.tip.map).tokens(accounts[user]!.key)).toBe(funds - 91n - 1n);
 });
 
-test('the quote for an account leaves out its own transactions', () => {
+test('the quote for an account excludes its own transactions', () => {
   const { pool, sign, offer } = scene();
   offer(sign(user, { price: 7n * 32n, actions: heavy }));
   const quotes = [user, 2].map((account) => entryPrice(pool, 1n, accounts[account]!.key));
   expect(quotes).toEqual([1n, 8n]);
 });
 
-test('after any offers and blocks, nonces are distinct, sums are right, and covered bids go by price', () => {
+test('after any offers and blocks, nonces are distinct, sums match, and covered bids are sorted', () => {
   const step = fc.record({
     account: fc.integer({ min: 1, max: 3 }),
     nonce: fc.bigInt(0n, 7n),

@@ -1,5 +1,6 @@
-// Goal: a renewed checkpoint verifies files from before and after it, and none of another succession.
-// Method: one genesis with several histories, all truly signed; the library and the command.
+// Goal: a renewed checkpoint verifies files from before and after it, but none from another succession
+// of seats.
+// Method: use one genesis with several validly signed histories, through the library and the command.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -48,12 +49,12 @@ test.each(Object.entries(honest))('%s is verified with either checkpoint', (_, b
   expect([told(bytes, first), told(bytes, renewed)]).toEqual(['verified', 'verified']);
 });
 
-test.each(Object.entries(forged))('%s fools only a reader of the genesis', (_, bytes) => {
+test.each(Object.entries(forged))('%s fools only a reader who knows just the genesis', (_, bytes) => {
   expect(told(bytes, first)).toBe('verified');
   expect(told(bytes, renewed)).toBe('refuted AUDIT_OTHER_SUCCESSION');
 });
 
-test('a checkpoint moves only forward', () => {
+test('a checkpoint only moves forward', () => {
   expect(renewTrust(renewed, parseStateProof(honest.earlyProof))).toBe(renewed);
   const later = renewTrust(renewed, parseStateProof(honest.lateProof));
   expect(later.renewed).toMatchObject({ epoch: 6, changes: [{ after: 1 }, { after: 5 }] });
@@ -61,7 +62,7 @@ test('a checkpoint moves only forward', () => {
 
 const strict = { ...renewed, policy: { ...renewed.policy, recent: true } };
 
-test('a policy with `recent` believes only seats whose bonds are held', () => {
+test('a policy with `recent` trusts only seats whose bonds are still held', () => {
   const lastMs = renewed.renewed!.timeMs + 20_000;
   expect(told(honest.earlyReceipt, strict, lastMs)).toBe('cannot-tell AUDIT_FORMER_SEATS');
   // The same job, under a later header.
@@ -70,7 +71,7 @@ test('a policy with `recent` believes only seats whose bonds are held', () => {
     expect(told(honest.lateProof, strict, nowMs)).toBe('cannot-tell AUDIT_TRUST_STALE');
 });
 
-test('a trust file keeps both, and a wrong field is refused by name', () => {
+test('a trust file keeps its renewal and `recent`, and errors name the invalid field', () => {
   const text = formatTrust(strict);
   expect(parseTrust(text)).toEqual(strict);
   expect(formatTrust(first)).not.toMatch(/renewed|recent/);
@@ -82,7 +83,7 @@ test('a trust file keeps both, and a wrong field is refused by name', () => {
     expect(() => parseTrust(text.replace(right, wrong))).toThrow(at);
 });
 
-test('`verify --renew` writes the trust file only for what it has verified', async () => {
+test('`verify --renew` updates the trust file only after a successful verification', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'anwansi-renewal-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const file = join(directory, 'trust.json');
@@ -136,7 +137,7 @@ test('a forged renewal cannot refute the true chain', () => {
   expect(told(honest.lateProof, confirmed)).toBe('refuted AUDIT_OTHER_SUCCESSION');
 });
 
-test('`--confirm` ends the warning, but not with the file that renewed', async () => {
+test('`--confirm` clears the warning, but not with the same file that renewed the trust', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'anwansi-renewal-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   writeFileSync(join(directory, 'trust.json'), formatTrust(first));

@@ -1,6 +1,7 @@
-// Goal: under rules 4 no transaction is cheap and slow, none fails for nothing, and no block has more
-// than its weight of work, whatever waits. Under rules 3 the same floods go through.
-// Method: floods on a bare ledger of real blocks, judged by what is ordered, paid and left waiting.
+// Goal: under rules 4, no transaction is both cheap and slow, none fails for free, and no block exceeds
+// its weight limit, whatever is pending. Under rules 3 the same floods get through.
+// Method: send floods to a bare ledger of real blocks, and check what is ordered, paid and left
+// waiting.
 import { expect, test } from 'vitest';
 import type { Action, Transaction } from '../../protocol/account/transaction.ts';
 import { presentPrice, priceCount } from '../../protocol/ledger/accounts/price.ts';
@@ -30,7 +31,7 @@ function item(world: MachineWorld, actions: readonly Action[], changes: Partial<
   } as const;
 }
 
-/** Messages to `null`, which gives their budgets back. */
+/** Messages to `null`, which refunds their budgets. */
 function messages(count: number): Action {
   const message = { ...plainMessage(builtIn('null'), 'a', jsonValue(0)), budget: 4n };
   return { kind: 'update', ...emptyUpdate, sends: times(count, () => message) };
@@ -45,7 +46,7 @@ const codesOf = (left: readonly { readonly code: string }[]): string[] => [
   ...new Set(left.map(({ code }) => code)),
 ];
 
-test('256 messages cost one token under rules 3; rules 4 take fewer, and charge for each', () => {
+test('256 messages cost one token under rules 3, while rules 4 limit and charge for each', () => {
   const [old, world] = [worldOf(3), worldOf(4)];
   const wide = times(4, () => messages(64));
   const before = tokensOf(old);
@@ -62,7 +63,7 @@ test('256 messages cost one token under rules 3; rules 4 take fewer, and charge 
   expect(priceCount({ actions })).toBeGreaterThan(8n);
 });
 
-test('a block above its weight is refused, whoever has drafted it', () => {
+test('a block above its weight limit is rejected, whoever drafted it', () => {
   const world = worldOf(4);
   const half = times(2, () => item(world, [messages(40)], weighed));
   const { draftBlock, applyBlock } = world.transition;
@@ -77,7 +78,7 @@ test('a block above its weight is refused, whoever has drafted it', () => {
   expect(applyBlock(world.tip, one!.header, one!.items, world.rules).ok).toBe(true);
 });
 
-test('one that fails at its last action is free under rules 3, and pays under rules 4', () => {
+test('a transaction that fails at its last action is free under rules 3, but not rules 4', () => {
   const [old, world] = [worldOf(3), worldOf(4)];
   const actions = [transfer(world), messages(8), transfer(world, 2n ** 63n)];
   const [before, received] = [tokensOf(world), tokensOf(world, 2)];
@@ -100,7 +101,7 @@ test('one that fails at its last action is free under rules 3, and pays under ru
   expect(charge(), 'it goes with its nonce').toBe(null);
 });
 
-test('one without priceMax is taken up to 16 times its price, and never ordered if it fails', () => {
+test('a transaction without priceMax pays up to 16 times its price and is dropped on failure', () => {
   const world = worldOf(4);
   const before = tokensOf(world);
   expect(world.block([item(world, [transfer(world)])])).toEqual([]);
@@ -150,11 +151,11 @@ test.each([
   expect([new Set(counts).size - 1, counts.at(-1)]).toEqual([blocks, 0]);
 });
 
-test('lanes that are due together are followed in several blocks, and every one in the end', () => {
+test('lanes that are due together are spread over several blocks, and all are handled', () => {
   const mostOf = (version: number): number => {
     const world = worldOf(version, 16);
     for (let seat = 0; seat < 16; seat++) world.roles.set(seat, 'silent');
-    // Each is ordered a second later, and waits a second less.
+    // Each group is ordered one second later and waits one second less.
     for (let block = 0; block < 6; block++) {
       const job = () =>
         world.job(smallProgram, { tier: 'none', subtasks: 16, slowItemMs: 3_000 - 500 * block });
@@ -174,7 +175,7 @@ test('lanes that are due together are followed in several blocks, and every one 
   expect(mostOf(4)).toBeLessThan(600);
 });
 
-test('answers of the clock that are due together wait for room, and all come', () => {
+test('clock answers that are due together wait for room, and all arrive', () => {
   const world = worldOf(4);
   const timeMs = world.tip.header.timeMs + 20_000;
   const reply = publicCapability(world.address(3));
