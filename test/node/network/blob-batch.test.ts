@@ -1,5 +1,6 @@
-// Goal: small blobs come together from whoever has them, and one by one from older peers.
-// Method: networks and stores in memory; laws of the request and its answer.
+// Goal: small blobs are fetched in batches from the peers that have them, and one by one from older
+// peers.
+// Method: in-memory networks and stores; property tests of the request and its answer.
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import {
@@ -34,7 +35,7 @@ const blobs = Array.from({ length: 2_500 }, (_, at) =>
 );
 const cids = blobs.map((bytes) => blobCid(bytes));
 
-/** A taker, and givers that count what they are asked. */
+/** A fetching node, and serving peers whose requests are recorded. */
 async function world(answers: Readonly<Record<string, NetworkHandlers['answer'] | null>>) {
   const hub = createMemoryNetworks();
   const deaf = { judge: () => accept, heard: () => undefined };
@@ -61,7 +62,7 @@ async function world(answers: Readonly<Record<string, NetworkHandlers['answer'] 
   return { stores, asked, network, store, unfit, take, missing, signal };
 }
 
-test('thousands come in a few requests, from all who have some', async () => {
+test('fetches thousands of blobs in a few requests from all peers that have some', async () => {
   const { stores, asked, take, missing, unfit } = await world({ a: null, b: null, c: null });
   await stores.get('b')!.putAll(blobs.slice(0, 2_000));
   await stores.get('c')!.putAll(blobs.slice(1_500));
@@ -71,7 +72,7 @@ test('thousands come in a few requests, from all who have some', async () => {
   expect(asked.length).toBeLessThanOrEqual(1 + 3 + 1);
 });
 
-test('an older peer refuses, is not asked so again, and gives them one by one', async () => {
+test('stops sending batches to an older peer that refuses them, and fetches blobs singly', async () => {
   const old = await world({
     a: async (_, body) => {
       blobRequestCodec.decode(body);
@@ -87,7 +88,7 @@ test('an older peer refuses, is not asked so again, and gives them one by one', 
   expect(await store.read(cids[7]!)).toEqual(blobs[7]);
 });
 
-test('whoever gives anything else is left, and what he gave before counts', async () => {
+test('drops a peer that sends wrong data, and keeps the valid blobs it sent before', async () => {
   const liar = await world({
     a: async (_, body) => {
       const answer = await answerBatch(liar.stores.get('a')!, body);
@@ -101,7 +102,7 @@ test('whoever gives anything else is left, and what he gave before counts', asyn
   expect([[...liar.unfit], await liar.missing()]).toEqual([['a'], blobs.length - batchCountMax]);
 });
 
-test('an answer is read as it was written, and nothing else is read', async () => {
+test('a batch answer round-trips, and damaged answers and invalid requests are detected', async () => {
   const store = openMemoryBlobs({ quotaBytes });
   await store.putAll(blobs);
   const long = pattern(smallBlobBytesMax + 1);

@@ -1,5 +1,5 @@
-// Goal: what peers say about blobs has one form, and a store answers with what it has, no more.
-// Method: properties of the codecs; a store in memory, once damaged behind its back.
+// Goal: blob requests and answers have a single encoding, and a store serves only what it has.
+// Method: property tests of the codecs; an in-memory store, in which one blob is then corrupted.
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import {
@@ -31,11 +31,11 @@ afterAll(() => {
   expect([...reached]).toEqual(expect.arrayContaining(['W26', 'W27', 'W28']));
 });
 
-describe('requests and answers', () => {
+describe('blob requests and answers', () => {
   const index = fc.nat(4_095);
   const digest = fc.uint8Array({ minLength: 32, maxLength: 32 });
 
-  test('are read as they were written, and nothing else is read', () => {
+  test('requests round-trip, and malformed requests are rejected', () => {
     fc.assert(
       fc.property(digest, index, (bytes, at) => {
         const cid = rawCid(bytes);
@@ -57,7 +57,7 @@ describe('requests and answers', () => {
     expect(() => blobRequestCodec.encode({ kind: 'list', cid: wrong, index: 160 })).toThrow();
   });
 
-  test('answers too: what is read is the one way to write it', () => {
+  test('answers round-trip, and each answer has exactly one encoding', () => {
     const answer: fc.Arbitrary<BlobAnswer> = fc.oneof(
       fc.constant<BlobAnswer>({ kind: 'absent' }),
       fc.record({ kind: fc.constant('piece' as const), bytes: fc.uint8Array() }),
@@ -88,7 +88,7 @@ describe('requests and answers', () => {
     }
   });
 
-  test('a store answers with what it has, and a damaged blob is simply absent', async () => {
+  test('a store serves the blobs it has, and reports a corrupted blob as absent', async () => {
     const store = openMemoryBlobs({ quotaBytes: 1 << 26 });
     const long = pattern(2 * blobBlockBytes + 3);
     const cid = (await store.put(long)) as Cid;

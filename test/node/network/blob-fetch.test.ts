@@ -1,6 +1,6 @@
-// Goal: a blob arrives whole and right, from whoever has it, whatever liars and leavers do, and no
-// block that was checked is asked for twice.
-// Method: the network in memory, whose answers the test counts and spoils; once over libp2p.
+// Goal: a blob arrives complete and correct from any peer that has it, even if peers lie or disconnect,
+// and a verified block is never requested twice.
+// Method: an in-memory network whose answers the test counts and corrupts; one test uses libp2p.
 import { hash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { nativeSha256 } from '../../../node/crypto.ts';
@@ -37,10 +37,10 @@ const own = [27, 28, 29, 30, 31, 32, 33, 34, 37, 46].map((line) => `W${line}`);
 const others = specLines('network').filter((line) => !own.includes(line));
 reachEveryLine('network', Object.fromEntries(others.map((line) => [line, elsewhere])));
 
-/** What a giver does with a request: its answer, or nothing to let the store answer. */
+/** Overrides how a serving peer handles a request: returns an answer, or null to let the store answer. */
 type Spoil = (request: BlobRequest, body: Uint8Array) => Promise<Uint8Array> | Uint8Array | null;
 
-/** Bytes of which no two blocks look alike. */
+/** Bytes in which no two blocks are equal. */
 function pattern(length: number, seed = 1): Uint8Array {
   const bytes = new Uint8Array(length);
   for (let i = 0; i < length; i++) bytes[i] = (i * 31 + seed * 17 + (i >> 8)) & 255;
@@ -103,8 +103,8 @@ function world() {
 const blocksOf = (asked: readonly BlobRequest[]): number[] =>
   asked.flatMap((one) => (one.kind === 'block' ? [one.index] : []));
 
-describe('fetching', () => {
-  test('brings blobs of any size, and lists, and asks nobody for what is here', async () => {
+describe('fetching a blob', () => {
+  test('fetches blobs of any size and lists, and sends no request for a local blob', async () => {
     const { giver, taker } = world();
     const [a, b, t] = [await giver('a'), await giver('b'), await taker()];
     for (const size of [0, 1, blobBlockBytes, blobBlockBytes + 1, 5 * blobBlockBytes - 1]) {
@@ -124,7 +124,7 @@ describe('fetching', () => {
     expect(t.blamed).toEqual([]);
   });
 
-  test('shares the work among those who have it', async () => {
+  test('spreads the block requests over the peers that have the blob', async () => {
     const { giver, taker } = world();
     const slow: Spoil = () => new Promise((resolve) => setTimeout(() => resolve(null as never), 2));
     const givers = await Promise.all(['a', 'b', 'c'].map((name) => giver(name, slow)));
@@ -140,7 +140,7 @@ describe('fetching', () => {
     for (const { asked } of givers) expect(blocksOf(asked).length).toBeGreaterThan(1);
   });
 
-  test('drops a liar, tells of it once, and finishes with the honest', async () => {
+  test('drops a lying peer, reports it once, and finishes with the honest peer', async () => {
     const { giver, taker } = world();
     const bytes = pattern(4 * blobBlockBytes + 5);
     const lie = encodeBlobAnswer({ kind: 'piece', bytes: pattern(blobBlockBytes, 3) });
@@ -171,7 +171,7 @@ describe('fetching', () => {
     }
   });
 
-  test('drops who lies about a list, and takes it from another', async () => {
+  test('drops a peer that lies about a list, and fetches the list from another', async () => {
     const { giver, taker } = world();
     const entries = Array.from({ length: 12_000 }, (_, i) => utf8(`entry ${i} of a long list`));
     const { cid, bytes } = listBlob(entries);
@@ -197,7 +197,7 @@ describe('fetching', () => {
       .toMatchObject({ code: 'NETWORK_BLOB_UNAVAILABLE' });
   });
 
-  test('goes on when a giver vanishes, and asks for no checked block again', async () => {
+  test('continues when a peer disconnects, and does not request verified blocks again', async () => {
     const { giver, taker } = world();
     const bytes = pattern(16 * blobBlockBytes);
     const vanishing = await giver('vanishing', async () => {
@@ -250,7 +250,7 @@ describe('fetching', () => {
     expect(again.length).toBeLessThan(16);
   });
 
-  test('of one blob by many is one fetch, which ends early only when all gave up', async () => {
+  test('shares one fetch among concurrent callers, and continues when one of them gives up', async () => {
     const { giver, taker } = world();
     const bytes = pattern(6 * blobBlockBytes);
     const release: (() => void)[] = [];
@@ -274,7 +274,7 @@ describe('fetching', () => {
     expect(await holds(t.store, cid, bytes)).toBe(true);
   });
 
-  test('waits for somebody who has it, and at the end says who has not', async () => {
+  test('waits for a peer to get the blob, and on timeout lists the peers that lack it', async () => {
     const { giver, taker } = world();
     const bytes = pattern(3 * blobBlockBytes);
     const [a, t] = [await giver('a'), await taker()];
@@ -290,7 +290,7 @@ describe('fetching', () => {
     expect(await holds(t.store, cid, bytes)).toBe(true);
   });
 
-  test('gives up what nobody has, but not while a peer is silent about it', async () => {
+  test('gives up on a blob that no peer has, but not while a peer has yet to answer', async () => {
     const { giver, taker } = world();
     const bytes = pattern(3 * blobBlockBytes);
     const never = new AbortController().signal;
@@ -300,7 +300,7 @@ describe('fetching', () => {
     const gone = t.take(cid, { signal: never, absentMsMax: 300 });
     await expect(gone).rejects.toMatchObject({ code: 'NETWORK_BLOB_UNAVAILABLE' });
     expect(a.asked, 'after pauses of 100 and 200 ms').toHaveLength(3);
-    // A second peer has it, and fails to answer for twice as long.
+    // A second peer has the blob, but fails to answer for twice as long.
     const late = await giver('late', () => {
       if (late.asked.length <= 2) throw new Error('busy');
       return null;
@@ -311,7 +311,7 @@ describe('fetching', () => {
     expect(await holds(t.store, cid, bytes)).toBe(true);
   });
 
-  test('refuses what is too long unfetched, and what cannot be put together', async () => {
+  test('rejects an oversized blob before fetching its blocks, and a malformed blob', async () => {
     const { giver, taker } = world();
     const t = await taker();
     const long = pattern(4 * blobBlockBytes);
@@ -341,7 +341,7 @@ describe('fetching', () => {
   });
 });
 
-test('what is left half done is kept within a bound, the oldest forgotten first', () => {
+test('partial downloads are kept up to a limit, and the oldest is evicted first', () => {
   const kept = partials();
   const size = 20 * 1024 * 1024;
   const half = (count: number) => {
@@ -359,7 +359,7 @@ test('what is left half done is kept within a bound, the oldest forgotten first'
   expect(size).toBeLessThan(blobBytesMax);
 });
 
-test('the same over libp2p: four megabytes from two givers', async () => {
+test('fetches four megabytes from two peers over libp2p', async () => {
   const network = sha256(utf8('blobs over libp2p'));
   const bytes = pattern(4 * 1024 * 1024 + 1);
   const stores = [0, 1, 2].map(() => openMemoryBlobs({ quotaBytes: 1 << 26 }));

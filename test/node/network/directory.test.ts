@@ -1,5 +1,6 @@
-// Goal: a record is found from anywhere, changed only by its key, holds no code, and expires for good.
-// Method: directories in memory on a seeded graph, with a clock in our hands; then real hosts.
+// Goal: an address record can be found from any node, can be changed only by its key, contains no code,
+// and expires permanently.
+// Method: in-memory directories on a seeded graph, with a fake clock; then real hosts.
 import { expect, test } from 'vitest';
 import { addressOfKey } from '../../../node/client/addresses.ts';
 import { nativeKeys } from '../../../node/crypto.ts';
@@ -37,7 +38,10 @@ function signed(more: Partial<AddressRecord> = {}, by = owner, network = network
   return { record, signature: by.sign(addressMessage(network, record)) };
 }
 
-/** Each node dials some others. Those for which `instead` gives a function answer by that. */
+/**
+ * Each node dials a few others. If `instead` returns a function for a node, that function answers for
+ * it.
+ */
 function world(
   count: number,
   dialled: number,
@@ -71,7 +75,7 @@ function world(
   return { nodes, seen };
 }
 
-test('among 256 nodes, a quarter of them old, each record is found by a few requests', async () => {
+test('finds each record in a few requests among 256 nodes, a quarter of them outdated', async () => {
   const refuse = (): never => {
     throw new Error('no such protocol');
   };
@@ -89,7 +93,7 @@ test('among 256 nodes, a quarter of them old, each record is found by a few requ
   expect(await nodes[0]!.find(address)).toBeNull();
 });
 
-test('an address changes with each byte of the key and the metadata, and not with their order', () => {
+test('an address depends on every key byte and on the metadata, but not on metadata order', () => {
   const all = [...owner.publicKey.keys()].map((at) =>
     addressOfKey(owner.publicKey.with(at, owner.publicKey[at]! ^ 1)),
   );
@@ -101,7 +105,7 @@ test('an address changes with each byte of the key and the metadata, and not wit
   );
 });
 
-test('code is refused, and so is what another has signed', async () => {
+test('rejects records that contain code, have invalid times or are not signed by their key', async () => {
   for (const code of [() => 1, Uint8Array.of(0, 97, 115, 109), { $capability: 0 }])
     expect(() => addressOfKey(owner.publicKey, { run: code as never })).toThrow('plain text');
   const [node] = world(2, 1).nodes;
@@ -119,7 +123,7 @@ test('code is refused, and so is what another has signed', async () => {
   expect(await node!.publish(signed())).toBe(1);
 });
 
-test('false answers of peers are not kept', async () => {
+test('ignores forged, unrelated and malformed answers from peers', async () => {
   const [forged, other] = [signed({}, thief), signed(named('other'))];
   const find = (bytes: Uint8Array) => world(2, 1, () => () => bytes).nodes[0]!.find(address);
   for (const one of [forged, other]) expect(await find(signedAddressCodec.encode(one))).toBeNull();
@@ -127,7 +131,7 @@ test('false answers of peers are not kept', async () => {
   expect(await find(signedAddressCodec.encode(signed()))).toEqual(signed());
 });
 
-test('the latest record counts, keeps earlier ones out when it has expired, and is forgotten', async () => {
+test('the latest record wins, blocks earlier ones even after it expires, and is later dropped', async () => {
   const { nodes, seen } = world(4, 3);
   const lasting = signed({ expiresMs: startMs + recordLifeMsMax });
   const brief = signed({ seenMs: startMs + 1, places: [], replicas: [address] });
@@ -141,7 +145,7 @@ test('the latest record counts, keeps earlier ones out when it has expired, and 
   expect(await nodes[2]!.publish(lasting)).toContain('a day ago');
 });
 
-test('a flood is bounded in checks and in room', async () => {
+test('a flood of records causes a bounded number of checks and stored records', async () => {
   const flood = Array.from({ length: 40 }, (_, at) => signed(named(`${at}`)));
   const options = { countMax: 5, verify: () => true };
   const [pair, alone] = [world(2, 1, undefined, options), world(1, 0, undefined, options)];
@@ -156,7 +160,7 @@ test('a flood is bounded in checks and in room', async () => {
   expect((await Promise.all(kept)).filter(Boolean)).toHaveLength(5);
 });
 
-test('real hosts pass a record on, beside a peer without the protocol', async () => {
+test('real hosts relay a record, even with a peer that lacks the protocol', async () => {
   const [a, hub, b] = [await ours('a'), await ours('middle'), await ours('b')];
   for (const one of [a, hub, b]) await one.start(quiet);
   for (const one of [a, b]) await one.dial(hub.addresses()[0]!);

@@ -1,7 +1,7 @@
-// Goal: a host that knows one peer finds all of its network, and only those; whoever is refused is
-// told why; what strangers name costs little and is forgotten.
-// Method: real hosts on the loopback, a twin that does not look for peers; the bounds on a host
-// that reaches nobody, with its clock in our hands.
+// Goal: a host that knows one peer finds all peers of its network, and no others. A rejected peer learns
+// the reason. Peers advertised by strangers cost little and are eventually forgotten.
+// Method: real hosts on loopback, with a control that has discovery turned off. The limits are tested on
+// a host that cannot reach any peer, with a fake clock.
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import { KEEP_ALIVE, type Libp2p } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
@@ -21,12 +21,13 @@ import { eventually } from '../../ports/network.ts';
 import { reachEveryLine, specLines } from '../../support/lines.ts';
 import { logged, names, networkId, type Ours, ours, quiet } from './hosts.ts';
 
-// This file is about finding peers; test/node/network/network.whole.test.ts says where the other lines are reached.
+// This file covers peer discovery; test/node/network/network.whole.test.ts lists where the other spec
+// lines are reached.
 const own = [38, 39, 40, 41];
 const others = specLines('network').filter((line) => !own.includes(Number(line.slice(1))));
 reachEveryLine('network', Object.fromEntries(others.map((line) => [line, 'network.test.ts'])));
 
-/** Running hosts; `knows` says the place of the one whose address a host is given. */
+/** Starts hosts. `knows` returns the index of the host whose address each host is given. */
 async function running(
   count: number,
   knows: (place: number) => number,
@@ -45,8 +46,8 @@ async function running(
 const everybody = (hosts: readonly Ours[]): boolean =>
   hosts.every((one) => one.peers().length === hosts.length - 1);
 
-describe('finding peers', () => {
-  test('five that know the first one find each other, and a foreigner finds nobody', async () => {
+describe('peer discovery', () => {
+  test('five hosts that know only the first find each other; a foreign host finds none', async () => {
     const hosts = await running(5, () => 0);
     const [first] = hosts as [Ours];
     const foreignId = sha256(utf8('another network'));
@@ -84,7 +85,7 @@ describe('finding peers', () => {
     ).toEqual([]);
   });
 
-  test('a chain becomes a net; the twin that does not search stays a star', async () => {
+  test('a chain becomes fully connected; a star without discovery stays a star', async () => {
     const [chain, star] = [
       await running(4, (place) => place - 1),
       await running(4, () => 0, false),
@@ -100,7 +101,7 @@ describe('finding peers', () => {
   });
 });
 
-test('the search has nobody dialled again who has gone: he may have been shut out', async () => {
+test('discovery does not tag peers for automatic redial, since they may be banned', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   const parts = { names, bans: banList(), discover: true };
   const hosts = await Promise.all(
@@ -115,7 +116,7 @@ test('the search has nobody dialled again who has gone: he may have been shut ou
     await one.dial(other.getMultiaddrs());
     let tags: string[] = [];
     const look = async (): Promise<void> => {
-      // The library tags those who are near every five seconds.
+      // The library tags nearby peers every five seconds.
       vi.advanceTimersByTime(5_000);
       tags = [...(await one.peerStore.get(other.peerId)).tags.keys()];
     };
@@ -130,7 +131,7 @@ test('the search has nobody dialled again who has gone: he may have been shut ou
   }
 });
 
-test('a stranger is told in one sentence what it is', () => {
+test('explains in one sentence why a peer is incompatible', () => {
   const { strangerReason } = names;
   expect(strangerReason([names.protocol('sync'), '/x'])).toBeNull();
   const other = networkNames(sha256(utf8('another network'))).protocol('sync');
@@ -143,14 +144,14 @@ test('a stranger is told in one sentence what it is', () => {
   );
 });
 
-describe('what strangers name', () => {
+describe('peers advertised by strangers', () => {
   afterEach(() => void vi.useRealTimers());
 
   const name = (place: number): string => `12D3KooWpeer${String(place).padStart(4, '0')}`;
   const address = multiaddr('/ip4/192.0.2.1/tcp/9');
   const self = '12D3KooWzzzz';
 
-  /** A redial whose host reaches nobody and has `present` connections. */
+  /** A redial whose host fails every dial and is connected to the `present` peers. */
   function alone(present: () => string[] = () => []): { redial: Redial; dials: number[] } {
     const dials: number[] = [];
     const host = {
@@ -172,7 +173,7 @@ describe('what strangers name', () => {
     };
   }
 
-  test('is bounded, dialled ever less often, and forgotten', async () => {
+  test('are limited in number, dialed with backoff, and eventually forgotten', async () => {
     vi.useFakeTimers();
     const { redial, dials } = alone();
     for (let place = 0; place < 3 * foundPeerCountMax; place++)
@@ -186,7 +187,7 @@ describe('what strangers name', () => {
       id: name(0),
       reason: 'nobody listens there (connection refused)',
     });
-    // Room is made of those that were tried in vain, one for one.
+    // Each new peer replaces one that could not be reached.
     for (let place = 1_000; place < 1_010; place++) redial.found(name(place), [address]);
     expect(redial.wanted()).toHaveLength(foundPeerCountMax);
     expect(redial.wanted().map(({ id }) => id)).toContain(name(1_009));
@@ -199,7 +200,7 @@ describe('what strangers name', () => {
     expect(dials.length).toBe(end);
   });
 
-  test('never displaces what was given, which is dialled for ever', async () => {
+  test('never displace a configured peer, which is redialed forever', async () => {
     vi.useFakeTimers();
     const { redial, dials } = alone();
     await redial.add(`/ip4/192.0.2.7/tcp/9/p2p/${name(7)}`).catch(() => undefined);
@@ -217,7 +218,7 @@ describe('what strangers name', () => {
     await redial.stop();
   });
 
-  test('is not dialled when enough peers are here; the twin with one fewer dials', async () => {
+  test('are not dialed when enough peers are connected, but are with one peer fewer', async () => {
     vi.useFakeTimers();
     for (const [count, dialled] of [
       [wantedPeerCountMax, 0],

@@ -1,5 +1,5 @@
-// Goal: what travels in front of a gossiped message lets it be announced again, and floods nobody.
-// Method: properties of the pure parts; two implementations of "once a hold" against each other.
+// Goal: the prefix of a gossip message allows the message to be announced again without flooding peers.
+// Method: property tests of the pure parts; the rule "once per hold period" is compared with a model.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
@@ -22,11 +22,11 @@ import { gossipBytesMax } from '../../../protocol/params.ts';
 const networkId = sha256(utf8('a network of tests'));
 const names = networkNames(networkId);
 
-describe('a message', () => {
+describe('a gossip message', () => {
   const payload = fc.uint8Array({ minLength: 1, maxLength: 300 });
   const time = fc.nat(2 ** 31);
 
-  test('is the payload after its tick, and gives it back', () => {
+  test('consists of a tick and the payload, and unwraps to the payload', () => {
     fc.assert(
       fc.property(time, payload, (nowMs, bytes) => {
         const message = wrapMessage(nowMs, bytes);
@@ -39,7 +39,7 @@ describe('a message', () => {
     expect(unwrapMessage(new Uint8Array(9 + gossipBytesMax))).toBeNull();
   });
 
-  test('has one id for a topic, a payload and a tick, and another if one of them differs', () => {
+  test('has an id that depends on exactly its topic, payload and tick', () => {
     fc.assert(
       fc.property(time, payload, fc.constantFrom(...topics), (nowMs, bytes, word) => {
         const topic = names.topic(word);
@@ -57,7 +57,7 @@ describe('a message', () => {
     );
   });
 
-  test('is passed on once a hold, however often it comes, within bounded memory', () => {
+  test('is forwarded once per hold period however often it arrives, using bounded memory', () => {
     const arrivals = fc.array(fc.record({ which: fc.nat(3), wait: fc.nat(repeatHoldMs) }));
     fc.assert(
       fc.property(arrivals, (all) => {
@@ -84,7 +84,7 @@ describe('a message', () => {
   });
 });
 
-test('names of one network are never those of another', () => {
+test('topic and protocol names differ between networks', () => {
   const other = networkNames(sha256(utf8('another network')));
   for (const topic of topics) {
     expect(names.topic(topic)).toBe(`/anwansi/1/${hex(networkId).slice(0, 16)}/${topic}`);

@@ -1,5 +1,5 @@
-// Goal: one certificate of a subject goes round, not one of each seat; and none is lost for good.
-// Method: certificates of the laboratory with different voters, and a clock that the test holds.
+// Goal: only one certificate per subject is gossiped, not one per seat, and none is suppressed forever.
+// Method: certificates with different voters from the `laboratory` fixture, and a fake clock.
 import { expect, test } from 'vitest';
 import { judging } from '../../../node/network/gossip.ts';
 import { type Certificate, voteMessage } from '../../../protocol/consensus/message.ts';
@@ -10,7 +10,7 @@ import { laboratory } from '../../simulation/lone.ts';
 const lab = laboratory(4);
 const { network, genesis, block } = lab;
 
-/** A certificate for a block of view 1 by these seats; `bent` has a signature that is none. */
+/** A certificate by these seats for a block of view 1. With `bent`, its signatures are invalid. */
 function certificate(seats: readonly number[], about = first.hash, bent = false): Uint8Array {
   const subject = { kind: 'notar', epoch: 0, view: 1, block: about } as const;
   const signatures = seats.map((seat) =>
@@ -23,7 +23,7 @@ function certificate(seats: readonly number[], about = first.hash, bent = false)
 }
 const first = block(genesis, 1);
 
-test('the second certificate of a subject is ignored, until a while has passed', () => {
+test('a second certificate for the same subject is ignored for five seconds', () => {
   let now = 1_000;
   const judge = judging(
     () => network.rules,
@@ -40,7 +40,7 @@ test('the second certificate of a subject is ignored, until a while has passed',
   expect(judge('votes', certificate([0, 2, 3])).verdict).toBe('accept');
 });
 
-test('another subject, a false certificate before a good one, and votes are judged as ever', () => {
+test('other subjects, votes, and a valid certificate after a forged one are still accepted', () => {
   const judge = judging(
     () => network.rules,
     () => 0,
@@ -56,7 +56,7 @@ test('another subject, a false certificate before a good one, and votes are judg
   expect(judge('votes', Uint8Array.of(1)).verdict).toBe('reject');
 });
 
-test('an own certificate is enough as well', () => {
+test('a certificate that the node sent itself also suppresses further ones', () => {
   const judge = judging(() => network.rules);
   judge.sent(certificate([0, 1, 2]));
   expect(judge('votes', certificate([1, 2, 3])).verdict).toBe('ignore');

@@ -1,6 +1,6 @@
-// Goal: in a small network each node gets a message once; a missing link, a false list or a node that
-// knows no lists cuts nobody off.
-// Method: real hosts on the loopback, whose receptions are counted before duplicates are dropped.
+// Goal: in a small network each node receives a message once. A missing link, a false peer list or a
+// node that does not support lists does not cut any node off.
+// Method: real hosts on loopback, which count received messages before duplicates are dropped.
 import { expect, onTestFinished, test } from 'vitest';
 import { wait } from '../../../node/async.ts';
 import { startGossip } from '../../../node/network/gossip.ts';
@@ -41,7 +41,10 @@ async function startOne() {
   return { host, inside, gossip, seen, isDirect };
 }
 
-/** Four hosts. The first publishes, once `prepare` has seen them linked; returns the copies of each. */
+/**
+ * Connects four hosts, calls `prepare`, and publishes from the first. Returns how many copies each of
+ * the others received.
+ */
 async function copiesAmong(
   isLinked: (a: number, b: number) => boolean,
   prepare: (all: Awaited<ReturnType<typeof startOne>>[]) => unknown = () => {},
@@ -53,10 +56,10 @@ async function copiesAmong(
     for (const [b, other] of all.entries())
       if (a < b && isLinked(a, b)) await host.dial(other.host.getMultiaddrs());
   await eventually('all gossip', () => all.every(({ gossip }) => gossip.mesh('votes').length >= 2));
-  // Without any peer a node is direct.
+  // A node without peers is already in direct mode.
   await wait(1_200);
   if (!isOld) await eventually('all are direct', () => all.every(({ isDirect }) => isDirect()));
-  // The last lists are on their way, and meshes fill.
+  // Wait for the last lists to arrive and for the meshes to fill.
   await wait(1_200);
   prepare(all);
   all[0]!.gossip.publish('votes', utf8('a vote'));
@@ -65,20 +68,20 @@ async function copiesAmong(
   return all.slice(1).map(({ seen }) => seen.copies);
 }
 
-test('each gets one copy', async () => {
+test('each node receives exactly one copy', async () => {
   expect(await copiesAmong(() => true)).toEqual([1, 1, 1]);
 });
 
-test('beside a node that tells no list, the mesh brings several', async () => {
+test('if a node sends no peer list, the mesh delivers duplicates', async () => {
   const copies = await copiesAmong(() => true, undefined, true);
   expect(copies.reduce((sum, count) => sum + count)).toBeGreaterThan(3);
 });
 
-test('one without a link to the publisher gets it from the others', async () => {
+test('a node without a link to the publisher receives the message from the others', async () => {
   expect(await copiesAmong((a, b) => b - a !== 3)).toEqual([1, 1, 2]);
 });
 
-test('one that a list names falsely asks for it', async () => {
+test('a node that is falsely listed as a recipient requests the message', async () => {
   const leaveOut: Parameters<typeof copiesAmong>[1] = ([first, , , last]) => {
     const peers = first!.inside.topics.get(names.topic('votes')) as Set<string>;
     peers.delete(last!.host.peerId.toString());

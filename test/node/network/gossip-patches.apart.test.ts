@@ -1,7 +1,7 @@
-// Goal: gossip reaches a peer that asks for much, whoever else keeps silent; what the library lets
-// through, or forgets of a peer, we do not.
-// Method: real hosts on the loopback, and the library's own scores. The twin of each is the library
-// as it is.
+// Goal: gossip reaches a peer that requests a lot, and is not blocked by silent peers. Our patches
+// filter what the library would forward, and remember what it would forget about a peer.
+// Method: real hosts on loopback, and the library's own scores. Each test uses the unpatched library as
+// a control.
 import { type GossipSub, gossipsub } from '@chainsafe/libp2p-gossipsub';
 import type { PeerId } from '@libp2p/interface';
 import { afterEach, expect, test, vi } from 'vitest';
@@ -18,7 +18,7 @@ import { addressOf, bare, names, ours } from './hosts.ts';
 
 const topic = names.topic('jobs');
 
-/** What else these tests use of the library. */
+/** Further library internals that these tests use. */
 type Inside = GossipInternals & {
   readonly mcache: {
     put: (id: { msgId: Uint8Array; msgIdStr: string }, message: RawMessage, valid: boolean) => void;
@@ -37,7 +37,7 @@ const leave = (): void => undefined;
 
 afterEach(() => vi.useRealTimers());
 
-test('who asks for more than a frame holds gets it all, and goes on listening', async () => {
+test('a peer that requests more than one frame of messages gets them all and stays in the mesh', async () => {
   const count = Math.ceil(gossipFrameBytesMax / 60_000) + 1;
   const ask = async (prepare: (inside: Inside) => void) => {
     const asker = await ours('asker');
@@ -67,7 +67,7 @@ test('who asks for more than a frame holds gets it all, and goes on listening', 
   expect(twin.heard).toEqual([]);
 });
 
-test('a message that names an author is kept and passed on without it', async () => {
+test('the author field is stripped before a message is cached and forwarded', async () => {
   const pass = async (prepare: (inside: Inside) => void) => {
     const [sender, relay, hearer] = [await bare(), await bare(), await bare()];
     const [from, inside, to] = [sender, relay, hearer].map((host) =>
@@ -103,7 +103,7 @@ test('a message that names an author is kept and passed on without it', async ()
   expect(twin.keptBytes).toBeGreaterThan(1_900_000);
 });
 
-test('a peer that opens no stream keeps nobody else waiting', async () => {
+test('a peer whose stream never opens does not block other peers', async () => {
   const meet = async (prepare: (inside: Inside) => void) => {
     const [host, mute, other] = [await bare(), await bare(), await bare()];
     const inside = insideOf(host.services.pubsub);
@@ -127,7 +127,7 @@ test('a peer that opens no stream keeps nobody else waiting', async () => {
   expect((await meet(leave))()).toBe(false);
 });
 
-test('a score is mended by time, and not by coming back', () => {
+test('a bad score recovers with time, not by reconnecting', () => {
   vi.useFakeTimers({ toFake: ['Date'] });
   const scoreAfter = (prepare: (inside: Inside) => void, awayMs: number): number => {
     const logger = {

@@ -1,7 +1,7 @@
-// Goal: a message reaches every honest peer that is connected to an honest one, though some are
-// silent and some are not connected to each other, and no peer is sent more than its mesh needs.
-// Method: laws of the shapes; real hosts on the loopback, of which some pass nothing on. The twin
-// is a host that knows silent ones alone.
+// Goal: a message reaches every honest peer that is connected to an honest peer, even if some peers are
+// silent and some links are missing. No peer is sent more than its mesh needs.
+// Method: property tests of the mesh parameters; real hosts on loopback, some of which forward nothing.
+// The control is a host that is connected only to silent peers.
 import { gossipsub } from '@chainsafe/libp2p-gossipsub';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -12,8 +12,8 @@ import { ignore } from '../../../protocol/errors.ts';
 import { eventually, hears, listen } from '../../ports/network.ts';
 import { names, ours } from './hosts.ts';
 
-describe('the shape of a mesh', () => {
-  test('is one that the library can keep, and never shrinks as peers come', () => {
+describe('the mesh parameters', () => {
+  test("meet the library's constraints, and the degree never shrinks as peers join", () => {
     fc.assert(
       fc.property(fc.nat(300), fc.nat(300), (a, b) => {
         const { D, Dlo, Dhi, Dout, Dscore, Dlazy } = meshShape(a);
@@ -25,7 +25,7 @@ describe('the shape of a mesh', () => {
     expect([3, 12, 16, 17, 64, 65].map((peers) => meshShape(peers).D)).toEqual([3, 3, 3, 4, 4, 6]);
   });
 
-  test('is what the library is told: nothing is flooded, and its defaults are others', () => {
+  test('are passed to the library with flooding off, unlike its defaults', () => {
     const options = gossipOptions(names);
     expect(options).toMatchObject({ ...meshShape(0), floodPublish: false });
     const components = { logger: { forComponent: () => Object.assign(() => undefined, {}) } };
@@ -36,7 +36,7 @@ describe('the shape of a mesh', () => {
   });
 });
 
-test('silent peers and missing links cut nobody off; who knows silent ones alone is cut off', async () => {
+test("gossip survives silent peers and missing links, unless all of a host's peers are silent", async () => {
   const deaf: NetworkHandlers['judge'] = () => ignore('TEST_SILENT');
   const count = 9;
   const silent = [1, 4];
@@ -44,7 +44,8 @@ test('silent peers and missing links cut nobody off; who knows silent ones alone
   const hosts = await Promise.all(Array.from({ length: count + 1 }, (_, i) => ours(`mesh ${i}`)));
   const ears = hosts.map((one, i) => listen(one, silent.includes(i) ? { judge: deaf } : {}));
   await Promise.all(ears.map(({ network, handlers }) => network.start(handlers)));
-  // Each is connected to all but the one three places on; the last one to the silent alone.
+  // Each host is connected to all others except those whose index differs by three. The last host is
+  // connected only to the silent ones.
   const linked = (a: number, b: number): boolean => (b === lone ? silent.includes(a) : b - a !== 3);
   const links = hosts.flatMap((one, a) =>
     hosts.flatMap((other, b) => (a < b && linked(a, b) ? [[one, other] as const] : [])),
@@ -68,7 +69,7 @@ test('silent peers and missing links cut nobody off; who knows silent ones alone
     }
     expect(hears(ears[lone]!, 'votes', message), 'the twin').toBe(false);
   }
-  // A heartbeat ends what more was grafted at once.
+  // A heartbeat prunes the surplus peers that were grafted at the same time.
   await eventually('no mesh is larger than it need be', () =>
     hosts.every((one) => one.mesh('votes').length <= meshShape(count).Dhi),
   );

@@ -1,4 +1,7 @@
-/** Hosts for tests of the network: ours, and one that obeys nobody. Ends them after each test. */
+/**
+ * Hosts for network tests: our own, and a bare one that follows no rules. They are stopped after each
+ * test.
+ */
 import { hash } from 'node:crypto';
 import { gossipsub, StrictNoSign } from '@chainsafe/libp2p-gossipsub';
 import { identify } from '@libp2p/identify';
@@ -20,7 +23,7 @@ import { accept } from '../../../protocol/errors.ts';
 export const networkId = sha256(utf8('a network of tests'));
 export const names = networkNames(networkId);
 
-/** One of ours, and what it logged. */
+/** One of our hosts, with the events that it logged. */
 export type Ours = Libp2pNetwork & { readonly events: NetworkEvent[] };
 
 const endings: (() => Promise<void>)[] = [];
@@ -28,7 +31,7 @@ afterEach(async () => {
   await Promise.all(endings.splice(0).map((end) => end()));
 });
 
-/** A network of ours, stopped, that is stopped again after the test. */
+/** Creates one of our hosts without starting it. It is stopped after the test. */
 export async function ours(
   name: string,
   options: { network?: Uint8Array; peers?: string[]; listen?: string[]; discover?: boolean } = {},
@@ -44,7 +47,7 @@ export async function ours(
   return Object.assign(one, { events });
 }
 
-/** A bare peer: it speaks the protocols, and obeys nobody. */
+/** A bare libp2p peer, which speaks the protocols but follows none of their rules. */
 export async function bare(handler: (stream: Stream) => void = () => undefined) {
   const host = await createLibp2p({
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
@@ -67,7 +70,7 @@ export async function bare(handler: (stream: Stream) => void = () => undefined) 
   return host;
 }
 
-/** Handlers that accept all, hear nothing, and send back what they are asked. */
+/** Handlers that accept every message, discard it, and echo requests. */
 export const quiet: NetworkHandlers = {
   judge: () => accept,
   heard: () => undefined,
@@ -75,7 +78,7 @@ export const quiet: NetworkHandlers = {
 };
 export const soon = (ms = 20_000): AbortSignal => AbortSignal.timeout(ms);
 export const addressOf = (one: Libp2pNetwork): Multiaddr => multiaddr(one.addresses()[0]!);
-/** What it logged of one kind. */
+/** The events of one kind that a host logged. */
 export function logged({ events }: Ours, kind: NetworkEvent['kind']): NetworkEvent[] {
   return events.filter((event) => event.kind === kind);
 }

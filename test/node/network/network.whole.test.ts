@@ -1,6 +1,6 @@
-// Goal: the network on libp2p keeps its page of the specification against peers that do not.
-// Method: real hosts on the loopback against a bare libp2p peer that says and does what no node of
-// ours would.
+// Goal: the libp2p network follows its page of the specification even when its peers do not.
+// Method: real hosts on loopback, against a bare libp2p peer that misbehaves in ways that our nodes
+// never do.
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { Connection, Stream } from '@libp2p/interface';
@@ -53,7 +53,7 @@ reachEveryLine(
 );
 
 describe('gossip against hostile peers', () => {
-  test('junk on topics silences its sender, who is hung up on and kept out', async () => {
+  test('a peer that gossips junk is ignored, disconnected and banned', async () => {
     const good = utf8('good');
     const judge: NetworkHandlers['judge'] = (_topic, bytes) =>
       bytes.length === good.length ? accept : reject('TEST_JUNK');
@@ -96,7 +96,7 @@ describe('gossip against hostile peers', () => {
     await eventually('life goes on', () => earB.heard.length > 0);
   });
 
-  test('one payload replayed under many ticks floods nobody', async () => {
+  test('replaying one payload under many ticks does not flood the network', async () => {
     const [a, b] = [await ours('a'), await ours('b')];
     const [earA, earB] = [listen(a), listen(b)];
     await Promise.all([a.start(earA.handlers), b.start(earB.handlers)]);
@@ -118,7 +118,7 @@ describe('gossip against hostile peers', () => {
     expect(earB.judged.length).toBeLessThanOrEqual(holds + 1);
   });
 
-  test("an oversized frame ends its sender's gossip, the watchdog its connection", async () => {
+  test("an oversized frame ends the sender's gossip, and the watchdog then disconnects it", async () => {
     const a = await ours('a');
     const ear = listen(a);
     await a.start(ear.handlers);
@@ -140,7 +140,7 @@ describe('gossip against hostile peers', () => {
     expect(ear.heard).toEqual([]);
   });
 
-  test('a judge that throws is our bug: it is told, and the sender is not blamed', async () => {
+  test('an exception in the judge is logged as an error, and the sender is not penalized', async () => {
     const [a, b] = [await ours('a'), await ours('b')];
     await a.start({
       ...quiet,
@@ -166,7 +166,7 @@ describe('gossip against hostile peers', () => {
 });
 
 describe('requests against hostile peers', () => {
-  test('half-open streams, oversized requests and floods hurt only who sends them', async () => {
+  test('half-open streams, oversized requests and floods affect only their sender', async () => {
     const [a, b] = [await ours('a'), await ours('b')];
     await Promise.all([a.start(quiet), b.start(quiet)]);
     await a.dial(b.addresses()[0]!);
@@ -198,7 +198,7 @@ describe('requests against hostile peers', () => {
     expect(performance.now() - begin, 'others are served').toBeLessThan(15_000);
   });
 
-  test('a request can lower the limit of its answer, and the answerer learns when it is sent', async () => {
+  test('a request can lower its response limit, and the responder learns when the response is sent', async () => {
     const a = await ours('a');
     const b = await ours('b');
     let sentCount = 0;
@@ -236,7 +236,7 @@ describe('requests against hostile peers', () => {
     await eventually('the stream is reset', () => streams[0]!.status === 'reset');
   });
 
-  test('an oversized, empty or broken response is an error with a name', async () => {
+  test('an oversized, empty or broken response fails with a specific error code', async () => {
     const a = await ours('a');
     await a.start(quiet);
     const acts: ((stream: Stream) => void)[] = [
@@ -275,7 +275,7 @@ describe('requests against hostile peers', () => {
     ]);
   });
 
-  test('more requests than may wait are turned away, the others are answered', async () => {
+  test('requests beyond the queue limit are rejected, and the others are answered', async () => {
     const [a, b] = [await ours('a'), await ours('b')];
     let most = 0;
     let now = 0;
@@ -303,7 +303,7 @@ describe('requests against hostile peers', () => {
 });
 
 describe('finding peers', () => {
-  test('says why a peer is missing, and finds it when it comes', async () => {
+  test('reports why a peer is unreachable, and connects once it starts', async () => {
     const taken = await ours('taken');
     await taken.start(quiet);
     const free = taken.addresses()[0]!.replace(/\/p2p\/.*$/, '');
@@ -330,7 +330,7 @@ describe('finding peers', () => {
     });
   });
 
-  test('takes nobody for another, and nobody of another network', async () => {
+  test('rejects a peer with the wrong id, a peer of another network, and invalid addresses', async () => {
     const [a, b] = [await ours('a'), await ours('b')];
     const foreign = await ours('foreign', { network: sha256(utf8('another network')) });
     await Promise.all([a.start(quiet), b.start(quiet), foreign.start(quiet)]);
@@ -357,7 +357,7 @@ describe('finding peers', () => {
     expect(a.unreachable().map(({ address }) => address)).not.toContain(a.addresses()[0]);
   });
 
-  test('seven hosts that all know each other make one mesh', async () => {
+  test('seven hosts that all know each other form one mesh', async () => {
     const seeds = Array.from({ length: 7 }, (_, i) => `host ${i}`);
     const first = await Promise.all(seeds.map((seed) => ours(seed)));
     await Promise.all(first.map((one) => one.start(quiet)));
@@ -376,8 +376,8 @@ describe('finding peers', () => {
   });
 });
 
-test('after a stop nothing is left that would keep the process alive', async () => {
-  // A process of its own: here the hosts of other tests still have timers.
+test('stopping leaves no timer or socket that would keep the process alive', async () => {
+  // Use a separate process, because the hosts of other tests still have timers in this one.
   const script = `
     import { createLibp2pNetwork } from ${JSON.stringify(moduleOf('network.ts'))};
     const make = (seed) => createLibp2pNetwork({

@@ -1,6 +1,7 @@
-// Goal: what is written in one turn is sent as one, in order and whole; grants are never lost.
-// Method: laws on a connection that only writes down what it is given; the same unwrapped is the
-// twin. That real connections stand it is shown by every test over libp2p.
+// Goal: all writes of one event loop turn are sent as one message, complete and in order, and window
+// updates (grants) are never lost.
+// Method: property tests on a fake connection that records its writes, with an unwrapped connection as
+// the control. Every test over libp2p shows that this also works on real connections.
 import type { ConnectionEncrypter, MessageStream, StreamMuxerFactory } from '@libp2p/interface';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -10,7 +11,7 @@ import { batching, thrifty } from '../../../node/network/packets.ts';
 
 type Fake = MessageStream & { readonly sent: Uint8Array[]; onSend: () => void };
 
-/** A connection that keeps what it is given, piece by piece as it comes. */
+/** A connection that records each write separately. */
 function fake(): Fake {
   const sent: Uint8Array[] = [];
   const one = {
@@ -31,7 +32,7 @@ function fake(): Fake {
   return one as unknown as Fake;
 }
 
-/** An encrypted connection as `batching` makes it, and what is below it. */
+/** An encrypted connection as wrapped by `batching`, and the raw connection below it. */
 async function batched(): Promise<{ readonly raw: Fake; readonly upper: Fake }> {
   const [raw, upper] = [fake(), fake()];
   const secure = async () => ({ connection: upper, remotePeer: null as never });
@@ -43,7 +44,7 @@ async function batched(): Promise<{ readonly raw: Fake; readonly upper: Fake }> 
 
 const joined = (all: readonly Uint8Array[]): string => Buffer.concat(all).toString('hex');
 
-test('what one turn writes is one message, whole and in order', async () => {
+test('the writes of one event loop turn are sent as one message, complete and in order', async () => {
   const pieces = fc.array(fc.uint8Array({ minLength: 1, maxLength: 40 }), {
     minLength: 1,
     maxLength: 60,
@@ -67,7 +68,7 @@ test('what one turn writes is one message, whole and in order', async () => {
   expect(bare.sent.length, 'the twin sends each by itself').toBe(9);
 });
 
-test('much is sent at once, a closing sends the rest, and the dead are not written to', async () => {
+test('a full batch is sent at once, closing flushes the rest, and an aborted stream gets nothing', async () => {
   const { raw, upper } = await batched();
   upper.send(new Uint8Array(batchBytesMax));
   expect(upper.sent.length).toBe(1);
@@ -81,9 +82,9 @@ test('much is sent at once, a closing sends the rest, and the dead are not writt
   expect(() => upper.send(new Uint8Array(1)), 'and now it says so').toThrow('closed');
 });
 
-test('what is written while a turn is being sent goes with the next one', async () => {
+test('data written during a flush is sent with the next flush', async () => {
   const [a, b] = [(await batched()).upper, (await batched()).upper];
-  // The sending of b makes somebody write to a, whose turn is past.
+  // Flushing b triggers a write to a, which has already been flushed.
   b.onSend = () => {
     b.onSend = () => undefined;
     a.send(Uint8Array.of(2));
@@ -97,7 +98,7 @@ test('what is written while a turn is being sent goes with the next one', async 
   expect(joined(a.sent)).toBe('010203');
 });
 
-/** A window update of a stream; with flags it opens, accepts or ends one. */
+/** A window update for a stream. With flags, it opens, accepts or ends the stream. */
 function update(stream: number, bytes: number, flags = 0): Uint8Array {
   const frame = new Uint8Array(12);
   const view = new DataView(frame.buffer);
@@ -115,7 +116,7 @@ function thriftyConnection(): Fake {
   return connection;
 }
 
-test('small grants are held, never more than a sender can do without, and never lost', () => {
+test('small window updates are held back up to a limit, and never lost', () => {
   const grants = fc.array(
     fc.record({
       stream: fc.integer({ min: 1, max: 3 }),
@@ -149,9 +150,9 @@ test('small grants are held, never more than a sender can do without, and never 
   expect([connection.sent.length, twin.sent.length]).toEqual([2, 128]);
 });
 
-test('frames that are no plain grants pass as they are', () => {
+test('frames other than plain window updates pass through unchanged', () => {
   const connection = thriftyConnection();
-  const data = new Uint8Array(12); // Twelve bytes of a data frame: its header alone.
+  const data = new Uint8Array(12); // A data frame that has only its 12-byte header.
   const ping = Uint8Array.of(0, 2, 0, 1, 0, 0, 0, 0, 0, 0, 0, 7);
   const frames = [update(1, 5, 1), update(1, 0, 8), data, ping, new Uint8Array(40).fill(1)];
   for (const frame of frames) connection.send(frame);

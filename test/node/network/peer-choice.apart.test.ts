@@ -1,6 +1,6 @@
-// Goal: a peer that is silent, slow or lies costs a fetch little, and the next fetches nothing.
-// Method: real libp2p hosts, of which one misbehaves; requests are counted, never time. The twin
-// forgets between blobs and never hedges, as fetching without a memory would.
+// Goal: a silent, slow or lying peer delays one fetch only slightly, and later fetches not at all.
+// Method: real libp2p hosts, one of which misbehaves. The tests count requests instead of measuring
+// time. The control keeps no peer statistics between blobs and never hedges.
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { wait } from '../../../node/async.ts';
 import { nativeSha256 } from '../../../node/crypto.ts';
@@ -28,7 +28,7 @@ type Giver = { readonly host: Ours; readonly store: MemoryBlobs; asked: number }
 
 const never: Answer = () => new Promise(() => undefined);
 
-/** A taker, and givers that are connected to it; each answers from its store unless told else. */
+/** A fetching host and the peers connected to it. Each peer answers from its store unless overridden. */
 async function crowd(...manners: (Answer | null)[]) {
   const quiet: NetworkHandlers = {
     judge: () => accept,
@@ -53,7 +53,7 @@ async function crowd(...manners: (Answer | null)[]) {
   const store = openMemoryBlobs({ quotaBytes: 1 << 26 });
   const blamed: string[] = [];
   const peers = (): string[] => givers.map(({ host }) => host.self);
-  /** Puts a new blob into every giver's store, and fetches it. */
+  /** Puts a new blob into the store of every serving peer, and fetches it. */
   const take = async (seed: number, blocks: number): Promise<void> => {
     const bytes = new Uint8Array(blocks * blobBlockBytes - 9).fill(seed);
     for (let i = 0; i < bytes.length; i += 997) bytes[i] = (i * seed) & 255;
@@ -74,18 +74,19 @@ async function crowd(...manners: (Answer | null)[]) {
 }
 
 describe('fetching blobs', () => {
-  test('asks a silent peer once, though its caller names it first, and then no more', async () => {
+  test('asks a silent peer once and then avoids it, although the caller lists it first', async () => {
     const { givers, take } = await crowd(never, null, null);
     const [silent, ...good] = givers as [Giver, Giver, Giver];
     await take(1, 3);
     expect(silent.asked, 'the manifest').toBe(1);
     for (let seed = 2; seed <= 6; seed++) await take(seed, 3);
-    // None, or where this machine halted and all were silent, a hedge.
+    // Normally it gets no further request. If this computer stalled and all peers seemed silent, it gets
+    // a hedged request.
     expect(silent.asked, 'at most one hedge a blob').toBeLessThanOrEqual(6);
     expect(good.every(({ asked }) => asked > 1)).toBe(true);
   });
 
-  test('takes what a slow peer has when nobody else has it', async () => {
+  test('fetches from a slow peer when no other peer delivers', async () => {
     const gates: (() => void)[] = [];
     const slow = await crowd(never, (body) => {
       const { store } = slow.givers[1]!;
@@ -100,14 +101,14 @@ describe('fetching blobs', () => {
     expect(slow.givers.map(({ asked }) => asked)).toEqual([1, 1]);
   });
 
-  test('blames a liar once, and asks it last from then on', async () => {
+  test('blames a lying peer, and asks it last from then on', async () => {
     const { givers, take, blamed } = await crowd(async () => utf8('no answer at all'), null);
     for (let seed = 1; seed <= 4; seed++) await take(seed, 2);
     expect(new Set(blamed)).toEqual(new Set([givers[0]!.host.self]));
     expect(givers[0]!.asked, 'not for each of the twelve pieces').toBeLessThanOrEqual(4);
   });
 
-  test('prefers whom its caller names first, among peers that are equal', async () => {
+  test('among equal peers, prefers the one that the caller lists first', async () => {
     const { givers, take } = await crowd(null, null, null);
     for (let seed = 1; seed <= 6; seed++) await take(seed, 1);
     const [first = 0, second = 0, third = 0] = givers.map(({ asked }) => asked);
@@ -115,7 +116,7 @@ describe('fetching blobs', () => {
   });
 });
 
-describe('a crowd with and without memory', () => {
+describe('peer selection with and without statistics', () => {
   const forgetful: PeerStatistics = {
     ...standing(),
     fault: () => 0,
@@ -123,11 +124,11 @@ describe('a crowd with and without memory', () => {
     failed: () => undefined,
   };
 
-  /** How often the silent peer is asked for six things, one crowd each. */
+  /** How often the silent peer is asked during six fetches, each with a new peer selector. */
   async function askedInVain(known: PeerStatistics, hedgeMs: number): Promise<number> {
     let overdue = new AbortController();
     const silent: Answer = (body) => {
-      overdue.abort(); // Its time is over once it has been asked, however busy this machine is.
+      overdue.abort(); // Time out as soon as it is asked, however busy this computer is.
       return never(body);
     };
     const { taker, givers, peers } = await crowd(silent, async (body) => body);
@@ -150,12 +151,12 @@ describe('a crowd with and without memory', () => {
     return givers[0]!.asked;
   }
 
-  test('the silent peer is asked once; the twin asks it for every thing', async () => {
+  test('a silent peer is asked once with statistics, and on every fetch without them', async () => {
     expect(await askedInVain(standing(), 20_000)).toBe(1);
     expect(await askedInVain(forgetful, Infinity)).toBe(6);
   });
 
-  test('a hedge ends the request that it overtook, and counts against nobody who answered', async () => {
+  test('a winning hedge cancels the slower request, and only the slow peer is penalized', async () => {
     const known = standing();
     const ended: string[] = [];
     const one = peerSelector(() => ['slow', 'quick'], {
@@ -177,7 +178,7 @@ describe('a crowd with and without memory', () => {
     expect(known.fault('quick', performance.now())).toBe(0);
   });
 
-  test('who is heard of is not hedged, however long its answer is', async () => {
+  test('a peer that keeps sending data is not hedged, however long its answer takes', async () => {
     const asked: string[] = [];
     const one = peerSelector(() => ['long', 'other'], {
       blob: 'x',
@@ -197,13 +198,15 @@ describe('a crowd with and without memory', () => {
   });
 });
 
-describe('what nobody has', () => {
+describe('a blob that no peer has', () => {
   afterEach(() => vi.useRealTimers());
 
   type Manner = (round: number) => 'absent' | 'refuses' | 'silent' | 'gives';
   const absent: Manner = () => 'absent';
 
-  /** The longest time for which it was told that nobody has a blob, in so many seconds each. */
+  /**
+   * Runs one search per entry of `seconds`. Returns the longest time that the blob was reported absent.
+   */
   async function toldMs(
     manners: readonly Manner[],
     { known = standing(), seconds = [9], asleepMs = 0 } = {},
@@ -239,7 +242,7 @@ describe('what nobody has', () => {
     return longestMs;
   }
 
-  test('is told though one peer refuses, keeps silent, or answers now and then', async () => {
+  test('is reported absent even if one peer refuses, is silent, or answers only sometimes', async () => {
     const fickle: Manner = (round) => (round % 2 === 0 ? 'refuses' : 'absent');
     const patient = (): PeerStatistics => ({ ...standing(), isMute: () => false });
     for (const [manner, seconds] of [
@@ -252,7 +255,7 @@ describe('what nobody has', () => {
     }
   });
 
-  test('is not told while the one that has it is late, nor for time asleep', async () => {
+  test('is not reported absent for long if a peer is only late, nor for time spent suspended', async () => {
     const late: Manner = (round) => (round < 5 ? 'refuses' : 'gives');
     expect(await toldMs([absent, late])).toBeLessThan(2_100);
     expect(await toldMs([() => 'refuses', () => 'silent'], { seconds: [60] })).toBe(0);
@@ -261,8 +264,8 @@ describe('what nobody has', () => {
   });
 });
 
-describe('standing', () => {
-  test('forgives in time, is redeemed by gifts, and has a bound', () => {
+describe('peer statistics', () => {
+  test('faults are capped, decay with time and shrink on success, and old peers are evicted', () => {
     const known = standing();
     for (let i = 0; i < 50; i++) known.failed('bad', 4, 0);
     expect(known.fault('bad', 0), 'however often').toBe(8);

@@ -1,6 +1,6 @@
 // Goal: nodes that are not connected get each other's blobs and places through a common peer, which
-// passes on nothing else, and only so much.
-// Method: networks in memory with chosen links; the looks at peers run on a clock of the test.
+// forwards nothing else and enforces quotas.
+// Method: in-memory networks with chosen links; the periodic peer checks run on a fake clock.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { fetchBatch } from '../../../node/network/blob-batch.ts';
 import { answerBlob, fetchBlob } from '../../../node/network/blob-fetch.ts';
@@ -21,7 +21,10 @@ afterEach(() => void vi.useRealTimers());
 const never = new AbortController().signal;
 const refusal = (reason: string) => ({ detail: { code: 'NETWORK_REFUSED', reason } });
 
-/** Members whose names begin with `hub` are linked to all, others only to them. `seat1x` proves the seat `seat1`. */
+/**
+ * Members whose names begin with `hub` are linked to all members; the others are linked only to hubs. A
+ * member named `seat1x` proves that it holds the seat `seat1`.
+ */
 function star() {
   const linked = (a: string, b: string): boolean => a.startsWith('hub') || b.startsWith('hub');
   const { create } = createMemoryNetworks({ linked });
@@ -44,7 +47,7 @@ function star() {
   };
 }
 
-/** Lets lists be exchanged, and routes be drawn. */
+/** Lets the members exchange peer lists and compute their routes. */
 async function settle(): Promise<void> {
   for (let look = 0; look < 3; look++) {
     vi.advanceTimersByTime(500);
@@ -58,7 +61,7 @@ const routesOf = ({ network }: { network: Network }) => network.peers().filter(i
 test.each([
   { isOld: false, routes: ['hub/b'] },
   { isOld: true, routes: [] },
-])('an old node is reached through a peer, unless that is old: $isOld', async (wish) => {
+])('an old node is reachable through a relay, unless the relay is old too: $isOld', async (wish) => {
   const member = star();
   const [a, hub] = [await member('a'), await member('hub', wish)];
   const b = await member('b', { isOld: true });
@@ -70,7 +73,7 @@ test.each([
   expect([await a.store.has(cid), await hub.store.has(cid)]).toEqual([!wish.isOld, false]);
 });
 
-test('places, and small blobs together, also behind four peers that lack them', async () => {
+test('places and blob batches are relayed, even when four direct peers lack them', async () => {
   const member = star();
   const [a, b] = [await member('a'), await member('b')];
   for (const at of [0, 1, 2, 3]) await member(`hub${at}`);
@@ -83,7 +86,7 @@ test('places, and small blobs together, also behind four peers that lack them', 
   expect(await a.store.has(cids[0]!)).toBe(true);
 });
 
-test('routes come and go with their ends', async () => {
+test('routes appear and disappear as their targets and relays connect and disconnect', async () => {
   const member = star();
   const [a, hub] = [await member('a'), await member('hub')];
   await settle();
@@ -101,7 +104,7 @@ test('routes come and go with their ends', async () => {
   expect(a.network.peers()).toEqual([]);
 });
 
-test('a peer with a list that is made up leaves room for true routes', async () => {
+test('a peer with a fabricated peer list does not crowd out real routes', async () => {
   const member = star();
   const made = utf8(Array.from({ length: 256 }, (_, at) => `nobody${at}`).join(' '));
   const [a] = [await member('a'), await member('b'), await member('hub')];
@@ -114,7 +117,7 @@ test('a peer with a list that is made up leaves room for true routes', async () 
 const forward = (protocol: number, request: Uint8Array): Uint8Array =>
   concatBytes(Uint8Array.of(2, protocol, 1), utf8('b'), request);
 
-test('only whole requests for blobs and places are passed on, and only once', async () => {
+test('only well-formed requests for blobs and places are forwarded, and over one hop only', async () => {
   const member = star();
   const [a] = [await member('a', { isOld: true }), await member('hub'), await member('b')];
   const ask = (body: Uint8Array) => a!.network.request('hub', 'blob', body, never);
@@ -128,7 +131,7 @@ test('only whole requests for blobs and places are passed on, and only once', as
     await expect(ask(body)).rejects.toMatchObject(refusal('CODEC_SHAPE'));
 });
 
-test('a silent target holds few requests of a peer, and a node waits for its turn', async () => {
+test('a relay limits pending requests per peer, and a well-behaved node queues the rest', async () => {
   const member = star();
   const { promise, resolve } = Promise.withResolvers<Uint8Array>();
   const [a, flood] = [await member('a'), await member('flood', { isOld: true })];
@@ -153,7 +156,7 @@ const fullPageRequest = encodePageRequest(
   Array.from({ length: 24 }, () => rawCid(new Uint8Array(32) as Digest)),
 );
 
-/** Each asker sends six requests to a silent target. Returns how many of each the relay forwarded. */
+/** Each asker sends six requests to a silent target. Returns how many the relay forwarded for each. */
 async function forwardedOf(askers: readonly string[], request: Uint8Array): Promise<number[]> {
   const member = star();
   const late = Promise.withResolvers<Uint8Array>();

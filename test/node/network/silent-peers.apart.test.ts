@@ -1,6 +1,6 @@
-// Goal: an address or a peer that is silent at first is not the end: another address is tried, and
-// the peer is asked again who it is.
-// Method: real hosts on the loopback whose clocks run out sooner.
+// Goal: a node does not give up on an address or a peer that is silent at first. It tries another
+// address, and asks the peer again to identify itself.
+// Method: real hosts on loopback, with shortened timeouts.
 
 import { createServer } from 'node:net';
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
@@ -22,7 +22,7 @@ vi.mock('../../../node/network/limits.ts', async (original) => ({
   watchGraceMs: 1_000,
 }));
 
-test('a peer whose first address is silent is reached by its second', async () => {
+test('a peer whose first address is silent is reached at its second address', async () => {
   const silent = createServer(() => undefined).listen(0, '127.0.0.1');
   await eventually('it listens', () => silent.listening);
   const good = await ours('good');
@@ -52,7 +52,7 @@ test('a peer whose first address is silent is reached by its second', async () =
   }
 });
 
-test('a peer that did not say who it is, is hung up on and asked again', async () => {
+test('a peer that fails to identify itself is disconnected and asked again', async () => {
   const busy = await bare();
   const { registrar } = (busy as unknown as { components: { registrar: Registrar } }).components;
   const identify = registrar.handlers.get('/ipfs/id/1.0.0')!;
