@@ -1,5 +1,5 @@
-// Goal: an adapter reaches what it was given and nothing beside it, and says why it refuses.
-// Method: a web server on the loopback and a folder, both made here.
+// Goal: an adapter can access only the resource that it was given, and reports why it rejects a call.
+// Method: a web server on loopback and a folder, both created by the test.
 import { once } from 'node:events';
 import {
   mkdtempSync,
@@ -21,7 +21,7 @@ import type { Adapter } from '../../../node/program/machine.ts';
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-adapters-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** The answer, or the code of the refusal. */
+/** Calls an adapter, and returns its answer or the error code. */
 const calling = (adapter: Adapter) => (method: string, value: unknown) =>
   Promise.resolve(adapter({ id: 7, method, value }, new AbortController().signal)).catch(
     ({ code }) => code,
@@ -45,7 +45,7 @@ async function serve(seen: string[]) {
   return `//127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test('requests stay below their URL', async () => {
+test('HTTP requests cannot leave the base URL', async () => {
   const seen: string[] = [];
   const [own, other] = [await serve(seen), await serve(seen)];
   const call = calling(httpAdapter(new URL(`http:${own}/api`)));
@@ -74,7 +74,7 @@ test('requests stay below their URL', async () => {
     expect(await call('get', { path })).toBe('ADAPTER_FAILED');
 });
 
-test('an answer is read in its charset, or refused', async () => {
+test('an HTTP response is decoded with its charset, or rejected', async () => {
   const call = calling(httpAdapter(new URL(`http:${await serve([])}`)));
   for (const charset of ['iso-8859-1', 'Windows-1252'])
     expect(await call('get', { path: `?charset=${charset}` })).toMatchObject({ body: 'Zürich' });
@@ -82,7 +82,7 @@ test('an answer is read in its charset, or refused', async () => {
     expect(await call('get', { path: `?charset=${charset}` })).toBe('ADAPTER_FAILED');
 });
 
-test('a file is read as it was written, or refused', async () => {
+test('a file is read back as it was written, or rejected if its encoding is invalid', async () => {
   const call = calling(await fileAdapter(join(folder, 'texts')));
   await call('write', { name: 'a', text: '\ufeffä\r\n' });
   expect(await call('read', { name: 'a' })).toBe('\ufeffä\r\n');
@@ -93,7 +93,7 @@ test('a file is read as it was written, or refused', async () => {
   expect(await call('read', { name: 'a' })).toBe('ADAPTER_FAILED');
 });
 
-test('files stay in their folder', async () => {
+test('file operations cannot leave their folder', async () => {
   const call = calling(await fileAdapter(join(folder, 'given')));
   writeFileSync(join(folder, 'secret'), 'kept');
   symlinkSync(join(folder, 'secret'), join(folder, 'given/link'));

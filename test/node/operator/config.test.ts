@@ -1,5 +1,5 @@
-// Goal: settings come from where they should, and nothing that was misspelt is passed over.
-// Method: laws over all settings and all mixtures of sources; each refusal with its text.
+// Goal: settings come from the right source, and no misspelled setting is silently ignored.
+// Method: property tests over all settings and combinations of sources; each error with its message.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -40,7 +40,7 @@ function settle(text: string | null, more: Partial<ConfigSources> = {}) {
   return settleConfig({ flags: {}, environment: {}, file, fileGiven: false, ...more });
 }
 
-/** The detail of the refusal; fails if there is none. */
+/** Returns the detail of the expected error. Fails if no error is thrown. */
 async function refused(settled: Promise<unknown>) {
   const error = await settled.then(
     () => null,
@@ -50,7 +50,7 @@ async function refused(settled: Promise<unknown>) {
   return { ...(error as OperatorError).detail, message: (error as OperatorError).message };
 }
 
-test('without any source all is at its default; a file that was named must be there', async () => {
+test('all settings have their defaults without a source, and an explicit file must exist', async () => {
   const { config, origins, warnings } = await settle(null);
   expect(config).toEqual(defaults);
   expect(config.api).toEqual({
@@ -69,7 +69,7 @@ test('without any source all is at its default; a file that was named must be th
   });
 });
 
-test('law: a flag beats the environment, which beats the file, which beats the default', async () => {
+test('precedence is flag, then environment, then file, then default', async () => {
   const port = fc.option(fc.integer({ min: 1, max: 65_535 }), { nil: undefined });
   await fc.assert(
     fc.asyncProperty(port, port, port, async (flag, variable, inFile) => {
@@ -95,7 +95,7 @@ test('law: a flag beats the environment, which beats the file, which beats the d
   );
 });
 
-test('law: the template changes nothing, and each of its lines is a setting', async () => {
+test('the template yields the defaults, and documents every setting', async () => {
   const template = configTemplate();
   expect((await settle(template)).config).toEqual(defaults);
   const spoken = template.replace(/^# (\w+ = (?!"")).*$/gm, (line) => line.slice(2));
@@ -111,7 +111,7 @@ test('law: the template changes nothing, and each of its lines is a setting', as
   }
 });
 
-test('law: what one variable can say, a file can say, and nothing else of the settings moves', async () => {
+test('an environment variable changes its own setting and no other', async () => {
   for (const [variable, text, path, value] of [
     ['ANWANSI_NETWORK_LISTEN', '127.0.0.1:0, [::1]:7', 'network.listen', null],
     ['ANWANSI_NETWORK_DISCOVER', 'false', 'network.discover', false],
@@ -129,7 +129,7 @@ test('law: what one variable can say, a file can say, and nothing else of the se
   expect(empty.config).toEqual(defaults);
 });
 
-test('an address to announce is one that peers dial', async () => {
+test('an announced address must be one that peers can dial', async () => {
   const announcing = (...all: string[]) => settle(`[network]\nannounce = ${JSON.stringify(all)}`);
   const { config } = await announcing('203.0.113.7:4000', '/ip6/2001:db8::7/tcp/1');
   expect(config.network.announce).toEqual(['/ip4/203.0.113.7/tcp/4000', '/ip6/2001:db8::7/tcp/1']);
@@ -170,13 +170,13 @@ test.each([
   ['[log]\nlevel = "loud"', 'log.level', /info/],
   ['[api]\nhost = "0.0.0.0"', 'api.host', /allow_remote/],
   ['api = 3', 'api', /table/],
-])('a value out of its range is refused, with where it stands: %j', async (text, key, reason) => {
+])('an invalid value is rejected with its key and source: %j', async (text, key, reason) => {
   const detail = await refused(settle(text));
   expect(detail).toMatchObject({ code: 'CONFIG_VALUE', key, origin: file });
   expect(detail.message).toMatch(reason);
 });
 
-test('other sources are named as strictly', async () => {
+test('flags and environment variables are validated too, and errors name their source', async () => {
   const environment = { ANWANSI_API_PORT: '0x10' };
   expect(await refused(settle('', { environment }))).toMatchObject({
     code: 'CONFIG_VALUE',
@@ -195,7 +195,7 @@ test('other sources are named as strictly', async () => {
   expect(open.config.api.host).toBe('0.0.0.0');
 });
 
-test('what is no TOML is refused with its place', async () => {
+test('invalid TOML is rejected with its file and line', async () => {
   expect(await refused(settle('[api]\nport = = 1'))).toMatchObject({
     code: 'CONFIG_SYNTAX',
     line: 2,
@@ -227,11 +227,11 @@ test.each([
   ['node-1.example.org:26920', '/dns/node-1.example.org/tcp/26920'],
   ['/ip4/127.0.0.1/tcp/0', '/ip4/127.0.0.1/tcp/0'],
   ['not an address', 'not an address'],
-])('%s is %s', (text, address) => {
+])('%s is converted to %s', (text, address) => {
   expect(multiaddrOf(text)).toBe(address);
 });
 
-test('one directory holds everything; without it each kind has its folder', async () => {
+test('a data directory holds all files; without one, each kind has its default folder', async () => {
   const paths = await operatorPaths('/data');
   expect(Object.values(paths).every((path) => path.startsWith('/data'))).toBe(true);
   expect(new Set(Object.values(paths)).size).toBe(Object.values(paths).length);
@@ -241,8 +241,8 @@ test('one directory holds everything; without it each kind has its folder', asyn
   expect(usual.config).not.toContain(usual.data);
 });
 
-test('without a home folder there is no usual place, least of all the folder one is in', () => {
-  // A process each: the folders of a user are settled once.
+test('without a home folder there are no default paths, and the current folder is not used', () => {
+  // One process per case, because a user's folders are determined only once per process.
   const told = (home: string): unknown => {
     const script = `
       import { cacheFolder, operatorPaths } from './node/operator/files.ts';

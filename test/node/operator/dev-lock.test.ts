@@ -1,6 +1,6 @@
-// Goal: a development network in one process holds the keys of its seats as processes would, so
-// that nothing else on this machine signs with one of them; a refused start holds nothing.
-// Method: a real layout on disk, and real locks; another holder, then none.
+// Goal: a single-process development network locks its seat keys as separate processes would, so that
+// nothing else on this computer signs with them. A failed start leaves no lock behind.
+// Method: a real layout on disk and real locks, first with another lock holder and then without.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ import { descendants, isRunning } from '../../support/anwansi-process.ts';
 const root = mkdtempSync(join(tmpdir(), 'anwansi-dev-lock-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-test('a seat whose key somebody holds is not started beside him', async () => {
+test('the network does not start while one of its seat keys is locked elsewhere', async () => {
   const nonce = new Uint8Array(32).fill(7);
   const layout = await layDevNetwork({ root, seats: 4, nonce, apiPort: 0 });
   const log = openLog('silent', { write: () => true });
@@ -32,7 +32,7 @@ test('a seat whose key somebody holds is not started beside him', async () => {
     code: 'KEY_LOCKED',
     directory: copyOf(2),
   });
-  // What it held until then it holds no more.
+  // The failed start has released the locks that it had already taken.
   await (await lockSeat(0)).release();
 
   await copy.release();
@@ -43,7 +43,7 @@ test('a seat whose key somebody holds is not started beside him', async () => {
   await (await lockSeat(2)).release();
 });
 
-test('processes that are still starting end when somebody has enough', async () => {
+test('aborting the start ends the processes that are still starting', async () => {
   const nonce = new Uint8Array(32).fill(8);
   const layout = await layDevNetwork({ root: join(root, 'apart'), seats: 4, nonce, apiPort: 0 });
   const enough = new AbortController();

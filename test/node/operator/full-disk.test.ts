@@ -1,5 +1,6 @@
-// Goal: a full disk is told as that, where a node starts and where files of its operator are made.
-// Method: a small file system of its own, filled to the last page; its twin has room again.
+// Goal: a full disk is reported as a full disk, both when a node starts and when operator files are
+// created.
+// Method: a small private file system that is filled completely; as a control, space is then freed.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -33,8 +34,8 @@ const script = `
   console.log(JSON.stringify(told));
   process.exit(0);`;
 
-// Needs a system where a process may mount a file system for itself.
-test.skipIf(mayMount !== 0)('a full disk is no matter of permissions', () => {
+// Requires a system on which a process may mount a private file system.
+test.skipIf(mayMount !== 0)('a full disk is reported as STORE_NO_SPACE, not as a permission error', () => {
   const root = mkdtempSync(join(tmpdir(), 'anwansi-full-'));
   const mounted = 'mount -t tmpfs -o size=4m tmpfs "$0" && exec "$@" "$0"';
   const run = [process.execPath, '--no-warnings', '--input-type=module', '-e', script];

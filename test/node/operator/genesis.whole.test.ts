@@ -1,5 +1,5 @@
-// Goal: a genesis is made of proved keys alone, and its file is believed to the last bit.
-// Method: the commands themselves on real files; each refusal has a file that deserves it.
+// Goal: a genesis contains only keys with a proof of possession, and every bit of its file matters.
+// Method: the real commands on real files; each error is triggered by a matching invalid file.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -48,7 +48,7 @@ beforeAll(async () => {
     expect((await run(['node', 'init', '--data-dir', `v${i}`])).exitCode).toBe(0);
 });
 
-test('init makes all that is needed, says where, and keeps it the next time', async () => {
+test('init creates all required files, lists their paths, and keeps them on a second run', async () => {
   const { document } = await run(['node', 'init', '--data-dir', 'fresh', '--json']);
   const { publicKey, peerId, validator, made: files } = document.data;
   const paths = await operatorPaths(join(folder, 'fresh'));
@@ -64,7 +64,7 @@ test('init makes all that is needed, says where, and keeps it the next time', as
   expect(again.out + again.err + readFileSync(validator, 'utf8')).not.toContain(secret);
 });
 
-test('a genesis holds the seats as they are named, and its trust file matches', async () => {
+test('a genesis has its seats in the given order, and its trust file matches', async () => {
   const account = hex(nativeKeys(devAccountSeed(0)).publicKey);
   const named = [four[2]!, four[0]!, four[3]!, four[1]!];
   const genesis = await made(['--validator', ...named, '--account', `${account}=1000`]);
@@ -83,13 +83,13 @@ test('a genesis holds the seats as they are named, and its trust file matches', 
   expect(later.timeMs).toBe(Date.UTC(2031, 4, 1, 12));
 });
 
-test('a genesis that is there is left as it is, unless it is to be replaced', async () => {
+test('an existing genesis is not overwritten without --force', async () => {
   const words = ['genesis', 'new', '--validator', ...four, '--out', 'kept.cbor'];
   const bytesOf = (file: string) => readFileSync(join(folder, file));
   const first = await run([...words, '--trust', 'kept.json']);
   expect(first.exitCode, first.err).toBe(0);
   const kept = [bytesOf('kept.cbor'), bytesOf('kept.json')];
-  // One of both is enough, and then neither is written.
+  // If either file exists, neither is written.
   for (const [trust, there] of [
     ['kept.json', 'kept.cbor'],
     ['other.json', 'kept.cbor'],
@@ -108,7 +108,7 @@ test('a genesis that is there is left as it is, unless it is to be replaced', as
   const forced = await run([...words, '--trust', 'kept.json', '--force']);
   expect(forced.exitCode, forced.err).toBe(0);
   expect(bytesOf('kept.cbor')).not.toEqual(kept[0]);
-  // Named twice, and once where the other has that name by itself.
+  // Both options name the same file: first explicitly, then through the default of --trust.
   for (const [names, because] of [
     [['--out', 'fresh.cbor', '--trust', 'fresh.cbor'], '--out and --trust are the same file'],
     [['--out', 'trust.json'], '--out and --trust name one file'],
@@ -118,9 +118,9 @@ test('a genesis that is there is left as it is, unless it is to be replaced', as
   }
 });
 
-test('a new network has version 4, unless it is free for all or asks for version 1', async () => {
+test('a new network has version 4, unless it is free and open to all or asks for version 1', async () => {
   const words = ['--validator', ...four];
-  // Its only submitter cannot buy two seats, with which he could stop it.
+  // The only submitter cannot afford two seats, which would be enough to halt the network.
   expect(await made([...words, '--account', `${four[0]}=1000`])).toMatchObject({
     version: 4,
     epochMs: 86_400_000,
@@ -138,7 +138,7 @@ test('a new network has version 4, unless it is free for all or asks for version
   });
 });
 
-test('rules of version 2 have a least fee, and named submitters where jobs cost nothing', async () => {
+test('version 2 has a minimum fee, and requires named submitters if jobs are free', async () => {
   const account = `${four[0]}=1`;
   const words = ['--validator', ...four, '--rules', '2'];
   const priced = await made([...words, '--account', account, '--least-fee', '10']);
@@ -157,7 +157,7 @@ test('rules of version 2 have a least fee, and named submitters where jobs cost 
   }
 });
 
-test('validators can change where epochs have a length, and newcomers stake something', async () => {
+test('--epoch and --least-bond set the epoch length and minimum bond, and are validated', async () => {
   const words = ['--validator', ...four, '--rules', '2'];
   expect(await made([...words, '--epoch', 'none'])).toMatchObject({ epochMs: 0, leastBond: 0n });
   const changing = [...words, '--epoch', '1d', '--least-bond', '1000'];
@@ -176,13 +176,13 @@ test('validators can change where epochs have a length, and newcomers stake some
   }
 });
 
-test('a genesis in which nobody can pay for jobs says so', async () => {
+test('warns about a genesis in which no account can pay for jobs', async () => {
   const words = ['genesis', 'new', '--force', '--validator', ...four];
   expect((await run(words)).err).toContain('no account has tokens');
   expect((await run([...words, '--account', `${four[0]}=1`])).err).not.toContain('no account');
 });
 
-test('parameters of a file take the place of the usual ones, and must agree', async () => {
+test('a parameters file overrides the defaults, and must be valid and consistent', async () => {
   const file = join(folder, 'parameters.toml');
   const words = ['--validator', ...four, '--parameters', file];
   writeFileSync(file, 'heartbeatMs = 3000\nrevealWindowMs = 5000\n');
@@ -208,7 +208,7 @@ test('parameters of a file take the place of the usual ones, and must agree', as
   expect((await run(['genesis', 'new', ...words])).err).toContain('CONFIG_UNREADABLE');
 });
 
-/** What stands in a copy of the first validator's file, changed. */
+/** Writes a modified copy of the first validator's file, and returns its path. */
 function changed(name: string, change: (fields: Record<string, string>) => unknown): string {
   const fields = JSON.parse(readFileSync(four[0]!, 'utf8'));
   const file = join(folder, name);
@@ -216,7 +216,7 @@ function changed(name: string, change: (fields: Record<string, string>) => unkno
   return file;
 }
 
-test('what is no proved validator is refused by name', async () => {
+test('invalid, duplicate or too few validator files are rejected with a specific code', async () => {
   const second = JSON.parse(readFileSync(four[1]!, 'utf8'));
   const rest = four.slice(1);
   const cases: readonly (readonly [readonly string[], number, string])[] = [
@@ -240,7 +240,7 @@ test('what is no proved validator is refused by name', async () => {
       2,
       'VALIDATOR_POSSESSION',
     ],
-    // The identity: a point of small order, which no key may be.
+    // The identity is a point of small order, which is not allowed as a key.
     [
       [changed('weak.json', (f) => void (f.publicKey = '01'.padEnd(64, '0'))), ...rest],
       2,
@@ -277,7 +277,7 @@ test.each([
 });
 
 test.each(['tomorrow', '2031-13-01T00:00:00Z', '2031-05-01', '1960-01-01T00:00:00Z'])(
-  'a beginning of %s is refused',
+  'a start time of %s is rejected',
   async (text) => {
     const { exitCode, err } = await run([
       ...['genesis', 'new', '--begin', text, '--validator'],
@@ -287,7 +287,7 @@ test.each(['tomorrow', '2031-13-01T00:00:00Z', '2031-05-01', '1960-01-01T00:00:0
   },
 );
 
-test('law: a genesis with any byte changed is refused, or names another network', async () => {
+test('a genesis with any byte changed is rejected or has a different network id', async () => {
   const genesis = await made(['--validator', ...four]);
   const bytes = new Uint8Array(readFileSync(join(folder, 'genesis.cbor')));
   const file = join(folder, 'damaged.cbor');
@@ -343,7 +343,7 @@ test('a data directory is bound to its first network', async () => {
   });
 });
 
-test('a start that cannot be is refused before anything runs', async () => {
+test('an invalid start is rejected before anything runs', async () => {
   const genesis = join(folder, 'genesis.cbor');
   await made(['--validator', ...four]);
   const start = (...words: string[]) => run(['node', 'start', ...words]);
@@ -376,7 +376,7 @@ test('a start that cannot be is refused before anything runs', async () => {
   expect(() => readFileSync(bound), 'a refused start binds nothing').toThrow();
 });
 
-test('a bond with which the tokens buy more seats than may be faulty gets a warning', async () => {
+test('warns if the minimum bond lets the tokens buy more seats than may be faulty', async () => {
   const said = async (bond: string) => {
     const words = ['--account', `${four[0]}=100000`, '--least-bond', bond, '--force'];
     return (await run(['genesis', 'new', '--validator', ...four, ...words])).err;

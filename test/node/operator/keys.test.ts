@@ -1,5 +1,5 @@
-// Goal: keys are made once, kept from others, and signed with by one process at a time.
-// Method: real files with their modes; the lock among real processes that are killed.
+// Goal: keys are created once, are private to their owner, and are used by one process at a time.
+// Method: real files and permissions; the lock is tested with real processes, which are killed.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
@@ -50,7 +50,7 @@ async function refused(work: Promise<unknown>): Promise<OperatorErrorDetail & { 
 }
 
 describe('keys', () => {
-  test('are made for their owner alone, and never again', async () => {
+  test('are created with owner-only permissions, and never overwritten', async () => {
     const { made, kept } = await makeKeys(paths);
     expect(made).toEqual([paths.seatKey, paths.peerKey, paths.apiToken]);
     expect(kept).toEqual([]);
@@ -66,13 +66,13 @@ describe('keys', () => {
     expect(hex(await readKey(paths, paths.seatKey))).toBe(texts[0]!.trim());
   });
 
-  test('that are made by two at once are the same for both', async () => {
+  test('are created only once when two calls run concurrently', async () => {
     const both = await Promise.all([makeKeys(paths), makeKeys(paths)]);
     expect(both.flatMap(({ made }) => made).length).toBe(3);
     expect(await readKey(paths, paths.seatKey)).toHaveLength(32);
   });
 
-  test('that others could read are refused, with the line that mends it', async () => {
+  test('are rejected if others can access them, with the command that fixes it', async () => {
     await makeKeys(paths);
     for (const mode of [0o640, 0o604, 0o660, 0o602]) {
       chmodSync(paths.seatKey, mode);
@@ -88,7 +88,7 @@ describe('keys', () => {
     expect(await refused(makeKeys(paths))).toMatchObject({ code: 'KEY_MODE' });
   });
 
-  test('that are none are refused, and what stands in the file is not told', async () => {
+  test("are rejected if missing or malformed, without revealing the file's content", async () => {
     await makeKeys(paths);
     const secret = 'ab'.repeat(32);
     await expect(readKey(paths, join(paths.keys, 'no.key'))).rejects.toMatchObject({
@@ -108,7 +108,7 @@ describe('keys', () => {
     }
   });
 
-  test('give the peer id that the network has', async () => {
+  test('yield the same peer id as the network uses', async () => {
     const seed = new Uint8Array(randomBytes(32));
     const network = await createLibp2pNetwork({
       network: new Uint8Array(32),
@@ -118,15 +118,15 @@ describe('keys', () => {
     expect(await peerIdOf(new Uint8Array(32))).not.toBe(network.self);
   });
 
-  // Root writes everywhere, whatever the modes are.
-  test.skipIf(process.getuid?.() === 0)('a folder of somebody else is told', async () => {
+  // Root can write anywhere, regardless of permissions.
+  test.skipIf(process.getuid?.() === 0)('an unwritable folder is reported, with a hint to use chown', async () => {
     chmodSync(paths.data, 0o500);
     const detail = await refused(makeKeys(paths));
     expect(detail.code).toBe('DIRECTORY_UNUSABLE');
     expect(detail.message).toContain('chown');
   });
 
-  test('files are whole or not there; a folder in the way is told', async () => {
+  test('files are written atomically, and a folder in the way is reported', async () => {
     const file = join(paths.data, 'deep', 'file');
     await writeWhole(file, 'one');
     await writeWhole(file, 'two');
@@ -141,14 +141,16 @@ describe('keys', () => {
   });
 });
 
-/** Data directories: of whoever has the lock, and of whoever asks for it. */
+/** The data directories of the lock's holder and of the process that requests the lock. */
 const [its, ours] = [join(folder, 'its'), join(folder, 'ours')];
 const running: ChildProcess[] = [];
 afterEach(() => {
   for (const child of running.splice(0)) child.kill('SIGKILL');
 });
 
-/** A process that takes the lock, says so, and stays; resolves with what it said. */
+/**
+ * Starts a process that takes the lock, prints the outcome and keeps running. Resolves with its output.
+ */
 function holder(
   seed: Uint8Array,
   way: LockMethod,
@@ -187,7 +189,7 @@ describe.each<LockMethod>(['name', 'folder'])('the lock of a key, by %s', (way) 
     else process.env.XDG_RUNTIME_DIR = before;
   });
 
-  test('is held by one process until that ends, in whatever way', async () => {
+  test('is held by one process until it is released or the process is killed', async () => {
     const seed = new Uint8Array(randomBytes(32));
     const first = await holder(seed, way);
     expect(first.said).toBe('held');
@@ -195,7 +197,7 @@ describe.each<LockMethod>(['name', 'folder'])('the lock of a key, by %s', (way) 
     expect(detail).toMatchObject({ code: 'KEY_LOCKED', processId: first.child.pid });
     expect(detail.message).toContain(`process ${first.child.pid}`);
     if (way === 'name') expect(detail).toMatchObject({ directory: its });
-    // Another key is another lock.
+    // A different key has a different lock.
     const other = await lockKey(new Uint8Array(randomBytes(32)), ours, way);
     await other.release();
 
@@ -209,7 +211,7 @@ describe.each<LockMethod>(['name', 'folder'])('the lock of a key, by %s', (way) 
     await (await lockKey(seed, ours, way)).release();
   });
 
-  test('is given to one of many that ask at once', async () => {
+  test('is granted to exactly one of many concurrent requests', async () => {
     const seed = new Uint8Array(randomBytes(32));
     const asked = await Promise.allSettled(
       Array.from({ length: 8 }, () => lockKey(seed, ours, way)),
@@ -220,17 +222,18 @@ describe.each<LockMethod>(['name', 'folder'])('the lock of a key, by %s', (way) 
   });
 });
 
-test('whoever shares the folder of keys is refused, also out of another container', async () => {
+test('a process that shares the key folder is locked out, even from another container', async () => {
   const seed = new Uint8Array(randomBytes(32));
   const before = process.env.XDG_RUNTIME_DIR;
   process.env.XDG_RUNTIME_DIR = join(folder, 'runtime-apart');
   try {
-    // As in containers, the first lock of one is nothing to the other: a name here, a folder there.
+    // As in containers, neither process sees the other's primary lock: one locks by name, the other by
+    // folder.
     const { child, said } = await holder(seed, 'name');
     expect(said).toBe('held');
     const detail = await refused(lockKey(seed, its, 'folder'));
     expect(detail).toMatchObject({ code: 'KEY_LOCKED', processId: null, directory: null });
-    // What no lock can see: the same key in a folder of its own.
+    // No lock can detect the same key in a separate folder.
     await (await lockKey(seed, ours, 'folder')).release();
 
     const gone = new Promise((resolve) => child.once('exit', resolve));
@@ -248,7 +251,7 @@ test('whoever shares the folder of keys is refused, also out of another containe
   }
 });
 
-test('where no lock can lie beside the key, the first one holds, and it is told', async () => {
+test('if no lock can be created next to the key, the primary lock holds and this is reported', async () => {
   const seed = new Uint8Array(randomBytes(32));
   writeFileSync(join(paths.data, 'keys'), 'in the way');
   const lock = await lockKey(seed, paths.data, 'name');
@@ -257,12 +260,12 @@ test('where no lock can lie beside the key, the first one holds, and it is told'
   await lock.release();
 });
 
-test('a folder of keys that is read-only is told, and not taken for locked', async () => {
+test('a read-only key folder is reported, and not mistaken for a held lock', async () => {
   const seed = new Uint8Array(randomBytes(32));
   await (await lockKey(seed, its, 'name')).release();
   const keys = join(its, 'keys');
   for (const name of readdirSync(keys)) chmodSync(join(keys, name), 0o444);
-  // Root writes whatever it likes: it has to be somebody else, who may enter.
+  // Root ignores permissions, so the holder runs as another user, who must be able to enter the folders.
   for (const path of [folder, its, keys]) chmodSync(path, 0o755);
   const { said } = await holder(
     seed,
@@ -272,7 +275,7 @@ test('a folder of keys that is read-only is told, and not taken for locked', asy
   expect(said).toBe('held by name alone');
 });
 
-test('a holder that says nothing, or nonsense, still holds', async () => {
+test('a lock stays held even if its holder is unresponsive or sends invalid details', async () => {
   const seed = new Uint8Array(randomBytes(32));
   const lock = await lockKey(seed, join(folder, 'evil\u001b[31m'), 'name');
   const detail = await refused(lockKey(seed, ours, 'name'));
@@ -287,7 +290,7 @@ test('a holder that says nothing, or nonsense, still holds', async () => {
   });
 });
 
-test('a folder for locks that others may enter, or have laid, is not used', async () => {
+test('a lock folder that others can access, or that is a symlink, is rejected', async () => {
   const before = process.env.XDG_RUNTIME_DIR;
   const runtime = join(folder, 'unsafe');
   mkdirSync(join(runtime, 'anwansi'), { recursive: true });

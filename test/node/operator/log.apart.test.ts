@@ -1,5 +1,5 @@
-// Goal: a log says each thing once, in time and in one sentence; what was opened is closed.
-// Method: real log lines into a list; a made-up clock, network and node in front of them.
+// Goal: the log reports each event once, promptly and in one sentence, and opened resources are closed.
+// Method: real log lines are collected in a list, driven by a fake clock, network and node.
 
 import { expect, test, vi } from 'vitest';
 import { defineCommand } from '../../../node/cli/frame/command.ts';
@@ -32,7 +32,7 @@ function recording(level = 'debug', isTTY = false) {
   return { log, lines, read };
 }
 
-test('lines are JSON with a time, a level and a message; secrets stay out', () => {
+test('lines are JSON with a time, a level and a message, and secrets are redacted', () => {
   const { log, read, lines } = recording('info');
   log.debug('too low');
   log.info({ module: 'net', seed: 'abab', deep: { token: 'cdcd' } }, 'hello');
@@ -53,7 +53,7 @@ test('on a terminal lines are short', () => {
   expect(lines[0]).toMatch(/^\d\d:\d\d:\d\d info {2}chain: final height=7 peers=\["a"\]\n$/);
 });
 
-test('law: a thing passes once in its time, and then tells how often it was held back', () => {
+test('a repeated event is logged once per interval, with the number of suppressed repeats', () => {
   let at = 0;
   const often = seldom(() => at);
   expect(often('a')).toEqual({});
@@ -64,13 +64,13 @@ test('law: a thing passes once in its time, and then tells how often it was held
   expect(often('a')).toBeNull();
   at += 30_000;
   expect(often('a')).toEqual({ heldBack: 1 });
-  // A flood of things makes it forget the oldest, never grow without end.
+  // A flood of distinct events evicts the oldest ones, so memory stays bounded.
   for (let i = 0; i < 2_000; i++) often(`flood ${i}`);
   expect(often('a')).toEqual({});
   expect(often('flood 1999')).toBeNull();
 });
 
-test('what a network tells is logged by its weight, and a repeat is held back', () => {
+test('network events are logged by severity, and repeats are suppressed', () => {
   const { log, read } = recording();
   const tell = networkLines(log);
   tell({ kind: 'connected', peer: 'p' });
@@ -98,7 +98,7 @@ test('what a network tells is logged by its weight, and a repeat is held back', 
   ]);
 });
 
-test('a missing peer is told once for each reason, and again after it was here', () => {
+test('an unreachable peer is logged once per reason, and again after it was connected', () => {
   let at = 0;
   const { log, read } = recording();
   const missing = missingLines(log, () => at);
@@ -107,7 +107,7 @@ test('a missing peer is told once for each reason, and again after it was here',
     at += 1_000;
   };
   for (const reason of ['refused', 'refused', 'no route', 'no route']) look(reason);
-  look(null); // Here for a moment, as a peer of another network is after each dial.
+  look(null); // Briefly connected, as a peer of another network is after each dial.
   look('no route');
   expect(read().map(({ reason }) => reason)).toEqual(['refused', 'no route']);
   for (let i = 0; i < 8; i++) look(null);
@@ -124,7 +124,7 @@ const genesis = devGenesis({
 const rules = ledgerRules(genesis, nativeSuite, contractsOf(genesis));
 const chain = genesisChain(rules);
 
-/** As much of a node as a report looks at. */
+/** A fake node with only the members that the report uses. */
 function watched(heard: Set<number>, clocks: Map<number, number> = new Map()) {
   let unknownVote: UnknownVote | null = null;
   let tell: (event: NodeEvent) => void = () => undefined;
@@ -154,7 +154,7 @@ function watched(heard: Set<number>, clocks: Map<number, number> = new Map()) {
   return { node, finals, hearTwin, tell: (event: NodeEvent) => tell(event) };
 }
 
-test('final blocks get one line a slot; silence is told with who is missing, and its end', () => {
+test('finalized blocks are logged once per interval; a stall is logged with its cause and end', () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance', 'Date'] });
   try {
     const { log, read } = recording('info');
@@ -186,7 +186,7 @@ test('final blocks get one line a slot; silence is told with who is missing, and
     heard.add(3);
     vi.advanceTimersByTime(40_000);
     expect(read().at(-1)).toMatchObject({ msg: /though a quorum is heard$/ });
-    // The cause, where it is known: at first by itself, then where the silence is told.
+    // A known cause is logged first on its own, and then as part of the stall warning.
     clocks.set(1, -300_000);
     vi.advanceTimersByTime(4_000);
     clocks.clear();
@@ -230,7 +230,7 @@ test('final blocks get one line a slot; silence is told with who is missing, and
   }
 });
 
-test('what a node goes on from is said now and then, what ends it once, with its code', () => {
+test('a repeated recoverable error is throttled, and a fatal one is logged once with its code', () => {
   const { log, read } = recording('info');
   const { node, tell } = watched(new Set());
   const ends: unknown[] = [];
@@ -253,7 +253,7 @@ test('what a node goes on from is said now and then, what ends it once, with its
   ]);
 });
 
-test('a node that ended before anybody looked is told of all the same', () => {
+test('a node failure that happened before logging began is still reported', () => {
   const { log, read } = recording('info');
   const ends: unknown[] = [];
   const reason = 'the disk';
@@ -263,7 +263,7 @@ test('a node that ended before anybody looked is told of all the same', () => {
   expect(read()).toMatchObject([{ level: 'fatal', seat: 3, code: 'UNEXPECTED', reason }]);
 });
 
-test('what was opened is closed in reverse, once, whatever fails or hangs', async () => {
+test('resources are closed once and in reverse order, even if some fail or hang', async () => {
   const closed: string[] = [];
   const opened = nothingOpened();
   opened.add('a', () => void closed.push('a'));
@@ -278,7 +278,7 @@ test('what was opened is closed in reverse, once, whatever fails or hangs', asyn
   expect(first).toMatchObject([{ code: 'NODE_STOP_TIMEOUT' }, { message: 'b fails' }]);
 });
 
-test('a command that runs until it is stopped ends by itself, with its own code', async () => {
+test('a long-running command exits with its own code when stopped, or 143 if it hangs', async () => {
   const ends: string[] = [];
   const serve = (name: string, stopMsMax: number, endMs: number) =>
     defineCommand({
@@ -300,7 +300,7 @@ test('a command that runs until it is stopped ends by itself, with its own code'
       },
     });
   const commands = [serve('serve', 5_000, 1), serve('hang', 5, 60_000)];
-  /** Interrupts as soon as the command says that it is ready; nobody reads what it says. */
+  /** Interrupts with EPIPE and SIGTERM as soon as the command reports that it is ready. */
   const interruption = () => {
     const { promise, resolve } = Promise.withResolvers<string>();
     const interrupt = (give: (what: Interruption) => void) =>
@@ -316,7 +316,7 @@ test('a command that runs until it is stopped ends by itself, with its own code'
   expect(ends).toEqual(['ended', 'cleaned', 'cleaned']);
 });
 
-test('with --json events and the closing document are one line each', async () => {
+test('with --json, each event and the final document take one line', async () => {
   const tell = defineCommand({
     name: 'tell',
     summary: 'Tell.',

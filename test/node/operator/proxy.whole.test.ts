@@ -1,5 +1,5 @@
-// Goal: whatever lets other machines reach a server of a node makes it ask for the token, and the
-// operator's own commands still work.
+// Goal: any setting that lets other computers reach a node's servers makes them require the token, and
+// the operator's own commands still work.
 // Method: real nodes on loopback with several settings; requests with the headers of a proxy.
 
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -79,19 +79,19 @@ test.each([
   expect(await Promise.all(scrapes)).toEqual([200, 401, 200]);
   const words = ['node', 'status', '--api', api];
   expect((await runWords([nodeStatus], words, { environment })).exitCode).toBe(0);
-  // The token of a node goes to its own port alone.
+  // A node's token is sent only to that node's port.
   const other = { environment: { ...environment, ANWANSI_API_PORT: '1' } };
   expect((await runWords([nodeStatus], words, other)).exitCode).toBe(7);
 });
 
-test('with open_to_read only changes need it', async () => {
+test('with open_to_read, only write requests need the token', async () => {
   const { api, environment } = await start('allow_remote = true\nopen_to_read = true');
   expect(await status(`${api}/v1/status`, forwarded)).toBe(200);
   expect(await status(`${api}/v1/blobs`, forwarded, 'POST')).toBe(401);
   expect(await tokenFinding(environment)).toBe('ok');
 });
 
-test('without such settings no proxy is answered; doctor sees settings that came later', async () => {
+test('proxied requests are rejected by default, and doctor detects settings changed later', async () => {
   const { api, metrics, environment } = await start('');
   for (const url of [`${api}/v1/status`, metrics]) {
     expect(await status(url)).toBe(200);

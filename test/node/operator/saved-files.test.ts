@@ -1,6 +1,6 @@
-// Goal: keys, tokens, settings and public files are read as people save them, and other files get a
-// message that names the cause. An account is made without a network.
-// Method: each file in several encodings and spellings, against the clean one.
+// Goal: keys, tokens, settings and public files are read in the forms that editors and shells save, and
+// invalid files get an error that names the cause. An account can be created without a network.
+// Method: each file in several encodings and formats, compared with the clean version.
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -34,7 +34,7 @@ const run = (words: string) =>
 
 const digits = 'ab01'.repeat(16);
 
-test('a key is the same in every spelling', async () => {
+test('a key is read the same in every format and encoding', async () => {
   const wrapped = `${digits.slice(0, 60)}\n${digits.slice(60)}`;
   for (const text of [digits, `0x${digits}`, `0X${digits.toUpperCase()}`, `"${digits}" `, wrapped])
     for (const bytes of savedForms(`${text}\n`))
@@ -49,7 +49,7 @@ test.each([
   ['{"schema":1}', 'JSON'],
   ['-----BEGIN PRIVATE KEY-----\n', 'PEM'],
   [new Uint8Array(32).fill(0xfa), 'no short text'],
-])('%j is no key: %s', async (content, why) => {
+])('%j is rejected as a key: %s', async (content, why) => {
   await expect(readAccountKey(saved(content))).rejects.toThrow(why);
 });
 
@@ -66,13 +66,13 @@ test('account new makes a private key once, and account key prints the same publ
   expect([missing.exitCode, missing.err]).toEqual([7, expect.stringContaining('account new')]);
 });
 
-test('a token is the same in every encoding, and keeps its letters', async () => {
+test('a token is read the same in every encoding, and keeps its letter case', async () => {
   const token = `0xAb+/${'t'.repeat(506)}`;
   for (const bytes of savedForms(`${token}\n`))
     expect(await readTokenFile(saved(bytes))).toBe(token);
 });
 
-test('settings are the same in every encoding, also from variables', async () => {
+test('settings are read the same in every encoding, and variables may end with CR', async () => {
   const environment = { ANWANSI_METRICS_PORT: '7\r', ANWANSI_NETWORK_DISCOVER: 'False\r' };
   for (const bytes of savedForms('# Zürich\n[api]\nport = 5\n[log]\nlevel = "WARN"\n')) {
     const sources = { flags: {}, environment, file: saved(bytes), fileGiven: true };
@@ -83,13 +83,13 @@ test('settings are the same in every encoding, also from variables', async () =>
   }
 });
 
-test('the public part of a validator is the same in every spelling', async () => {
+test('a validator file is read the same in every format and encoding', async () => {
   const part = { seat: seatOf(new Uint8Array(32)), peerId: 'Peer' };
   const text = formatValidator(part).replace(/[0-9a-f]{64,}/g, (key) => `0x${key.toUpperCase()}`);
   for (const bytes of savedForms(text)) expect(await readValidator(saved(bytes))).toEqual(part);
 });
 
-test('a genesis survives what an editor adds around it, and other damage is named', async () => {
+test('a genesis tolerates a BOM and trailing newlines, and other damage is diagnosed', async () => {
   const nonce = new Uint8Array(32).fill(0x0a);
   const bytes = genesisCodec.encode(devGenesis({ seats: 4, nonce, timeMs: 0, version: 2 }));
   const latin = Buffer.from(bytes).toString('latin1');
