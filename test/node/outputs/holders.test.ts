@@ -1,5 +1,7 @@
-// Goal: peers that falsely claim a value cannot keep a node from getting it from a seat that has it.
-// Method: peers with real proofs of their keys, which answer by their names. The honest one answers last.
+// Goal: peers that falsely claim to have a value cannot stop a node from fetching it from a seat that
+// has it.
+// Method: peers with real key proofs, whose behavior depends on their names. The honest peer answers
+// last.
 import { expect, test } from 'vitest';
 import { nativeKeys, nativeSha256, nativeSuite } from '../../../node/crypto.ts';
 import { blobRequestCodec, encodeBlobAnswer } from '../../../node/network/blob-codec.ts';
@@ -16,10 +18,10 @@ import { blobCid } from '../../../protocol/merkle/blob.ts';
 const value = utf8('the value of a subtask');
 const blob = concatBytes(outputTag, value);
 const rules = { network: hash('dev', 'network'), suite: nativeSuite };
-/** `liar1` and `liar2` have one key. */
+/** `liar1` and `liar2` share one key. */
 const keysOf = (peer: string) => nativeKeys(hash('dev', targetOf(peer).replace(/\d$/, '')));
 
-/** Fetches the value. Returns the peers that were asked for its bytes, in their order. */
+/** Fetches the value. Returns the peers that were asked for its bytes, in order. */
 async function fetchedFrom(peers: readonly string[], seats: readonly string[]): Promise<string[]> {
   const asked: string[] = [];
   const request = async (peer: string, _: string, body: Uint8Array): Promise<Uint8Array> => {
@@ -44,7 +46,7 @@ async function fetchedFrom(peers: readonly string[], seats: readonly string[]): 
   return asked;
 }
 
-test('a seat is asked before strangers, even if they answer sooner and sign with keys of their own', async () => {
+test('a seat is asked before strangers, even if they answer sooner and prove their own keys', async () => {
   expect(await fetchedFrom(['a', 'b', 'c', 'honest'], ['honest'])).toEqual(['honest']);
   expect(await fetchedFrom(['a', 'hub/honest'], ['honest'])).toEqual(['hub/honest']);
 });
@@ -58,6 +60,6 @@ test('a faulty seat delays a value once, however many peer ids it has', async ()
   expect(asked.filter((peer) => peer !== 'honest')).toHaveLength(1);
 });
 
-test('a former seat is still asked, in the order of the answers', async () => {
+test('a former seat is still asked, in the order in which peers answered', async () => {
   expect(await fetchedFrom(['honest', 'a', 'b'], [])).toEqual(['a', 'b', 'honest']);
 });

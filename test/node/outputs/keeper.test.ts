@@ -1,5 +1,7 @@
-// Goal: the keeper changes no listing, hashes what does not fit, and its combine is lawful.
-// Method: a linked command in this process, against the same without the keeper and against Node's SHA-256.
+// Goal: the keeper leaves listings unchanged, hashes the files that do not fit, and its combine obeys
+// the laws.
+// Method: a linked command runs in this process, and is compared with the same command without the
+// keeper and with Node's SHA-256.
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -36,7 +38,7 @@ test('the linked bytes never change, and other programs get no keeper', async ()
   );
 });
 
-test('files that fit give the listing of the command, in any order', () => {
+test('files that fit yield the same listing as without the keeper, in any combine order', () => {
   const path = fc.stringMatching(/^[a-cé(][a-c (]{0,2}(\/[ab])?$/);
   const content = fc.uint8Array({ maxLength: 80 }).filter((bytes) => bytes[0] !== 33);
   const files = fc.uniqueArray(fc.tuple(path, content), {
@@ -53,7 +55,7 @@ test('files that fit give the listing of the command, in any order', () => {
   );
 });
 
-test('files that do not fit give their hashes, wherever the contents are dropped', () => {
+test('files that do not fit yield their hashes, whichever combine drops the contents', () => {
   const lengths = [0, 1, 55, 56, 63, 64, 9 * mebi, 65, 119, 120, 8 * mebi];
   const items = lengths.map((length, at) => Buffer.alloc(length, `file ${at} `));
   const paths = lengths.map((_, at) => `d ${(at * 7) % 11}/é`);
@@ -66,7 +68,7 @@ test('files that do not fit give their hashes, wherever the contents are dropped
     expect(summedFiles(utf8(odd))).toBeNull();
 });
 
-test('one path takes equal files, and no others; a failing command still says why', () => {
+test('a path may be written twice only with equal content, and errors still show stderr', () => {
   const paths = ['a', 'a'];
   expect(`${resultOn(after, ['x', 'x'], { paths })}`).toBe('==> a (1 bytes) <==\nx\n');
   expect(() => resultOn(after, ['x', 'y'], { paths })).toThrow('`a` is written twice');
@@ -83,12 +85,12 @@ test.each<[string, number, (item: number) => number, Measured, number]>([
   ['outputs that are larger', 1_024, () => 10, measuredOf(10, 2 * mebi), 512],
   ['large files side by side', 1_000, (at) => (at < 9 ? 5 * mebi : 9), measuredOf(9, 9), 1_000],
   ['more files than subtasks', 100_000, () => 3 * mebi, measuredOf(9, 9), 65_536],
-])('subtasks for %s', (_, count, size, measured, subtasks) => {
+])('chooses the number of subtasks for %s', (_, count, size, measured, subtasks) => {
   expect(keptSubtasks(kept, { count, size }, measured)).toBe(subtasks);
   expect(keptSubtasks(plain, { count, size }, measured)).toBeNull();
 });
 
-test('what cannot be kept is refused before payment', async () => {
+test('a job whose outputs cannot be kept is rejected before payment', async () => {
   const tried = (items: number, subtasks: number, isKept: boolean, name = 'a') =>
     refuseUnkept(
       {
@@ -105,7 +107,7 @@ test('what cannot be kept is refused before payment', async () => {
   await expect(tried(20_000, 20_000, true, 'n'.repeat(900))).rejects.toThrow('only the paths');
 });
 
-test('a single file is proved as the output whose name it has', () => {
+test('a single file is matched to an output by its path, or else by its content', () => {
   const listing = utf8('==> a/x (1 bytes) <==\n1\n==> x (1 bytes) <==\n2\n');
   const told = (path: string, text: string) => {
     const file = { ...memoryFile(path.split('/').at(-1)!, utf8(text)), path };

@@ -1,5 +1,7 @@
-// Goal: a seat keeps outputs within its quota and over a restart, and a client takes only proved bytes.
-// Method: a real folder and blob store; made-up values, and a node that gives what the test says.
+// Goal: a seat keeps outputs within its quota and across restarts, and a client accepts only verified
+// bytes.
+// Method: a real folder and blob store; synthetic values, and a fake node that returns what the test
+// specifies.
 import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -36,7 +38,7 @@ async function seat(name: string, open: readonly string[] = [], aheadMs = 0) {
   return { blobs, kept, put, find };
 }
 
-test('a value is pinned under a name that its hash does not tell, for its job alone', async () => {
+test('a value is pinned for its job only, under an id that differs from its plain content id', async () => {
   const { blobs, kept, put, find } = await seat('pinned');
   expect([await put('a', 1), await put('a', 1), await put('a', 1)]).toEqual([true, true, true]);
   const { cid } = find('a', 1)!;
@@ -50,7 +52,7 @@ test('a value is pinned under a name that its hash does not tell, for its job al
   expect([find('a', 1), await flood()]).toEqual([null, false]);
 });
 
-test('the oldest ended job makes room, an open one does not', async () => {
+test('the oldest ended job is evicted to make room, but an open job is not', async () => {
   const { put, find } = await seat('room', ['c', 'd']);
   expect([await put('a', 1), await put('b', 2), await put('c', 3)]).toEqual([true, true, true]);
   expect([find('a', 1), find('b', 2)]).toEqual([null, expect.anything()]);
@@ -58,7 +60,7 @@ test('the oldest ended job makes room, an open one does not', async () => {
   expect(find('c', 3)).not.toBeNull();
 });
 
-test('a start finds the values again, also behind a torn record, until they are too old', async () => {
+test('values survive a restart, even after a torn record, until they expire', async () => {
   await (await seat('again')).put('a', 1);
   appendFileSync(join(root, 'again', hex(jobOf('a'))), 'torn');
   await (await seat('again')).put('a', 2);
@@ -73,7 +75,7 @@ test('a start finds the values again, also behind a torn record, until they are 
   }
 });
 
-test('a lane keeps its values only if its own value will not have the files', async () => {
+test('a lane keeps subtask values only if the files will not fit into its own value', async () => {
   const keptOf = async (kind: 'kept' | 'files', values: readonly Uint8Array[], hasRoom = true) => {
     const path = join(root, kind);
     writeFileSync(path, packOutput(program(), kind));
@@ -91,7 +93,7 @@ test('a lane keeps its values only if its own value will not have the files', as
   expect(await keptOf('files', [filled(0)])).toBe(0);
 });
 
-/** A value with a file for each of these items; item 0 puts out `text 0` as `f0`. */
+/** A value with one file for each of these items. For example, item 0 writes `text 0` to `f0`. */
 function keptValue(items: readonly number[], isWhole: boolean, word = 'text'): Uint8Array {
   const words = (...numbers: number[]) => new Uint8Array(Uint32Array.from(numbers).buffer);
   const files = items.flatMap((item) => [
@@ -101,7 +103,7 @@ function keptValue(items: readonly number[], isWhole: boolean, word = 'text'): U
   return concatBytes(Uint8Array.of(+isWhole), ...files);
 }
 
-/** Three subtasks of one item in one lane. */
+/** Delivers the outputs of a job that has one lane of three subtasks, each with one item. */
 async function fetched(values: readonly Uint8Array[], there: readonly string[], lie?: Uint8Array) {
   const sums = [0, 1, 2].map((item) => `${digestOf(utf8(`text ${item}`))}  f${item}\n`);
   const leaves = values.map((one, subtask) => ({
@@ -127,7 +129,7 @@ async function fetched(values: readonly Uint8Array[], there: readonly string[], 
   return [written.sort(), asked.length, missing.map(({ path }) => path), overflowed];
 }
 
-test('a client fetches what it lacks, and writes only what the result proves', async () => {
+test('a client fetches only missing files, and writes only those that match the result', async () => {
   const values = [0, 1, 2].map((item) => keptValue([item], true));
   expect(await fetched(values, [])).toEqual([['text 0', 'text 1', 'text 2'], 3, [], 0]);
   expect(await fetched(values, ['f0', 'f2'])).toEqual([['text 1'], 1, [], 0]);

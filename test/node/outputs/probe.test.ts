@@ -1,5 +1,6 @@
-// Goal: a job with large outputs is refused among old nodes, but not for one stranger's word.
-// Method: the node's question to peers that answer as old and new nodes do.
+// Goal: a job with large outputs is rejected among old nodes, but not because of a single stranger's
+// claim.
+// Method: the node queries fake peers that answer as old and new nodes do.
 import { expect, test } from 'vitest';
 import { encodeBlobAnswer } from '../../../node/network/blob-codec.ts';
 import { nodeOutputs } from '../../../node/runtime/outputs.ts';
