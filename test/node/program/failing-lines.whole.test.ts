@@ -1,6 +1,7 @@
-// Goal: whoever is told of a failing item is told the line by which it fails, and what is told fails.
-// Method: laws of the search against made-up items, also where answers fail to come; then a program
-// that traps on one letter, in the real sandbox, by every command that tells of items, and its twins.
+// Goal: the report of a failing item names the line that causes the failure, and that line really fails.
+// Method: property tests of the search on synthetic items, including when it gets no more answers. Then
+// a program that traps on one letter runs in the real sandbox, through every command that reports items,
+// with control cases.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -23,10 +24,10 @@ import { bytes, never, openSandbox, parameters, plenty } from '../../support/san
 
 const callCountMax = 64;
 
-describe('the search', () => {
+describe('the search for failing lines', () => {
   const line = fc.integer({ min: 0, max: 30_000 });
 
-  test('finds a run that fails, and no shorter end of it does; alone where one line does', async () => {
+  test('finds the smallest failing range, which is a single line if that line fails alone', async () => {
     await fc.assert(
       fc.asyncProperty(line, line, fc.nat(40), async (at, behind, wide) => {
         const [first, last] = [at, at + wide];
@@ -45,7 +46,7 @@ describe('the search', () => {
     );
   });
 
-  test('tells only what was seen to fail, also where failures are of no order', async () => {
+  test('reports only a range that it saw fail, even if failures follow no pattern', async () => {
     await fc.assert(
       fc.asyncProperty(fc.integer({ min: 1, max: 5_000 }), fc.integer(), async (count, salt) => {
         const fails = (first: number, end: number): boolean =>
@@ -60,7 +61,7 @@ describe('the search', () => {
     );
   });
 
-  test('ends with what it knows where answers do not come any more', async () => {
+  test('returns the best range so far when it gets no more answers', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.integer({ min: 2, max: 4_000 }),
@@ -85,11 +86,11 @@ describe('the search', () => {
   });
 });
 
-describe('words', () => {
+describe('failure messages', () => {
   const told = (text: string | Uint8Array): string =>
     shownLine({ text: typeof text === 'string' ? bytes(text) : text });
 
-  test('are a line that steers nothing, cut to what can be read', () => {
+  test('escape control characters, and truncate long lines', () => {
     expect(told('1700073996 GET / 200 0')).toBe('"1700073996 GET / 200 0"');
     expect(told('a\u001b[31m\u202e\u0085"ö')).toBe('"a\\u001b[31m\\u{202e}\\u{85}\\"ö"');
     expect(told('x'.repeat(81))).toBe(`"${'x'.repeat(80)}"…`);
@@ -102,7 +103,7 @@ describe('words', () => {
     );
   });
 
-  test('say which lines they are, of what, and whether fewer would do', () => {
+  test('say which lines failed, in which source, and whether the search was cut short', () => {
     const one = { first: 7, last: 7, of: 'input', text: bytes('a'), least: true } as const;
     expect(linesText(one)).toBe('; so does line 7 of the input: "a"');
     expect(linesText({ ...one, of: 'item' })).toBe('; so does line 7 of that item: "a"');
@@ -113,14 +114,14 @@ describe('words', () => {
     expect(linesText(null)).toBe('');
   });
 
-  test('name the stack of C where memory was left, and nowhere else', () => {
+  test('mention the C stack only for an out-of-bounds memory access', () => {
     expect(trapHint('anw_map trapped: memory access out of bounds in f')).toContain('64 KiB');
     for (const said of ['anw_map trapped: unreachable in f', null])
       expect(trapHint(said)).toBeNull();
   });
 });
 
-/** Traps at a letter Z, wherever in the item it stands; gives no bytes else. */
+/** Traps on a letter Z anywhere in the item. Otherwise returns an empty value. */
 const scanning = [
   ...[0x02, 0x40, 0x03, 0x40, ...op.get(3), 0x45, 0x0d, 1],
   ...[...op.get(2), 0x2d, 0, 0, ...op.i32(0x5a), 0x46, 0x04, 0x40, ...op.unreachable, 0x0b],
@@ -128,7 +129,7 @@ const scanning = [
   ...[...op.get(3), ...op.i32(1), 0x6b, 0x21, 3, 0x0c, 0, 0x0b, 0x0b],
   ...op.i64(0n),
 ];
-/** Reads in front of its memory. */
+/** Reads from a negative address, which is out of bounds. */
 const straying = [...op.i32(-8), 0x29, 0, 0];
 const culprit = 60_007;
 const line = (at: number): string => `17${String(at).padStart(8, '0')} GET / 200 0`;
@@ -148,14 +149,14 @@ describe('in the sandbox', () => {
     return failingLines(sandboxed, item);
   };
 
-  test('the line is found; not in another class, not of another one, not of an endless item', async () => {
+  test('finds the line, except for another failure class, an endless item or an empty item', async () => {
     expect(await look('a\nb\n\nxZx\r\nc')).toEqual({
       ...{ first: 4, last: 4, of: 'item', text: bytes('xZx\r'), least: true },
     });
-    // The only line is the one, whatever it ends with.
+    // A single line is reported whether or not it ends with a newline.
     for (const text of ['Z', 'Z\n'])
       expect(await look(text)).toMatchObject({ first: 1, last: 1, text: bytes('Z') });
-    // Nothing that the search runs fails as the item is said to have failed.
+    // No range that the search runs fails with the class that was given for the item.
     expect(await look('a\nZ\nb', 'too-deep')).toBeNull();
     expect(await look('a\nZ\nb', 'out-of-fuel')).toBeNull();
     expect(await look('')).toBeNull();
@@ -164,7 +165,7 @@ describe('in the sandbox', () => {
   });
 });
 
-describe('whoever asks', () => {
+describe('the commands', () => {
   const place = newPlace();
   afterAll(() => place.remove());
   const write = (name: string, content: string | Uint8Array): string => {
@@ -182,7 +183,7 @@ describe('whoever asks', () => {
     ['quote', ['quote']],
     ['bench', ['program', 'bench']],
     ['check', ['program', 'check', '--seed', '1', '--runs', '20']],
-  ])('%s tells the line, and a document of it', async (_, words) => {
+  ])('%s reports the failing line, as text and as JSON', async (_, words) => {
     const told = await ask(...words, scans, '--input', 'log');
     expect(told.exitCode, told.err).toBe(8);
     expect(told.out.split('\n')[0]).toContain(
@@ -194,7 +195,7 @@ describe('whoever asks', () => {
     });
   });
 
-  test('test tells the line of the item, and hides no other test', async () => {
+  test('test reports the failing line, and still runs the other tests', async () => {
     const { project, remove, run } = openKit();
     const manifest = { name: 'scans', version: '1', language: 'as', cut: { kind: 'lines' } };
     project('scans', scan, {
@@ -213,7 +214,7 @@ describe('whoever asks', () => {
     expect(out).toMatch(/^ok {4}b: /m);
   });
 
-  test('of items that are no lines is told their place, as of fixed ones', async () => {
+  test('a fixed-size item is reported by its byte range, not by a line', async () => {
     const manifest = {
       abi: 1,
       name: 'scans',
@@ -230,7 +231,7 @@ describe('whoever asks', () => {
     expect(told.out).not.toContain('so does');
   });
 
-  test('of memory that was left is told what may be behind it; of another trap is not', async () => {
+  test('only an out-of-bounds access gets the hint about the stack size', async () => {
     write('few', 'a\nb\n');
     write('last', 'a\nZ');
     const strays = write('strays.wasm', program({ anw_map: straying }));
@@ -238,7 +239,7 @@ describe('whoever asks', () => {
     expect((await ask('quote', scans, '--input', 'last')).out).not.toContain('64 KiB');
   });
 
-  test('bench stops at the first failing item, also at one that was not measured before', async () => {
+  test('bench stops at the first failing item, even if the initial sample missed it', async () => {
     const manifest = {
       abi: 1,
       name: 'scans',
@@ -246,7 +247,7 @@ describe('whoever asks', () => {
       cut: { kind: 'fixed', bytes: 8 },
     } as const;
     const fixed = write('fixed.wasm', packProgram(scan, manifest));
-    // Even indices of 40 in 16 are 0, 3, 5, 8, ...: neither 1 nor 7 is among them.
+    // The 16 evenly spaced indices of 40 items are 0, 3, 5, 8, ..., which include neither 1 nor 7.
     const items = Array.from({ length: 40 }, (_, at) =>
       at === 7 || at === 1 ? 'aaaaaaaZ' : 'aaaaaaaa',
     );
@@ -263,7 +264,7 @@ describe('whoever asks', () => {
     expect(whole.document.data).toMatchObject({ run: 2, failed: [], stopped_ms: null });
   });
 
-  test('bench is broken off when its time is over, and tells what was measured until then', async () => {
+  test('bench stops at its time limit, and reports what it has measured so far', async () => {
     write('many', 'aaaaaaaa'.repeat(500));
     const manifest = {
       abi: 1,

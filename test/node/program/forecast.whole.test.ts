@@ -1,7 +1,9 @@
-// Goal: what fails on this machine, as it would on every other one, is told before anybody pays:
-// which item, where it lies, why and in which function; and what only lacked fuel is no failure.
-// Method: laws of the pure parts, names of functions in modules that mean harm; then programs that
-// fail in each way, in the real sandbox, by quote, bench and check, with sound ones beside them.
+// Goal: a failure that happens locally, and so would happen on every node, is reported before payment,
+// with the item, its position, the cause and the function. Running out of the measurement's fuel alone
+// does not count as a failure.
+// Method: property tests of the pure parts, and function names in malicious modules. Then programs that
+// fail in each way run in the real sandbox through quote, bench and check, with correct programs as
+// controls.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -44,8 +46,8 @@ function item(index: number, failure: FailureClass | null, fuel = had): Measured
   return { index, bytes: 100, class: failure, said: 'it broke', place, ...unseen, fuel, ms: 1 };
 }
 
-describe('what is foreseen', () => {
-  test('is each failure, but for what ran out of less fuel than its job has', () => {
+describe('failure prediction', () => {
+  test('predicts every failure, except running out of less fuel than the job will have', () => {
     const units = fc.bigInt({ min: 1n, max: 2n ** 36n });
     fc.assert(
       fc.property(fc.constantFrom(...classes), units, units, (failure, fuel, limit) => {
@@ -70,7 +72,7 @@ describe('what is foreseen', () => {
     expect(foreseenFailures({ ...nothing, items: [item(0, null)] }, limits)).toEqual([]);
   });
 
-  test('is sure where the limits follow from what failed, and open where others are dearer', () => {
+  test('predicts running out of fuel only if no other item raises the fuel limit', () => {
     const endless = { ...nothing, items: [item(0, 'out-of-fuel')] };
     expect(foreseenFailures(endless, chooseLimits({}, endless))).toHaveLength(1);
     const dear = { ...nothing, items: [item(0, null, 2n ** 32n), item(1, 'out-of-fuel')] };
@@ -83,7 +85,7 @@ describe('what is foreseen', () => {
     ]);
   });
 
-  test('names the lowest failing item, where it lies and how it begins, and what to look at', () => {
+  test('names the first failing item, its position and first bytes, and what to check', () => {
     const measured = { ...nothing, items: [item(2, 'trap'), item(5, 'bad-value')] };
     expect(foreseenFailures(measured, limits)).toMatchObject([
       { what: 'item', item: 2, class: 'trap', tried: 2, failed: 2 },
@@ -139,7 +141,7 @@ describe('laws that could not be tested', () => {
     ],
     ['fuel', told({ tried: { ...none, associative: 9 } }), '268M units of fuel, all of them'],
     ['memory', told({}, { check: null }), '268M units of fuel, all of them'],
-  ])('for want of %s are told as such, with what to do', (_, lines, why) => {
+  ])('for lack of %s are reported as untested, with advice', (_, lines, why) => {
     expect(lines).toHaveLength(2);
     expect(lines[0]).toMatch(/^not tested: whether the order in which values are combined /);
     expect(lines[0]).toContain(why);
@@ -168,8 +170,8 @@ const named = (names: readonly (readonly [number, string])[]) => {
 const frames = (...indices: number[]): string =>
   indices.map((index) => `    at wasm://wasm/ab:wasm-function[${index}]:0x12\n`).join('');
 
-describe('names of functions', () => {
-  test('come from the name section, else from the exports, else they are numbers', () => {
+describe('function names', () => {
+  test('come from the name section, then from the exports, and otherwise are numbers', () => {
     const inner = { name: null, params: [], results: [], body: [] };
     const raw = [
       named([
@@ -195,7 +197,7 @@ describe('names of functions', () => {
     expect(started(4)).toBe('the start function (initial values of globals)');
   });
 
-  test('are bounded, and never an exception, whatever the module says', () => {
+  test('are limited in length, and a corrupt module causes no exception', () => {
     const endless = functionNames(program({}, [], { raw: [named([[2, 'm'.repeat(100_000)]])] }));
     expect(endless(2)).toBe('m'.repeat(48));
     const sound = program({}, [], {
@@ -224,7 +226,7 @@ describe('names of functions', () => {
   });
 });
 
-/** Values by chance, of which no two can be combined. */
+/** A program with random sample values, no two of which can be combined. */
 const sampleBody = [...op.get(0), 0xad, ...op.i64(32n), 0x86, ...op.i64(8n), 0x84];
 const failingSamples = program({ anw_combine: op.unreachable }, [
   { name: 'anw_sample', params: [i32], results: [i64], body: sampleBody },
@@ -240,7 +242,7 @@ describe('a failure in the sandbox', () => {
   const divided = [...op.i32(1), ...op.i32(0), 0x6d, ...op.drop, ...op.i64(0n)];
   const beyond = [...op.i32(-8), 0x29, 0, 0];
 
-  test('says its kind and the function; a sound subtask says nothing', async () => {
+  test('reports its kind and function, and a successful subtask reports nothing', async () => {
     expect(await said(op.unreachable)).toBe('anw_map trapped: unreachable in anw_map');
     expect(await said(divided)).toBe('anw_map trapped: divide by zero in anw_map');
     expect(await said(beyond)).toBe('anw_map trapped: memory access out of bounds in anw_map');
@@ -257,14 +259,14 @@ describe('a failure in the sandbox', () => {
     );
   });
 
-  test('is a line without control characters, with the names cut short', async () => {
+  test('is reported in one line without control characters, with names truncated', async () => {
     const raw = [named([[2, '\u001b[31mred\n\u202eevil'.padEnd(5_000, 'x')]])];
     const line = (await said(op.unreachable, { raw }))!;
     expect(line).toMatch(/^anw_map trapped: unreachable in +\[31mred +evilx+$/);
     expect(line.length).toBeLessThanOrEqual(200);
   });
 
-  test('says it of the lowest failing item, and of a combine where no item failed', async () => {
+  test('is reported for the lowest failing item, or for a combine if no item failed', async () => {
     const either = [
       ...op.ifItemStartsWith(0x74, op.unreachable),
       ...op.ifItemStartsWith(0x6f, [...op.i32(1), ...op.i32(0), 0x6d, ...op.drop]),
@@ -284,7 +286,7 @@ describe('a failure in the sandbox', () => {
   });
 });
 
-describe('whoever asks', () => {
+describe('the commands', () => {
   const place = newPlace();
   afterAll(() => place.remove());
   writeFileSync(join(place.directory, 'text'), 'a,1\nb,2\n');
@@ -310,7 +312,7 @@ describe('whoever asks', () => {
     ['program', 'check', '--seed', '1', '--runs', '40'],
   ];
 
-  test.each(failing)('of %s that fails is told so first, and the exit is 8', async (...row) => {
+  test.each(failing)('report %s that fails on their first line, and exit with 8', async (...row) => {
     const [what, module, code, says] = row;
     const name = file(what.replace(' ', '-'), module);
     for (const words of asking) {
@@ -321,7 +323,7 @@ describe('whoever asks', () => {
       expect(first).toMatch(/^(fails|FAIL) .*failed here: trap \(anw_\w+ trapped: unreachable in /);
       expect(told.out).toContain(says);
       if (words.includes('check')) expect(told.out).toContain(`FAILED: ${code}`);
-      // The document of each command is looked at for one of the two.
+      // Check the JSON output of each command for only one of the two cases.
       if (words.includes('check') !== (code === 'COMBINE_FAILED')) continue;
       const { data, success } = (await ask(...line, '--json')).document;
       expect(success).toBe(false);
@@ -330,7 +332,7 @@ describe('whoever asks', () => {
     }
   });
 
-  test('of a sound program is told nothing of the kind, and the exit is 0', async () => {
+  test('report no failure for a correct program, and exit with 0', async () => {
     const name = file('sum', eightByteProgram('sum'));
     for (const words of asking) {
       const told = await ask(...words, name, '--input', 'numbers');
@@ -339,7 +341,7 @@ describe('whoever asks', () => {
     }
   });
 
-  test('of parameters that a program cannot use is shown where to read what it takes', async () => {
+  test('point to the documentation when a program cannot use its parameters', async () => {
     for (const [name, parameters] of [
       ['mean', '{"colum":2}'],
       ['matmul', '{"rows":0}'],
@@ -352,7 +354,7 @@ describe('whoever asks', () => {
     }
   });
 
-  test('of a combine that fails on any two values, without an input, is not told that all is well', async () => {
+  test('do not pass a combine that always fails, even without an input', async () => {
     const name = file('samples', packed(failingSamples));
     const told = await ask('program', 'check', name, '--seed', '1', '--runs', '40');
     expect(told.exitCode, told.out).toBe(8);
@@ -364,7 +366,7 @@ describe('whoever asks', () => {
     expect(green.exitCode, green.out).toBe(0);
   });
 
-  test('of a combine that fails one way is told to look at the combine, not to add', async () => {
+  test('advise checking the combine when it fails in only one order', async () => {
     const name = file('one-way', eightByteProgram('trap in one order', fixed));
     writeFileSync(
       join(place.directory, 'rising'),

@@ -1,5 +1,5 @@
-// Goal: fuel is read as a person writes it, and never shown as more than it is.
-// Method: a law over all amounts, and the texts that stand in the documentation.
+// Goal: fuel amounts are parsed as people write them, and never displayed as more than they are.
+// Method: a property test over all amounts, and the examples from the documentation.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { formatFuel, parseFuel } from '../../../node/program/fuel.ts';
@@ -7,7 +7,7 @@ import { formatFuel, parseFuel } from '../../../node/program/fuel.ts';
 const units = (max: bigint) => fc.bigInt({ min: 1n, max });
 
 describe('fuel as text', () => {
-  test('is read as it is written, and never says more than there is', () => {
+  test('is parsed exactly, and formatting never rounds up', () => {
     fc.assert(
       fc.property(units(2n ** 62n), (fuel) => {
         expect(parseFuel(String(fuel))).toBe(fuel);

@@ -1,7 +1,7 @@
-// Goal: limits follow from what was measured by one rule, and what ran out is told with the option
-// that raises it.
-// Method: laws of the pure parts; then real programs in a real sandbox, where the most that was
-// measured suffices as a limit and one unit less does not.
+// Goal: fuel limits follow from the measurements by a single rule, and running out of fuel is reported
+// with the option that raises the limit.
+// Method: property tests of the pure parts; then real programs in a real sandbox, where the highest
+// measured amount is a sufficient limit and one unit less is not.
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -56,8 +56,8 @@ const calls = (most: bigint) => ({
 });
 const units = (max: bigint) => fc.bigInt({ min: 1n, max });
 
-describe('the rule', () => {
-  test('gives an item 16 times the dearest one, a combine and the rendering 256 times', () => {
+describe('choosing limits', () => {
+  test('gives an item 16 times the highest measured fuel, and combine and render 256 times', () => {
     fc.assert(
       fc.property(
         fc.array(units(fuelCallMax), { minLength: 1, maxLength: 16 }),
@@ -86,7 +86,7 @@ describe('the rule', () => {
     );
   });
 
-  test('what was asked for stands; what cannot be had is refused by name', () => {
+  test('keeps a requested limit, and rejects one that is out of range', () => {
     fc.assert(
       fc.property(fc.constantFrom(...fuelNames), units(fuelCallMax), (name, fuel) => {
         expect(chooseLimits({ [name]: fuel }, measured([5n]))[name]).toBe(fuel);
@@ -98,7 +98,7 @@ describe('the rule', () => {
     expect(() => chooseLimits({ fold: fuelFoldMax }, measured([5n]))).not.toThrow();
   });
 
-  test('what failed, or was not run, is given what it was measured with', () => {
+  test('gives an item that failed or did not run the limit that it was measured with', () => {
     const failing: MeasuredItem = {
       ...{ ...unfailed, index: 1, bytes: null, class: 'out-of-fuel', fuel: all, ms: 1 },
     };
@@ -118,8 +118,8 @@ describe('the rule', () => {
   });
 });
 
-describe('what is expected', () => {
-  test('a slow item is the slowest to fetch and run, and a combine of its value', () => {
+describe('estimates', () => {
+  test('a slow item takes the longest fetch and run time, plus one combine', () => {
     const ms = fc.integer({ min: 0, max: 120_000 }).map((quarters) => quarters / 4);
     fc.assert(
       fc.property(fc.array(ms, { minLength: 1, maxLength: 9 }), ms, (each, combineMs) => {
@@ -139,7 +139,7 @@ describe('what is expected', () => {
     expect(slowItemMs({ ...nothing, items: [megabyte], combineMs: 0 }, 7)).toBe(7 * 64);
   });
 
-  test('is exact where items are alike, by items or by bytes', () => {
+  test('expected fuel is exact for identical items, whether scaled by count or by bytes', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 1_000_000 }),
@@ -156,14 +156,14 @@ describe('what is expected', () => {
       ),
     );
     expect(expectedFuel(nothing, { count: 3, bytes: null })).toBeNull();
-    // Half the bytes, half the fuel: not the mean of the items.
+    // The estimate scales with the bytes; it is not the mean of the items.
     const items = [10, 2].map((bytes, index) => ({
       ...{ ...unfailed, index, bytes, fuel: BigInt(100 * bytes), ms: 1 },
     }));
     expect(expectedFuel({ ...nothing, items }, { count: 4, bytes: 40 })).toBe(4_000n);
   });
 
-  test('indices lie evenly, the first and the last with them', () => {
+  test('sample indices are evenly spaced, and include the first and the last', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 2 ** 20 }),
@@ -206,7 +206,7 @@ describe('in the sandbox', () => {
     place.remove();
   });
 
-  test('the most that was measured suffices; one unit less is out of fuel', async () => {
+  test('the highest measured fuel is enough, and one unit less runs out', async () => {
     const items = await itemsOf(primes);
     const first = await measureJob(primes, items);
     expect(first.items.map(({ index }) => index)).toEqual([0, 1, 2, 3]);
@@ -228,7 +228,7 @@ describe('in the sandbox', () => {
     });
   });
 
-  test('a program that never ends, traps or recurses is told as such', async () => {
+  test('an endless loop, a trap and deep recursion are each reported with their class', async () => {
     for (const [name, failure] of [
       ['endless', 'out-of-fuel'],
       ['trap', 'trap'],
@@ -241,7 +241,7 @@ describe('in the sandbox', () => {
         'item 0',
       );
     }
-    // Without a limit of its own, what fails soon is not made dear.
+    // Without an explicit limit, an item that fails early gets the minimum limit.
     const trap = await open(file('trap'));
     const seen = await measureJob(trap, await itemsOf(trap));
     expect(seen.items[0]).toMatchObject({ class: 'trap', fuel: itemFuelMin });
@@ -251,7 +251,7 @@ describe('in the sandbox', () => {
   const words = (line: string[]) =>
     runWords([quote, programBench], line, { directory: place.directory });
 
-  test('quote says what a job will use and cost', async () => {
+  test('quote reports the fuel that a job will use and its price', async () => {
     const alike = ['montecarlo', '--params', '{"points":4194304,"seed":1}'];
     const { document, exitCode, err } = await words([
       ...['quote', ...alike, '--seats', '7', '--fuel', '64M', '--json'],
@@ -263,7 +263,8 @@ describe('in the sandbox', () => {
     const each = BigInt(job.measured.most);
     expect(BigInt(job.measured.least)).toBe(each);
     expect(BigInt(job.fuel)).toBe(4n * each);
-    // Three executions; seven seats hold four items at their limit, and two folds at theirs.
+    // The price covers three executions. The escrow covers seven seats, each with four items and two
+    // folds at their limits.
     expect(job.limits.fold).toBe('8000000');
     expect(quotes[0]).toMatchObject({
       price: String(3n * ((4n * each) / 1_000_000n)),
@@ -290,7 +291,7 @@ describe('in the sandbox', () => {
     }
   });
 
-  test('program bench tells fuel, time and memory, and what failed', async () => {
+  test('program bench reports fuel, time, memory and failures', async () => {
     const line = ['program', 'bench', 'primes', '--params', '{"from":0,"to":2000000}'];
     const { document, exitCode, err } = await words([...line, '--items', '3', '--json']);
     expect(exitCode, err).toBe(0);

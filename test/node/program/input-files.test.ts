@@ -1,5 +1,7 @@
-// Goal: several files, folders, patterns and packed files give the items that their plain files give.
-// Method: real files in a temporary folder, read for the example programs; each fault has its code.
+// Goal: multiple files, folders, glob patterns and compressed files yield the same items as the plain
+// files.
+// Method: real files in a temporary folder, read for the example programs; each error is checked by its
+// code.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -32,7 +34,7 @@ async function read(name: string, parameters: string, ...paths: string[]) {
   return { items, parameters: Buffer.from(read.parameters).toString() };
 }
 
-test('a folder and a pattern give their files in the order of names', async () => {
+test('a folder or a pattern expands to its files, sorted by name', async () => {
   for (const name of ['b.txt', 'a/z.txt', 'B.log', '.hidden', '.git/x', 'job.receipt'])
     put(`tree/${name}`, name);
   symlinkSync('..', join(root, 'tree/a/up'));
@@ -45,7 +47,7 @@ test('a folder and a pattern give their files in the order of names', async () =
   expect(await names('tree/[b].txt')).toEqual(['[b].txt']);
 });
 
-test('what names no input is refused by its code', async () => {
+test('a path that yields no input is rejected with a specific code', async () => {
   put('hollow/.keep', '');
   put('blank/a', '');
   const codes = {
@@ -58,7 +60,7 @@ test('what names no input is refused by its code', async () => {
     await expect(findFiles([join(root, path)])).rejects.toMatchObject({ code: `INPUT_${code}` });
 });
 
-test('each file is cut by itself, and an empty one gives nothing', async () => {
+test('each file is cut separately, and an empty file yields no items', async () => {
   const paths = [put('one', 'to be'), put('two', ''), put('three', '\ufeffor\r\nnot')];
   expect((await read('wordcount', '', ...paths)).items).toEqual(['to be', 'or\nnot']);
   const failing = read('wordcount', '', paths[0]!, put('x.pdf', '%PDF-1.4'));
@@ -66,7 +68,7 @@ test('each file is cut by itself, and an empty one gives nothing', async () => {
 });
 
 test.each([gzipSync, zstdCompressSync])(
-  'a packed text is read whole, or refused: %#',
+  'a compressed file is read completely, or rejected if truncated: %#',
   async (pack) => {
     const text = Array.from({ length: 300_000 }, (_, at) => `line ${at}\n`).join('');
     const { items } = await read('wordcount', '', put('plain', text));
@@ -82,13 +84,13 @@ test.each([gzipSync, zstdCompressSync])(
   },
 );
 
-test('line ends of Windows are single ones in all of a large file', async () => {
+test('CRLF is converted to LF throughout a large file', async () => {
   const lines = (end: string): string => `a line${end}`.repeat(300_000);
   const { items } = await read('wordcount', '', put('windows', lines('\r\n')));
   expect(items.join('') === lines('\n')).toBe(true);
 });
 
-test('tables of one job share their column, and get the most decimal places', async () => {
+test('the tables of a job must agree on the column, and the most decimal places are used', async () => {
   const [a, b] = [put('a.csv', 'id,x\n1,1.5\n'), put('b.csv', 'id,x\n2,2.125\n')];
   const { parameters } = await read('mean', '{"column":"x"}', a, b, a);
   expect(JSON.parse(parameters)).toMatchObject({ column: 2, digits: 3 });

@@ -1,5 +1,5 @@
-// Goal: what is remembered of a check saves another one and can do no more, whatever lies in its
-// folder and whoever put it there.
+// Goal: a cached law check can save another check but has no other effect, whatever files are in the
+// cache folder and whoever wrote them.
 // Method: reports of real checks; a folder with files of all kinds.
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -31,7 +31,7 @@ let folderCount = 0;
 
 const itemsOf = (values: readonly number[]): Items => floatItems(values, directory);
 
-describe('what is remembered', () => {
+describe('the cache of law checks', () => {
   const none = new Uint8Array(0);
   const folder = (): string => join(directory, `remembered-${folderCount++}`);
   const check = async (name: CombineName) => {
@@ -45,7 +45,7 @@ describe('what is remembered', () => {
     return { cid: nameBlob(subject.program.bytes).cid, report, blob: blob! };
   };
 
-  test('is a verdict of this program, whatever else lies there', async () => {
+  test('returns only a valid verdict for this program, whatever else is in the folder', async () => {
     const [sum, first] = [await check('sum'), await check('first')];
     const place = folder();
     const remembered = rememberedIn(place);
@@ -60,8 +60,8 @@ describe('what is remembered', () => {
       for (const name of names) writeFileSync(join(place, name), spoiled);
       expect(await remembered.read(sum.cid, none)).toBeNull();
     }
-    // A report of another program under this one's name, of other rules or parameters, or without
-    // a verdict: it is neither written nor, where somebody put it there, read.
+    // A report for another program, other rules or other parameters, or one without a verdict, is not
+    // written. If someone else puts it under this program's name, it is not read.
     const file = join(place, names.find((name) => name.startsWith(nameText(sum.cid)!))!);
     const parameters = nativeSha256(Uint8Array.of(1));
     const strange = [
@@ -77,19 +77,19 @@ describe('what is remembered', () => {
       await remembered.write(sum.cid, none, blob);
       expect(await remembered.read(sum.cid, none)).toEqual(sum.report);
     }
-    // Nor one that somebody else could have written.
+    // A file that other users could have written is not read either.
     chmodSync(file, 0o666);
     expect(await remembered.read(sum.cid, none)).toBeNull();
     chmodSync(file, 0o600);
     expect(await remembered.read(sum.cid, none)).toEqual(sum.report);
   });
 
-  test('is of a program under its parameters, and of any input', async () => {
+  test('is keyed by program and parameters, and keeps input-specific verdicts separate', async () => {
     const remembered = rememberedIn(folder());
     const sum = await check('sum');
     await remembered.write(sum.cid, none, sum.blob);
     expect(await remembered.read(sum.cid, Uint8Array.of(123, 125))).toBeNull();
-    // What fails in one order on these items may not on others.
+    // A combine that fails in one order on these items may not fail on other items.
     const narrow = await check('trap in one order');
     expect(narrow.report.verdict).toBe('refuted');
     await remembered.write(narrow.cid, none, narrow.blob);
@@ -98,7 +98,7 @@ describe('what is remembered', () => {
     expect(await remembered.readForItems(sum.cid, none)).toBeNull();
   });
 
-  test('is an example for good, whatever another check passes over', async () => {
+  test('keeps a refutation permanently, even if a later check passes', async () => {
     const [sum, first] = [await check('sum'), await check('first')];
     const refuted = lawBlob({ ...first.report, program: sum.cid });
     const remembered = rememberedIn(folder());
@@ -109,7 +109,7 @@ describe('what is remembered', () => {
     expect((await remembered.read(sum.cid, none))?.verdict).toBe('refuted');
   });
 
-  test('is bounded, and a folder that cannot be is no error', async () => {
+  test('is limited in size, and ignores a folder that cannot be created', async () => {
     const { cid, blob } = await check('sum');
     const place = folder();
     mkdirSync(place);

@@ -1,7 +1,7 @@
-// Goal: a program that breaks a law is refuted, by a small example that breaks it indeed; one that
-// keeps the laws is not; nothing untested counts as tested.
-// Method: programs whose combine is known, assembled by hand, through the real command and sandbox;
-// each example is computed again here; shrinking and sampling by property, without a sandbox.
+// Goal: a program that breaks a law is refuted with a small, genuine counterexample. A program that
+// obeys the laws is not refuted, and nothing untested counts as tested.
+// Method: hand-assembled programs with known combines run through the real command and sandbox, and
+// counterexamples are recomputed here. Shrinking and sampling have property tests without a sandbox.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -70,10 +70,10 @@ beforeAll(async () => {
 });
 afterAll(() => pool.close());
 
-/** The same without a process of its own for each program. */
+/** Like `check`, but without starting a separate process for each program. */
 async function checked(bytes: Uint8Array, items: Items = noItems, runs = 1_000) {
   const made = await checkLaws(lawSubject(bytes, directory, pool), items, { runs, seed: '7' });
-  // biome-ignore lint/suspicious/noExplicitAny: a document, as a reader of JSON has it
+  // biome-ignore lint/suspicious/noExplicitAny: an untyped document, as JSON.parse returns it
   return JSON.parse(JSON.stringify(reportDocument(made, () => null, ''))) as any;
 }
 
@@ -84,7 +84,9 @@ type Example = {
   readonly right: { readonly formula: string; readonly value: { readonly hex?: string } };
 };
 
-/** The float that an example says a side comes to, and what its formula comes to here. */
+/**
+ * For each side of a counterexample: the reported float, and the result of evaluating its formula here.
+ */
 function floatSides({ operands, left, right }: Example) {
   const float = (text: string): number => Buffer.from(text, 'hex').readDoubleLE();
   const values = operands.map(({ value }) => float(value.hex));
@@ -93,8 +95,8 @@ function floatSides({ operands, left, right }: Example) {
   return [left, right].map(({ formula: text, value }) => [float(value.hex!), sum(text)]);
 }
 
-describe('a check', () => {
-  test.each(Object.entries(combines))('on a combine that is: %s', async (name, { breaks }) => {
+describe('a law check', () => {
+  test.each(Object.entries(combines))('gives the right verdict for the combine: %s', async (name, { breaks }) => {
     const runs = breaks === null ? 100 : 1_000;
     const report = await checked(eightByteProgram(name as CombineName), noItems, runs);
     if (breaks === null) {
@@ -106,13 +108,14 @@ describe('a check', () => {
     }
     expect(report.verdict).toBe('refuted');
     expect(breaks).toContain(report.counterexample.law);
-    // Nothing breaks a law with fewer, and no operand has more than the eight bytes of an item.
+    // The counterexample has the fewest operands that can break the law, and no operand is larger than
+    // an item's eight bytes.
     const most = report.counterexample.law === 'commutative' ? 2 : 3;
     expect(report.counterexample.operands).toHaveLength(most);
     expect(report.counterexample.left.value).not.toEqual(report.counterexample.right.value);
   });
 
-  test('a float sum is refuted on a grid where any two are exact, by an example that adds up', async () => {
+  test('refutes a float sum with a valid counterexample, even if any two items add exactly', async () => {
     const report = await checked(griddedFloatSum(), { ...noItems, count: 500 });
     expect(report.verdict).toBe('refuted');
     expect(report.counterexample.law).toBe('associative');
@@ -120,14 +123,14 @@ describe('a check', () => {
     expect(left![0]).toBe(left![1]);
     expect(right![0]).toBe(right![1]);
     expect(left![0]).not.toBe(right![0]);
-    // The trap: no two items alone show it, only what they come to together.
+    // No two items alone reveal the problem; only combined values do.
     const { operands } = report.counterexample;
     expect(operands.map(({ origin }: { origin: string }) => origin).join()).toMatch(
       /fold of|combined with itself/,
     );
   });
 
-  test('a float sum is refuted on samples alone, whatever its map does', async () => {
+  test('refutes a float sum from samples alone, whatever its map does', async () => {
     const refuting = sampledProgram('float sum');
     const report = await checked(refuting);
     expect(report.verdict).toBe('refuted');
@@ -139,7 +142,7 @@ describe('a check', () => {
 });
 
 describe('the command', () => {
-  test('says the same again from the same seed, in words with a remedy', async () => {
+  test('prints the same output for the same seed, with a suggested fix', async () => {
     const file = fileOf(eightByteProgram('average'));
     const input = fileOf(
       Uint8Array.from({ length: 80 }, (_, at) => (at * 37) % 256),
@@ -157,7 +160,7 @@ describe('the command', () => {
     expect(first.out).not.toContain('no counterexample');
   });
 
-  test('names its report, and writes it where it is told to', async () => {
+  test('prints the id of its report, and writes the report to the --report path', async () => {
     const target = join(directory, 'sum.law');
     const words = ['program', 'check', fileOf(eightByteProgram('sum')), '--runs', '20'];
     const seeded = [...words, '--seed', '5', '--report', target];
@@ -175,7 +178,7 @@ describe('the command', () => {
     expect((await runWords([programCheck], long, { directory })).exitCode).toBe(2);
   });
 
-  test('cannot tell where nothing could be combined, or this machine could not run it', async () => {
+  test('reports the laws as untested if no values could be combined', async () => {
     const never = await check(program({ anw_map: op.unreachable }));
     expect(never).toMatchObject({
       exitCode: 5,
@@ -189,7 +192,7 @@ describe('the command', () => {
     expect(out).toMatch(/^CANNOT TELL: .*LAWS_UNTESTED/m);
   });
 
-  test('gives up on a program that hangs, instead of hanging with it', async () => {
+  test('times out on a program that hangs', async () => {
     const cleanUps: (() => unknown)[] = [];
     const place = {
       signal: new AbortController().signal,
@@ -211,24 +214,24 @@ describe('the command', () => {
     expect(blob).toBeNull();
   });
 
-  test('refuses what `run` refuses', async () => {
+  test('rejects the same inputs as `run`', async () => {
     expect((await check(griddedFloatSum(), '--input', fileOf(Uint8Array.of(1)))).exitCode).toBe(2);
     expect((await check(program(), '--params', '{')).exitCode).toBe(2);
     expect((await check(program(), '--input', join(directory, 'none'))).exitCode).toBe(3);
     expect((await check(Uint8Array.of(1, 2))).exitCode).toBe(8);
   });
 
-  test('each law has its row in the catalogue', () => {
+  test('each law has an entry in the catalog of error codes', () => {
     for (const law of lawNames) expect(codeEntry(lawCode(law)), law).toMatchObject({ exitCode: 4 });
     expect(codeEntry('LAWS_UNTESTED')).toMatchObject({ exitCode: 5 });
     expect(codeEntry('LAW_NONE')).toBeUndefined();
   });
 });
 
-describe('drawing', () => {
+describe('random generation', () => {
   const seeds = fc.string();
 
-  test('trees map each place once and fold to one; a place less is still a tree', () => {
+  test('a tree uses each operand once, and stays valid when an operand is removed', () => {
     fc.assert(
       fc.property(fc.integer({ min: 2, max: 40 }), seeds, (count, seed) => {
         const draw = seededStream(seed, 'test');
@@ -248,7 +251,7 @@ describe('drawing', () => {
     );
   });
 
-  test('covers extremes and magnitudes, by the rule of cutting', () => {
+  test('generated items cover extreme values and many magnitudes, and follow the cut rule', () => {
     const draw = seededStream('1', 'test');
     const fixed = madeItems({ kind: 'fixed', bytes: 8 }, [], 200, draw);
     const floats = fixed.map((item) =>
@@ -271,7 +274,7 @@ describe('drawing', () => {
     expect(new Set(sampleSeeds(50, draw).map(String)).size).toBeGreaterThan(45);
   });
 
-  test('every law has its share of the runs, and small groups are not crowded out', () => {
+  test('every law gets its share of the runs, and small groups are not crowded out', () => {
     const draw = seededStream('2', 'test');
     const many = Array.from({ length: 500 }, (_, index): Origin => ({ kind: 'item', index }));
     const pool: Origin[][] = [many, [{ kind: 'sample', seed: new Uint8Array(32) }]];
@@ -286,7 +289,7 @@ describe('drawing', () => {
 });
 
 describe('shrinking', () => {
-  test('ends, and at something that is broken and has nothing smaller that is', async () => {
+  test('terminates at a counterexample that cannot be made smaller', async () => {
     const cut = { kind: 'lines' } as const;
     const made = (text: string): Origin => ({ kind: 'made', bytes: Buffer.from(text) });
     const weight = (origin: Origin): number => {
@@ -311,7 +314,7 @@ describe('shrinking', () => {
     expect(number).toMatchObject({ kind: 'made' });
     expect(String(Buffer.from((number as { bytes: Uint8Array }).bytes))).toMatch(/^\d{3}$/);
     expect(await shrink(least, smaller, async () => false)).toBe(least);
-    // Where only likeness breaks it, both become simpler together.
+    // If the failure depends on two operands being similar, both shrink together.
     const alike = commutes(made('abcdef ghijk\n'), made('abcdxf ghijk\n'));
     const bytes = (origin: Origin) => (origin.kind === 'made' ? origin.bytes : new Uint8Array(0));
     const twins = await shrink(alike, smaller, async ({ operands: [a, b] }) => {
@@ -321,7 +324,7 @@ describe('shrinking', () => {
     expect(twins.operands.map((origin) => bytes(origin).length)).toEqual([1, 1]);
   });
 
-  test('formulas name operands', () => {
+  test('formulas show operands as letters', () => {
     expect(
       formula([
         [0, 1],

@@ -1,6 +1,6 @@
-// Goal: a program that makes more items than a job may have is refused by its count, never by a
-// report of its laws that cannot be written.
-// Method: the check before a job on programs with counts around the bound and around 2^63.
+// Goal: a program that generates more items than a job may have is rejected because of its count, not
+// because its law report cannot be encoded.
+// Method: the preflight check on programs with counts around the limit and around 2^63.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** Each item is the same eight bytes, and so is each fold. */
+/** Every item and every fold is the same eight bytes. */
 const counting = (items: bigint): Uint8Array =>
   program({}, [
     { name: 'anw_count', params: [i32, i32], results: [i64], body: op.i64(items) },
@@ -41,13 +41,13 @@ const looked = (items: bigint) => {
 const most = BigInt(itemCountMax);
 
 test.each([most + 1n, 2n * most, 2n ** 31n, 2n ** 53n + 1n, 2n ** 63n - 1n, 2n ** 63n, 0n])(
-  'a count of %s is left to whoever prepares the job',
+  'skips the check for a count of %s, which job preparation handles',
   async (items) => {
     expect(await looked(items)).toBeNull();
   },
 );
 
-test.each([1n, most])('a count of %s is looked at', async (items) => {
+test.each([1n, most])('runs the check for a count of %s', async (items) => {
   const word = await looked(items);
   expect(word?.report.input).toMatchObject({ kind: 'generated' });
   expect(word?.report.input).toHaveProperty(

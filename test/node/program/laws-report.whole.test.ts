@@ -1,7 +1,7 @@
-// Goal: a check has one report, whoever makes it and however busy the machine is; nothing that no
-// check writes is taken for one; what is remembered saves a check and can do no more.
-// Method: small programs in two pools of other sizes and orders; reports made up by property and
-// bent field by field; a folder with files of all kinds.
+// Goal: a check yields the same report wherever it runs and however busy the computer is. Data that no
+// check could write is not accepted as a report. A cached report can only save a check.
+// Method: small programs in two pools of different sizes, run in different orders; generated reports
+// that are corrupted field by field; a folder with files of all kinds.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -93,7 +93,7 @@ type Asked = {
 };
 
 describe('a report', () => {
-  test('is the same in any pool, order and company, and another one for anything else', async () => {
+  test('does not depend on the pool, order or concurrency, but does on every input', async () => {
     const floats = itemsOf([0.5, 3, 1e9, 2]);
     const scenes = [
       [eightByteProgram('sum'), { items: floats }],
@@ -104,7 +104,7 @@ describe('a report', () => {
     const first: string[] = [];
     for (const [bytes, asked] of scenes) first.push(await cidOf(bytes, asked));
     expect(new Set(first).size).toBe(scenes.length);
-    // All at once, the last one first, among many children; then one call at a time.
+    // Run all checks at once, in reverse order, on several child processes; then one call at a time.
     const together = await Promise.all(
       scenes.toReversed().map(([bytes, asked]) => cidOf(bytes, { ...asked, pool: 1 })),
     );
@@ -123,8 +123,8 @@ describe('a report', () => {
     expect(new Set([...bent, ...first]).size).toBe(bent.length + first.length);
   });
 
-  // Found by a newcomer: values too large to be kept are made as often as time has it.
-  test('is the same where values are too large to be kept', async () => {
+  // Values that are too large to keep are recomputed, and how often depends on timing.
+  test('is deterministic even if values are too large to keep', async () => {
     const head = [...op.i32(8), ...op.get(2), 0x29, 0, 0, 0x37, 0, 0];
     const anw_map = [...head, ...op.i64((8n << 32n) | 70_000n)];
     const bytes = program({ anw_map }, [], { memory: [1, 8, 16] });
@@ -134,7 +134,7 @@ describe('a report', () => {
     expect(await cidOf(bytes, { items, pool: 1 })).toBe(alone);
   });
 
-  test('tells all of what was done, and its example', async () => {
+  test('records the inputs of the check and its counterexample', async () => {
     const subject = subjectOf(eightByteProgram('float sum'), pools[0]!);
     const items = itemsOf([1, 1e16, -1e16, 3]);
     const { report, blob } = await checkLaws(subject, items, { runs: 400, seed: 'x' });
@@ -148,7 +148,7 @@ describe('a report', () => {
     expect(report.fuel).toBeGreaterThan(0n);
   });
 
-  test('of a program that needs more fuel than is granted says nothing of its laws', async () => {
+  test('has the verdict untested if the program needs more fuel than is allowed', async () => {
     const body = [...op.loopForever, ...op.unreachable];
     for (const bytes of [program({ anw_combine: body }), program({ anw_map: body })]) {
       const bounds = { ...small, callFuel: 2n ** 20n };
@@ -158,7 +158,8 @@ describe('a report', () => {
       expect(report.tried.associative).toBe(0);
       expect(readLawReport(blob!.bytes)).toEqual(report);
     }
-    // The same with an end: all of its fuel is spent on less than what was asked.
+    // The same for a program that terminates: the total fuel runs out before the requested runs are
+    // done.
     const bounds = { ...small, fuel: 2n ** 21n };
     const subject = subjectOf(eightByteProgram('sum'), pools[0]!);
     const { report } = await checkLaws(subject, itemsOf([1, 2]), { runs, seed: '1', bounds });
@@ -168,7 +169,7 @@ describe('a report', () => {
     expect(plenty.report.fuel).toBeGreaterThan(bounds.fuel);
   });
 
-  test('has no name where this machine broke off', async () => {
+  test('is not stored as a blob if the check was aborted locally', async () => {
     const signal = AbortSignal.abort();
     const subject = subjectOf(eightByteProgram('first'), pools[0]!, { signal });
     const { report, blob } = await checkLaws(subject, itemsOf([1, 2]), { runs, seed: '1' });
@@ -176,8 +177,8 @@ describe('a report', () => {
     expect(blob).toBeNull();
   });
 
-  test('costing more in one order breaks no law', async () => {
-    // Which of two orders is dear depends on the first bytes: one way ends, the other takes long.
+  test('has no counterexample if one order is only more expensive', async () => {
+    // The first bytes decide which order is expensive: one order returns, and the other loops forever.
     const compare = [...op.get(0), 0x29, 0, 0, ...op.get(2), 0x29, 0, 0, 0x56, 0x04, 0x40];
     const dear = [...compare, ...op.loopForever, 0x0b];
     const kept = [...op.i32(8), ...op.i64(1n), 0x37, 0, 0, ...op.i64((8n << 32n) | 8n)];
@@ -189,7 +190,7 @@ describe('a report', () => {
     expect(report.example).toBeNull();
   });
 
-  test('refutes by a failure on one side only where the job at hand comes to both', async () => {
+  test('counts a one-sided failure as a refutation only if the job can reach both sides', async () => {
     const asked = { runs: 200, seed: '3', bounds: small };
     const check = (name: CombineName, items: Items, warns = false) =>
       checkLaws(subjectOf(eightByteProgram(name), pools[0]!), items, { ...asked, warns });
@@ -198,7 +199,7 @@ describe('a report', () => {
     expect(none.report).toMatchObject({ verdict: 'none-found', example: null });
     expect(none.report.oneSided).toBeGreaterThan(20);
     expect(none.warning).toBeNull();
-    // An author is shown an example, and everybody comes to the same report.
+    // The author is shown an example as a warning, and the report stays the same.
     const warned = await check(traps, noItems, true);
     const sides = [warned.warning!.leftValue.kind, warned.warning!.rightValue.kind];
     expect(sides.sort()).toEqual(['failed', 'value']);
@@ -209,13 +210,14 @@ describe('a report', () => {
     const nodes = own.report.example!.operands.flatMap(({ origin }) => origin);
     expect(nodes.every(({ kind }) => kind === 'item')).toBe(true);
     expect(refutesProgram(own.report)).toBe(false);
-    // Items of which no seat combines one with another, and one item beside itself, tell nothing.
+    // Items that no seat combines with each other, or a single item combined with itself, refute
+    // nothing.
     for (const apart of [
       { ...items, together: false },
       { ...items, places: [1] },
     ])
       expect((await check(traps, apart)).report.verdict).toBe('none-found');
-    // Bytes that differ do, on whatever values.
+    // Results that differ do refute the program, whatever the operands are.
     for (const [name, some] of [
       ['float sum', noItems],
       ['float sum', items],
@@ -239,7 +241,7 @@ const valueSide = (byte: number) => ({
   head: Uint8Array.of(byte),
 });
 
-/** Reports as checks write them. */
+/** Generators for valid reports. */
 const side = fc.oneof(
   fc.uint8Array({ maxLength: 300 }).map((value) => ({
     ...{ kind: 'value' as const, bytes: value.length },
@@ -304,7 +306,7 @@ const reports = fc
   });
 
 describe('reading a report', () => {
-  test('gives back what was written, and takes nothing else for a report', () => {
+  test('round-trips a valid report, and rejects inconsistent ones', () => {
     fc.assert(
       fc.property(reports, (report) => {
         const { bytes } = lawBlob(report);
@@ -348,7 +350,8 @@ describe('reading a report', () => {
             },
           });
         const sound = isOneSided ? null : report;
-        // Of items that are not folded together, of one twice, or of anything else.
+        // A one-sided failure is invalid if its items are not folded together, if an item occurs twice,
+        // or if an operand is not made of items.
         expect(bend({ together: false }) === null).toBe(isOneSided);
         const twice = origins((nodes) => [nodes[0]!, nodes[0]!, nodes[2]!]);
         const foreign = origins((nodes) => [nodes[0]!, { kind: 'empty' }, nodes[2]!]);
@@ -358,7 +361,7 @@ describe('reading a report', () => {
     );
   });
 
-  test('never throws, and no flipped bit is the same report', () => {
+  test('never throws, and a flipped bit never decodes to the same report', () => {
     const [report] = fc.sample(reports, { numRuns: 1, seed: 7 });
     const { bytes } = lawBlob(report!);
     for (let bit = 0; bit < bytes.length * 8; bit += 5) {

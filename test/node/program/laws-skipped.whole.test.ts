@@ -1,7 +1,7 @@
-// Goal: a check that a person asked for, and that found nothing, spares the look before a job of the
-// same program and parameters; one that was shorter, or saw no input, spares nothing.
-// Method: the real commands in the real sandbox, one folder of remembered words each; the calls of
-// the look before a job are counted.
+// Goal: an explicit check that passed skips the preflight check of a job with the same program and
+// parameters. A check that was shorter or had no input does not.
+// Method: the real commands in the real sandbox, each case with its own cache folder; the executor calls
+// of the preflight check are counted.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -41,7 +41,10 @@ async function check(environment: Environment, ...options: string[]): Promise<vo
   expect(exitCode, err).toBe(0);
 }
 
-/** Calls of the look before a job, and whether it says that it was done before. */
+/**
+ * Runs the preflight check. Returns whether it called the executor, and whether it reported a cached
+ * result.
+ */
 async function look(environment: Environment, parameters = '') {
   const details: string[] = [];
   let calls = 0;
@@ -63,7 +66,7 @@ async function look(environment: Environment, parameters = '') {
   const { signal } = new AbortController();
   const context = { ...{ output, signal, environment }, resolvePath: (path: string) => path };
   const ground = { executor: counting, scratch };
-  // Only a busy machine, which runs out of time, may leave a sound program untested.
+  // A correct program may stay untested only if a busy computer runs out of time.
   const [untested = 'ends after 3 seconds'] = await passLaws(
     { ...wish, input: await inputAt(inputPath) } as never,
     ground,
@@ -77,7 +80,7 @@ async function look(environment: Environment, parameters = '') {
 const input = ['--input', 'numbers'];
 const isNew = { looked: true, before: false };
 
-test('after a check that passed, no job is looked at; with another parameter it is', async () => {
+test('a passed check skips the preflight check, unless the parameters differ', async () => {
   const environment = newEnvironment();
   await check(environment, ...input, '--runs', String(quickRunCount));
   expect(await look(environment)).toEqual({ looked: false, before: true });
@@ -85,8 +88,8 @@ test('after a check that passed, no job is looked at; with another parameter it 
   expect(await look(newEnvironment())).toEqual(isNew);
 });
 
-test('a check that was shorter spares nothing', async () => {
-  // Surroundings that name no home remember nothing.
+test('a shorter check does not skip the preflight check', async () => {
+  // In an environment without a home folder, nothing is cached.
   await check({}, ...input, '--runs', String(quickRunCount));
   expect(await look({})).toEqual(isNew);
   const environment = newEnvironment();
@@ -94,7 +97,7 @@ test('a check that was shorter spares nothing', async () => {
   expect(await look(environment)).toEqual(isNew);
 });
 
-test('what stands for the look is as wide as it, and refutes nothing', () => {
+test('a report replaces the preflight check only if it passed and is at least as thorough', () => {
   const places = { kind: 'list', places: [0] };
   const passed = { verdict: 'none-found', runs: quickRunCount, bounds: fullBounds, input: places };
   const stands = (changes: object): boolean => standsForQuick({ ...passed, ...changes } as never);

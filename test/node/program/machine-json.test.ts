@@ -1,5 +1,6 @@
-// Goal: a value for or from a machine is kept as it was given, or refused.
-// Method: numbers at the edges of doubles, all that JSON.stringify would change, and a law.
+// Goal: a value sent to or received from a machine is preserved exactly, or rejected.
+// Method: numbers at the limits of doubles, all values that JSON.stringify would change, and a property
+// test.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { dataOf, draftUpdate } from '../../../node/program/machine.ts';
@@ -19,18 +20,18 @@ test.each(rounded)('%s is refused when typed, and kept when received', (number) 
 });
 
 test.each(['9007199254740992', '0.10', '1E3', '1000000000000000000000', '0e9', '-0', '5e-324'])(
-  '%s is that number',
+  '%s is parsed as the same number',
   (number) => {
     expect([typedValue(number), dataOf({ text: number })]).toEqual([+number, +number]);
   },
 );
 
-test('a field that is typed twice is refused', () => {
+test('a duplicate field in typed JSON is rejected', () => {
   expect(() => typedValue('{"a":{"b":1},"\\u0061" :2}')).toThrow('is given twice');
   expect(typedValue('{"a":{"a":"a"},"b":[{"a":"}"},{"b":1}]}')).toHaveProperty('a.a', 'a');
 });
 
-test('what JSON would empty or replace is refused', () => {
+test('values that JSON would drop or change are rejected', () => {
   const circle: unknown[] = [];
   circle.push(circle);
   const lost = [
@@ -46,7 +47,7 @@ test('what JSON would empty or replace is refused', () => {
   expect([sentJson(undefined), sentJson({ a: undefined })]).toEqual(['null', '{}']);
 });
 
-test('a capability stands alone, and only a number names one in an answer', async () => {
+test('a capability object has no other fields, and in an answer only a number refers to one', async () => {
   const value = (data: unknown) => draftUpdate(async () => null).value(data);
   expect((await value([{ $capability: 'clock' }])).text).toBe('[{"$capability":0}]');
   for (const data of [{ $capability: 'clock', note: 1 }, { $capability: ['clock'] }])
@@ -55,7 +56,7 @@ test('a capability stands alone, and only a number names one in an answer', asyn
   expect(dataOf({ text }, ['a'])).toEqual([{ $capability: 'a' }, { $capability: 'length' }]);
 });
 
-test('law: plain data comes back as it was sent', () => {
+test('plain data round-trips unchanged', () => {
   const examples: [unknown][] = [['\ufeffa'], [{ '\ufeff': '\ud800' }], [[-0]]];
   fc.assert(
     fc.property(fc.jsonValue() as fc.Arbitrary<unknown>, (data) => {

@@ -1,6 +1,8 @@
-// Goal: the limits of a job that pays for its combines suffice for any bracket, and cost little.
-// Method: programs as formulas for the size of a value and the fuel of a combine, measured as a client
-// would; real plans of seats against the chosen limits. Limits from the samples alone are the twin.
+// Goal: the limits of a job that pays for its combines are sufficient for any bracketing, and cost
+// little.
+// Method: programs are modeled as formulas for the size of a value and the fuel of a combine, and
+// measured as a client would. Real fold plans of seats are checked against the chosen limits. The
+// control derives the limits from the samples alone.
 import { expect, test } from 'vitest';
 import { chooseLimits } from '../../../node/program/fuel-limits.ts';
 import type { Measured } from '../../../node/program/measure.ts';
@@ -8,7 +10,7 @@ import { type PaidQuestion, paidTerms } from '../../../node/program/paid-combine
 import { foldPlan } from '../../../protocol/algebra/execution-order.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 
-/** Bytes of the value of so many items. */
+/** The size in bytes of the combined value of this many items. */
 type Growth = (items: number) => number;
 const growths = {
   sum: () => 8,
@@ -69,7 +71,7 @@ const cases = Object.entries(growths).flatMap(([name, size]) =>
 );
 
 test.each(cases)(
-  '%s of %i items has enough fuel, and is priced within a factor',
+  '%s of %i items has enough fuel, and is priced within a factor of two',
   (_, count, size) => {
     for (const named of [{}, { subtasks: 2, isNamed: true }]) {
       const { subtasks, limits, combineFuel: expected } = paidTerms(questionOf(size, count, named));
@@ -79,19 +81,19 @@ test.each(cases)(
       expect(foldOf(size, subtasks, each)).toBeLessThanOrEqual(limits.fold);
       const paid =
         (count - subtasks) * Number(limits.combine) + foldOf(size, subtasks, count / subtasks);
-      // Values that stop growing look like ones that grow slowly.
+      // Values that stop growing cannot be told apart from values that grow slowly.
       if (size !== growths.groups || count <= 16)
         expect(Math.abs(Math.log2(Number(expected) / paid))).toBeLessThan(1);
     }
   },
 );
 
-test('four times the dearest sample is not enough where values grow', () => {
+test('four times the most expensive sample is not enough if values grow', () => {
   const { samples } = questionOf(growths.list, 20_000).measured;
   expect(dearestCombine(growths.list, 10_000, 0)).toBeGreaterThan(4n * samples!.at(-1)!.fuel);
 });
 
-test('a sum keeps its subtasks, words get one for each item, and a long list gets some', () => {
+test('a sum keeps 256 subtasks, word counts get one per item, and a long list stays below 2,000', () => {
   const terms = (size: Growth, count: number) => paidTerms(questionOf(size, count));
   expect(terms(growths.sum, 20_000).subtasks).toBe(256);
   expect(terms(growths.sum, 20_000).combineFuel).toBeLessThan((20_000 * itemFuel) / 15);
@@ -101,7 +103,7 @@ test('a sum keeps its subtasks, words get one for each item, and a long list get
   expect(list.combineFuel).toBeLessThan(foldOf(growths.list, 20_000, 1) / 5);
 });
 
-test('an input whose samples have no values, or all the same, gets a subtask for each item', () => {
+test('an input whose samples have no values, or equal values, gets one subtask per item', () => {
   const items = { count: 1_000, bytes: 2 ** 30 };
   for (const bytes of [0, 8]) {
     const question = questionOf(() => bytes || 1, 1_000, { items });
@@ -110,7 +112,7 @@ test('an input whose samples have no values, or all the same, gets a subtask for
   }
 });
 
-test('what the submitter names stays, and a dear limit for combines gets more subtasks', () => {
+test('explicit settings are kept, and a high combine limit leads to more subtasks', () => {
   const wished = { combine: 2n ** 34n, fold: 77n };
   const free = paidTerms(questionOf(growths.sum, 1_000, { wished }));
   expect(free).toMatchObject({ subtasks: 1_000, limits: wished });

@@ -1,6 +1,6 @@
-// Goal: a program is found by name, folder or path, alike for every command; a name that could be
-// two programs is refused, and one that is none is answered with the one that was meant.
-// Method: real files in a folder of our own; the words of the error against what is there.
+// Goal: every command finds a program in the same way, by name, folder or path. An ambiguous name is
+// rejected, and an unknown name gets a suggestion.
+// Method: real files in a temporary folder; error messages are compared with the files that exist.
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -17,7 +17,7 @@ const resolvePath = (path: string): string => resolve(directory, path);
 const find = (program: string): Promise<string> => programFile(program, resolvePath);
 const path = (...parts: string[]): string => join(directory, ...parts);
 
-/** The folder of a program of that name, with a module unless it is not built. */
+/** Creates the folder of a program with this name, including its module if `isBuilt`. */
 function folder(at: string, name: string, isBuilt = true): void {
   mkdirSync(path(at, 'source'), { recursive: true });
   const manifest = { name, version: '1', language: 'as', cut: { kind: 'lines' } };
@@ -50,11 +50,11 @@ describe('a program', () => {
     [path('counted.wasm'), path('counted.wasm')],
     [bundledProgram('primes'), bundledProgram('primes')],
     ['old/old.wasm', path('old', 'old.wasm')],
-  ])('%s is where it is', async (program, file) => {
+  ])('%s resolves to the right file', async (program, file) => {
     expect(await find(program)).toBe(file);
   });
 
-  test('of a folder has the name that the folder gives it, wherever one stands', async () => {
+  test("takes its name from its folder's manifest, whatever the working directory is", async () => {
     expect((await loadProgram('deep/inner', resolvePath)).name).toBe('words');
     const inside = (given: string): string => resolve(path('deep', 'inner'), given);
     expect((await loadProgram('.', inside)).name).toBe('words');
@@ -74,7 +74,7 @@ describe('a program', () => {
   });
 });
 
-describe('what was meant', () => {
+describe('suggestions for an unknown program', () => {
   test.each([
     ['wordcuont', 'wordcount'],
     ['nqueen', 'nqueens'],
@@ -85,18 +85,18 @@ describe('what was meant', () => {
     ['longest/longest', 'longest/longest.wasm'],
     ['longest/logest.wasm', 'longest/longest.wasm'],
     ['deep/iner/', 'deep/inner'],
-  ])('by %s is %s', async (program, meant) => {
+  ])('for %s, suggests %s', async (program, meant) => {
     await expect(find(program)).rejects.toMatchObject({
       code: 'PROGRAM_NOT_FOUND',
       message: expect.stringMatching(/; did you mean ([^?]+)\?$/),
       detail: { meant },
     });
-    // What is offered is there.
+    // The suggested program exists.
     expect(await find(meant)).toMatch(/\.wasm$/);
   });
 
   test.each(['nothing-like-it', './nowhere/wordcuont', 'wordcount.txt.gz'])(
-    'by %s is nothing that is here',
+    'for %s, suggests nothing',
     async (program) => {
       await expect(find(program)).rejects.toMatchObject({ detail: { meant: null } });
     },

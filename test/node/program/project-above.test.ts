@@ -1,5 +1,6 @@
-// Goal: whoever names a source where a program should stand is told which folder to name instead.
-// Method: folders on disk, through the commands and the loader; modules and strangers beside them.
+// Goal: a user who passes a source file instead of a program is told which folder to pass.
+// Method: folders on disk, through the commands and the loader; modules and unrelated files are
+// controls.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -32,7 +33,7 @@ test.each([
   ['mine/source', 'folder'],
   ['mine/source/deep', 'folder'],
   ['mine/notes', 'file'],
-])('%s is a %s of its project, whichever command is asked', async (name, what) => {
+])('%s is reported as a %s of its project by both check and build', async (name, what) => {
   const says = `a ${what} of the project ${project}: use that folder`;
   const check = await runWords([programCheck], ['program', 'check', name], { directory });
   expect([check.exitCode, check.err]).toEqual([
@@ -44,7 +45,7 @@ test.each([
   expect([build.exitCode, build.err]).toEqual([2, expect.stringContaining(says)]);
 });
 
-test('a module in a project is a program, and a stranger is told as before', async () => {
+test('a module inside a project loads, and other invalid paths get the usual errors', async () => {
   const resolved = (path: string): string => join(directory, path);
   expect((await loadProgram('mine/module', resolved)).name).toBe('module');
   for (const [name, code] of [
@@ -56,7 +57,7 @@ test('a module in a project is a program, and a stranger is told as before', asy
     await expect(loadProgram(name, resolved), name).rejects.toMatchObject({ code });
 });
 
-test('the nearest project counts; there is none above nothing', async () => {
+test('the nearest enclosing project is used, and a missing path has none', async () => {
   put('program.json', '{}');
   try {
     expect(await projectAbove(join(project, 'source'))).toEqual({ project, what: 'folder' });
