@@ -1,5 +1,5 @@
-// Goal: a collection whose algebra is an example program stays the same collection in later releases.
-// Method: compare with the names that commit 4a8ff12 gave.
+// Goal: a collection whose algebra is an example program keeps its identity in later releases.
+// Method: compare with the names that commit 4a8ff12 produced.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { bundledProgram } from '../../../node/authoring/load-program.ts';

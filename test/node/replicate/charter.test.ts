@@ -1,5 +1,6 @@
-// Goal: what the owner forgets, revokes or limits has one outcome on all peers, and costs no other value.
-// Method: real peers in memory, whose entries are handed over in seeded orders and parts.
+// Goal: when the owner forgets, revokes or sets a quota, all peers reach the same state and no other
+// value is lost.
+// Method: real in-memory peers, which exchange entries in seeded orders and subsets.
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { chooseGrants } from '../../../node/replicate/grants.ts';
 import {
@@ -21,7 +22,10 @@ import { keepDraft } from '../../../protocol/replication/verbs.ts';
 import { chance } from '../../simulation/random.ts';
 import { hand, heldBy, testPeer, valuesIn } from '../../support/peers.ts';
 
-/** A store for each number, with the key of that number. Key 0 owns; it has granted 1 and 2. */
+/**
+ * Creates one store per number, with that number's key. Key 0 is the owner, and has granted keys 1 and
+ * 2.
+ */
 async function stores(numbers: readonly number[], algebra = latest, options: PeerOptions = {}) {
   const peers = numbers.map((n) => testPeer({ ...options, store: memoryStore(sha256(uint64(n))) }));
   const keys = await Promise.all(peers.map((peer) => peer.publicKey()));
@@ -65,7 +69,7 @@ test.each([0, 1])('forgetting changes no value, on any peer (seed %i)', async (s
     const [owner] = all;
     for (let step = 1; step <= 60; step++) {
       const [one, key] = [all[below(3)]!, `k${below(8)}`];
-      // A removal writes nothing where there is no value.
+      // Put a value first, because removing a key that has no value writes nothing.
       await one.put(key, step);
       if (percent(50)) await one.remove(key);
       if (percent(30)) await hand(all[below(3)]!, all[below(3)]!);
@@ -88,7 +92,7 @@ test.each([0, 1])('forgetting changes no value, on any peer (seed %i)', async (s
   expect(forgot.removals).toBeLessThan(kept.removals);
 });
 
-test('a peer that was apart keeps its new writes, and brings nothing back', async () => {
+test('a peer that was offline keeps its new writes, and does not revive forgotten ones', async () => {
   const [owner, apart, fresh] = (await stores([0, 1, 3])).all;
   for (const key of ['gone', 'stays']) await apart.put(key, 1);
   await hand(apart, owner);
@@ -106,7 +110,7 @@ test('a peer that was apart keeps its new writes, and brings nothing back', asyn
   expect((await makeCut(owner)).map(({ entries }) => entries.length)).toEqual([1, 2]);
 });
 
-test('what a full owner has refused is not forgotten with a later removal', async () => {
+test('an entry that a full owner refused is not forgotten along with a later removal', async () => {
   const [owner, writer] = (await stores([0, 1])).all;
   for (const key of ['gone', 'refused']) await writer.put(key, 1);
   await writer.remove('gone');
@@ -117,7 +121,7 @@ test('what a full owner has refused is not forgotten with a later removal', asyn
   expect([await valuesIn(owner), await removalsIn(writer)]).toEqual([{ refused: 1 }, 0]);
 });
 
-test('a write that has not reached the owner outlives the forgetting of its key', async () => {
+test('a write that has not reached the owner survives the forgetting of its key', async () => {
   const [owner, writer] = (await stores([0, 1])).all;
   for (const key of ['k', 'gone']) await writer.put(key, 1);
   await hand(writer, owner);
@@ -131,7 +135,7 @@ test('a write that has not reached the owner outlives the forgetting of its key'
   expect([await valuesIn(owner), await removalsIn(writer)]).toEqual([{ k: 2 }, 0]);
 });
 
-test("a blob does not go because a writer calls it a cut or a receipt; the writer's own does", async () => {
+test("a writer cannot get another's blob deleted by listing it as a cut or receipt, only its own", async () => {
   const [owner, writer] = (await stores([0, 1])).all;
   const ids = [await putBlob(owner, Uint8Array.of(1)), await putBlob(writer, Uint8Array.of(2))];
   for (const key of ['$cut/1', '$result/0'])
@@ -141,7 +145,7 @@ test("a blob does not go because a writer calls it a cut or a receipt; the write
   expect(await Promise.all(ids.map((id) => getBlob(owner, id)))).toEqual([Uint8Array.of(1), null]);
 });
 
-test('an entry of a revoked key that comes right after the charter replaces nothing', async () => {
+test('an entry of a revoked key that arrives right after the charter replaces nothing', async () => {
   const { all, keys } = await stores([0, 1]);
   const [owner, revoked] = all;
   await owner.put('k', 'only copy');
@@ -162,7 +166,7 @@ test('an entry of a revoked key that comes right after the charter replaces noth
 });
 
 test.each([false, true])(
-  'of charters from two stores, the one that forgets stays, with a warning (amended: %s)',
+  "of two stores' charters, the one that forgets wins, with a warning (amended: %s)",
   async (isAmended) => {
     clock();
     const warn = vi.fn();
@@ -189,7 +193,7 @@ test('a removal that hides a concurrent value is not forgotten', async () => {
   expect([await valuesIn(owner), await valuesAtCut(owner, 1)]).toEqual([{}, []]);
 });
 
-test('blobs go only on request, and not if a value names them, even one written apart', async () => {
+test('blobs are deleted only on request, and not if a value refers to them, even an offline one', async () => {
   const { all, keys } = await stores([0, 1]);
   const [owner, apart] = all;
   const contents = [1, 2, 3].map((n) => new Uint8Array(40_000).fill(n));
@@ -211,7 +215,7 @@ test('blobs go only on request, and not if a value names them, even one written 
   expect(await has(owner)).toEqual([true, true, false]);
 });
 
-test('what rules have settled stays, or forgetting is refused', async () => {
+test('forgetting preserves what rules have settled, or is refused', async () => {
   const [owner, fresh] = (await stores([0, 3])).all;
   const ship = rules({ ship: { takes: ['order', 'stock'], gives: (to) => [['shipment', to]] } });
   for (const fact of [
@@ -230,7 +234,7 @@ test('what rules have settled stays, or forgetting is refused', async () => {
   expect((await reactor(owner, ship).settled()).given).toMatchObject([{ body: 'bo' }]);
 });
 
-test('a full collection gets room by forgetting', async () => {
+test('forgetting frees space in a full collection', async () => {
   const [owner] = (await stores([0], latest, { bytesMax: 10_000 })).all;
   const cycle = (n: number) => owner.put(`${n}`, n).then(() => owner.remove(`${n}`));
   const fill = async () => {
@@ -244,7 +248,7 @@ test('a full collection gets room by forgetting', async () => {
 });
 
 test.each([0, 1, 2])(
-  'a revoked key has what the owner saw, in any order (seed %i)',
+  'a revoked key keeps only the writes that the owner saw, in any sync order (seed %i)',
   async (seed) => {
     const time = clock();
     const { below, percent } = chance(seed, 'revoke');
@@ -278,7 +282,7 @@ test.each([0, 1, 2])(
   },
 );
 
-test.each([0, 1])('peers keep the same part of a flood (seed %i)', async (seed) => {
+test.each([0, 1])('all peers keep the same entries of a writer that exceeds its quota (seed %i)', async (seed) => {
   const { below, percent } = chance(seed, 'quota');
   const { all, keys } = await stores([0, 2, 3, 1, 1]);
   const [owner, honest, reader, ...floods] = all;
@@ -286,7 +290,7 @@ test.each([0, 1])('peers keep the same part of a flood (seed %i)', async (seed) 
   await hand(owner, honest);
   const some = [owner, honest, reader];
   for (let step = 0; step < 50; step++) {
-    // These stores never hear of the quota.
+    // These stores never learn about the quota.
     await floods[below(2)]!.put(`f${below(30)}`, 'x'.repeat(below(400)));
     if (percent(10)) await owner.remove(`f${below(30)}`);
     if (step % 10 === 0) await honest.put(`h${step}`, step);
@@ -307,7 +311,7 @@ test.each([0, 1])('peers keep the same part of a flood (seed %i)', async (seed) 
   await honest.put('long', 'x'.repeat(900));
 });
 
-test('only the owner says anything, and only what makes sense', async () => {
+test('only the owner can forget, revoke or set a quota, and invalid arguments are rejected', async () => {
   const { all, keys } = await stores([0, 1]);
   const [owner, other] = all;
   const ownerless = testPeer().collection('c', latest);
@@ -327,7 +331,7 @@ test('only the owner says anything, and only what makes sense', async () => {
   await expect(forget(owner, { cut: 1 })).rejects.toThrow('up to cut 2 already');
 });
 
-test('only one store forgets, until another one takes over', async () => {
+test('only one store may forget, until another one takes over', async () => {
   const { all, keys } = await stores([0, 0, 1]);
   const [first, second] = all;
   const forgetIn = async (store: Collection, options = {}) => {
@@ -352,11 +356,12 @@ test('only one store forgets, until another one takes over', async () => {
   expect(await readCuts(first)).toHaveLength(3);
 });
 
-test.each([0, 1, 2, 3])("made-up grants displace no other writer's (seed %i)", (seed) => {
+test.each([0, 1, 2, 3])("fabricated grants do not displace other writers' grants (seed %i)", (seed) => {
   const { below } = chance(seed, 'grants');
   const key = (n: number): string => n.toString(16).padStart(64, '0');
   const grant = (by: number, to: number) => ({ author: `${key(by)}00`, key: grantKey(key(to)) });
-  // The owner 0 granted 1 and 2. Writer 1 granted 3, which granted 4. Writer 2 makes up a tree.
+  // The owner 0 granted 1 and 2. Writer 1 granted 3, which granted 4. Writer 2 fabricates a tree of
+  // grants.
   const honest = [grant(0, 1), grant(0, 2), grant(1, 3), grant(3, 4)];
   const madeUp = Array.from({ length: 500 }, (_, at) => {
     const parent = [0, at, below(at + 1), at >> 1][seed]!;

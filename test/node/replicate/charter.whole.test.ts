@@ -1,5 +1,6 @@
-// Goal: forgetting frees space on disk and in IndexedDB and survives a crash at any point; a capped peer
-// sheds load where another runs out of memory; a peer of the last release is told what it lacks.
+// Goal: forgetting frees space on disk and in IndexedDB, and survives a crash at any point. A peer with
+// a memory cap sheds load where an uncapped one runs out of memory. A peer of the last release is told
+// what it does not support.
 // Method: real stores, a store that fails after some commits, Chromium, and processes with a small heap.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -41,7 +42,7 @@ const patience = { timeout: 120_000 };
 const range = (count: number): number[] => [...Array(count).keys()];
 const noise = (bytes: number): string => Buffer.from(randomBytes(bytes / 2)).toString('hex');
 
-/** Of some readings, all but ten are removed after a cut has them. */
+/** Writes `count` readings, makes a cut, and then removes all but ten of them. */
 async function age(collection: Collection, count: number, bytes: number): Promise<void> {
   await Promise.all(range(count).map((n) => collection.put(`${n}`, noise(bytes))));
   await makeCut(collection);
@@ -49,7 +50,7 @@ async function age(collection: Collection, count: number, bytes: number): Promis
 }
 
 test(
-  'the space comes back on the disks of the owner and of a connected peer',
+  'forgetting frees disk space for the owner and for a connected peer',
   patience,
   async () => {
     const folders = [testFolder(), testFolder()];
@@ -84,7 +85,7 @@ test(
 );
 
 test(
-  'a crash at any commit of forgetting loses nothing, and the next start finishes',
+  'a crash at any commit of forgetting loses nothing, and the next start completes it',
   patience,
   async () => {
     const outcomes = new Set<string>();
@@ -126,7 +127,7 @@ test(
 );
 
 test(
-  'the list of forgotten keys goes on request, and still nothing comes back',
+  'the list of forgotten keys is dropped on request, and the keys still stay forgotten',
   patience,
   async () => {
     const peers = [testPeer(), testPeer(), testPeer()];
@@ -148,7 +149,7 @@ test(
   },
 );
 
-test('the records of IndexedDB go', patience, async (context) => {
+test('forgetting deletes the records in IndexedDB', patience, async (context) => {
   if (chromiumPath === null) return context.skip('Chromium is not installed');
   const contents = `
     import { browserStore, latest, openPeer } from 'anwansi/replicate';
@@ -210,7 +211,7 @@ test(
 );
 
 test(
-  'a peer of the second release passes a charter on, and is told what it cannot obey',
+  'a peer of the second release syncs a charter, and is told what it does not support',
   patience,
   async (context) => {
     const folder = testFolder();
@@ -253,7 +254,7 @@ test(
   },
 );
 
-test('a restored backup forgets only when it takes over', patience, async () => {
+test('a restored backup may forget only if it takes over', patience, async () => {
   const original = testFolder();
   const backup = testFolder();
   const forgetIn = async (folder: string, options = {}): Promise<number> => {
@@ -269,7 +270,7 @@ test('a restored backup forgets only when it takes over', patience, async () => 
   expect(await forgetIn(backup, { takeOver: true })).toBe(2);
 });
 
-test('a writer who has granted more keys than a charter lists is revoked', patience, async () => {
+test('a writer that has granted more keys than a charter can list can still be revoked', patience, async () => {
   const peers = range(5).map(() => testPeer());
   const keys = await Promise.all(peers.map((peer) => peer.publicKey()));
   const terms = { order: keys[0]!, writers: keys.slice(0, 3) };
@@ -284,7 +285,7 @@ test('a writer who has granted more keys than a charter lists is revoked', patie
   ] as const) {
     await hand(from, to);
     await to.put(to === guest ? 'guest' : 'puppet', 1);
-    // The grant has to arrive before the entry, which may have the same time.
+    // The grant has to arrive before the entry, which may have the same timestamp.
     await hand(from, owner);
     await hand(to, owner);
     if (to === puppet) await makeCut(owner);

@@ -1,5 +1,6 @@
-// Goal: what one peer or writer can cost a peer is bounded, and a peer says no more than it knows.
-// Method: real peers in this process; the other side is a socket on loopback or a made-up entry.
+// Goal: the resources that one peer or writer can consume are bounded, and a peer claims only what it
+// knows.
+// Method: real peers in this process; the other side is a socket on loopback or a synthetic entry.
 import { once } from 'node:events';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
@@ -9,7 +10,7 @@ import { PeerLink } from '../../../node/replicate/link.ts';
 import { folderStore, servePeer } from '../../../node/replicate/node.ts';
 import { link, testFolder, testPeer } from '../../support/peers.ts';
 
-test('a peer on the same store is no copy', async () => {
+test('a peer on the same store does not count as a copy', async () => {
   const store = memoryStore();
   const [peer, server] = [testPeer({ store }), testPeer({ store })];
   const here = peer.collection('c', latest);
@@ -21,7 +22,7 @@ test('a peer on the same store is no copy', async () => {
   await expect(here.stored(1, AbortSignal.timeout(50))).rejects.toThrow(/timeout/);
 });
 
-test('an empty token opens no server', async () => {
+test('a server refuses to start with an empty token', async () => {
   const serving = servePeer(testPeer(), { port: 0, token: '' }).then(({ close }) => close());
   await expect(serving).rejects.toMatchObject({ code: 'COLLECTION_LISTEN' });
 });
@@ -34,7 +35,7 @@ test('a server queues only one pong for a client that does not read', async () =
   await once(client, 'open');
   client.ping();
   await once(client, 'pong');
-  // A full socket, without the megabytes that it takes to fill one.
+  // Simulate a full socket without sending the megabytes that would fill one.
   const pong = vi.spyOn(WebSocket.prototype, 'pong').mockImplementation(() => {});
   onTestFinished(() => pong.mockRestore());
   for (let count = 0; count < 10; count++) client.ping();
@@ -58,7 +59,7 @@ test('a reply that is dropped for a slow reader is not encoded', () => {
   expect(read).not.toHaveBeenCalled();
 });
 
-test('calls that wait for a stuck holder of the folder fail together', async () => {
+test('calls that wait for a stuck lock on the folder time out together', async () => {
   const folder = testFolder();
   const stuck = folderStore(folder);
   const [taken, freed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];

@@ -1,5 +1,5 @@
-// Goal: a value comes back as it was given or is refused, and merges keep the edits of both sides.
-// Method: peers in memory; tables of values and of edits with their merges; seeded edits of lists.
+// Goal: a value is read back exactly as written or is rejected, and merges keep the edits of both sides.
+// Method: in-memory peers; tables of values, and of edits with their merges; seeded edits of lists.
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { checkAlgebra, latest, siblings, sum, union } from '../../../node/replicate/index.ts';
@@ -42,7 +42,7 @@ test.each<[unknown, string]>([
   expect([(await things.status()).entries, (await lists.status()).entries]).toEqual([0, 0]);
 });
 
-test('what JSON can hold comes back as it was', async () => {
+test('every JSON value is read back unchanged', async () => {
   const things = testPeer().collection('things', latest);
   const proto = JSON.parse('{"__proto__":{"a":1}}');
   for (const value of [-0, [-0, 5e-324, 2 ** 60], '\ud800', '\ufeffa', proto, null]) {
@@ -56,7 +56,7 @@ test('what JSON can hold comes back as it was', async () => {
   await expect(things.get('\ud800')).rejects.toThrow('well-formed');
 });
 
-test('algebras, rules and their checks refuse what they would lose', async () => {
+test('algebras, rules and their checks reject values that they cannot preserve', async () => {
   const peer = testPeer();
   const counts = peer.collection('counts', sum);
   await counts.add('k', 2 ** 53 - 2);
@@ -73,7 +73,7 @@ test('algebras, rules and their checks refuse what they would lose', async () =>
   expect(() => mergeThreeWay([], [new Date(0)], [])).toThrow('Date');
 });
 
-test('three-way merges of objects, lists and texts name their conflicts', () => {
+test('three-way merges of objects, lists and strings report their conflicts', () => {
   const base = { list: [1, 2, 3], text: 'a\nb\nc\n', gone: 1, both: 1 };
   const a = { list: [0, 1, 2, 3], text: 'A\nb\nc\n', both: 2 };
   const b = { ...base, list: [1, 2], text: 'a\nb\nC\n', both: 3, new: {} };
@@ -81,12 +81,12 @@ test('three-way merges of objects, lists and texts name their conflicts', () => 
     value: { list: [0, 1, 2], text: 'A\nb\nC\n', both: 3, new: {} },
     conflicts: [{ path: ['both'], kept: 3, other: 2 }],
   });
-  // With that many equal lines diff3 would take hours.
+  // With this many equal lines, diff3 would take hours.
   const middle = '\n'.repeat(100_000);
   expect(mergeThreeWay(`a${middle}b`, `A${middle}b`, `a${middle}B`).conflicts).toHaveLength(1);
 });
 
-test('two peers that edit a document apart read the same merge', async () => {
+test('two peers that edit a document offline read the same merge', async () => {
   const peers = [testPeer(), testPeer()];
   const [a, b] = peers.map((peer) => peer.collection('documents', latest));
   const edit = (on: typeof a, change: object) =>
@@ -128,7 +128,7 @@ test.each<[string, ...unknown[][]]>([
   expect(mergeThreeWay(base, a, b)).toEqual({ value, conflicts: [] });
 });
 
-test('a conflict in a list concerns one element, and a change wins over a removal', () => {
+test('a conflict in a list affects one element, and a change wins over a removal', () => {
   expect(mergeThreeWay(['a', 'b', 'c'], ['A', 'x', 'c'], ['a', 'y', 'C'])).toEqual({
     value: ['A', 'y', 'C'],
     conflicts: [{ path: ['1'], kept: 'y', other: 'x' }],
@@ -141,7 +141,7 @@ test('a conflict in a list concerns one element, and a change wins over a remova
     });
 });
 
-test.each(['id', 'title'])('all edits of different elements survive, known by %s', (field) => {
+test.each(['id', 'title'])('all edits of different elements survive when elements are identified by %s', (field) => {
   type Task = Record<string, unknown>;
   const { below } = chance(1, field);
   const sorted = (tasks: Task[]): string[] => tasks.map((one) => JSON.stringify(one)).sort();

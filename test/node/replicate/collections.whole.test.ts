@@ -1,4 +1,5 @@
-// Goal: real peers replicate over each kind of stream and store, survive kill -9, and refuse with a code.
+// Goal: real peers replicate over each kind of stream and store, survive kill -9, and report errors with
+// a code.
 // Method: peers in this process with real keys, LevelDB, sockets on loopback, and one child process.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -44,7 +45,7 @@ const codeOf = (work: Promise<unknown>): Promise<unknown> =>
   );
 const never = new AbortController().signal;
 
-test('a peer in plain JavaScript and a native one merge what they wrote apart', async () => {
+test('a pure JavaScript peer and a native peer merge their offline writes', async () => {
   const peers = [openPeer(), testPeer({ store: folderStore(testFolder()) })];
   onTestFinished(peers[0]!.close);
   const [a, b] = peers.map((peer) => peer.collection('counts', sum));
@@ -65,7 +66,7 @@ test('a peer in plain JavaScript and a native one merge what they wrote apart', 
   expect(await codeOf(a!.stored(2, AbortSignal.timeout(50)))).not.toBe('none');
 });
 
-test('both stores list keys alike, past blobs and pages', async () => {
+test('the memory and folder stores list the same keys, skipping blobs and across pages', async () => {
   const keys = ['!', '$', 'é', '\uffff', '😀', ...Array.from({ length: 600 }, (_, at) => `k${at}`)];
   const lists = [];
   for (const store of [memoryStore(), folderStore(testFolder())]) {
@@ -80,7 +81,7 @@ test('both stores list keys alike, past blobs and pages', async () => {
   expect(lists[1]).toEqual(lists[0]);
 });
 
-test('a bad write fails alone, with a code', async () => {
+test('an invalid write fails with a code and does not affect other writes', async () => {
   const peer = testPeer();
   const { put, grant } = peer.collection('any', latest);
   const writes = [
@@ -101,7 +102,7 @@ test('a bad write fails alone, with a code', async () => {
   expect(await codeOf(put('k', 2))).toBe('COLLECTION_CLOSED');
 });
 
-test('a newcomer joins by name, writes once it has a grant, and a relay needs none', async () => {
+test('a new peer joins by name and can write once granted, and a relay needs no grant', async () => {
   const [owner, relay, guest] = [testPeer(), testPeer(), testPeer()];
   const own = owner.collection('notes', latest, { writers: [await owner.publicKey()] });
   link(owner, relay);
@@ -117,7 +118,7 @@ test('a newcomer joins by name, writes once it has a grant, and a relay needs no
   expect((await own.get('k'))?.value).toBe(1);
 });
 
-test('an exchange that cannot end says why', async () => {
+test('an exchange that cannot finish reports why', async () => {
   const peers = [testPeer(), testPeer({ bytesMax: 1_000 })];
   const [large] = peers.map((peer) => peer.collection('large', latest));
   await large!.put('k', 'x'.repeat(2_000));
@@ -132,7 +133,7 @@ test('an exchange that cannot end says why', async () => {
 test.each([
   [[0xff, 0xff, 0xff, 0xff], 'CODEC_TOO_LONG'],
   [[0, 0, 0, 1, 0x80], 'CODEC_SHAPE'],
-])('the bytes %j end their connection, and nothing else', async (bytes, code) => {
+])('the bytes %j close their connection, and the peer keeps working', async (bytes, code) => {
   const warnings: unknown[] = [];
   const peer = testPeer({ warn: (problem) => warnings.push(problem) });
   const [here, there] = duplexPair();
@@ -169,7 +170,7 @@ test('repred: two servers and a client, by TCP and WebSocket, merge each update 
   expect(changes).toHaveLength(3);
 });
 
-test('a blob of 5 MB goes over a stream of libp2p', async () => {
+test('a 5 MB blob is replicated over a libp2p stream', async () => {
   const start = () =>
     createLibp2p({
       addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
@@ -189,7 +190,7 @@ test('a blob of 5 MB goes over a stream of libp2p', async () => {
   expect(await codeOf(getBlob(b!, id, 1_000_000))).toBe('COLLECTION_ENTRY_INVALID');
 });
 
-test('a server admits pages of this machine and of named sites, or else whoever has its token', async () => {
+test('a server accepts local and allowed origins, or requires its token if it has one', async () => {
   const peer = testPeer();
   const open = await servePeer(peer, { port: 0, origins: ['https://good.example'] });
   const locked = await servePeer(peer, { port: 0, token: 'secret' });
@@ -214,7 +215,7 @@ test('a server admits pages of this machine and of named sites, or else whoever 
   expect(await codeOf(servePeer(peer, { port }))).toBe('COLLECTION_LISTEN');
 });
 
-test('without a token, a server refuses what comes through a proxy or under another name', async () => {
+test('without a token, a server rejects proxied requests and other host names', async () => {
   const peer = testPeer();
   const origins = ['https://a.example/', 'B.example:443'];
   const open = await servePeer(peer, { port: 0, origins });
@@ -232,7 +233,7 @@ test('without a token, a server refuses what comes through a proxy or under anot
 });
 
 test.each(['a+b/c=', 'a&b?c#d', '%41%"x'])(
-  'the token %s works as it is, and encoded',
+  'the token %s works both raw and URL-encoded',
   async (token) => {
     const { url, close } = await servePeer(testPeer(), { port: 0, token });
     onTestFinished(close);
@@ -242,7 +243,7 @@ test.each(['a+b/c=', 'a&b?c#d', '%41%"x'])(
   },
 );
 
-test('a salt that begins with U+FEFF is refused, but a store that has one opens', async () => {
+test('a salt that begins with U+FEFF is rejected, but an existing store with one opens', async () => {
   const store = folderStore(testFolder());
   const peer = testPeer({ store, warn: () => {} });
   const definition = { name: 'c', algebra: 'latest', writers: null, order: null, salt: '\ufeffx' };
@@ -267,7 +268,7 @@ test('a salt that begins with U+FEFF is refused, but a store that has one opens'
 });
 
 test.each([rmSync, (path: string) => writeFileSync(path, 'x')])(
-  'a damaged store is kept, and named as what may be the only copy (%#)',
+  'a damaged store is left untouched, with a warning that it may be the only copy (%#)',
   async (damage) => {
     const folder = testFolder();
     const first = testPeer({ store: folderStore(folder) });
@@ -284,7 +285,7 @@ test.each([rmSync, (path: string) => writeFileSync(path, 'x')])(
   },
 );
 
-test('a copied folder is a new author, so that sums stay exact', async () => {
+test('a copied folder becomes a new author, so sums stay exact', async () => {
   const [folder, copy] = [testFolder(), join(testFolder(), 'copy')];
   const first = testPeer({ store: folderStore(folder) });
   await first.collection('n', sum).add('k', 1);
@@ -299,7 +300,7 @@ test('a copied folder is a new author, so that sums stay exact', async () => {
   expect(await a!.get('k')).toMatchObject({ value: 7, authors: 2 });
 });
 
-test('two processes share a folder, and what was acknowledged survives kill -9', async () => {
+test('two processes share a folder, and acknowledged writes survive kill -9', async () => {
   const folder = testFolder();
   const script = `
     import { sum } from 'anwansi/replicate';
@@ -324,7 +325,7 @@ test('two processes share a folder, and what was acknowledged survives kill -9',
   expect(authors).toBe(1);
 });
 
-test('both sides of a partition guess that they ship the unit; what a cut settles stays', async () => {
+test('a partitioned peer guesses that it ships the unit, but what a cut settles is final', async () => {
   const peers = [testPeer(), testPeer()];
   const order = await peers[0]!.publicKey();
   const [shop, branch] = peers.map((peer) => peer.collection('shop', latest, { order }));
@@ -350,11 +351,12 @@ test('both sides of a partition guess that they ship the unit; what a cut settle
     { to: 'late', unit: 1 },
     { to: 'early', unit: 2 },
   ]);
-  // Facts that rules give are no entries: four facts, and two cuts with a piece each.
+  // Facts derived by rules are not entries. The entries are four facts, and two cuts with one piece
+  // each.
   expect((await branch!.status()).entries).toBe(8);
 });
 
-test('a cut of a stranger is passed over; a forged entry in one, or two for a number, are told', async () => {
+test("a stranger's cut is ignored; a forged entry in a cut or a duplicate cut is an error", async () => {
   const seed = new Uint8Array(32).fill(3);
   const peers = [
     testPeer({ store: memoryStore(seed) }),
@@ -377,7 +379,7 @@ test('a cut of a stranger is passed over; a forged entry in one, or two for a nu
   await expect(readCuts(a!)).rejects.toThrow(/made twice/);
 });
 
-test('a page that replicates needs less than 46 KiB gzipped, and nothing of Node', () => {
+test('the browser bundle is under 46 KiB gzipped, and imports no Node modules', () => {
   const bundle = (entry: string): string =>
     buildSync({
       stdin: { contents: `export * from '${entry}';`, resolveDir: packageRoot },

@@ -1,5 +1,6 @@
-// Goal: two folders end equal, no edit is lost, and nothing outside of them is written.
-// Method: real files and two peers that meet now and then; seeded edits; a writer who sends bad paths.
+// Goal: two folders converge, no edit is lost, and nothing is written outside the folders.
+// Method: real files and two peers that sync occasionally; seeded edits; a writer that sends invalid
+// paths.
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test, vi } from 'vitest';
@@ -53,7 +54,7 @@ async function settle(a: Device, b: Device): Promise<Record<string, string>> {
   return a.read();
 }
 
-test('files, removals, modes, long names and a file in place of a folder arrive', async () => {
+test('syncs files, removals, modes, long names and a file that replaces a folder', async () => {
   const [a, b] = [device('a'), device('b')];
   const long = `${'漢'.repeat(80)}/${'字'.repeat(80)}`;
   const all = { 'x/y': 'one', $empty: '', [long]: 'two', run: '#!' };
@@ -67,7 +68,7 @@ test('files, removals, modes, long names and a file in place of a folder arrive'
   expect(await settle(a, b)).toEqual({ x: 'file', $empty: '', run: '#!' });
 });
 
-test('texts are merged in their own encoding; other conflicts keep both; a change wins over a removal', async () => {
+test('text merges in its own encoding, conflicts keep both files, and a change beats a removal', async () => {
   const [a, b] = [device('laptop'), device('desk')];
   const start = { 'list.txt': 'caf\xe9\r\nb\r\nc\r\n', 'same.txt': 'x\n', 'doomed.txt': 'x\n' };
   for (const [path, text] of Object.entries(start)) a.write(path, text);
@@ -79,7 +80,7 @@ test('texts are merged in their own encoding; other conflicts keep both; a chang
   a.write('same.txt', 'a\n');
   a.remove('doomed.txt');
   await a.sync();
-  // These arrive in the store while the edits below are not in it yet.
+  // These changes reach the store before the edits below are stored.
   await exchange(a, b);
   b.write('list.txt', 'caf\xe9\r\nb\r\nC\r\n');
   b.write('same.txt', 'b\n');
@@ -96,7 +97,7 @@ test('texts are merged in their own encoding; other conflicts keep both; a chang
   });
 });
 
-test.each([1, 2, 3, 4])('no line that was added is lost, seed %i', async (seed) => {
+test.each([1, 2, 3, 4])('no added line is lost, seed %i', async (seed) => {
   const { below } = chance(seed, 'edits');
   const [a, b] = [device('a'), device('b')];
   const added: string[] = [];
@@ -114,7 +115,7 @@ test.each([1, 2, 3, 4])('no line that was added is lost, seed %i', async (seed) 
   expect(added.filter((line) => !text.includes(line))).toEqual([]);
 });
 
-test('a lost store, lost notes and a run that ended early remove and revert nothing', async () => {
+test('a lost store, lost sync state or an interrupted run neither removes nor reverts files', async () => {
   const [a, b] = [device('a'), device('b')];
   a.write('f', '1\n');
   await settle(a, b);
@@ -148,14 +149,14 @@ test('a folder that is moved during a run loses no file', async () => {
   expect(await syncFolder(a.collection, `${a.root} moved`)).toEqual([]);
 });
 
-test('a file that is put back after a killed run stays', async () => {
+test('a file that is restored after a killed run is kept', async () => {
   const a = device('a');
   a.write('edited', '1\n');
   a.write('removed', '2\n');
   await a.sync();
   a.write('edited', 'other\n');
   a.remove('removed');
-  // A killed run does not replace the state file at its end; a second name keeps the old one.
+  // A killed run does not replace the state file at its end. A hard link preserves the old file.
   const state = join(a.root, '.anwansi', `${a.collection.id}.json`);
   fs.linkSync(state, `${state}.old`);
   await a.sync();
@@ -167,7 +168,7 @@ test('a file that is put back after a killed run stays', async () => {
   expect(a.read()).toEqual({ edited: '1\n', removed: '2\n' });
 });
 
-test('a run can be stopped within a file, and the drafts of killed runs are removed', async () => {
+test('a run can be stopped in the middle of a file, and drafts of killed runs are removed', async () => {
   const a = device('a');
   a.write('f', '1\n');
   for (const name of ['old', 'new']) a.write(`.anwansi/${name}.draft`, '');
@@ -181,7 +182,7 @@ test('a run can be stopped within a file, and the drafts of killed runs are remo
   expect(fs.globSync('*.draft', { cwd: join(a.root, '.anwansi') })).toEqual(['new.draft']);
 });
 
-test('a replaced file keeps its mode, and a name that is left out is reported', async () => {
+test('a replaced file keeps its mode, and a skipped name is reported', async () => {
   const [a, b] = [device('a'), device('b')];
   a.write('f', '1\n');
   await settle(a, b);
@@ -193,7 +194,7 @@ test('a replaced file keeps its mode, and a name that is left out is reported', 
   expect(await a.sync()).toMatchObject([{ kind: 'skipped', path: '...' }]);
 });
 
-test('a writer reaches nothing outside, no link is followed, and missing content waits', async () => {
+test('a writer cannot escape the folder, links are not followed, and missing content is skipped', async () => {
   const a = device('a');
   const outside = dirname(a.root);
   fs.writeFileSync(join(outside, 'secret'), 'secret');
@@ -225,12 +226,13 @@ test('a writer reaches nothing outside, no link is followed, and missing content
   expect(fs.readFileSync(join(outside, 'secret'), 'utf8')).toBe('secret');
 });
 
-test('where a disk ignores case, removing one spelling leaves the file', async () => {
+test('on a case-insensitive disk, removing one spelling of a name keeps the file', async () => {
   const a = device('a');
   a.write('x', 'kept');
   await a.sync();
   fs.renameSync(join(a.root, 'x'), join(a.root, 'X'));
-  // Such a disk lists X, and finds it as x, too: the signal is first asked after the listing.
+  // Such a disk lists X but also finds it as x. The signal is first checked after the listing, so x is
+  // created there.
   const alias = (): void => void (fs.existsSync(join(a.root, 'x')) || a.write('x', 'kept'));
   const signal = Object.assign(new AbortController().signal, { throwIfAborted: alias });
   await a.collection.remove('/x');
@@ -239,7 +241,7 @@ test('where a disk ignores case, removing one spelling leaves the file', async (
   ]);
 });
 
-test('modes and times arrive, and so does a later change of a mode', async () => {
+test('modes and modification times are synced, and so is a later mode change', async () => {
   const [a, b] = [device('a'), device('b')];
   const modes = {
     secret: 0o600,
@@ -267,7 +269,7 @@ test('modes and times arrive, and so does a later change of a mode', async () =>
   expect(a.mode('run')).toBe('640');
 });
 
-test('a peer that stores no modes and no history makes no file public, and loses no version', async () => {
+test('a peer that stores no modes or history makes no file public and loses no version', async () => {
   const [a, b] = [device('a'), device('b')];
   const put = async (text: string): Promise<void> =>
     a.collection.put('/f', { path: 'f', blob: await putBlob(a.collection, utf8(text)) });
@@ -283,7 +285,7 @@ test('a peer that stores no modes and no history makes no file public, and loses
   expect(await folderHistory(a.collection)).toMatchObject([{ path: 'f', versions: { length: 2 } }]);
 });
 
-test('a peer that may not write follows', async () => {
+test('a read-only peer receives updates', async () => {
   const [owner, reader] = [testPeer(), testPeer()];
   const terms = { writers: [await owner.publicKey()] };
   const [own, read] = [owner, reader].map((peer) => peer.collection('f', files, terms));
@@ -296,7 +298,7 @@ test('a peer that may not write follows', async () => {
   }
 });
 
-test('empty folders give way to a file; one with a file in it stays, and is named', async () => {
+test('a file replaces empty folders, but a folder with a file in it is kept and reported', async () => {
   const [a, b] = [device('a'), device('b')];
   for (const path of ['x/1', 'y/1']) a.write(path, '');
   await settle(a, b);
@@ -314,7 +316,7 @@ test('empty folders give way to a file; one with a file in it stays, and is name
   expect(b.read()).toEqual({ x: 'file', 'y/.DS_Store': '' });
 });
 
-test('files of editors stay out, unless they are synchronized already or asked for', async () => {
+test('editor files are ignored, unless they are already synced or explicitly included', async () => {
   const [a, b] = [device('a'), device('b')];
   for (const path of ['a.txt', 'old~', '.a.txt.swp', 'd/.~lock.b.odt#', '~$c.docx', '#a.txt#'])
     a.write(path, '1');
@@ -328,7 +330,7 @@ test('files of editors stay out, unless they are synchronized already or asked f
 });
 
 test.each(['utf8', 'utf16le'] as const)(
-  'ignoring removes nothing, with patterns in %s',
+  'ignoring a file does not remove it, with patterns in %s',
   async (encoding) => {
     const [a, b, late] = [device('a'), device('b'), device('late')];
     for (const path of ['build/x', 'build/y', 'kept']) a.write(path, '1');
@@ -354,7 +356,7 @@ test.each(['utf8', 'utf16le'] as const)(
 
 const [composed, decomposed] = ['caf\u00e9', 'cafe\u0301'];
 
-test('a name in two spellings is one file, and one folder', async () => {
+test('two Unicode spellings of a name refer to the same file or folder', async () => {
   const [a, b] = [device('a'), device('b')];
   for (const path of [`${decomposed}/${decomposed}`, `${decomposed}/a`]) a.write(path, '1');
   for (const path of [`${composed}/${composed}`, `${composed}/b`]) b.write(path, '1');
@@ -379,7 +381,7 @@ test('a name in two spellings is one file, and one folder', async () => {
   expect(await pass(a, b)).toEqual([{ kind: 'removed', path: `${composed}/${composed}` }]);
 });
 
-test('two files that differ only in spelling are reported until one is renamed', async () => {
+test('two files whose names differ only in Unicode form are reported until one is renamed', async () => {
   const [a, b] = [device('a'), device('b')];
   a.write(composed, 'a');
   b.write(decomposed, 'b');
@@ -390,7 +392,7 @@ test('two files that differ only in spelling are reported until one is renamed',
   expect(await settle(a, b)).toEqual({ [composed]: 'a', other: 'b' });
 });
 
-test('each version can be restored: beyond its ancestors, after a removal, and on another peer', async () => {
+test('any version can be restored, even a very old one, after a removal and on another peer', async () => {
   const [a, b] = [device('a'), device('b')];
   for (let count = 0; count < 70; count++) {
     a.write('d/f', `${count}`);

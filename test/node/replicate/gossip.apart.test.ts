@@ -1,5 +1,5 @@
-// Goal: gossip reaches all peers although exchanges fail, and leaves no connection open.
-// Method: real peers over pipes in virtual time, with seeded choices; fixed pairs as the twin.
+// Goal: gossip reaches all peers even if exchanges fail, and leaves no connection open.
+// Method: real peers over pipes in virtual time, with seeded choices; fixed pairs are the control.
 import { afterEach, expect, test, vi } from 'vitest';
 import { gossip } from '../../../node/replicate/gossip.ts';
 import { type Dialer, duplexPair, latest } from '../../../node/replicate/index.ts';
@@ -11,7 +11,7 @@ afterEach(() => void vi.useRealTimers());
 test.each([
   [16, true],
   [8, false],
-])('%i real peers, whose dials fail, hang or break; random: %s', async (count, isRandom) => {
+])('gossip among %i real peers whose dials fail, hang or break; random partners: %s', async (count, isRandom) => {
   vi.useFakeTimers();
   const { below, percent } = chance(count, 'gossip');
   const peers = Array.from({ length: count }, () => testPeer());
@@ -38,7 +38,7 @@ test.each([
   await vi.advanceTimersByTimeAsync(2 * Math.log2(count) * 1_000);
   const held = await Promise.all(all.map(async (one) => (await one.status()).entries));
   expect(held).toEqual(Array(count).fill(isRandom ? count : 2));
-  // Exchanges end: each peer has begun one a round, and few are open.
+  // Exchanges do end: each peer has started one per round, and few are still open.
   expect(dialled.size).toBeGreaterThan(2 * count);
   expect([...dialled].filter(({ aborted }) => !aborted).length).toBeLessThanOrEqual(2 * count);
   await Promise.all(running.map(({ close, closed }) => [close(), closed][1]));

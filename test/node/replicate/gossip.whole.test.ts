@@ -1,5 +1,6 @@
-// Goal: gossip brings each entry to each server in logarithmically many rounds, whatever exchanges fail.
-// Method: seeded choices, among simulated peers; the command and two servers on loopback.
+// Goal: gossip delivers each entry to each server in a logarithmic number of rounds, even if exchanges
+// fail.
+// Method: simulated peers with seeded choices; the command and two servers on loopback.
 import { expect, onTestFinished, test } from 'vitest';
 import { collectionCommands } from '../../../node/cli/commands/collection.ts';
 import { freePort } from '../../../node/operator/dev.ts';
@@ -10,7 +11,10 @@ import { PeerWorld } from '../../simulation/peers.ts';
 import { runWords } from '../../support/command-line.ts';
 import { converged, testFolder, testPeer } from '../../support/peers.ts';
 
-/** No news are sent on, and 3 of 10 exchanges fail. */
+/**
+ * Counts the rounds until all peers have all entries. New entries are not pushed, and 3 of 10 exchanges
+ * fail.
+ */
 function simulatedRounds(count: number, seed: number, isRandom = true): number {
   const world = new PeerWorld(count, seed);
   const { peers } = world;
@@ -28,14 +32,14 @@ function simulatedRounds(count: number, seed: number, isRandom = true): number {
   return rounds;
 }
 
-test('random partners take at most 2 log2 n rounds, and fixed ones more', () => {
+test('random partners need at most 2 log2 n rounds, and fixed partners need more', () => {
   for (const count of [8, 64, 512])
     for (const seed of [0, 1])
       expect(simulatedRounds(count, seed)).toBeLessThanOrEqual(2 * Math.log2(count));
   expect(simulatedRounds(64, 0, false)).toBeGreaterThan(2 * Math.log2(64));
 });
 
-test('`collection serve --gossip` carries entries between two servers, past one that is down', async () => {
+test('`collection serve --gossip` syncs two servers, even if a third is down', async () => {
   const directory = testFolder();
   const { promise: done, resolve: stop } = Promise.withResolvers<void>();
   const run = (line: string) =>

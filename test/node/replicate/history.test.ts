@@ -1,5 +1,5 @@
-// Goal: the order of a key's entries is that of vector clocks; a difference turns one value into the
-// other; updates obey their laws; only the missing nodes of a DAG travel.
+// Goal: the entries of a key are ordered as by vector clocks, a diff turns one value into the other,
+// updates obey their laws, and only the missing nodes of a DAG are transferred.
 // Method: seeded traces and values against independent models; a tap on a real connection.
 import { expect, test } from 'vitest';
 import { parseValue } from '../../../node/cli/commands/collection.ts';
@@ -25,7 +25,7 @@ import { PeerWorld, realCore } from '../../simulation/peers.ts';
 import { type Chance, chance } from '../../simulation/random.ts';
 import { converged, hand, heldBy, meet, testPeer } from '../../support/peers.ts';
 
-/** The writes of four peers with wrong clocks, each with the counters of a textbook vector clock. */
+/** The writes of four peers with skewed clocks, each with the counters of a textbook vector clock. */
 function trace(seed: number): { entry: NamedEntry; clock: number[] }[] {
   const { peers, chance: random } = new PeerWorld(4, seed);
   const clocks = peers.map(() => [0, 0, 0, 0]);
@@ -54,7 +54,7 @@ function trace(seed: number): { entry: NamedEntry; clock: number[] }[] {
   return writes;
 }
 
-test('before, after and concurrent are what vector clocks say; times alone are not', () => {
+test('the causal order matches vector clocks, which timestamps alone do not', () => {
   const counts = { same: 0, before: 0, after: 0, concurrent: 0, againstTime: 0 };
   for (let seed = 0; seed < 20; seed++) {
     const writes = trace(seed);
@@ -85,7 +85,7 @@ function json(random: Chance, depth: number): unknown {
   return kind < 4 ? parts : Object.fromEntries(parts.map((one) => [names[random.below(8)], one]));
 }
 
-test('a difference that was sent as text turns one value into the other', () => {
+test('a diff that was serialized as JSON turns one value into the other', () => {
   const random = chance(0, 'patch');
   for (let round = 0; round < 1_000; round++) {
     const [from, to] = [json(random, 3), json(random, 3)];
@@ -107,13 +107,13 @@ test.each([
   [[{ op: 'replace', path: '/a/length', value: 0 }]],
   [[{ op: 'remove', path: '' }]],
   [diffValues({ a: [2] }, { a: [3] })],
-])('a patch that does not fit is refused: %j', (patch) => {
+])('a patch that does not apply is rejected: %j', (patch) => {
   expect(() => applyPatch({ a: [1] }, patch)).toThrow(
     expect.objectContaining({ code: 'COLLECTION_PATCH' }),
   );
 });
 
-test('a name with an escape is not taken for one that was read before', async () => {
+test('a field name with an escape is not confused with a previously parsed name', async () => {
   const [plain, sets] = [testPeer().collection('c', latest), testPeer().collection('c', union)];
   for (const name of ['\\', '\n', '"', '\0']) {
     const value = Object.fromEntries([
@@ -139,7 +139,7 @@ test('a patch that builds a very deep value is refused with a code', () => {
   expect(() => applyPatch(0, [...patch, { op: 'test', path: '', value: 0 }])).toThrow('128 levels');
 });
 
-test('the log has what cuts kept, and a difference applies where there is no common history', async () => {
+test('the log includes entries kept by cuts, and a diff applies without a common history', async () => {
   const [peer, other] = [testPeer(), testPeer()];
   const order = await peer.publicKey();
   const [a, b] = [peer, other].map((one) => one.collection('c', latest, { order }));
@@ -206,7 +206,8 @@ test('two peers exchange exactly the nodes of a DAG that the other lacks', async
     const lacked = held[1 - at]!.filter(({ name }) => held[at]!.every((one) => one.name !== name));
     expect(sent[at]!.sort()).toEqual(lacked.map(({ name }) => name));
   }
-  // To a: two versions, their head, one leaf and its root. To b: three versions and their head.
+  // Sent to a: two versions, their head, one leaf and its root. Sent to b: three versions and their
+  // head.
   expect([held[0]!.length, ...sent.map(({ length }) => length)]).toEqual([53, 5, 4]);
   expect((await readDocument(a!, 'doc')).value).toEqual({ n: 39, a: 2, b: 1 });
 });

@@ -1,4 +1,4 @@
-// Goal: only `put` and `remove` discard what a key holds; every other write keeps it or fails.
+// Goal: only `put` and `remove` discard a key's value; every other write keeps it or fails.
 // Method: a matrix of each way to write a key, followed by each way to change it, on real peers.
 import { describe, expect, test } from 'vitest';
 import { storeVersion } from '../../../node/replicate/folder/versions.ts';
@@ -17,7 +17,7 @@ import { hand, testPeer } from '../../support/peers.ts';
 const key = '/k';
 const old = { language: 'de' };
 const both = { language: 'de', dark: true };
-/** Its `add` keeps the earlier fields, so that a loss shows. */
+/** An algebra whose `add` keeps the earlier fields, so that any loss is visible. */
 const fields: Algebra<unknown, unknown> = {
   name: 'fields',
   map: (value) => value,
@@ -49,7 +49,10 @@ const changes = {
     editDocument<object>(things, key, ({ value }) => ({ ...value, dark: true })),
 } satisfies Record<string, Write>;
 
-/** `kept`: the result has all that the key held. Otherwise the code with which the change fails. */
+/**
+ * `kept` means that the result includes the key's earlier value. Anything else is the expected error
+ * code.
+ */
 const expected: Record<keyof typeof firstWrites, Record<keyof typeof changes, string>> = {
   put: { add: 'kept', patch: 'kept', document: 'kept' },
   add: { add: 'kept', patch: 'kept', document: 'kept' },
@@ -66,7 +69,7 @@ const open = (algebra: Algebra<unknown, unknown> = fields): Collection =>
   testPeer().collection('things', algebra);
 
 describe.each(Object.keys(firstWrites) as (keyof typeof firstWrites)[])('after %s', (first) => {
-  test.each(Object.keys(changes) as (keyof typeof changes)[])('%s', async (second) => {
+  test.each(Object.keys(changes) as (keyof typeof changes)[])('%s keeps the existing value or fails', async (second) => {
     const things = open();
     await firstWrites[first](things);
     const before = (await things.get(key))!.value;
@@ -82,7 +85,7 @@ describe.each(Object.keys(firstWrites) as (keyof typeof firstWrites)[])('after %
     else expect((await things.get(key))!.value).toEqual(fields.merge(before, { dark: true }));
   });
 
-  test('put and remove replace it, for both readers', async () => {
+  test('put and remove replace the value, for both get and readDocument', async () => {
     const things = open();
     const read = async (one: Collection) => [
       (await one.get(key))?.value,
@@ -98,7 +101,7 @@ describe.each(Object.keys(firstWrites) as (keyof typeof firstWrites)[])('after %
   });
 });
 
-test('two peers that edit one plain value apart have it as their common ancestor', async () => {
+test('two peers that edit a plain value offline use it as their common ancestor', async () => {
   const a = open(latest);
   const b = open(latest);
   await a.put(key, { x: 0, y: 0 });
@@ -119,7 +122,7 @@ test('a put and a concurrent edit both survive the next edit', async () => {
   expect((await readDocument(b, key)).value).toEqual({ ...both, size: 2 });
 });
 
-test('a sum is read as a document with what all peers added', async () => {
+test('a sum that is read as a document includes the additions of all peers', async () => {
   const a = open(sum);
   const b = open(sum);
   await a.add(key, 2);
