@@ -1,6 +1,6 @@
-// Goal: an `apply` counts as available only if its batch and program are here, and one peer's bogus
-// batches do not hold up those of another.
-// Method: the gate over a made-up blob store, with peers that give a blob or never answer.
+// Goal: an `apply` counts as available only if its batch and program are stored locally, and one peer's
+// bogus batches do not delay another peer's batches.
+// Method: the gate over a fake blob store, with peers that either deliver a blob or never answer.
 import { expect, test } from 'vitest';
 import { wait } from '../../../node/async.ts';
 import { createBatchGate } from '../../../node/runtime/batch-gate.ts';

@@ -1,11 +1,11 @@
-// Goal: a node tells whose clock is off, by the votes that it hears, and calls none off that is right.
-// Method: votes at times of our own on two clocks in our hands; words on made-up differences.
+// Goal: a node detects from the votes it receives whose clock is wrong, and never flags a correct clock.
+// Method: votes at chosen times on two fake clocks; diagnoses of synthetic clock offsets.
 import { describe, expect, test } from 'vitest';
 import { clockWord, createSeatClocks } from '../../../node/runtime/clocks.ts';
 
 const minute = 60_000;
 
-/** A machine whose clock can be set, and which hears votes of seats with the right time. */
+/** A computer with an adjustable clock, which receives votes from seats whose clocks are correct. */
 function machine() {
   let [truth, set] = [1_800_000_000_000, 0];
   const clocks = createSeatClocks(3, () => truth + set);
@@ -23,7 +23,7 @@ function machine() {
 }
 
 describe('the clock of a seat', () => {
-  test('is known by its quickest vote of late, and follows our own clock when that is set', () => {
+  test('is estimated from its fastest recent vote, and measured anew when our clock is set', () => {
     const { pass, set, hear, ahead } = machine();
     hear(0, 1, 400);
     hear(1, 1, 0, -5 * minute);
@@ -39,7 +39,7 @@ describe('the clock of a seat', () => {
     expect(ahead(0)).toBe(5 * minute);
   });
 
-  test('is not learnt from an old vote that somebody sends again, nor from nonsense', () => {
+  test('is not estimated from replayed votes or absurd timestamps', () => {
     const { pass, hear, ahead } = machine();
     hear(0, 7);
     hear(0, 6, 0, 60 * minute);
@@ -52,7 +52,7 @@ describe('the clock of a seat', () => {
     expect(ahead(3), 'a vote of our own that comes back').toBeUndefined();
     hear(0, 9, 0, 60 * minute);
     expect(ahead(0), 'its twin, a new vote').toBe(60 * minute);
-    // It was set right: the quickest vote of before counts no longer.
+    // The seat's clock was corrected, so its earlier fastest vote no longer counts.
     pass(21_000);
     hear(0, 10);
     expect(ahead(0)).toBe(0);
@@ -61,7 +61,7 @@ describe('the clock of a seat', () => {
   });
 });
 
-describe('the word on clocks', () => {
+describe('diagnosing whose clock is wrong', () => {
   const word = (...ahead: readonly number[]) => {
     const { offMs, apart } = clockWord(new Map(ahead.entries()));
     return [offMs, apart.map(({ seat }) => seat)];

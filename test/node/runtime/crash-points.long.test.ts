@@ -1,6 +1,7 @@
-// Goal: the laws of test/node/runtime/crash-points.whole.test.ts at every batch, in many weathers.
-// Method: the same machines, stopped once at each batch that one of them writes, both before and
-// after it, with and without the power; SEED=… runs one seed alone.
+// Goal: the invariants of test/node/runtime/crash-points.whole.test.ts hold at every batch, under many
+// network conditions.
+// Method: the same nodes. One of them is stopped before and after each batch that it writes, with and
+// without a power loss. SEED=… runs a single seed.
 import { expect, test } from 'vitest';
 import { crashFaults, crashRun, cutEverywhere } from '../../support/crash-run.ts';
 
@@ -8,7 +9,7 @@ const first = Number(process.env.SEED ?? 1);
 const seeds = Array.from({ length: process.env.SEED === undefined ? 12 : 1 }, (_, i) => first + i);
 
 test.each(seeds)(
-  'seed %i: stopped at every batch, it keeps its word and jobs end',
+  'seed %i: a node stopped at any batch never contradicts itself, and jobs end',
   async (seed) => {
     const plan = { seed, lossPercent: (seed * 7) % 45 };
     const { world, ended } = await crashRun(plan);

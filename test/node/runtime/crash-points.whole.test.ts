@@ -1,7 +1,7 @@
-// Goal: whatever moment the power goes at, a node starts from what its disk kept, with a final chain
-// that it had, bound by every word that left it; a disk that forgets a bucket is found out.
-// Method: four drivers with stores in memory in virtual time; the laws are asked of every beginning
-// of what one of them wrote, and the node is stopped at some of its batches and goes on.
+// Goal: after a power loss at any moment, a node restarts from its disk with a final chain that it had
+// before, and remains bound by every message that it sent. A disk that loses a bucket is detected.
+// Method: four drivers with in-memory stores in virtual time. The invariants are checked on every prefix
+// of one node's writes, and that node is also stopped at some batches and restarted.
 import { expect, test } from 'vitest';
 import type { Bucket } from '../../../node/ports.ts';
 import { crashFaults, crashRun, cutEverywhere } from '../../support/crash-run.ts';
@@ -13,7 +13,7 @@ const plans = [
 ];
 
 test.each(plans)(
-  'seed $seed, loss $lossPercent %: every disk that can be left is good',
+  'seed $seed, loss $lossPercent %: every disk state that a crash can leave is valid',
   async (plan) => {
     const { world, ended } = await crashRun(plan);
     expect(ended).toBe(true);
@@ -39,7 +39,7 @@ const twins: readonly (readonly [Bucket, RegExp])[] = [
   ['job', /open jobs known/],
 ];
 
-test('a disk that forgets a bucket is found out, whichever it is', async () => {
+test('the invariants detect a disk that loses any one bucket', async () => {
   const { world } = await crashRun(plans[2]!);
   for (const [bucket, law] of twins) {
     const { broken } = await cutEverywhere(world, bucket);
@@ -47,7 +47,7 @@ test('a disk that forgets a bucket is found out, whichever it is', async () => {
   }
 });
 
-test('a node that flushes votes only, or nothing, is found out', async () => {
+test('the invariants detect a node that flushes only votes, only statements or nothing', async () => {
   const { world } = await crashRun(plans[0]!);
   const flushing = async (bucket: Bucket | null): Promise<string> => {
     const [host] = world.hosts;
@@ -64,7 +64,7 @@ test('a node that flushes votes only, or nothing, is found out', async () => {
   expect(await flushing(null)).toMatch(/proposals durable.*acknowledged/);
 });
 
-test('stopped at a batch and started again, a node keeps its word and jobs end', async () => {
+test('a node restarted at a batch never contradicts itself, and jobs end', async () => {
   const plan = plans[1]!;
   const { world } = await crashRun(plan);
   const batches = world.hosts[0]!.witness.written.length;
@@ -76,7 +76,7 @@ test('stopped at a batch and started again, a node keeps its word and jobs end',
 });
 
 test.each([-3_600_000, 3_600_000])(
-  'a clock that is off by %i ms after a start costs views only',
+  'a clock that is off by %i ms after a restart costs only views',
   async (clockMs) => {
     for (const batch of [3, 12]) {
       const cut = { batch, when: 'after', power: true, clockMs } as const;
@@ -85,7 +85,7 @@ test.each([-3_600_000, 3_600_000])(
   },
 );
 
-test('a node that goes on without its statements is caught in a lie', async () => {
+test('a node that restarts without its statements is caught equivocating', async () => {
   const found = new Set<string>();
   const isCaught = (): boolean => [...found].some((one) => /^I10 equivocation.*abstain/.test(one));
   for (let batch = 8; batch < 40 && !isCaught(); batch += 2) {

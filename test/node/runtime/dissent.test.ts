@@ -1,5 +1,7 @@
-// Goal: dissent is counted once and for the right seat and program, within limits, and only ever warns.
-// Method: chains with a liar and a silent seat, judged by their roles; a restart at every height.
+// Goal: dissent is counted once, for the right seat and program and within limits, and only ever causes
+// a warning.
+// Method: chains with a lying seat and a silent seat, checked against those roles; a restart at every
+// height.
 import { expect, test } from 'vitest';
 import { dissentRate, dissentTexts, rateText } from '../../../node/api-schema/dissent-view.ts';
 import type { Context } from '../../../node/cli/frame/command.ts';
@@ -21,7 +23,9 @@ function played(world: LedgerWorld, hasFaults: boolean): LedgerWorld {
   return world;
 }
 
-/** Counts in stretches that end at some heights, with a restart before each and after the last. */
+/**
+ * Counts in ranges that end at the given heights, with a restart before each range and after the last.
+ */
 async function counted(world: LedgerWorld, heights: readonly number[], programsMax = 8) {
   const [run, store] = [runOf(world), openMemoryStore()];
   const write = (changes: Parameters<typeof store.batch>[0]) =>
@@ -69,7 +73,7 @@ test.each([1, 2, 4])('rules %i: only the liar dissents, however blocks arrive', 
   expect([all.answers >= 9, all.dissents]).toEqual([true, 0]);
 });
 
-test('the interval is that of Wilson, never says never, and is rounded outwards', () => {
+test('uses the Wilson interval, rounded outward and with an upper bound above zero', () => {
   expect(dissentRate(263, 81).low).toBeCloseTo(0.2553, 4);
   expect(dissentRate(263, 81).high).toBeCloseTo(0.3662, 4);
   expect(rateText(dissentRate(263, 81))).toBe('81 of 263 answers (95 % interval: 25 to 37 %)');
@@ -77,7 +81,7 @@ test('the interval is that of Wilson, never says never, and is rounded outwards'
   expect(rateText(dissentRate(3, 3))).toContain('43 to 100 %');
 });
 
-test('beside a bound, a count adds a warning or nothing', async () => {
+test('a dissent count leaves the error bound unchanged, and warns only if it is high', async () => {
   const told = async (dissents: number | null) => {
     const [notes, warnings]: [string[], string[]] = [[], []];
     const output = {

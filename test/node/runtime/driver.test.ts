@@ -1,6 +1,6 @@
-// Goal: a driver whose store fails takes nothing more, whether it fails at the start or later; what
-// is read of it for peers is on the disk.
-// Method: a real replica, and a store whose disk is full, or slow, from a write on.
+// Goal: a driver whose store fails, at the start or later, accepts no more input. State that is read for
+// peers is already on disk.
+// Method: a real replica, and a store that becomes full or slow at a given write.
 
 import { expect, test } from 'vitest';
 import { immediate } from '../../../node/async.ts';
@@ -64,18 +64,18 @@ async function driven(failingFrom: number) {
   return { reason, isTaken, more: performed - before, writes };
 }
 
-test.each([0, 1])('a store that fails after %i writes ends it', async (failingFrom) => {
+test.each([0, 1])('a store that fails after %i writes stops the driver', async (failingFrom) => {
   const { reason, isTaken, more, writes } = await driven(failingFrom);
   expect(reason).toBeInstanceOf(StorageError);
   expect([isTaken, more, writes]).toEqual([false, 0, failingFrom + 1]);
 });
 
-test('with a store that works it goes on', async () => {
+test('the driver keeps running with a working store', async () => {
   const { reason, isTaken } = await driven(100);
   expect([reason, isTaken]).toEqual(['it goes on', true]);
 });
 
-test('what is read for peers waits for the disk, and is never of the step after', async () => {
+test('a read for peers waits for the disk, and never sees a later step', async () => {
   const { ledger, keys } = seatOne();
   const booted = boot({ ledger, seat: 0, keys, ...paces }, nothingKept, 1_000_000);
   const store = openMemoryStore();
@@ -95,7 +95,7 @@ test('what is read for peers waits for the disk, and is never of the step after'
     clock: { now: () => now, wake: () => undefined, stop: () => undefined },
     perform: () => undefined,
   });
-  // Each input has a time of its own: the replica's clock tells of which step a state is.
+  // Each input has its own time, so the replica's clock shows which step a state belongs to.
   const tick = (): void => {
     now += 1;
     driver.take({ kind: 'tick' });
@@ -103,12 +103,12 @@ test('what is read for peers waits for the disk, and is never of the step after'
   const seen: [written: number, steps: number][] = [];
   const look = (): Promise<unknown> =>
     driver.whenWritten((state) => void seen.push([written, state.now - 1_000_000]));
-  // The boot's batch is under way: nothing of it is told.
+  // The boot's batch is still being written, so the read sees nothing yet.
   const first = look();
   await immediate();
   expect([seen, driver.state().now]).toEqual([[], 1_000_000]);
   for (let step = 1; step <= 6; step++) {
-    // Inputs that wait share one batch.
+    // Queued inputs share one batch.
     for (let count = 0; step < 6 && count < 3; count++) driver.take({ kind: 'tick' });
     const waiting = look();
     const gate = gates.shift()!;
@@ -116,11 +116,11 @@ test('what is read for peers waits for the disk, and is never of the step after'
     gate();
     await waiting;
     await immediate();
-    // The next step is there already, and not on the disk.
+    // The next step has already run, but is not on disk yet.
     if (step < 6) expect(driver.state().now).toBe(1_000_000 + step);
   }
   await first;
-  // The boot and the step of each batch were read when just so many batches were written.
+  // The boot state and each step were read when exactly their batches had been written.
   expect(seen.length).toBe(7);
   for (const [batches, steps] of seen) expect(steps).toBe(batches - 1);
   tick();
@@ -128,7 +128,7 @@ test('what is read for peers waits for the disk, and is never of the step after'
   await driver.stop();
 });
 
-test('what is read for peers is nothing once the store has failed', async () => {
+test('a read for peers fails once the store has failed', async () => {
   const { ledger, keys } = seatOne();
   const booted = boot({ ledger, seat: 0, keys, ...paces }, nothingKept, 1_000_000);
   const full = new StorageError({ code: 'STORE_NO_SPACE', directory: 'full' });

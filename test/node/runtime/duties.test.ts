@@ -1,5 +1,7 @@
-// Goal: however many lanes a seat is drawn for, a bounded number runs, and every job has its turn.
-// Method: lanes whose program never comes, so that each runs until it is let go; counted, not timed.
+// Goal: however many lanes a seat is drawn for, only a bounded number run at once, and every job gets
+// its turn.
+// Method: lanes whose program never arrives, so that each runs until the test releases it. The tests
+// count events instead of measuring time.
 import { describe, expect, test } from 'vitest';
 import { immediate, unhurried } from '../../../node/async.ts';
 import { type DutiesParts, startDuties } from '../../../node/runtime/duties.ts';
@@ -10,7 +12,7 @@ import type { LaneOutcome } from '../../../protocol/replica/input.ts';
 
 const job = (name: string): Uint8Array => hash('dev', name);
 
-/** A lane of a job, of which only what duties and the first step of a lane look at. */
+/** A lane of a job, with only the fields that the duties and a lane's first step use. */
 function dutyOf(name: string, lane: number): Duty {
   const signed = { job: { program: job('program') } };
   return { key: `${name}/${lane}`, job: job(name), lane, signed, patienceMs: 60_000 } as never;
@@ -18,7 +20,7 @@ function dutyOf(name: string, lane: number): Duty {
 
 type Hold = { readonly key: string; readonly letGo: () => void };
 
-/** Duties whose lanes wait for their program until a test lets them go: then they abstain. */
+/** Duties whose lanes wait for their program until the test releases them, and then abstain. */
 function scene(limits: Partial<DutiesParts>) {
   const began: string[] = [];
   const holds = new Map<string, Hold>();
@@ -52,7 +54,7 @@ function scene(limits: Partial<DutiesParts>) {
 const unavailable: LaneOutcome = { kind: 'local', class: 'unavailable' };
 
 describe('the lanes of a node', () => {
-  test('run a few at once; jobs take turns, lanes of one job in order', async () => {
+  test("run a few at a time, with jobs taking turns and each job's lanes in order", async () => {
     const { duties, began, letGo, outcomes } = scene({ countMax: 2 });
     for (let lane = 0; lane < 50; lane++) duties.execute(dutyOf('large', lane));
     duties.execute(dutyOf('small', 0));
@@ -62,14 +64,14 @@ describe('the lanes of a node', () => {
     await letGo('large/0');
     await letGo('large/1');
     await letGo('large/2');
-    // The large job had its turn before the others came; after it each of them has one.
+    // The large job was queued before the others arrived. After its turn, each of them gets one.
     expect(began).toEqual(['large/0', 'large/1', 'large/2', 'small/0', 'other/0']);
     expect(outcomes).toContainEqual(['large/1', unavailable]);
     await duties.stop();
     expect(duties.waiting()).toEqual([]);
   });
 
-  test('say why they wait', async () => {
+  test('report why they are waiting', async () => {
     const { duties } = scene({ countMax: 1 });
     for (let lane = 0; lane < 3; lane++) duties.execute(dutyOf('a', lane));
     expect(duties.waiting()[1]).toEqual({
@@ -81,7 +83,7 @@ describe('the lanes of a node', () => {
     await duties.stop();
   });
 
-  test('that are forgotten while they wait just go', async () => {
+  test('are dropped without an outcome if they are forgotten while waiting', async () => {
     const { duties, began, letGo, outcomes } = scene({ countMax: 1 });
     for (let lane = 0; lane < 3; lane++) duties.execute(dutyOf('a', lane));
     duties.forget('a/1');
@@ -96,7 +98,7 @@ describe('the lanes of a node', () => {
     expect(outcomes).toHaveLength(1);
   });
 
-  test('are told by name when too many wait, and run when it is their turn', async () => {
+  test('report LANES_FULL when too many are waiting, but still run in turn', async () => {
     const { duties, began, outcomes, failures } = scene({ countMax: 1, waitingCountMax: 2 });
     for (let lane = 0; lane < 5; lane++) duties.execute(dutyOf('a', lane));
     expect(outcomes, 'a seat that is late says nothing').toEqual([]);
@@ -122,7 +124,7 @@ describe('unhurried work', () => {
     return 'done';
   }
 
-  test('lets others run between, and stops when nobody wants it', async () => {
+  test('yields to other tasks, and stops when aborted', async () => {
     let others = 0;
     const beat = (): void => {
       others += 1;

@@ -1,5 +1,6 @@
-// Goal: a seat that was not drawn learns how likely that was, exactly.
-// Method: count by drawing many permutations and by hand; a summary of a real chain adds up.
+// Goal: a seat that was not drawn learns the exact probability of that.
+// Method: compare with many drawn permutations and with values computed by hand; check that the summary
+// of a real chain adds up.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../../node/crypto.ts';
@@ -21,7 +22,7 @@ const plan = (change: Partial<JobPlan>): JobPlan => ({
   ...{ lanesMax: 3, lanes: 1, offset: 0, skippedViews: 0, drawnMs: 0, ...change },
 });
 
-/** Plans of one block: each job's lanes begin where those of the job before end. */
+/** The plans of one block. Each job's lanes begin where the previous job's lanes end. */
 const blocks = fc
   .tuple(
     fc.integer({ min: 4, max: 30 }),
@@ -38,7 +39,7 @@ const blocks = fc
     });
   });
 
-test('law: the chance is the share of seats that the real draw takes, whatever it draws', () => {
+test('the chance equals the share of seats that the real draw selects, for any beacon', () => {
   fc.assert(
     fc.property(blocks, fc.nat(1_000), (plans, nonce) => {
       const chance = drawChance(plans);
@@ -57,13 +58,13 @@ test('law: the chance is the share of seats that the real draw takes, whatever i
   );
 });
 
-test('jobs of one block share a permutation: cuts that they share count once', () => {
+test('jobs of one block share a permutation, so shared cuts count once', () => {
   const twice = [plan({ lanes: 2, offset: 0 }), plan({ lanes: 2, offset: 2 })];
   expect(drawChance(twice)).toEqual(ratio(9n, 10n));
   expect(drawChance([plan({ lanes: 1 })])).toEqual(ratio(3n, 10n));
 });
 
-test('a summary adds up to the chain, and tells a dry hour from an unlikely one', async () => {
+test("a summary adds up to the chain's totals, and gives the chance of being drawn", async () => {
   const world = fakeWorld(13, 2, { version: 1 });
   world.roles.set(2, 'silent');
   const ids: Uint8Array[] = [];
@@ -87,14 +88,14 @@ test('a summary adds up to the chain, and tells a dry hour from an unlikely one'
   }
   // K = 2 of 13 and l = 3: the lanes of both jobs of a block are three cuts of 3 among 13 seats.
   expect(chance).toBe(`${13 ** 3 - 4 ** 3}/${13 ** 3}`);
-  // A book with a row too few does not add up.
+  // A duty history that lacks one row does not add up.
   const short = world.genesis.seats.map((_, seat) =>
     dutySummary(world.tip, ids, rows.slice(1), seat),
   );
   expect(short.reduce((sum, { drawn }) => sum + drawn, 0)).not.toBe(firstSlots + laterSlots);
 });
 
-test('an open job counts as drawn once it is; unknown ones never do', () => {
+test('an open job counts only after its draw, and unknown jobs never count', () => {
   const world = fakeWorld(4, 3);
   world.block();
   const signed = world.job(smallProgram);
@@ -113,7 +114,7 @@ test('an open job counts as drawn once it is; unknown ones never do', () => {
   );
 });
 
-test('many jobs are summed within a limit, and long ratios are said to be rounded', () => {
+test('a summary covers a limited number of jobs, and marks long ratios as rounded', () => {
   const world = fakeWorld(7, 4);
   const ids: Uint8Array[] = [];
   for (let place = 0; place < 16; place++) {
@@ -122,7 +123,7 @@ test('many jobs are summed within a limit, and long ratios are said to be rounde
     world.block([{ kind: 'job', signed }]);
   }
   world.block();
-  // K = 2 and l = 3 of 7: each block passes four of seven over.
+  // K = 2 and l = 3 of 7 seats, so each block leaves out four of the seven.
   const exact = dutySummary(world.tip, ids.slice(0, 2), [], 6);
   expect([exact.jobs, exact.chance]).toEqual([2, '33/49']);
   expect(exact.text).toContain('at heights 2 to 3');

@@ -1,5 +1,5 @@
-// Goal: the books of all seats add up to the draws, to what was said, and to what was paid.
-// Method: run chains of seats that lie, lag, abstain and keep silent; an oracle reads their blocks.
+// Goal: the duty histories of all seats match the chain's draws, statements and payments.
+// Method: run chains with seats that lie, lag, abstain or stay silent; an oracle reads their blocks.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { dutyStates } from '../../../node/api-schema/duty-view.ts';
@@ -37,7 +37,7 @@ type Wish = {
   readonly seats: number;
   readonly seed: number;
   readonly roles: readonly SeatRole[];
-  /** Height at which each job is ordered, its subtasks and fee. */
+  /** For each job: the height at which it is ordered, its number of subtasks and its fee. */
   readonly jobs: readonly {
     readonly at: number;
     readonly subtasks: number;
@@ -48,7 +48,7 @@ type Wish = {
   readonly stepMs: number;
 };
 
-/** Grows a chain so many heights; jobs are left open where that is too few. */
+/** Grows a chain to the requested height. Jobs stay open if the chain is too short for them to end. */
 function grow(wish: Wish): LedgerWorld {
   const world = fakeWorld(wish.seats, wish.seed, { version: 1 });
   for (const [seat, role] of wish.roles.entries()) world.roles.set(seat, role);
@@ -101,7 +101,7 @@ const mixed: Wish = {
   stepMs: 4_000,
 };
 
-/** A run that leaves off where rows are in every state. */
+/** A run that stops at a point where there are rows in every state. */
 const every: Wish = {
   seats: 7,
   seed: 2,
@@ -118,8 +118,8 @@ function mixedRun(): ChainRun {
   return made;
 }
 
-describe('law', () => {
-  test('the rows of all seats are the draws of the chain, however finality cuts it', async () => {
+describe('invariants', () => {
+  test("the rows of all seats match the chain's draws, however finalized blocks are batched", async () => {
     const states = new Set<string>();
     await fc.assert(
       fc.asyncProperty(wishes, fc.array(fc.nat(31), { maxLength: 6 }), async (wish, some) => {
@@ -137,11 +137,12 @@ describe('law', () => {
       }),
       { numRuns: 25, examples: [[every, [2, 9, 30]]] },
     );
-    // A law over runs in which nothing happens would hold too.
+    // Check that every state occurred, because the property also holds for runs in which nothing
+    // happens.
     expect([...states].sort()).toEqual([...dutyStates].sort());
   });
 
-  test('the block that ends a job hands out its lanes, and what was paid for them', () => {
+  test('the block that ends a job returns its lanes and their payments', () => {
     const run = mixedRun();
     const { chains, rules } = run;
     const openAt = (height: number) => new StateCursor(chains[height]!.map).open().map(hex);
@@ -170,7 +171,7 @@ describe('law', () => {
     expect(count).toBe(mixed.jobs.length);
   });
 
-  test.each([0, 1, 2, 3])('in a simulated network of replicas, seed %i', async (seed) => {
+  test.each([0, 1, 2, 3])('the rows match the chain of a simulated network of replicas, seed %i', async (seed) => {
     const { world, violations } = runCase({
       seed,
       seats: 4,
@@ -196,7 +197,7 @@ describe('law', () => {
   });
 });
 
-describe('twins that must fail', () => {
+describe('the oracle detects', () => {
   const books: readonly (readonly [name: string, write: Bookkeeper])[] = [
     ['drops a row', (...args) => dutyChanges(...args).slice(1)],
     [
@@ -211,7 +212,7 @@ describe('twins that must fail', () => {
       (stretch, ...more) => dutyChanges({ ...stretch, ended: [] }, ...more),
     ],
   ];
-  test.each(books)('a book that %s', async (_name, write) => {
+  test.each(books)('a duty history that %s', async (_name, write) => {
     const run = mixedRun();
     const top = run.blocks.length;
     const cuts = [3, top];
@@ -222,7 +223,7 @@ describe('twins that must fail', () => {
     expect(told).not.toEqual([]);
   });
 
-  test('rows that say something else', async () => {
+  test('a missing row, a wrong payment or a wrong state', async () => {
     const run = mixedRun();
     const rows = await rowsOf(await bookOf(run, everyHeight(run), dutyChanges));
     expect(bookFaults(run, rows)).toEqual([]);
@@ -239,7 +240,7 @@ describe('twins that must fail', () => {
 });
 
 describe('rows', () => {
-  test('say in words why, and what was paid', async () => {
+  test('explain their state and payment in words', async () => {
     const run = mixedRun();
     const rows = await rowsOf(await bookOf(run, everyHeight(run), dutyChanges));
     const told = new Map(rows.map(({ state, why }) => [state, why]));
@@ -259,7 +260,7 @@ describe('rows', () => {
     }
   });
 
-  test('change only where something happened', () => {
+  test('are written only when something changed', () => {
     const run = mixedRun();
     const { chains, blocks, rules } = run;
     const seats = rules.genesis.seats.length;
@@ -284,7 +285,7 @@ describe('rows', () => {
 });
 
 describe('pages', () => {
-  test('give every row once, newest first, whatever their size', async () => {
+  test('return every row once, newest first, for any page size', async () => {
     const run = mixedRun();
     const book = await bookOf(run, everyHeight(run), dutyChanges);
     const all = await rowsOf(book);
@@ -301,7 +302,7 @@ describe('pages', () => {
     await expect(readDuties(book, cursor, 10)).rejects.toThrow(RangeError);
   });
 
-  test.each([0, -1, 1.5, 1_001])('refuse %d rows', async (limit) => {
+  test.each([0, -1, 1.5, 1_001])('refuse a limit of %d rows', async (limit) => {
     const book = await bookOf(mixedRun(), [], dutyChanges);
     await expect(readDuties(book, null, limit)).rejects.toThrow(RangeError);
   });

@@ -1,5 +1,6 @@
-// Goal: a lane keeps few fetches and few values in hand, and comes to what the plain rules say.
-// Method: a real blob store, an executor in this process that adds numbers; every call is counted.
+// Goal: a lane has few fetches in flight and few values in memory, and its result matches the plain
+// rules.
+// Method: a real blob store, and an in-process executor that adds numbers; every call is counted.
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -48,7 +49,7 @@ const padded = (value: Uint8Array, bytes: number): Uint8Array => {
   return long;
 };
 
-/** Adds the indices of generated items, in this process. */
+/** An in-process executor that adds the indices of generated items. */
 function adder(wishes: { valueBytes?: number; failsFold?: number; failsItem?: number } = {}) {
   const { valueBytes = 8, failsFold = -1, failsItem = -1 } = wishes;
   const seen = {
@@ -118,7 +119,7 @@ const leavesOf = (items: number, subtasks: number): LaneLeaf[] =>
   });
 
 describe('a lane', () => {
-  test('folds as it goes, in few values, and comes to the left fold of all', async () => {
+  test('folds incrementally in small batches, and equals the left fold of all values', async () => {
     const { executor, seen } = adder();
     const outcome = await runLane(
       dutyOf({ kind: 'generated', items: 2_000 }, 1_000),
@@ -130,7 +131,7 @@ describe('a lane', () => {
     expect(outcome.claim.laneRoot).toEqual(laneRoot(leavesOf(2_000, 1_000)));
     expect(Math.max(...seen.folds.map(({ length }) => length))).toBeLessThanOrEqual(256);
     expect(seen.folds.length).toBeGreaterThan(3);
-    // Two a subtask, and one less in each fold than it has values.
+    // The claimed fuel is that of the items alone, each of which costs its index.
     expect(outcome.claim.mapFuel).toBe(BigInt((1_999 * 2_000) / 2));
     expect([...seen.limits]).toEqual(['100000 70']);
     let left = limits.fuelFold;
@@ -151,7 +152,7 @@ describe('a lane', () => {
     expect(verifyOpening(workRoot, hash('dev', 'x'), sizes, pick, opening)).toBe(false);
   });
 
-  test('holds few bytes of large values', async () => {
+  test('limits the bytes of large values that it holds for a fold', async () => {
     const { executor, seen } = adder({ valueBytes: 4 * 1024 * 1024 });
     const duty = dutyOf({ kind: 'generated', items: 40 }, 40);
     expect(await runLane(duty, partsOf(executor), never)).toMatchObject({ kind: 'done' });
@@ -160,7 +161,7 @@ describe('a lane', () => {
     expect(seen.folds.length).toBeGreaterThan(4);
   });
 
-  test.each([0, 1, 3])('that fails in its fold %i tells so once, at the end', async (failsFold) => {
+  test.each([0, 1, 3])('whose fold number %i fails reports the failure once, at the end', async (failsFold) => {
     const { executor } = adder({ failsFold });
     const duty = dutyOf({ kind: 'generated', items: 1_000 }, 1_000);
     const outcome = await runLane(duty, partsOf(executor), never);
@@ -172,7 +173,7 @@ describe('a lane', () => {
     });
   });
 
-  test('has fuel for its whole fold, however often it is broken off, and not a unit less', async () => {
+  test("applies the fold's fuel limit exactly, however often the fold is split", async () => {
     const { executor } = adder();
     const claimOf = async (fuelFold: bigint) => {
       const duty = dutyOf({ kind: 'generated', items: 1_000 }, 1_000, { fuelFold });
@@ -190,7 +191,7 @@ describe('a lane', () => {
     });
   });
 
-  test('that is refused a combine in its fold says so, and is no seat’s fault', async () => {
+  test('reports a combine that runs out of fuel in its fold as a failure of the job', async () => {
     const claimOf = async (fuelCombine: bigint) => {
       const { executor, seen } = adder();
       const duty = dutyOf({ kind: 'generated', items: 600 }, 600, { fuelCombine });
@@ -198,14 +199,14 @@ describe('a lane', () => {
       return { ...(outcome.kind === 'done' ? outcome.claim : null), folds: seen.folds.length };
     };
     expect(await claimOf(5n)).toMatchObject({ laneRoot: laneRoot(leavesOf(600, 600)), folds: 3 });
-    // From the first fold that fails on, no other is begun.
+    // No further fold starts after the first one fails.
     expect(await claimOf(4n)).toMatchObject({
       ...{ laneRoot: laneRoot([...leavesOf(600, 600), laneFoldFailure(1)]), valueCid: null },
       ...{ mapFuel: BigInt((599 * 600) / 2), folds: 1 },
     });
   });
 
-  test('charges what failed with its limit, in each of its subtasks', async () => {
+  test('charges a failed item its fuel limit, and still runs the other subtasks', async () => {
     const { executor } = adder({ failsItem: 7 });
     const duty = dutyOf({ kind: 'generated', items: 20 }, 2);
     const outcome = await runLane(duty, partsOf(executor), never);
@@ -217,7 +218,7 @@ describe('a lane', () => {
   });
 
   test.each(['host-oom', 'inadmissible', 'killed', 'timeout'] as const)(
-    'that a machine cannot run (%s) is abstained from, and nothing is told of it',
+    'that cannot run locally (%s) ends in an abstention, without a claim',
     async (failure) => {
       const { executor } = adder();
       const local = { kind: 'local', class: failure, reason: 'x' } as const;
@@ -232,7 +233,7 @@ describe('a lane', () => {
     },
   );
 
-  test('of one subtask asks no sandbox to fold its one value', async () => {
+  test('with one subtask does not call the sandbox to fold its single value', async () => {
     const { executor } = adder();
     const unable = { ...executor, fold: () => Promise.reject(new Error('nothing is to fold')) };
     const duty = dutyOf({ kind: 'generated', items: 20 }, 1);
@@ -240,7 +241,7 @@ describe('a lane', () => {
     expect(outcome).toMatchObject({ kind: 'done', claim: { valueCid: expect.any(Uint8Array) } });
   });
 
-  test('fetches a few items at a time, and none after one that nobody has', async () => {
+  test('fetches a few items at a time, and stops after one that no peer has', async () => {
     const absent = new Map<string, Uint8Array>();
     const dutyOfAbsent = async (from: number): Promise<Duty> => {
       const items = Array.from({ length: 60 }, (_, index) => uint64(from + index));
@@ -274,7 +275,7 @@ describe('a lane', () => {
     expect(asked).toBeLessThanOrEqual(12 + laneFetchCountMax);
   });
 
-  test('whose program comes late is run all the same, and not abstained from', async () => {
+  test('whose program arrives late still runs instead of abstaining', async () => {
     const { executor } = adder();
     const duty = { ...dutyOf({ kind: 'generated', items: 20 }, 2), patienceMs: 1 };
     const patience: number[] = [];
@@ -287,7 +288,7 @@ describe('a lane', () => {
     expect(patience, 'it is for what nobody has').toEqual([1]);
   });
 
-  test('comes to the same where subtasks are run together, however many at a time', async () => {
+  test('gives the same outcome if subtasks run in groups of any size', async () => {
     const { executor } = adder();
     const duty = dutyOf({ kind: 'generated', items: 900 }, 300);
     const alone = await runLane(duty, partsOf(executor), never);
@@ -305,7 +306,7 @@ describe('a lane', () => {
     expect(groups.length).toBeLessThan(40);
   });
 
-  test('that is broken off amid its trees ends soon', async () => {
+  test('that is aborted while building its trees stops promptly', async () => {
     const { executor } = adder();
     const stop = new AbortController();
     const duty = dutyOf({ kind: 'generated', items: 300_000 }, 1);
@@ -342,12 +343,12 @@ describe('the items of a lane', () => {
     return { outcome: await runLane(duty, parts, never), fetched };
   }
 
-  test('make room once their subtask is done, so that a lane may be larger than the quota', async () => {
+  test('can be evicted once their subtask is done, so a lane may exceed the quota', async () => {
     expect((await run(100_000, 40)).outcome).toMatchObject({ kind: 'done' });
     expect((await run(100_000, 1)).outcome).toEqual({ kind: 'local', class: 'unavailable' });
   });
 
-  test('are read where a neighbour has them, and fetched where its file is damaged', async () => {
+  test("are read from a neighbor's store, and fetched only if its file is damaged", async () => {
     const neighbour = await storeOf(400_000);
     for (const bytes of items) await neighbour.put(bytes);
     expect(await run(1_000_000, 40, [neighbour])).toMatchObject({
@@ -359,7 +360,7 @@ describe('the items of a lane', () => {
       outcome: { kind: 'done' },
       fetched: [7],
     });
-    // No pin is left: all of them can make room.
+    // No pin is left, so all items can be evicted.
     await neighbour.put(new Uint8Array(400_000));
   });
 });
@@ -367,7 +368,10 @@ describe('the items of a lane', () => {
 describe('a lane after a restart', () => {
   const dutyOfTwenty = () => dutyOf({ kind: 'generated', items: 60 }, 20);
 
-  /** Runs a lane whose subtasks each seem to take `stepMs`, on a machine that fails after some. */
+  /**
+   * Runs a lane whose subtasks each appear to take `stepMs`, on an executor that fails after `until`
+   * subtasks.
+   */
   async function run(
     folder: string,
     { until = Infinity, duty = dutyOfTwenty(), stepMs = journalPauseMs, bytesMax = 1e9 } = {},
@@ -386,7 +390,7 @@ describe('a lane after a restart', () => {
   const fresh = (): string => mkdtempSync(join(directory, 'lanes-'));
   const plainly = () => runLane(dutyOfTwenty(), partsOf(adder().executor), never);
 
-  test('runs only what was left, and comes to the same', async () => {
+  test('runs only the remaining subtasks, and gives the same outcome', async () => {
     const folder = fresh();
     const reached = new Set<string>();
     observeMarks((line) => reached.add(line));
@@ -400,7 +404,7 @@ describe('a lane after a restart', () => {
   test.each([
     ['a flipped bit', (bytes: Buffer, at: number) => bytes.fill(bytes[at]! ^ 1, at, at + 1)],
     ['a cut', (bytes: Buffer, at: number) => bytes.subarray(0, at)],
-  ])('runs again what follows %s in its journal', async (_, damage) => {
+  ])('reruns the subtasks after %s in its journal', async (_, damage) => {
     const folder = fresh();
     await run(folder);
     const path = join(folder, readdirSync(folder)[0]!);
@@ -410,7 +414,7 @@ describe('a lane after a restart', () => {
     expect(await run(folder), 'and mends it').toMatchObject({ ran: 0, outcome: await plainly() });
   });
 
-  test('takes nothing from another duty, or from a job that has ended', async () => {
+  test("ignores the journal of another duty, and an ended job's journal is removed", async () => {
     const folder = fresh();
     const { journals } = await run(folder);
     expect(await run(folder, { duty: { ...dutyOfTwenty(), wave: 1 }, stepMs: 0 })).toMatchObject({
@@ -422,7 +426,7 @@ describe('a lane after a restart', () => {
     expect(readdirSync(folder)).toEqual([]);
   });
 
-  test('has kept nothing if it was short, had no room, or could not write', async () => {
+  test('has no journal if it was short, had no space or could not write', async () => {
     const folder = fresh();
     for (const wish of [{ stepMs: 0 }, { bytesMax: 10 }]) {
       expect((await run(folder, wish)).outcome).toEqual(await plainly());

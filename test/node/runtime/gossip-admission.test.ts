@@ -1,6 +1,6 @@
-// Goal: nobody fills the network with jobs that he cannot pay, or with more than it can order; what is
-// paid for passes, and nobody is punished for what he only passes on.
-// Method: real signed jobs and a real replica state; a clock by hand.
+// Goal: no peer can flood the network with jobs that cannot be paid for, or with more than the network
+// can order. Funded jobs pass, and no peer is penalized for messages that it only forwards.
+// Method: real signed jobs and a real replica state, with a fake clock.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../../node/crypto.ts';
 import { jobBytesPerSecondMax, judgeByChain } from '../../../node/runtime/gossip-admission.ts';
@@ -46,15 +46,15 @@ const told = (make: typeof simulatedJob, changes: Partial<Job>, from = 'a'): str
   return verdict.verdict === 'accept' ? 'accept' : `${verdict.verdict} ${verdict.code}`;
 };
 
-test('a job that its submitter can pay is passed on, another one is ignored', () => {
+test('a job that its submitter can pay for is forwarded, and an unfunded one is ignored', () => {
   expect(told(simulatedJob, {})).toBe('accept');
   expect(told(strangerJob, {})).toBe('ignore JOB_ESCROW');
-  // Another fault of the job does not hide that.
+  // The missing funds are still reported if the job has another fault.
   expect(told(strangerJob, { anchorHash: new Uint8Array(32) })).toBe('ignore JOB_ESCROW');
   expect(told(simulatedJob, { subtasks: 9 })).toBe('reject JOB_MORE_SUBTASKS_THAN_ITEMS');
 });
 
-test('a peer that brings more than a network orders is ignored for a while, and others are not', () => {
+test('a peer that sends more jobs than the network can order is throttled, and others are not', () => {
   const parameters = new Uint8Array(32_768);
   const flood = Array.from({ length: 300 }, (_, nonce) =>
     told(simulatedJob, { parameters, nonce: BigInt(nonce) }, 'flood'),
@@ -68,7 +68,7 @@ test('a peer that brings more than a network orders is ignored for a while, and 
   expect(told(simulatedJob, { parameters }, 'flood')).toBe('accept');
 });
 
-test('a peer that brings many statements of strangers is ignored for a while, and others are not', () => {
+test('a peer that sends many statements by strangers is throttled, and others are not', () => {
   const known = new Uint8Array(1);
   let judged = 0;
   const judgeStatement = judgeByChain(
@@ -91,7 +91,7 @@ test('a peer that brings many statements of strangers is ignored for a while, an
   expect(tell(known, 'stranger')).toBe('accept');
 });
 
-test('jobs without tokens get few checks, also while the clock moves between any two', () => {
+test('unfunded jobs get a limited number of checks, even if time passes between them', () => {
   const flood = Array.from({ length: 3_000 }, () => {
     now += 1;
     return told(strangerJob, {}, 'poor');
@@ -107,7 +107,7 @@ test('jobs without tokens get few checks, also while the clock moves between any
 test.each([
   [1, 150],
   [50, 800],
-])('%i peers whose jobs are slow to judge get at most %i ms a second', (peers, mostMs) => {
+])('%i peers whose jobs are slow to validate get at most %i ms per second', (peers, mostMs) => {
   const [slow, quick] = [Uint8Array.of(1), Uint8Array.of(2)];
   let judgedMs = 0;
   const slowly = judgeByChain(
@@ -130,7 +130,7 @@ test.each([
   expect(slowly('jobs', quick, 'honest')).toBe(accept);
 });
 
-test('a transaction that the pool would not keep is not passed on', () => {
+test('a transaction that the pool would not keep is not forwarded', () => {
   const lab = laboratory(4, 1, 2);
   const replica = lone(lab);
   const judgeOne = judgeByChain(

@@ -1,6 +1,7 @@
-// Goal: the fuel of a claim does not depend on where a seat breaks its fold off, and a seat gives a
-// job that does not pay for its combines only so much.
-// Method: seeded lanes on an executor whose values say what combining them costs; a plain model.
+// Goal: the fuel of a claim does not depend on where a seat splits its fold, and a seat spends only
+// limited fuel on a job that does not pay for its combines.
+// Method: seeded lanes on an executor whose values encode the cost of combining them, and a simple
+// model.
 import { expect, test } from 'vitest';
 import type { Executor } from '../../../node/ports.ts';
 import { laneFold } from '../../../node/runtime/lane-fold.ts';
@@ -11,7 +12,7 @@ import { total } from '../../../protocol/machine/value.ts';
 import { fuelCallMax, fuelFoldMax } from '../../../protocol/params.ts';
 import { chance } from '../../simulation/random.ts';
 
-/** A value of one byte costs 2 to that power when it is folded in; 255 traps. */
+/** Folding in the one-byte value n costs 2^n units of fuel. The value 255 traps. */
 const trap = 255;
 const executor: Pick<Executor, 'fold'> = {
   fold: async (_path, values, fuel) => {
@@ -34,7 +35,7 @@ type Lane = {
   readonly fuelFold?: bigint;
   readonly fuelCombine?: bigint;
   readonly isRationed?: true;
-  /** Of each subtask. */
+  /** The map fuel of each subtask. */
   readonly mapFuel?: bigint;
   readonly spent?: Partial<DoneOutcome['spent']>;
 };
@@ -59,7 +60,7 @@ async function claimOf({ powers, mapFuel = 1n, spent, isRationed, ...terms }: La
   }
 }
 
-test('a claim has the fold before the first failing subtask, or its whole limit', async () => {
+test("a claim counts the fold's fuel up to the first failed subtask, or the whole fold limit", async () => {
   const seen = new Set<string>();
   for (let seed = 0; seed < 200; seed++) {
     const { below, percent } = chance(seed, 'fold');
@@ -74,7 +75,7 @@ test('a claim has the fold before the first failing subtask, or its whole limit'
     seen.add(`${lacksValue} ${fails}`);
     const items = BigInt(powers.length);
     const told = { hasFailed: fails && !lacksValue };
-    // The limit of a combine is below them all, and does not count.
+    // The combine limit is too low for almost every combine here, but does not apply to the fold.
     const paid = await claimOf({ version: 2, powers, fuelFold, fuelCombine: 1n });
     expect(paid).toMatchObject({ ...told, mapFuel: items + (fails ? fuelFold : used) });
     expect(paid).toHaveProperty('value', lacksValue || fails ? null : expect.any(Uint8Array));
@@ -86,7 +87,7 @@ test('a claim has the fold before the first failing subtask, or its whole limit'
   expect(seen.size).toBe(4);
 });
 
-test('a rationed lane has 2^36 units and eight times its items, for fold and combines', async () => {
+test('a rationed lane gets 2^36 units plus eight times its map fuel for folds and combines', async () => {
   const [lane, done] = [{ version: 1, isRationed: true } as const, { hasFailed: false }];
   const powers = [0, 35, 35, 35];
   expect(await claimOf({ ...lane, powers, mapFuel: 2n ** 30n })).toMatchObject(done);
@@ -100,12 +101,12 @@ test('a rationed lane has 2^36 units and eight times its items, for fold and com
   expect(await claimOf({ ...lane, powers: [null, null, null], spent })).toBe('timeout');
 });
 
-test('a rationed lane still fails where the job itself is at fault', async () => {
+test('a rationed lane still fails if the job itself is at fault', async () => {
   const [lane, failed] = [{ version: 1, isRationed: true } as const, { hasFailed: true }];
   expect(await claimOf({ ...lane, powers: [0, 35, trap] })).toMatchObject(failed);
   expect(await claimOf({ ...lane, powers: [0, 35], fuelCombine: 2n ** 34n })).toMatchObject(failed);
   expect(await claimOf({ ...lane, powers: [0, 35], fuelFold: 2n ** 34n })).toMatchObject(failed);
-  // Combines that trap at once.
+  // Combines that trap immediately.
   const spent = { combineSum: 2n ** 35n, used: 100_000n };
   expect(await claimOf({ ...lane, powers: [null, null, null], spent })).toHaveProperty(
     'value',

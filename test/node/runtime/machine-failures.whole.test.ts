@@ -1,6 +1,6 @@
-// Goal: a real program of a machine that never ends, overflows its stack or memory, or hoards entries
-// fails with a code, loses no state, and goes on after its administrator's repair.
-// Method: the commands of the kit, with TypeScript in the sandbox and the ledger of `program test`.
+// Goal: a real machine program that loops forever, overflows its stack or memory, or hoards entries
+// fails with a code, loses no state, and continues after its administrator repairs it.
+// Method: the authoring commands, with TypeScript in the sandbox and the ledger of `program test`.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -25,7 +25,7 @@ export function step(state: State, { method, value }: Message): unknown {
   return count;
 }`;
 
-/** So many entries of 16,000 bytes the machine of a test has the deposits for. */
+/** The number of 16,000-byte entries for which a test machine can pay the deposits. */
 const hoardCount = 31;
 
 const dialogue: readonly (readonly [message: string, answer: string])[] = [
@@ -48,7 +48,7 @@ const dialogue: readonly (readonly [message: string, answer: string])[] = [
   ['@machine.admin edit {"key":"count","text":null}', '9007199254740993'],
 ];
 
-test('each failure has its code, and counts for nothing', { timeout: 240_000 }, async () => {
+test('each kind of failure returns its code and leaves the state unchanged', { timeout: 240_000 }, async () => {
   const { directory, remove } = newPlace();
   onTestFinished(remove);
   const run = async (line: string): Promise<void> => {

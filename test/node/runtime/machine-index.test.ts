@@ -1,7 +1,7 @@
-// Goal: a start finds the lists that the state implies, wherever the node has stopped, and also if a
-// version that keeps no index has written some of the blocks, or all.
-// Method: the chain of a world of machines goes into a store; the lists are compared with those that
-// are read off each value of the state.
+// Goal: after a start, the index has the lists that the state implies, wherever the node stopped, and
+// even if a version without an index wrote some or all of the blocks.
+// Method: the chain of a test world with machines is written to a store. The index is compared with
+// lists that are derived from every value of the state.
 import { expect, test, vi } from 'vitest';
 import type { Store, StoreChange } from '../../../node/ports.ts';
 import { machineOf } from '../../../node/program/machine.ts';
@@ -24,7 +24,7 @@ world.call(other.owner, 'add', 2);
 const { chains } = world;
 const names = [one.owner.to, other.owner.to, world.address(0)].map(hex);
 
-/** The lists of a state, a line for each member. */
+/** The lists that a state implies, with one line per member. */
 function implied({ map }: ChainState): readonly string[] {
   const lines = new Set<string>();
   for (const { key, value } of mapEntries(map)) {
@@ -56,7 +56,7 @@ function linesOf(lists: MachineLists, programs: Iterable<string>): readonly stri
   ].sort();
 }
 
-/** What a node does with its index, from a start at a height on. */
+/** Starts the index at a height, and returns the operations that a node performs on it. */
 async function start(store: Store, height: number) {
   const programs = new Set<string>();
   const index = createMachineIndex((before, after) => {
@@ -78,10 +78,13 @@ async function storeAt(height: number): Promise<Store> {
 }
 
 const last = chains.length - 1;
-/** The first answer is in the inbox, with capabilities; one block later it is unpacked. */
+/**
+ * The height at which the first answer is in the inbox, with capabilities. It is unpacked one block
+ * later.
+ */
 const early = chains.findIndex((chain) => implied(chain).some((line) => line.startsWith('holder')));
 
-test('the world has every kind of list, and members that go again', () => {
+test('the fixture has every kind of list, and members that are later removed', () => {
   const all = new Set(chains.flatMap(implied));
   const kinds = (lines: Iterable<string>) => new Set([...lines].map((line) => line.split(' ')[0]));
   expect(kinds(all).size).toBe(6);
@@ -91,7 +94,7 @@ test('the world has every kind of list, and members that go again', () => {
   );
 });
 
-test('after each block the lists are right, and a start reads them without writing', async () => {
+test('the lists are correct after each block, and a start reads them without writing', async () => {
   const store = openMemoryStore();
   const node = await start(store, 0);
   const batch = vi.spyOn(store, 'batch');
@@ -117,7 +120,7 @@ test('several blocks may be written before the first is followed', async () => {
 test.each([
   ['no index', async (): Promise<Store> => openMemoryStore()],
   ['that of an earlier block', () => storeAt(early)],
-])('a store with %s gets the right one, wherever that is cut off', async (_, open) => {
+])('a store with %s is reindexed correctly, wherever that is interrupted', async (_, open) => {
   const expected = await (await storeAt(last)).range('meta', {});
   let isCut = true;
   for (let count = 0; isCut; count++) {
@@ -135,7 +138,7 @@ test.each([
   }
 });
 
-test('twin: old rows under the hash of the final block are believed', async () => {
+test("control: stale rows are trusted if they are marked with the final block's hash", async () => {
   const store = await storeAt(early);
   const forged: StoreChange = { bucket: 'meta', key: Uint8Array.of(1), value: world.tip.hash };
   await store.batch([forged], { durable: false });

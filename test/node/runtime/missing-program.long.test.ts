@@ -1,4 +1,4 @@
-// Goal: seats abstain from a job whose program no peer has, and it ends by that name.
+// Goal: seats abstain from a job whose program no peer has, and the job ends with that reason.
 // Method: four real nodes, and a job that names a program which was never stored anywhere.
 import { afterAll, expect, test } from 'vitest';
 import { jobView } from '../../../node/api/job-view.ts';

@@ -1,6 +1,7 @@
-// Goal: a node that cannot go on says so: to its health, to its watchers, once, and never before.
-// Method: a real node whose network fails in the middle of an effect; one whose lane fails beside;
-// one that hears its own votes again, and then one that it has not made.
+// Goal: a node that cannot continue reports that in its health and once to its watchers, and never
+// earlier.
+// Method: a real node whose network fails in the middle of an effect; one whose lane fails; and one that
+// receives its own votes again, as well as a vote with its key that it did not make.
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { healthSchema, statusSchema } from '../../../node/api-schema/schemas.ts';
@@ -22,7 +23,7 @@ const machines = await createMachines(4);
 const { genesis, executor, directoryOf, root } = machines;
 afterAll(() => machines.remove());
 
-/** Starts all seats; the network and the sandbox of the last are as they are given. */
+/** Starts all seats, optionally replacing the network and the sandbox of the last one. */
 async function startAll(change: {
   readonly network?: (real: Network) => Network;
   readonly executor?: typeof executor;
@@ -46,7 +47,7 @@ async function startAll(change: {
   return nodes;
 }
 
-/** What the API of a node says about its health, with the findings that a real node has. */
+/** The health that a node's API reports, using the findings of a real node. */
 async function healthOf(node: AnwansiNode) {
   const { app } = testApi(
     { node, executor, scratch: root },
@@ -70,7 +71,7 @@ const failuresOf = (node: AnwansiNode) => {
   return failures;
 };
 
-test('what stops its replica is fatal: unready from then on, and told once', async () => {
+test('a replica failure is fatal: the node becomes unready and reports it once', async () => {
   let broken = false;
   const nodes = await startAll({
     network: (real) => ({
@@ -98,7 +99,7 @@ test('what stops its replica is fatal: unready from then on, and told once', asy
     expect(body.findings[0]).toMatchObject({ name: 'node', state: 'failed' });
     expect(body.findings[0]!.cause).toContain('the cable is cut in two');
     expect(status).toMatchObject({ sync: 'stalled', reason: { code: 'NODE_STOPPED' } });
-    // The others need it not.
+    // The other nodes continue without it.
     const { height } = nodes[0]!.state().final.header;
     await until('they go on', () => nodes[0]!.state().final.header.height > height + 2);
     expect(failures).toHaveLength(1);
@@ -107,7 +108,7 @@ test('what stops its replica is fatal: unready from then on, and told once', asy
   }
 });
 
-test('a lane that is lost is not fatal: the node goes on and stays ready', async () => {
+test('a failed lane is not fatal: the node keeps running and stays ready', async () => {
   const unable = async () => {
     throw new Error('no sandbox today');
   };
@@ -130,7 +131,7 @@ test('a lane that is lost is not fatal: the node goes on and stays ready', async
   }
 });
 
-test('a vote that another process made with its key is a warning, its own votes are none', async () => {
+test('a vote signed with its key by another process raises a warning; its own votes do not', async () => {
   const [networks, keys] = [createMemoryNetworks(), nativeKeys(devSeatSeed(0))];
   const peer = networks.create('peer');
   const own: Vote[] = [];
@@ -161,7 +162,8 @@ test('a vote that another process made with its key is a warning, its own votes 
     expect((await healthOf(node)).status.warnings).toMatchObject([{ code: 'KEY_SIGNS_ELSEWHERE' }]);
     const found = await findingsOf({ node, peers: () => [], directory: root });
     expect(found.find(({ name }) => name === 'key')).toMatchObject({ state: 'warning' });
-    // A peer may have kept it from before the disk was lost: it must not keep the seat out.
+    // A peer may have kept such a vote from before the disk was lost, so it must not stop the seat from
+    // voting.
     tell(vote!);
     const said = own.length;
     await until('it votes on', () => own.length > said);

@@ -1,6 +1,7 @@
-// Goal: a seat notices by its own folds that the order of values matters, at a bounded cost, and
-// never accuses a program that only fails.
-// Method: laws over made-up values and folds; each kind of program beside one that must be noticed.
+// Goal: a seat detects with its own folds, at a bounded cost, that a result depends on the order of
+// values. It never accuses a program that merely fails.
+// Method: property tests over synthetic values and folds, with lawful programs and ones that must be
+// detected.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { CallOutcome } from '../../../node/ports.ts';
@@ -14,7 +15,7 @@ reachEveryLine('laws', linesElsewhere('laws', [[8, 10]]));
 
 type Combine = (a: number, b: number) => number | null;
 
-/** Folds bytes from left to right; null is a failure. Each combine takes some fuel. */
+/** Folds bytes from left to right; null means a failure. Each combine costs `cost` units of fuel. */
 function folding(combine: Combine, cost = 1n) {
   const spent = { fuel: 0n, calls: 0 };
   const fold = async (values: readonly Uint8Array[], most: bigint): Promise<CallOutcome> => {
@@ -40,7 +41,7 @@ const chance = (seed: number) => stream(hash('dev', 'own fold', seed));
 const bytes = (values: readonly number[]) => values.map((value) => Uint8Array.of(value));
 const distinct = fc.uniqueArray(fc.integer({ min: 1, max: 250 }), { minLength: 5, maxLength: 16 });
 
-/** A lane of these values; `value` is what it folded them to, if that is all of them. */
+/** A lane with these sampled values. `value` is their fold if the sample is the whole lane. */
 function laneOf(values: readonly number[], value: Uint8Array | null, fuel = 0n): FoldedLane {
   const sample = { values: () => bytes(values), isWhole: () => value !== null };
   return { sample, value: value ?? new Uint8Array(0), fuel };
@@ -55,11 +56,11 @@ async function minds(combine: Combine, values: readonly number[], seed = 1): Pro
   return told;
 }
 
-test('a program that is a law is never refused, also if it fails or runs out of fuel', async () => {
+test('a lawful program is never refused, even if it fails or runs out of fuel', async () => {
   const lawful: readonly Combine[] = [
     (a, b) => a + b,
     (a, b) => Math.max(a, b),
-    // Fails in some brackets and not in others: that is no answer that differs.
+    // Fails for some bracketings and not for others, which does not count as a different result.
     (a, b) => (a + b > 300 ? null : a + b),
   ];
   await fc.assert(
@@ -72,12 +73,12 @@ test('a program that is a law is never refused, also if it fails or runs out of 
   expect(await minds((a) => a, [7])).toBe(false);
 });
 
-test('one that keeps the first, subtracts or averages is refused', async () => {
+test('a combine that keeps one operand, subtracts or averages is refused', async () => {
   const lawless: readonly Combine[] = [
     (a) => a,
     (_, b) => b,
     (a, b) => a - b,
-    // Commutative, and not associative.
+    // Commutative but not associative.
     (a, b) => ((a + b) >> 1) ^ 1,
   ];
   for (const [at, combine] of lawless.entries()) {
@@ -93,7 +94,7 @@ test('one that keeps the first, subtracts or averages is refused', async () => {
   }
 });
 
-test('it uses an eighth of the fuel of the lane at most, and no less than is of use', async () => {
+test("the check uses at most an eighth of the lane's fuel, but gets a minimum budget", async () => {
   for (const laneFuel of [0n, 2n ** 40n]) {
     const most = laneFuel === 0n ? 2n ** 24n : laneFuel / 8n;
     const { fold, spent } = folding((a, b) => a + b, most / 20n);
@@ -103,7 +104,7 @@ test('it uses an eighth of the fuel of the lane at most, and no less than is of 
   }
 });
 
-test('the sample is bounded, and gives each value of a lane the same chance', () => {
+test('the sample is bounded, and each value of a lane is equally likely to be in it', () => {
   const counts = new Array<number>(40).fill(0);
   for (let seed = 0; seed < 2_000; seed++) {
     const sample = sampleValues(chance(seed));
@@ -112,7 +113,7 @@ test('the sample is bounded, and gives each value of a lane the same chance', ()
     expect(sample.isWhole()).toBe(false);
     for (const [value] of sample.values()) counts[value!]! += 1;
   }
-  // 800 each, with a deviation of about 22.
+  // The expected count is 800, with a standard deviation of about 22.
   for (const count of counts) expect(Math.abs(count - 800)).toBeLessThan(110);
   const whole = sampleValues(chance(1));
   for (const byte of [5, 1, 9]) whole.add(Uint8Array.of(byte));

@@ -1,5 +1,6 @@
-// Goal: a peer that has nothing, says something else, or fails does not end a question.
-// Method: peers that answer by hand, asked in the order that chance gives, many times.
+// Goal: a request continues with other peers if one has no answer, gives the wrong kind of answer, or
+// fails.
+// Method: peers with scripted answers are asked many times, in random order.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../../node/crypto.ts';
 import { NetworkError } from '../../../node/network/error.ts';
@@ -33,7 +34,7 @@ const questions: readonly RequestEffect['request'][] = [
   { kind: 'final', from: 2 },
 ];
 
-test.each(questions)('one of three peers has the answer to $kind', async (request) => {
+test.each(questions)('a $kind request succeeds if one of three peers has the answer', async (request) => {
   const known = truth(history, request);
   const network = networkOf({
     empty: () => nothing[request.kind]!,
@@ -47,7 +48,7 @@ test.each(questions)('one of three peers has the answer to $kind', async (reques
   }
 });
 
-test('certificates that one peer lacks are asked of the next', async () => {
+test('certificates that one peer lacks are requested from the next', async () => {
   const { certificate } = truth(history, { kind: 'final', from: 2 }) as {
     certificate: (typeof history.finals)[number];
   };
@@ -62,7 +63,7 @@ test('certificates that one peer lacks are asked of the next', async () => {
     });
 });
 
-test('nobody has it: the question comes back with nothing', async () => {
+test('the response is null if no peer has the answer', async () => {
   const gone = (): never => {
     throw new NetworkError({ code: 'NETWORK_STOPPED' } as never);
   };

@@ -1,5 +1,7 @@
-// Goal: merkletreejs, told to keep leaf and node apart, builds the roots and proofs of RFC 9162.
-// Method: every size and index against our own code; beside it, what its defaults would let pass.
+// Goal: merkletreejs, configured to hash leaves and nodes differently, builds the roots and proofs of
+// RFC 9162.
+// Method: compare every size and index with our own code, and show what the library's defaults would
+// accept.
 import { createHash } from 'node:crypto';
 import { MerkleTree } from 'merkletreejs';
 import { describe, expect, test } from 'vitest';
@@ -16,7 +18,7 @@ test('roots agree for every size from 0 to 130', () => {
   }
 });
 
-test('proofs are our own, sibling by sibling, and bind the index', () => {
+test('proofs equal ours sibling by sibling, and are bound to the index', () => {
   for (const size of [1, 2, 3, 4, 5, 6, 7, 8, 9, 31, 32, 33, 70])
     for (let index = 0; index < size; index++) {
       const prefix = leaves.slice(0, size);
@@ -28,7 +30,7 @@ test('proofs are our own, sibling by sibling, and bind the index', () => {
     }
 });
 
-test('of equal leaves each is proved at its own index', () => {
+test('each of several equal leaves is proved at its own index', () => {
   const same = Array.from({ length: 7 }, () => Uint8Array.of(1));
   for (let index = 0; index < 7; index++) {
     const { root, proof } = proveWithMerkletreejs(same, index);
@@ -37,15 +39,15 @@ test('of equal leaves each is proved at its own index', () => {
   }
 });
 
-test('a leaf that is not there is a bug of the caller', () => {
+test('an index outside the list fails an assertion', () => {
   for (const index of [-1, 3, 1.5])
     expect(() => proveWithMerkletreejs(leaves.slice(0, 3), index)).toThrow('a leaf is in its list');
 });
 
-describe('why its defaults are never used', () => {
+describe('why the defaults of merkletreejs are not used', () => {
   const sha = (bytes: Uint8Array): Buffer => createHash('sha256').update(bytes).digest();
 
-  test('by default an inner node passes as a leaf; with us it does not', () => {
+  test('by default an inner node verifies as a leaf; with our settings it does not', () => {
     const four = leaves.slice(0, 4);
     const plain = new MerkleTree(four.map(sha), sha);
     const inner = plain.getLayers()[1]![0] as unknown as Buffer;
@@ -58,7 +60,7 @@ describe('why its defaults are never used', () => {
       expect(verifyInclusion({ root, size: 2, index: 0, leaf, proof: proof.slice(1) })).toBe(false);
   });
 
-  test('with duplicateOdd two lists have one root; with us they have two', () => {
+  test('with duplicateOdd two different lists share a root; with our settings they do not', () => {
     const three = leaves.slice(0, 3);
     const four = [...three, leaves[2]!];
     const doubled = (list: readonly Uint8Array[]): string =>

@@ -1,7 +1,7 @@
-// Goal: issuing a receipt costs what its job's own blocks cost, however long the job was open, and
-// gives the bytes that all blocks would give.
-// Method: jobs that run for a thousand blocks on a bare ledger; stores with all rows, without some
-// and without any; block reads are counted.
+// Goal: issuing a receipt reads only the job's own blocks, however long the job was open, and yields the
+// same bytes as reading all blocks.
+// Method: jobs that run for a thousand blocks on a bare ledger; stores with all, some or none of the job
+// log's rows; block reads are counted.
 import { beforeAll, describe, expect, test } from 'vitest';
 import { nativeSha256 } from '../../../node/crypto.ts';
 import type { Store } from '../../../node/ports.ts';
@@ -27,7 +27,7 @@ installSha256(nativeSha256);
 
 const openBlocks = 1_000;
 
-/** A world in which one job is open for a thousand blocks, and another comes and goes meanwhile. */
+/** A world in which one job is open for a thousand blocks, while a second job is also submitted. */
 function longJob(): { readonly world: LedgerWorld; readonly id: Uint8Array } {
   const world = fakeWorld(7, 1, { version: 1 });
   for (const [seat, role] of [
@@ -44,7 +44,7 @@ function longJob(): { readonly world: LedgerWorld; readonly id: Uint8Array } {
     for (let count = 0; count < blocks; count++) world.block([], { stepMs: 250 });
   };
   idle(300);
-  // Two seats are quick, the others slow: the phase stays open.
+  // Two seats are fast and the others are slow, so the phase stays open.
   const quick = world.due().slice(0, 2);
   world.block(quick.map((said) => ({ kind: 'statement', signed: said })));
   const other = world.job(smallProgram);
@@ -56,7 +56,7 @@ function longJob(): { readonly world: LedgerWorld; readonly id: Uint8Array } {
   return { world, id };
 }
 
-/** What a node of that world has on disk. `rows` picks the heights whose rows it kept. */
+/** Builds the disk of a node in that world. `rows` selects the heights whose job log rows are kept. */
 async function nodeOf(world: LedgerWorld, id: Uint8Array, rows: (height: number) => boolean) {
   const store = openMemoryStore();
   const { changes } = appendHashes(
@@ -124,7 +124,7 @@ beforeAll(() => {
 });
 
 describe('the receipt of a job that was open for a thousand blocks', () => {
-  test('reads the blocks of its own heights, and no others', async () => {
+  test('reads only the blocks that concern the job', async () => {
     const record = world.record(id)!;
     const { includedHeight, ended } = record;
     expect(ended! - includedHeight).toBeGreaterThan(openBlocks);
@@ -141,14 +141,14 @@ describe('the receipt of a job that was open for a thousand blocks', () => {
   test.each<[string, (height: number) => boolean]>([
     ['none', () => false],
     ['one lacking', (height) => height < 200 || height > 400],
-  ])('is the same from a store with rows that are %s, one block at a time', async (_, rows) => {
+  ])('is the same if job log rows are missing (%s), reading one block at a time', async (_, rows) => {
     const { issue, loads, heldMax } = await nodeOf(world, id, rows);
     expect(await issue()).toEqual(expected);
     expect(loads()).toBeGreaterThan(openBlocks);
     expect(heldMax()).toBe(1);
   });
 
-  test('can be asked for again where the disk has its end, and the chain at hand has not', async () => {
+  test("can be retried if the job's end is on disk but not yet in the current chain", async () => {
     const { store, issue } = await nodeOf(world, id, () => true);
     const ended = world.record(id)!.ended!;
     const end = proveEnd(world.chains[ended]!.map, id);
@@ -157,7 +157,7 @@ describe('the receipt of a job that was open for a thousand blocks', () => {
     expect(await issue()).toEqual(expected);
   });
 
-  test('is refused where a block of its log is gone', async () => {
+  test('is refused if a block of its log is missing', async () => {
     const { store, issue } = await nodeOf(world, id, () => true);
     const [height] = await readJobLog(store, id, 1, world.tip.header.height);
     const found = (await store.range('block', {}))[height! - 1]!;
@@ -172,7 +172,7 @@ describe('the receipt of a job that was open for a thousand blocks', () => {
   });
 });
 
-test('the rows of blocks name their jobs and heights, and of two jobs each its own', async () => {
+test('the job log lists the heights of each job separately', async () => {
   const store = openMemoryStore();
   const rows = world.chains.flatMap(({ header }, height) =>
     jobLogChanges([{ header, signature: new Uint8Array(64), items: world.bodies[height]! }]),

@@ -1,6 +1,6 @@
-// Goal: what a node's disk kept is all that it needs: the chain goes on, jobs in flight end, what
-// was acknowledged is known, nothing is signed twice; a damaged disk is refused and not believed.
-// Method: four real nodes with real stores and sandboxes, stopped and started on their directories.
+// Goal: a node can restart from its disk alone. The chain continues, running jobs end, acknowledged jobs
+// are still known, and nothing is signed twice. A damaged disk is rejected.
+// Method: four real nodes with real stores and sandboxes, stopped and restarted on their directories.
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { nativeKeys, nativeSha256, nativeSuite } from '../../../node/crypto.ts';
 import type { Bucket } from '../../../node/ports.ts';
@@ -55,7 +55,7 @@ const openStore = (seat: number) =>
     network: networkId(machines.genesis),
   });
 
-test('a chain, its jobs and its receipts go on where they stopped', async () => {
+test('the chain, its jobs and its receipts continue after a restart', async () => {
   const first = await machines.start(seats);
   const signed = await primesJob(machines, first[0]!);
   const id = jobId(signed.job);
@@ -74,12 +74,12 @@ test('a chain, its jobs and its receipts go on where they stopped', async () => 
   expect(audit.findings.filter(({ status }) => status !== 'ok')).toEqual([]);
   expect((await second[0]!.submission(id))?.state).toBe('pending');
   expect((await second[0]!.jobs(null, 10)).ids.map(hex)).toEqual([hex(id)]);
-  // Only the node that it was submitted to knows of the submission; all know of the job.
+  // Only the node that received the submission has a record of it, but all nodes know the job.
   expect(await second[1]!.submission(id)).toBeNull();
   expect((await second[1]!.jobs(null, 10)).ids.map(hex)).toEqual([hex(id)]);
 });
 
-test('all stopped at once in the middle of a job: it settles after the start', async () => {
+test('a running job settles after all nodes are stopped at once and restarted', async () => {
   const first = await machines.start(seats);
   const signed = await primesJob(machines, first[2]!, 3_000_000);
   const id = jobId(signed.job);
@@ -94,7 +94,7 @@ test('all stopped at once in the middle of a job: it settles after the start', a
   expect(new StateCursor(second[2]!.state().final.map).job(id)?.state).toBe('settled');
 });
 
-test('acknowledged and stopped at once: the job is known, announced again, and settles', async () => {
+test('a job acknowledged just before a stop is announced again and settles', async () => {
   const [alone] = await machines.start([1]);
   const signed = await primesJob(machines, alone!);
   const id = jobId(signed.job);
@@ -105,8 +105,8 @@ test('acknowledged and stopped at once: the job is known, announced again, and s
   await until('the job settles', () => endOf(nodes[0]!, id) !== null);
 });
 
-test('a cancelled job is announced no more, also after a start', async () => {
-  // Alone, a seat that does not lead its view cannot propose, and never comes to another view.
+test('a canceled job is not announced again, even after a restart', async () => {
+  // A seat that runs alone and does not lead its view cannot propose, and never reaches another view.
   const bystander = async (): Promise<{ node: AnwansiNode; seat: number }> => {
     for (const seat of seats) {
       const [node] = await machines.start([seat]);
@@ -130,7 +130,7 @@ test('a cancelled job is announced no more, also after a start', async () => {
   expect((await nodes[seat]!.submission(id))?.state).toBe('cancelled');
 });
 
-test('no seat signed two different votes in any of its lives', async () => {
+test('no seat signed two different votes across its restarts', async () => {
   let votes = 0;
   for (const seat of seats) {
     const store = await openStore(seat);
@@ -150,7 +150,7 @@ test.each([
   ['state', 'an account lost'],
   ['history', 'its pieces lost'],
   ['block', 'the final block lost'],
-] as const)('a disk with %s damaged (%s) is refused by name', async (bucket, _what) => {
+] as const)('a disk with %s damaged (%s) is rejected as STORE_CORRUPT', async (bucket, _what) => {
   const store = await openStore(0);
   const lost = await store.range(bucket, {
     reverse: true,
@@ -169,7 +169,7 @@ test.each([
   await mended.close();
 });
 
-/** Ways in which a log of votes, statements or proposals can be none of this seat's. */
+/** Ways to corrupt a log of votes or proposals so that this seat cannot have written it. */
 const bends: readonly (readonly [string, Bucket, (value: Uint8Array) => Uint8Array])[] = [
   ['a vote with a bit flipped in its signature', 'vote', flipped],
   [
@@ -197,10 +197,10 @@ function bentProposal(value: Uint8Array): Uint8Array {
   return sealedBlockCodec.encode({ ...block, signature: flipped(block.signature) });
 }
 
-test.each(bends)('%s stops a start by name', async (_, bucket, bend) => {
+test.each(bends)('%s fails the start with LOG_UNSOUND', async (_, bucket, bend) => {
   const store = await openStore(0);
   const view = (await readKept(store, 'here')).final!.header.view;
-  // Open views follow the final one: what is kept of them is what a start reads.
+  // A start reads the records of open views, which are those after the final view.
   const last = await store.range(bucket, { reverse: true, limit: 1 });
   const [key, value] = last[0]!;
   const above = view + 1_000;
@@ -248,14 +248,14 @@ function ownNotar(view: number): Uint8Array {
   return voteCodec.encode({ ...subject, seat: 0, signature });
 }
 
-/** The value itself, for a proposal in a view that is still open. */
+/** Moves a proposal into a view that is still open. Other values are returned unchanged. */
 function proposalAt(bucket: Bucket, value: Uint8Array, view: number): Uint8Array {
   if (bucket !== 'proposal') return value;
   const block = sealedBlockCodec.decode(value);
   return sealedBlockCodec.encode({ ...block, header: { ...block.header, view } });
 }
 
-test('the directory of another seat, or of a seat for an observer, is refused by name', async () => {
+test("a seat's directory is rejected with STORE_OTHER_SEAT by another seat or an observer", async () => {
   const directory = machines.directoryOf(1);
   const store = await openStore(1);
   for (const seat of [2, null])

@@ -1,6 +1,6 @@
-// Goal: a node keeps no job that the chain could not order, and no more jobs than it can look at
-// after each final block; what it has acknowledged stays acknowledged.
-// Method: one real node that hears nobody, with a real store, and jobs that are signed well.
+// Goal: a node keeps no job that the chain could not order, and no more jobs than it can check after
+// each final block. An acknowledged job stays acknowledged.
+// Method: one real node without peers, with a real store and correctly signed jobs.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { nativeKeys, nativeSha256 } from '../../../node/crypto.ts';
 import type { Store } from '../../../node/ports.ts';
@@ -35,7 +35,7 @@ function signedAs(different: Partial<Job>, by = keys): SignedJob {
   return { job, signature: by.sign(message) };
 }
 
-test('a job that can never be ordered is refused by name, and not kept', async () => {
+test('a job that can never be ordered is refused with a specific code, and not stored', async () => {
   const { includeByMs } = good.job;
   const start = node.state().final.header.timeMs;
   const cases: readonly (readonly [Partial<Job>, string])[] = [
@@ -51,12 +51,12 @@ test('a job that can never be ordered is refused by name, and not kept', async (
     expect(Object.values(verdict).join(' ')).toBe(expected);
     expect(await node.submission(jobId(signed.job)), expected).toBeNull();
   }
-  // The same job with nothing wrong in it.
+  // Control: the same job without a fault.
   expect((await node.submit(signedAs({ nonce: 5n }))).verdict).toBe('accept');
 });
 
-test('those who cannot pay take few of the places', async () => {
-  // With a job under way, tokens may come back; without one there is nothing to wait for.
+test('unfunded jobs can take only a limited share of the pool', async () => {
+  // A submitter with a pending job may get tokens back. One without a pending job is rejected at once.
   const nobody = signedAs({ nonce: 0n }, nativeKeys(nativeSha256(utf8('nobody'))));
   expect(await node.submit(nobody)).toEqual({ verdict: 'reject', code: 'JOB_ESCROW' });
   expect(await node.submission(jobId(nobody.job))).toBeNull();
@@ -68,15 +68,15 @@ test('those who cannot pay take few of the places', async () => {
   const codes = verdicts.map((verdict) => Object.values(verdict).join(' '));
   expect(codes.filter((code) => code === 'accept')).toHaveLength(512);
   expect(codes.filter((code) => code === 'ignore JOB_ESCROW')).toHaveLength(88);
-  // Whoever can pay is taken; and a poor one, in the place of a poor one that has gone.
+  // A funded job is still accepted. An unfunded job is accepted once another unfunded job has left.
   expect((await node.submit(signedAs({ nonce: 50n }))).verdict).toBe('accept');
   expect((await node.submit(poor[599]!)).verdict).toBe('ignore');
   await node.cancel(jobId(poor[0]!.job));
   expect((await node.submit(poor[599]!)).verdict).toBe('accept');
 });
 
-test('jobs wait up to a number; one that was taken is taken again', async () => {
-  // One good job, 512 without tokens, one with, and this one.
+test('the pool is limited, but an already accepted job can be resubmitted', async () => {
+  // One valid job, 512 unfunded jobs, one funded job, and this one.
   const waiting = 515;
   const first = signedAs({ nonce: 100n });
   expect((await node.submit(first)).verdict).toBe('accept');
@@ -96,12 +96,12 @@ test('jobs wait up to a number; one that was taken is taken again', async () => 
     ['ignore POOL_FULL', waiting + 10],
   ]);
   expect((await node.submit(first)).verdict).toBe('accept');
-  // A place that somebody gives up is free again.
+  // Canceling a job frees its slot.
   expect(await node.cancel(jobId(first.job))).toBe('cancelled');
   expect((await node.submit(first)).verdict).toBe('accept');
 });
 
-test('what was submitted is found again among the jobs of others, a page at a time', async () => {
+test('submissions are found among other jobs by reading one page at a time', async () => {
   const inner = openMemoryStore();
   const others = Array.from({ length: 10_000 }, (_, at) => ({
     bucket: 'ordered' as const,

@@ -1,5 +1,6 @@
-// Goal: a lane uses all cores of its executor, yields each outcome once and in order, and holds few.
-// Method: executors in this process that end their tasks late, out of order, or only in part.
+// Goal: a lane uses all cores of its executor, yields each outcome once and in order, and buffers few
+// outcomes.
+// Method: in-process executors that finish their tasks late, out of order, or only in part.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { immediate, wait } from '../../../node/async.ts';
@@ -20,7 +21,7 @@ const outcomeOf = ({ plan }: SubtaskRun, value = none) =>
     slowestItemMs: 0,
   }) as SubtaskOutcome;
 
-/** The places of the outcomes that come. */
+/** Runs the subtasks, and returns the indices of their outcomes in the order yielded. */
 async function places(
   executor: Partial<Executor>,
   count: number,
@@ -50,7 +51,7 @@ async function mostAtOnce(width: number | null, aloneMs = 0): Promise<number> {
   return most;
 }
 
-test('twice as many subtasks are under way as the executor has cores', async () => {
+test('twice as many subtasks are in flight as the executor has cores', async () => {
   expect(await mostAtOnce(4)).toBe(8);
   expect(await mostAtOnce(null)).toBe(1);
   expect(await mostAtOnce(4, 600_000), 'a short lane keeps to one').toBe(1);
@@ -79,7 +80,7 @@ test('each core of a large fleet gets a subtask before the first has ended', asy
   expect(await places({ runSubtask, width: () => 200 }, 300)).toHaveLength(300);
 });
 
-test('large values wait within their limit, and are computed again if they came unexpectedly', async () => {
+test('buffered large values stay within a limit, and dropped ones are recomputed', async () => {
   const large = { length: outcomeBytesMax / 16 } as Uint8Array<ArrayBuffer>;
   const others = Promise.withResolvers<void>();
   const runs = new Map<number, number>();
@@ -91,12 +92,13 @@ test('large values wait within their limit, and are computed again if they came 
     return outcomeOf(run, large);
   };
   expect(await places({ runSubtask, width: () => 64 }, 40)).toHaveLength(40);
-  // The first, and 17 that waited for it; none of the others had to be dropped twice.
+  // The first subtask and the 17 that were buffered behind it ran once. None of the others was dropped
+  // twice.
   const counts = [...runs.values()].sort();
   expect(counts).toEqual([...Array(18).fill(1), ...Array(22).fill(2)]);
 });
 
-test('a slow subtask keeps the others near if their items are pinned', async () => {
+test('a slow subtask limits how far the others run ahead if their items are pinned', async () => {
   const furthestBeside = async (item: object): Promise<number> => {
     let [furthest, seen] = [0, 0];
     const runSubtask: Executor['runSubtask'] = async (run) => {
@@ -131,7 +133,7 @@ test('only quick subtasks are run together', async () => {
   expect(await largestGroup(300)).toBe(1);
 });
 
-test('each subtask comes once and in order, however the executor ends them', async () => {
+test('each outcome is yielded once and in order, however the executor finishes them', async () => {
   const turns = fc.array(fc.nat(9), { minLength: 1, maxLength: 20 });
   const law = fc.asyncProperty(turns, fc.nat(150), fc.nat(5), async (turns, count, first) => {
     let calls = 0;
@@ -150,7 +152,7 @@ test('each subtask comes once and in order, however the executor ends them', asy
   await fc.assert(law, { seed: 25, numRuns: 30 });
 });
 
-test('the items of small subtasks are brought side by side', async () => {
+test('the items of small subtasks are fetched concurrently', async () => {
   const mostPrepared = async (items: number): Promise<number> => {
     let [under, most] = [0, 0];
     const slowly = async (at: number): Promise<SubtaskRun> => {

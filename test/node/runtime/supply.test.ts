@@ -1,6 +1,6 @@
-// Goal: a lane gets its stored items although a peer gives wrong places or the store fails for a
-// while, and abstains with one message where it cannot.
-// Method: the supply of one lane, with made-up peers and an executor that plays the store.
+// Goal: a lane gets its stored items even if a peer gives wrong places or the store fails temporarily.
+// If it cannot get them, it abstains with a single message.
+// Method: the supply of one lane, with fake peers and an executor that simulates the store.
 import { expect, test } from 'vitest';
 import { immediate } from '../../../node/async.ts';
 import type { Executor, Network, StoredPlace, SubtaskRun } from '../../../node/ports.ts';
@@ -24,8 +24,9 @@ const right = [at(0), at(1)];
 
 /**
  * Runs two subtasks of one item each.
- * @param hints - What each peer gives, in the order of their answers; null: a list that nobody has.
- * @param failure - Why the store does not give an item now, if it does not.
+ * @param hints - The places that each peer gives, in the order of their answers. Null stands for a list
+ * that no peer has.
+ * @param failure - Returns why the store fails to deliver an item right now, or null if it delivers it.
  */
 async function runLane(
   hints: readonly (readonly (StoredPlace | null)[] | null)[],
@@ -41,7 +42,7 @@ async function runLane(
   }
   const network: Partial<Network> = {
     peers: () => hints.map((_, peer) => `${peer}`),
-    // Timers of different lengths can end in any order on a busy machine.
+    // Count event loop turns, because timers of different lengths can fire in any order under load.
     request: async (peer) => {
       for (let turn = 0; turn <= Number(peer); turn++) await immediate();
       return answers[Number(peer)]!;
@@ -90,20 +91,20 @@ test.each([
   ['too few places', [at(0)], []],
   ['a list that nobody has', null, []],
 ])(
-  'a first hint with %s gives way to the right one, which is passed on',
+  'a first hint with %s is replaced by the correct one, which is forwarded',
   async (_, wrong, told) => {
     expect(await runLane([wrong, right])).toEqual({ ended: 'done done', told, passesOn: 1 });
   },
 );
 
-test('wrong hints alone, or more than a lane takes, end in an abstention', async () => {
+test('a lane abstains if all hints are wrong, or if too many wrong ones come first', async () => {
   const wrong = Array.from({ length: 8 }, (_, hint) => [at(5 + hint), at(6)]);
   expect((await runLane([...wrong.slice(1), right])).ended).toBe('done done');
   for (const hints of [wrong.slice(0, 2), [...wrong, right]])
     expect(await runLane(hints)).toMatchObject({ ended: 'unavailable', told: ['OBJECT_CHANGED'] });
 });
 
-test('keys that expire amid a lane are waited for; a changed object, or keys that never served, not', async () => {
+test('credentials that expire mid-lane are retried, but not a changed object or a first denial', async () => {
   const once = (failing: number, code: string) => {
     let left = 1;
     return runLane([right], (item) => (item === failing && left-- > 0 ? code : null));

@@ -1,5 +1,7 @@
-// Goal: whoever lacks blocks gets what the node has, within its limits, and no more.
-// Method: a real store with the blocks of a node that ran; questions of every kind, and none.
+// Goal: a peer that lacks blocks gets those that the node has, within the node's limits, and nothing
+// else.
+// Method: a real store with the blocks of a node that has run; requests of every kind, and a malformed
+// one.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Store } from '../../../node/ports.ts';
 import type { AnwansiNode } from '../../../node/runtime/node.ts';
@@ -42,7 +44,7 @@ afterAll(async () => {
 const ask = async (request: SyncRequest, from = store) =>
   syncResponseCodec.decode(await answerSync(state, from, syncRequestCodec.encode(request)));
 
-test('a final block comes by its hash, an unknown one does not', async () => {
+test('returns a final block by its hash, and null for an unknown hash', async () => {
   const { header } = state.final;
   const found = await ask({ kind: 'block', hash: headerHash(header) });
   expect(found.kind === 'block' && found.block?.header).toEqual(header);
@@ -52,7 +54,7 @@ test('a final block comes by its hash, an unknown one does not', async () => {
   });
 });
 
-test('a stretch links the asked height to a certificate of its last block', async () => {
+test('returns the blocks from the requested height, with a certificate for the last one', async () => {
   const found = await ask({ kind: 'final', from: 2 });
   if (found.kind !== 'final') throw new Error('another answer than asked for');
   expect(found.blocks.map(({ header }) => header.height)).toEqual(
@@ -62,7 +64,7 @@ test('a stretch links the asked height to a certificate of its last block', asyn
   expect(found.blocks.length).toBeGreaterThan(4);
 });
 
-test('blocks without a certificate above them are no stretch', async () => {
+test('returns no blocks if no certificate covers them', async () => {
   const without: Store = {
     ...store,
     get: (bucket, key) =>
@@ -72,7 +74,7 @@ test('blocks without a certificate above them are no stretch', async () => {
   expect(found).toEqual({ kind: 'final', blocks: [], certificate: null });
 });
 
-test('a stretch ends with its epoch, and has the blocks above that end which made it final', async () => {
+test('stops at the end of an epoch, but includes the later blocks that made it final', async () => {
   const last = (await readBlock(store, 4))!;
   const certificate = (await readCertificate(store, 5))!;
   const above = (await readBlock(store, 5))!;
@@ -91,7 +93,7 @@ test('a stretch ends with its epoch, and has the blocks above that end which mad
   expect(found.certificate).toEqual(certificate);
 });
 
-test('above the final block memory answers', async () => {
+test('answers from memory for heights above the final block', async () => {
   const from = state.final.header.height + 1;
   expect(await ask({ kind: 'final', from })).toEqual({
     kind: 'final',
@@ -100,6 +102,6 @@ test('above the final block memory answers', async () => {
   });
 });
 
-test('what is no question is refused', async () => {
+test('rejects a malformed request', async () => {
   await expect(answerSync(state, store, Uint8Array.of(1, 2, 3))).rejects.toThrow();
 });

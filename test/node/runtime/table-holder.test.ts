@@ -1,5 +1,6 @@
-// Goal: tables that do not change cost a node nothing, and a holder stores only what the state's size covers.
-// Method: the real holder on the state of a bare ledger, with counted reads and a made-up disk and peers.
+// Goal: unchanged tables cost a node nothing, and a holder stores no more than the size recorded in the
+// state.
+// Method: the real holder on the state of a bare ledger, with counted reads, a fake disk and fake peers.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -32,7 +33,7 @@ async function whenQuiet(count: () => number): Promise<number> {
   return count();
 }
 
-test('a start and new seats read each table a few times; an idle epoch reads none', async () => {
+test('a start or a change of seats reads each table a few times; an idle epoch reads none', async () => {
   const count = 300;
   const world = new TableWorld();
   const ledger = machineLedger(new StateCursor(world.tip.map), world.tip.header, world.rules);

@@ -1,6 +1,7 @@
-// Goal: a node keeps a page as long as it has a reason to, also over a restart, and gets pages whatever
-// single peers do.
-// Method: a real database with a made-up chain time; peers in memory that are honest, hang, lie or pretend.
+// Goal: a node keeps a page for as long as it is needed, even across a restart, and can fetch pages
+// whatever individual peers do.
+// Method: a real database with a fake chain time; in-memory peers that are honest, hang, lie or
+// impersonate.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -45,7 +46,7 @@ async function shelfAt(name: string, retiredBytesMax = 2 ** 20) {
   return { shelf, seen, kept, directory };
 }
 
-test('a page stays for its run, its holder, the handover or a day, and no longer', async () => {
+test('a page is kept for its run, its holder, the handover or a day, and no longer', async () => {
   let { shelf, kept } = await shelfAt('reasons');
   const needs = {
     runMs: 5,
@@ -60,7 +61,7 @@ test('a page stays for its run, its holder, the handover or a day, and no longer
   await shelf.settle(table, { ...needs, runMs: 6, versions: null });
   expect(await kept()).toBe('ab');
   expect(await shelf.hold(table, names(a, c))).toBe(false);
-  // a is replaced, and b passes to another seat.
+  // Page a is replaced, and page b moves to another seat.
   const versions = { own: names(), all: names(b) };
   for (const epoch of [2, 3]) await shelf.settle(table, { ...needs, epoch, versions });
   await shelf.close();
@@ -70,14 +71,14 @@ test('a page stays for its run, its holder, the handover or a day, and no longer
   await shelf.expire(10 + retiredMs);
   expect(await kept()).toBe('b');
   await shelf.settle(table, { ...needs, epoch: 4, versions });
-  // Epochs can be too short for the new holders.
+  // The page is kept for now, because epochs can be too short for the new holders to fetch it.
   expect([await kept(), shelf.bytes(table).held]).toEqual(['b', 0]);
   await shelf.expire(needs.timeMs + retiredMs);
   expect(await kept()).toBe('');
   await shelf.close();
 });
 
-test('without room the oldest replaced page goes, never a held one; a list is pinned over a restart', async () => {
+test('the oldest replaced page is evicted first, never a held one; pins survive a restart', async () => {
   const first = await shelfAt('room', 4_096);
   await first.shelf.put(table, [a, b, c], { isHeld: true });
   for (const [timeMs, own] of [names(b, c), names(c)].entries())
@@ -93,7 +94,7 @@ test('without room the oldest replaced page goes, never a held one; a list is pi
   await shelf.close();
 });
 
-test('a damaged page is never given out, and its holder hears of it', async () => {
+test('a damaged page is never returned, and its holder is notified', async () => {
   const first = await shelfAt('damage');
   await first.shelf.put(table, [a, b], { isHeld: true });
   await first.shelf.close();
@@ -116,7 +117,7 @@ const source = (pageOf: (cid: Uint8Array) => Uint8Array | null) => ({
 });
 const honest = source((cid) => [a, b].find((page) => hex(page.cid) === hex(cid))?.bytes ?? null);
 
-/** The seat of a peer is its place. A `copy` passes on the proof of the first. */
+/** A peer's seat is its index. A `copy` peer replays the first peer's proof. */
 function peersOf(kinds: readonly ('honest' | 'hanging' | 'lying' | 'copy')[]) {
   const asked: string[] = [];
   const request: Network['request'] = async (peer, _, body, signal) => {
@@ -139,14 +140,14 @@ function peersOf(kinds: readonly ('honest' | 'hanging' | 'lying' | 'copy')[]) {
   return { asked, keys, fetch };
 }
 
-test('pages come past a holder that hangs and one that lies, and these are asked last from then on', async () => {
+test('pages arrive despite a hanging and a lying holder, which are then asked last', async () => {
   const { asked, fetch } = peersOf(['hanging', 'lying', 'honest']);
   for (const _ of [1, 2]) expect(await fetch([0, 1, 2])).toEqual([a.bytes, b.bytes]);
   expect(asked).toEqual(['hanging', 'lying', 'honest', 'honest']);
   expect(await peersOf(['lying']).fetch([0])).toEqual([null, null]);
 });
 
-test('holders are asked first, and nobody becomes one by the proof of another', async () => {
+test("holders are asked first, and a peer cannot pose as one with another's proof", async () => {
   const { asked, fetch, keys } = peersOf(['lying', 'copy', 'honest']);
   await fetch([2]);
   expect(asked).toEqual(['honest']);
@@ -157,7 +158,7 @@ test('holders are asked first, and nobody becomes one by the proof of another', 
   ]);
 });
 
-test('a request for no page, for too many, or with half a digest is refused', async () => {
+test('a request with no pages, too many pages or a truncated digest is rejected', async () => {
   const some = (count: number) => encodePageRequest('pages', table, new Array(count).fill(a.cid));
   const answer = (body: Uint8Array) => answerTableRequest(honest, () => new Uint8Array(0), body);
   for (const body of [some(0), some(25), some(2).subarray(0, -1), Uint8Array.of(5, 0)])
