@@ -1,6 +1,7 @@
-// Goal: the simulator repeats a run from its seed, makes the faults that it is asked for, shrinks a
-// violation to steps that are all needed, and refuses what it cannot simulate.
-// Method: scenarios of hosts and collections, which need no program; each with a twin that fails.
+// Goal: the simulator reproduces a run from its seed, injects the requested faults, shrinks a violation
+// to a minimal set of steps, and rejects what it cannot simulate.
+// Method: scenarios with hosts and collections, which need no program; each has a variant that must
+// fail.
 import { describe, expect, test } from 'vitest';
 import {
   explore,
@@ -12,7 +13,9 @@ import {
 import { gossip, handshake } from '../../../programs/people/simulation.ts';
 import { latest, sum } from '../../../protocol/replication/algebras.ts';
 
-/** Three hosts count in a collection: by `add`, or by reading and writing back. */
+/**
+ * Three hosts increment a counter in a collection, either with `add` or by reading and writing it back.
+ */
 const counting = (verb: 'add' | 'put'): Scenario => ({
   durationMs: 3_000,
   faults: { loss: 0.3, crashes: 0.2, partitions: 0.2 },
@@ -34,13 +37,13 @@ const counting = (verb: 'add' | 'put'): Scenario => ({
 });
 
 describe('collections', () => {
-  test('converge to the exact sum, and do not without time to settle', async () => {
+  test('converge to the exact sum, but only if given time to settle', async () => {
     expect(await explore(counting('add'), { seeds: 5 })).toBeNull();
     const early = await explore({ ...counting('add'), settleMs: 0 }, { shrinkRuns: 0 });
     expect(early).toMatchObject({ violation: { name: 'equal' }, isMinimal: false });
   });
 
-  test('a lost update is shrunk to steps that are all needed', async () => {
+  test('a lost update is shrunk to a minimal set of steps', async () => {
     const scenario = { ...counting('put'), settleMs: 6_000 };
     const found = (await explore(scenario))!;
     const { seed, steps, violation } = found;
@@ -61,8 +64,8 @@ describe('collections', () => {
   });
 });
 
-describe.each(Object.entries({ handshake, gossip }))('%s among people', (_name, example) => {
-  test('succeeds if they repeat themselves; otherwise one fault ends it', async () => {
+describe.each(Object.entries({ handshake, gossip }))('the %s example', (_name, example) => {
+  test('succeeds if messages are repeated; otherwise one lost message breaks it', async () => {
     expect(await explore(example({ repeats: true }), { seeds: 20 })).toBeNull();
     const found = await explore(example({ repeats: false }));
     expect(found!.steps).toMatchObject([{ kind: 'lose' }]);
@@ -70,7 +73,7 @@ describe.each(Object.entries({ handshake, gossip }))('%s among people', (_name, 
 });
 
 describe('faults', () => {
-  /** The numbers that arrive of 2,000, one each 50 ms. */
+  /** Sends 2,000 numbers, one every 50 ms, and returns those that arrive. */
   async function arrivals(faults: Scenario['faults']): Promise<number[]> {
     const got: number[] = [];
     const setup = (world: SimulatedWorld): void => {
@@ -84,7 +87,7 @@ describe('faults', () => {
   }
   const all = Array.from({ length: 2_000 }, (_, at) => at + 1);
 
-  test('happen as often as asked', async () => {
+  test('occur at the requested rates', async () => {
     expect(await arrivals({})).toEqual(all);
     expect((await arrivals({ loss: 0.3 })).length / 2_000).toBeCloseTo(0.7, 1);
     expect((await arrivals({ duplicates: 0.3 })).length / 2_000).toBeCloseTo(1.3, 1);
@@ -95,7 +98,7 @@ describe('faults', () => {
       expect((await arrivals({ [name]: 0.2 })).length).toBeLessThan(1_800);
   });
 
-  test('a crash ends timers and starts the host anew; its collections stay', async () => {
+  test('a crash cancels timers and restarts the host, but keeps its collections', async () => {
     const seen: unknown[] = [];
     const setup = (world: SimulatedWorld): void => {
       world.host('a', (a) => {
@@ -111,7 +114,7 @@ describe('faults', () => {
 });
 
 describe('mistakes', () => {
-  test('an exception of a host is a violation', async () => {
+  test('an exception in a host is a violation', async () => {
     const found = await explore({
       setup: (world) => void world.host('a', (a) => a.sometimes('reads', () => JSON.parse('{'))),
     });
@@ -150,13 +153,13 @@ describe('mistakes', () => {
     });
   });
 
-  test('state outside of the set-up is noticed', async () => {
+  test('state kept outside of setup is detected', async () => {
     let runs = 0;
     const setup = (world: SimulatedWorld) => world.eventually('x', () => runs++ > 0);
     await expect(explore({ setup })).rejects.toMatchObject({ code: 'SIMULATION_UNREPEATABLE' });
   });
 
-  test('timers without end are stopped', async () => {
+  test('an endless chain of timers is stopped', async () => {
     const setup = (world: SimulatedWorld): void => {
       world.host('a', function again(a) {
         a.after(0, () => again(a));

@@ -1,6 +1,7 @@
-// Goal: simulated machines follow the rules of batches in every schedule, and continue identically from a
-// snapshot in another process; the page about the simulator says what happens.
-// Method: machines that record their schedules, against a verifier; the script of the page as a user runs it.
+// Goal: simulated machines follow the batching rules in every schedule, and continue identically from a
+// snapshot in another process. The manual's page about the simulator is accurate.
+// Method: machines record their schedules, which a verifier checks; the manual's script is run as a user
+// would run it.
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -38,8 +39,8 @@ const node = async (...words: string[]): Promise<string> =>
 const script = (text: string): Promise<string> => node('--input-type=module', '--eval', text);
 const support = JSON.stringify(join(packageRoot, 'test/support/batching.ts'));
 
-describe('the rules of batches', () => {
-  test('hold in every schedule, also when turns fail', async () => {
+describe('the batching rules', () => {
+  test('hold in every schedule, even when turns fail', async () => {
     let count = 0;
     for (let seed = 0; seed < 8; seed++) {
       const schedule = await recordedSchedule(probe, seed, seed % 2 === 0 ? 0 : 0.3);
@@ -70,7 +71,7 @@ describe('the rules of batches', () => {
     expect(brokenRules({ roots, kept: { a: [1, 6], b, c } })).toEqual(rules);
   });
 
-  test('a ledger that takes the newest batch first is found', async () => {
+  test('a ledger that takes the newest batch first is detected', async () => {
     const said = await script(`
       import { registerHooks } from 'node:module';
       registerHooks({ load(url, context, next) {
@@ -85,7 +86,10 @@ describe('the rules of batches', () => {
 });
 
 describe('a snapshot', () => {
-  /** Snapshots each second. All that the host sends before the first has reached the ledger by then. */
+  /**
+   * Takes a snapshot every second. Everything that the host sends before the first one has reached the
+   * ledger by then.
+   */
   const scenario = `(program, from, snapshots) => ({
     from, durationMs: from ? 2000 : 3000, settleMs: 3000, faults: { ...noFaults, failedTurns: 0.2 },
     setup(world) {
@@ -126,7 +130,7 @@ describe('a snapshot', () => {
     expect(other.digest).not.toBe(whole.digest);
   });
 
-  test('is refused if it is damaged, or of another program', async () => {
+  test('is rejected if it is damaged or belongs to another program', async () => {
     let from = '';
     const setup = (world: SimulatedWorld): void => {
       probesIn(world, probe);
@@ -140,7 +144,7 @@ describe('a snapshot', () => {
   });
 });
 
-test('a message of the set-up that fails, and a program that is no machine, are told', async () => {
+test('reports a failing setup message, and a program that is not a machine', async () => {
   const setup = (world: SimulatedWorld) =>
     world.machine('a', probe).prepare('do', { throws: true });
   await expect(simulate({ setup })).rejects.toThrow('do of a failed in the set-up: STEP_REFUSED');
@@ -152,7 +156,7 @@ test('a message of the set-up that fails, and a program that is no machine, are 
   });
 });
 
-test('asking answers or refuses, and changes nothing', async () => {
+test('ask returns an answer or throws, and changes no state', async () => {
   const setup = (world: SimulatedWorld): void => {
     const a = world.machine('a', probe);
     world.eventually('asked', () => {
@@ -163,7 +167,7 @@ test('asking answers or refuses, and changes nothing', async () => {
   expect((await simulate({ setup })).violation).toMatchObject({ detail: 'as ordered' });
 });
 
-test('a message of a machine waits for a host that is down, which can answer it', async () => {
+test("a machine's message waits for a crashed host, which can then answer it", async () => {
   const heard: unknown[] = [];
   const setup = (world: SimulatedWorld): void => {
     const a = world.machine('a', probe);
@@ -186,7 +190,7 @@ test('a message of a machine waits for a host that is down, which can answer it'
   ]);
 });
 
-test('the script of the page prints what the page says', async () => {
+test('the script in the manual prints the documented output', async () => {
   await node(join(packageRoot, 'node/anwansi.mjs'), 'program', 'new', 'counter', '--machine');
   const { code, printed } = simulatorPage();
   writeFileSync(join(directory, 'visits.mjs'), code);
