@@ -1,5 +1,7 @@
-// Goal: the engine has the released bytes, reads and adds numbers exactly, and fails in words.
-// Method: small tables, a row an item; JavaScript's own reading of numbers and exact sums as oracles.
+// Goal: the engine has the released bytes, parses and adds numbers exactly, and fails with readable
+// messages.
+// Method: small tables with one row per item; JavaScript's number parsing and exact sums are the
+// oracles.
 import { expect, test } from 'vitest';
 import { sqlEngine } from '../../../node/sql/engine.ts';
 import { wholeSteps, writeParameters } from '../../../node/sql/parameters.ts';
@@ -37,7 +39,7 @@ test('the engine is the released one', async () => {
   );
 });
 
-test('doubles are read correctly rounded, and written so that they read back', () => {
+test('doubles are parsed with correct rounding, and printed so that they round-trip', () => {
   const draw = drawing(1);
   const digits = (count: number): string => Array.from({ length: count }, () => draw(10)).join('');
   const anyDouble = (): number =>
@@ -59,7 +61,7 @@ test('doubles are read correctly rounded, and written so that they read back', (
   expect(texts.filter((text, at) => rows[at]![1] !== Number(text))).toEqual([]);
 });
 
-test('rows may be short or empty, and have escapes and cells without a number', () => {
+test('rows may be short or empty, and may have escapes and non-numeric cells', () => {
   const items = ['a\\tb\\n\\\\\t-9223372036854775808\n\n\\e\tNA\n', '\\z\n', 'c\n'];
   expect(runText('select * from t', 's text, n integer', ...items).result.rows).toEqual([
     [null, null],
@@ -72,7 +74,7 @@ test('rows may be short or empty, and have escapes and cells without a number', 
   ]);
 });
 
-test('sums are exact, split or whole', () => {
+test('sums are exact whether or not the query is split', () => {
   const numbers = [1e308, 0.1, 1e308, 5e-324, -1e308, 0.2, -1e308, 0.3];
   const rows = numbers.map((one) => [one]);
   expect(numbers.reduce((a, b) => a + b)).not.toBe(exactTotal(numbers));
@@ -113,7 +115,7 @@ test('thousands of groups and distinct values equal those of SQLite', () => {
   }
 });
 
-test('files are known by their stem, and columns by the text that was written', () => {
+test('a file is referred to by its stem, and a column is named by its text in the query', () => {
   const input = table('dir/Flights.csv.gz', 'Delay integer, a "b" text', [[3n, 'x']]);
   const answer = (list: string) =>
     runQuery(program, `select ${list} from 'dir/Flights.csv.gz'`, input);
@@ -132,7 +134,7 @@ test('a table of 3,000 columns works', () => {
   expect(rowsOf(text, columns, [places, places])).toEqual([[5_998n, 70n]]);
 });
 
-test('the result is JSON, and nothing else is read as a result', () => {
+test('the result is JSON, and anything else is rejected as a result', () => {
   const text = "select n, 2.0 x, 'é\"' || char(10, 1) || cast(x'ff' as text) s, 9e999 i from t";
   const { rendered } = runText(text, 'n integer', '1\n\n');
   const row = ',2.0,"é\\"\\n\\u0001\ufffd",9e999]';
@@ -158,11 +160,11 @@ test.for([
   ["select n, printf('%.9000000c', 'x') from t group by 1, 2", 'more than 16 MiB'],
   ["select length(printf('%.300000000c', 'x') || n) from t", 'memory'],
   ['select substr(n) from t', 'wrong number of arguments'],
-] as const)('%s fails in words', ([text, words]) => {
+] as const)('%s fails with a readable message', ([text, words]) => {
   expect(() => rowsOf(text, 'n integer', [[1n], [2n]])).toThrow(words);
 });
 
-test('what is no input or no plan fails in words', () => {
+test('invalid input or an invalid plan fails with a readable message', () => {
   expect(() => runText('select n from t', 'n integer', '1.5\n')).toThrow('"1.5" is not an integer');
   expect(() => runText('select n from t', 'n integer', '1')).toThrow('no line feed');
   expect(() => runText('select median(n) from t', 'n integer', '1\n', '2\n')).toThrow('one item');

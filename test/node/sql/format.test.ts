@@ -1,6 +1,6 @@
-// Goal: a result reads back from CSV and JSON as it was, and no text of it becomes a formula or
-// steers a terminal.
-// Method: seeded results of hostile texts and extreme numbers, read by other parsers.
+// Goal: a result round-trips through CSV and JSON, and none of its strings becomes a spreadsheet formula
+// or a terminal control sequence.
+// Method: seeded results with hostile strings and extreme numbers, read back by independent parsers.
 import fc from 'fast-check';
 import Papa from 'papaparse';
 import { expect, test } from 'vitest';
@@ -37,7 +37,7 @@ const results = fc.record({
 const isFormula = (cell: string): boolean =>
   /^\s*[=+\-@]/.test(cell) && cell !== '-' && Number.isNaN(Number(cell));
 
-test('law: CSV has each cell, and none that a spreadsheet would run', () => {
+test('CSV contains every cell, and none that a spreadsheet would run as a formula', () => {
   fc.assert(
     fc.property(results, (result) => {
       const [titles, ...rows] = Papa.parse<string[]>(formatResult(result, 'csv').slice(0, -1), {
@@ -56,7 +56,7 @@ test('law: CSV has each cell, and none that a spreadsheet would run', () => {
   expect(['=1+1', ' @x', '-1-1', '-1'].map(isFormula)).toEqual([true, true, true, false]);
 });
 
-test('law: JSON has every column and text, and a table has a line for each row', () => {
+test('JSON contains every column and string, and a table has one line per row', () => {
   fc.assert(
     fc.property(results, (result) => {
       const objects: object[] = JSON.parse(formatResult(result, 'json'));
@@ -72,7 +72,7 @@ test('law: JSON has every column and text, and a table has a line for each row',
   );
 });
 
-test('a table aligns wide letters and numbers', () => {
+test('a table aligns wide characters and numbers', () => {
   const rows = [
     ['東京', 2],
     ['Ulm', 9007199254740993n],

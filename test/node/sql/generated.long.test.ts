@@ -1,5 +1,7 @@
-// Goal: 10,000 generated queries equal SQLite on the whole input, and the built module is that of its sources.
-// Method: as in generated.test.ts, with other linked tables for each thousand; a build here.
+// Goal: 10,000 generated queries match SQLite on the whole input, and the built module matches its
+// sources.
+// Method: as in generated.test.ts, with different linked tables for each thousand queries; a local
+// rebuild.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { hasClang } from '../../../programs/build.ts';
@@ -7,7 +9,7 @@ import { buildSqlSide, sqlSidePath } from '../../../programs/sql/build.ts';
 import { drawing, linkedTables, tryQuery } from './generated.ts';
 import { openEngine } from './run-query.ts';
 
-test.for([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])('thousand %i', async (round) => {
+test.for([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])('batch %i of 1,000 generated queries matches SQLite', async (round) => {
   const linked = linkedTables(drawing(round));
   const program = await openEngine(linked);
   const seeds = Array.from({ length: 1_000 }, (_, at) => 1_000 * round + at);

@@ -1,5 +1,6 @@
-// Goal: generated queries over generated tables equal SQLite on the whole input, in any division and order.
-// Method: `node:sqlite` with exact sums is the oracle; a lost row and rounded sums must be noticed.
+// Goal: generated queries over generated tables match SQLite on the whole input, however the rows are
+// split and ordered.
+// Method: `node:sqlite` with exact sums is the oracle; a lost row and rounded sums must be detected.
 import { expect, test } from 'vitest';
 import { drawing, linkedTables, type Twin, tryQuery } from './generated.ts';
 import { openEngine } from './run-query.ts';
@@ -8,13 +9,13 @@ const linked = linkedTables(drawing(0));
 const program = await openEngine(linked);
 const seeds = Array.from({ length: 300 }, (_, seed) => seed);
 
-test('300 queries', () => {
+test('300 generated queries match SQLite', () => {
   const trials = seeds.map((seed) => tryQuery(program, linked, seed));
   expect(trials.flatMap(({ fault }) => fault ?? []).slice(0, 2)).toEqual([]);
   for (const way of ['direct', 'groups', 'rows', 'whole'])
     expect(trials.filter((one) => one.way === way && one.rowCount > 0).length).toBeGreaterThan(4);
 });
 
-test.for<Twin>([{ losesRow: true }, { hasFloatSums: true }])('the twin %j fails', (twin) => {
+test.for<Twin>([{ losesRow: true }, { hasFloatSums: true }])('the injected fault %j is detected', (twin) => {
   expect(seeds.some((seed) => tryQuery(program, linked, seed, twin).fault !== null)).toBe(true);
 });

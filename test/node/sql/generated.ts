@@ -8,7 +8,7 @@ import { sameBytes } from '../../../protocol/brand.ts';
 import { sqliteAnswer } from './oracle.ts';
 import { type Rows, rowBytes, runItems, type Table, table } from './run-query.ts';
 
-/** A whole number below the argument. */
+/** Returns a random integer from 0 up to, but not including, the argument. */
 export type Draw = (below: number) => number;
 
 export function drawing(seed: number): Draw {
@@ -74,7 +74,7 @@ export function linkedTables(draw: Draw): Table[] {
   ];
 }
 
-/** What expressions are made of. */
+/** The leaves that expressions are built from. */
 type Leaves = { readonly numbers: readonly string[]; readonly texts: readonly string[] };
 
 function numberOf(draw: Draw, leaves: Leaves, depth: number): string {
@@ -111,7 +111,7 @@ function textOf(draw: Draw, leaves: Leaves, depth: number): string {
 function conditionOf(draw: Draw, leaves: Leaves, depth: number): string {
   const isText = draw(3) === 0;
   const value = (): string => (isText ? textOf : numberOf)(draw, leaves, depth);
-  // One in six has the other type, which SQLite converts by the affinity of a column.
+  // One constant in six has the other type, which SQLite converts according to the column's affinity.
   const constant = (): string =>
     isText === draw(6) > 0
       ? `'${pick(draw, texts).replaceAll("'", "''")}'`
@@ -176,7 +176,7 @@ function aggregateOf(draw: Draw, leaves: Leaves, depth: number): { text: string;
 type Core = { columns: string[]; rest: string; sortable: readonly string[]; width: number };
 
 function groupsOf(draw: Draw, leaves: Leaves): Core {
-  // Plain columns alone take a way of their own through the engine.
+  // Queries with only plain columns take a separate code path in the engine.
   const depth = draw(2);
   const keys = some(draw(3), () => {
     const isText = draw(2) === 0;
@@ -210,7 +210,7 @@ function rowsOf(draw: Draw, leaves: Leaves, starWidth: number): Core {
   const aliases = columns.flatMap((column) => /c\d$/.exec(column) ?? []);
   let width = columns.length;
   if (starWidth > 0 && draw(5) === 0) {
-    // Versions of SQLite differ in what `t.*` has for a column of USING.
+    // SQLite versions differ in what `t.*` returns for a USING column.
     const star = starWidth === 11 ? '*' : pick(draw, ['*', 't.*']);
     columns.splice(draw(width + 1), 0, star);
     width += star === '*' ? starWidth : 9;
@@ -218,7 +218,7 @@ function rowsOf(draw: Draw, leaves: Leaves, starWidth: number): Core {
   return { columns, rest: '', sortable: [...aliases, ...some(3, value)], width };
 }
 
-/** Queries that cannot be split, around one that could. They have two columns. */
+/** A two-column query that cannot be split, usually wrapped around one that could be. */
 function wholeOf(draw: Draw, source: string, leaves: Leaves): string {
   const [number, text] = [numberOf(draw, leaves, 1), textOf(draw, leaves, 1)];
   const sum = pick(draw, ['sum', 'avg', 'total']);
@@ -235,7 +235,7 @@ function wholeOf(draw: Draw, source: string, leaves: Leaves): string {
   ]);
 }
 
-/** A query, and the same with an order that leaves SQLite no choice. */
+/** A query, and the same query with an ORDER BY that fully determines the row order. */
 function queryOf(draw: Draw): { text: string; ordered: string } {
   const { from, leaves, starWidth } = sourceOf(draw);
   const conditions = some(pick(draw, [0, 0, 0, 1, 1, 1, 2]), () =>
@@ -274,7 +274,7 @@ function queryOf(draw: Draw): { text: string; ordered: string } {
   };
 }
 
-/** The rows, shuffled and cut at random places. */
+/** The rows, shuffled and split randomly into items. */
 function divided(draw: Draw, rows: Rows): Uint8Array[] {
   const items = some(1 + draw(4), (): Rows[number][] => []);
   for (const row of rows) {
@@ -288,11 +288,11 @@ export type Trial = {
   readonly text: string;
   readonly way: string;
   readonly rowCount: number;
-  /** Null if the engine agrees with SQLite, and with itself in another division. */
+  /** Null if the engine agrees with SQLite, and with itself when the rows are split differently. */
   readonly fault: string | null;
 };
 
-/** Faults to plant, which the comparison must find. */
+/** Faults to inject, which the comparison must detect. */
 export type Twin = { readonly hasFloatSums?: boolean; readonly losesRow?: boolean };
 
 export function tryQuery(
@@ -335,7 +335,9 @@ export function tryQuery(
   };
 }
 
-/** The parameters of a generated query. plan.test.ts pins them, and so this generator too. */
+/**
+ * The parameters of a generated query. plan.test.ts pins them, and therefore also pins this generator.
+ */
 export function generatedPlan(linked: readonly Table[], seed: number): Uint8Array {
   const draw = drawing(seed);
   const input = inputTable(draw);

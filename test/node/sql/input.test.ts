@@ -1,6 +1,7 @@
-// Goal: a table gives the same rows and types in every form that people save, or a message that
-// names the cell that does not fit.
-// Method: seeded tables are written in each format and read in pieces of any size; then single files.
+// Goal: a table yields the same rows and types in every common file format, or an error that names the
+// invalid cell.
+// Method: seeded tables are written in each format and read in chunks of various sizes; then individual
+// files.
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import fc from 'fast-check';
 import { parquetWriteBuffer } from 'hyparquet-writer';
@@ -101,7 +102,7 @@ const forms: Readonly<Record<string, (rows: Rows) => Content>> = {
 };
 
 test.each(Object.entries(forms))(
-  'law: %s gives the rows that were written, in pieces of any size',
+  '%s yields the rows that were written, for any chunk size',
   async (_, write) => {
     const law = fc.asyncProperty(anyRows, fc.constantFrom(0, 1, 7, 64), async (rows, size) => {
       const table = await read(write(rows), {}, size);
@@ -113,10 +114,10 @@ test.each(Object.entries(forms))(
   },
 );
 
-/** More rows than the head of a file has. */
+/** Repeats a row often enough to reach past the head of a file. */
 const many = (row: string): string => `${row}\n`.repeat(20_000);
 
-describe('types come from the whole input', () => {
+describe('types are inferred from the whole input', () => {
   test.each([
     ['2.5', 'real', 2.5],
     ['1e3', 'real', 1_000],
@@ -132,7 +133,7 @@ describe('types come from the whole input', () => {
     expect([types[1], rows.at(-1)![1]]).toEqual([`x ${type}`, value]);
   });
 
-  test('NA is a text among texts, and a type that is given holds', async () => {
+  test('NA is a string in a text column, and explicit types override inference', async () => {
     expect((await read('country,n\nDE,1\nNA,2\n')).rows[1]).toEqual(['NA', 2n]);
     const { rows } = await read('zip,n\n007,1\n010,2.50\n', {
       types: { ZIP: 'integer', n: 'text' },
@@ -141,18 +142,18 @@ describe('types come from the whole input', () => {
   });
 });
 
-describe('a cell that does not fit is named with its file and line', () => {
+describe('an invalid cell is reported with its file and line', () => {
   const files = ['k,x\na,1\n', `k,x\n"two\nlines",2\n\n${many('b,3')}c,3..5\n`];
   const place = /^line 20005 of f2 has "3\.\.5" in the column "x"/;
 
-  test('as an error where the query takes numbers, else as a warning', async () => {
+  test('as an error if the query needs numbers, and otherwise as a warning', async () => {
     const { check } = await read(files, { types: { k: 'text' } });
     expect(() => check('arithmetic')).toThrow(place);
     expect(() => check('order')).toThrow(place);
     expect(check('plain')).toEqual([expect.stringMatching(place)]);
   });
 
-  test('against a type that is given', async () => {
+  test('if it violates an explicit type', async () => {
     const { check } = await read(files, { types: { x: 'real' } });
     expect(() => check('plain')).toThrow(place);
     expect((await read(files, { types: { k: 'text', x: 'text' } })).check('arithmetic')).toEqual(
@@ -162,7 +163,7 @@ describe('a cell that does not fit is named with its file and line', () => {
     expect(() => fraction.check('plain')).toThrow(/^line 2 of f1 has "1.5"/);
   });
 
-  test('where both decimal signs occur', async () => {
+  test('if both decimal separators occur', async () => {
     const { check } = await read(`k;x\n${many('a;1.5')}b;2,5\n`);
     expect(() => check('order')).toThrow(/^line 20002 of f1 has "2,5"/);
   });
@@ -184,14 +185,14 @@ describe('a cell that does not fit is named with its file and line', () => {
     });
   });
 
-  test('--decimal decides what the file leaves open', async () => {
+  test('unless --decimal resolves an ambiguous number', async () => {
     const cell = async (decimal: '.' | ',') =>
       (await read('k,x\na,"1,234"\n', { decimal })).rows[0]![1];
     expect([await cell('.'), await cell(',')]).toEqual([1_234n, 1.234]);
   });
 });
 
-test('columns are matched by their names over files of any format', async () => {
+test('columns are matched by name across files of any format', async () => {
   const table = await read(['a,b\n1,x\n', 'B,A,c\ny,2,z\n', '{"c":"","a":3,"d":{"e":[true]}}']);
   expect(table.rows).toEqual([
     [1n, 'x', null, null],
@@ -201,7 +202,7 @@ test('columns are matched by their names over files of any format', async () => 
   expect(table.notes[0]).toMatch(/^f2: the files before it have no column "c"/);
 });
 
-test('what is no data is left out or named', async () => {
+test('repeated headers, short rows and totals are reported, and columns get unique names', async () => {
   const table = await read('k, k, , x\na, b, c, 1\nk, k, , x\nd\n');
   expect(table.types).toEqual(['k text', 'k_2 text', 'column3 text', 'x integer']);
   expect(table.rows).toEqual([
@@ -244,7 +245,7 @@ test('no digit of a number is lost, in JSON or in Parquet', async () => {
   expect((await read(new Uint8Array(file))).rows).toEqual([[-id, 12.34, '01:02:03.5', '0xff']]);
 });
 
-test('keys that differ in letter case alone keep their columns', async () => {
+test('keys that differ only in letter case get separate columns', async () => {
   const { rows } = await read('{"t":1,"T":2}\n{"T":4,"t":3}\n{"T":6}');
   expect(rows).toEqual([
     [1n, 2n],
@@ -253,7 +254,7 @@ test('keys that differ in letter case alone keep their columns', async () => {
   ]);
 });
 
-test('what could mislead is told: codes that are ordered, and points that may part thousands', async () => {
+test('reports sorting of codes as text, and dots that may be thousands separators', async () => {
   const { check } = await read('month,k\n12,a\n05,b\n');
   expect([check('plain'), check('order')]).toEqual([
     [],
@@ -270,7 +271,7 @@ test('what could mislead is told: codes that are ordered, and points that may pa
   ]);
 });
 
-test('titles in quotes behind a byte-order mark are left out where files were joined', async () => {
+test('a quoted header row after a byte-order mark is skipped in concatenated files', async () => {
   const one = '\ufeff"name","city"\n"a","b"\n';
   expect((await read(one + one)).rows).toEqual([
     ['a', 'b'],
@@ -278,18 +279,18 @@ test('titles in quotes behind a byte-order mark are left out where files were jo
   ]);
 });
 
-test('gzip of several members in memory is refused by that name', async () => {
+test('an in-memory gzip file with several members is rejected with a clear message', async () => {
   const joined = Buffer.concat([gzipSync('a\n1\n'), gzipSync('2\n')]);
   await expect(read(joined)).rejects.toThrow('several members');
 });
 
-test('a file of Windows-1252 gives its letters', async () => {
+test('a Windows-1252 file is decoded correctly', async () => {
   const table = await read(Buffer.from('Gr\xf6\xdfe,x\n\x80 caf\xe9,1\n', 'latin1'), {}, 3);
   expect([table.types[0], table.rows[0]![0]]).toEqual(['Größe text', '€ café']);
   expect(table.notes).toEqual([expect.stringContaining('Windows-1252')]);
 });
 
-test('times of Parquet are texts that SQLite reads', async () => {
+test('Parquet timestamps become strings that SQLite can parse', async () => {
   const data = [new Date('1969-12-31T23:59:59.250Z'), new Date('2001-02-03T04:05:06Z')];
   const file = new Uint8Array(
     parquetWriteBuffer({ columnData: [{ name: 't', type: 'TIMESTAMP', data }] }),
@@ -297,7 +298,7 @@ test('times of Parquet are texts that SQLite reads', async () => {
   expect((await read(file)).rows).toEqual([['1969-12-31 23:59:59.25'], ['2001-02-03 04:05:06']]);
 });
 
-test('items are whole rows, and the same however the file arrives', async () => {
+test('items contain whole rows, and do not depend on the chunk size', async () => {
   const text = `k,x\n${Array.from({ length: 150_000 }, (_, at) => `key ${at},${at}.5\n`).join('')}`;
   const { items } = await read(text);
   expect(items.map((item) => item.at(-1))).toEqual([10, 10, 10]);

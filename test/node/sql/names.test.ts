@@ -1,5 +1,7 @@
-// Goal: names mean what they mean to SQLite, and a query whose columns forbid a split runs whole.
-// Method: fixed queries, a row an item, compared with node:sqlite; the items of jobs on made-up files.
+// Goal: names resolve as they do in SQLite, and a query whose columns prevent a split runs as a single
+// item.
+// Method: fixed queries with one row per item, compared with node:sqlite; item counts of jobs on
+// synthetic files.
 import { expect, test } from 'vitest';
 import type { InputFile } from '../../../node/program/input.ts';
 import { sqlInput } from '../../../node/sql/job.ts';
@@ -36,11 +38,11 @@ test.for([
   'select qty from o union select y from c order by y desc',
   'select qty from o union select y as z from c order by z desc',
   'select 1, 2, 3 union select c.* from c, o order by id desc, y',
-])('%s', (text) => {
+])('matches SQLite: %s', (text) => {
   expect(runQuery(program, text, o, [c])).toEqual(sqliteAnswer([o, c], text));
 });
 
-test('a sort term may name the file of a later part by its stem', async () => {
+test('a sort term may refer to the file of a later SELECT by its stem', async () => {
   const linked = [{ ...c, name: 'dir/c.csv' }];
   const text = "select qty from o union select -c.y from 'dir/c.csv' order by -c.y limit 1";
   expect(runQuery(await openEngine(linked), text, o, linked).rows).toEqual([[-7n]]);
@@ -70,7 +72,7 @@ test('the columns of all files decide whether the input is one item', async () =
   expect(await itemCount(grouped, 'a,b\n1,2\n')).toBe(1);
 });
 
-test('a large input is refused if a late column forbids the split', async () => {
+test('a large input is rejected if a column of a later file prevents the split', async () => {
   const large = `a,c\n${`1,${'x'.repeat(2 ** 15)}\n`.repeat(513)}`;
   expect(await itemCount('select b from t', large, 'a,b\n3,4\n')).toBe(18);
   await expect(itemCount(grouped, large, 'a,b\n3,4\n')).rejects.toThrow('(a is neither in GROUP');

@@ -1,9 +1,9 @@
-/** Answers queries with `node:sqlite` on whole tables, with sums by exact arithmetic. */
+/** Answers queries with `node:sqlite` on whole tables, computing sums with exact arithmetic. */
 import { DatabaseSync, type SQLOutputValue } from 'node:sqlite';
 import type { SqlResult, SqlValue } from '../../../node/sql/result.ts';
 import type { Table } from './run-query.ts';
 
-/** Every double is a whole multiple of 2^-1074. */
+/** Every double is an integer multiple of 2^-1074. */
 const scale = 1074n;
 
 function scaled(value: number | bigint): bigint {
@@ -42,7 +42,7 @@ const sumsBy = (total: Total): Readonly<Record<string, (numbers: Numbers) => Sql
 
 const plain = new DatabaseSync(':memory:').prepare('select sum(?) as number');
 plain.setReadBigInts(true);
-/** SQLite itself says which number it takes a text for. */
+/** Lets SQLite itself convert a string to a number. */
 const numberOf = (value: SQLOutputValue): unknown =>
   typeof value === 'string' ? plain.get(value)!.number : value;
 
@@ -57,7 +57,7 @@ function replaceSums(db: DatabaseSync, total: Total): void {
     });
 }
 
-/** @param areSumsExact - False for the twin that must fail. */
+/** @param areSumsExact - False for the control case, which must fail. */
 export function sqliteAnswer(
   tables: readonly Table[],
   text: string,

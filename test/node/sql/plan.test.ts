@@ -1,5 +1,6 @@
-// Goal: the planner refuses with reasons, splits only what it may, and never changes its output.
-// Method: lists of queries with what must be said of each; a pinned hash of the plans of many queries.
+// Goal: the planner gives a reason for each rejection, splits only queries that can be split, and never
+// changes its output.
+// Method: lists of queries with their expected outcomes; a pinned hash of the plans of many queries.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { SqlError } from '../../../node/sql/error.ts';
@@ -16,7 +17,7 @@ const linked = [table('u', 'g text, w real', [])];
 const plan = (text: string): SqlPlan =>
   planQuery(parseQuery(text), { input, linked, options: null });
 
-test('the tables of a query are its files, at any depth', () => {
+test('the files of a query are found as its tables, at any depth', () => {
   const text = `with w as (select * from 'a/b.csv') select (select 1 from flights.csv)
     from w join "x.csv" t, json_each(t.j) where 1 in (select 1 from flights, 'a/b.csv')`;
   expect(parseQuery(text).tables.toSorted()).toEqual([
@@ -65,7 +66,7 @@ test.for([
     'SQL_TOO_LARGE',
     'aliases',
   ],
-] as const)('refusal %#', ([text, code, words]) => {
+] as const)('invalid query %# is rejected with its code and reason', ([text, code, words]) => {
   expect(() => plan(text)).toThrow(SqlError);
   expect(() => plan(text)).toThrow(words);
   expect(() => plan(text)).toThrow(
@@ -95,7 +96,7 @@ test.for([
   ['select g from t order by g collate nocase', 'COLLATE'],
   ['select n from t limit 1 + 1', 'LIMIT'],
   ['select n from t union select 1', 'UNION'],
-] as const)('%s: %s', ([text, words]) => {
+] as const)('%s: reason for not splitting is %s', ([text, words]) => {
   expect(plan(text).whyWhole).toEqual(words && expect.stringContaining(words));
   expect(plan(text).explanation[0]!.includes('runs whole')).toBe(words !== null);
 });
@@ -105,7 +106,7 @@ test.for([
   ['select avg(coalesce(n, 0)), max(s), count(g) from t', 'g plain, n arithmetic, s order'],
   ['with w(a) as (select delay from t) select a * 2 from w', 'delay arithmetic'],
   ['select sum(cast(s as real)) from t natural join u', 'g plain, s plain, g plain'],
-] as const)('the uses of %s', ([text, uses]) => {
+] as const)('finds how columns are used in %s', ([text, uses]) => {
   expect(
     plan(text)
       .uses.map(({ column, use }) => `${column} ${use}`)

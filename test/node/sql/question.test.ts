@@ -1,5 +1,7 @@
-// Goal: a verifier shows a query only for a known engine and parameters that are exactly its plan.
-// Method: honest jobs, then each of their parts changed; programs and parameters with damaged bytes.
+// Goal: a verifier shows a query only if the engine is known and the parameters are exactly that query's
+// plan.
+// Method: honest jobs, then the same jobs with each part changed; programs and parameters with damaged
+// bytes.
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { sqlEngine } from '../../../node/sql/engine.ts';
@@ -51,7 +53,7 @@ test.for([
   });
 });
 
-test('no query is shown with other linked tables than it reads, or with no plan', () => {
+test('no query is shown if the linked tables do not match, or the plan is invalid', () => {
   for (const tables of [
     [],
     [u],
@@ -71,7 +73,7 @@ test('a program that differs outside of its tables is not the engine', () => {
     expect(sqlQuestionOf(program.slice(0, length), parameters)).toBeNull();
 });
 
-test('a short query that refers to very many columns is refused, not worked through', () => {
+test('a short query that expands to very many column references is rejected', () => {
   const names = Array.from({ length: 1_000 }, (_, at) => `c${at}`);
   const wide = table('t', names.map((name) => `${name} text`).join(', '), []);
   const many = `with w as (select coalesce(${names}) a from t) select ${Array(2_000).fill('a+a')} from w`;
@@ -90,7 +92,7 @@ test('linked tables may fill the program, and are searched by an index', async (
   );
   expect(linkedTable(large).rows.length).toBeGreaterThan(3 * 2 ** 20);
   const self = 'select count(*), max(trim(b.name)) from t, u a join u b on b.k = a.k + t.k';
-  // All pairs of rows would take more than the fuel of a call.
+  // Comparing all pairs of rows would need more fuel than one call has.
   const { rows: found } = runQuery(
     await openEngine([large]),
     self,

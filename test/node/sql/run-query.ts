@@ -1,4 +1,4 @@
-/** Runs queries on the engine in this process, and on `node:sqlite` for comparison. */
+/** Helpers that build tables and run queries on the engine in this process. */
 
 import type { CallResult } from '../../../node/executor/instance.ts';
 import {
@@ -58,7 +58,7 @@ export type Run = {
   readonly result: SqlResult;
 };
 
-/** @param pick - Chooses which of so many values is combined next. */
+/** @param pick - Given the number of remaining values, returns the index of the one to combine next. */
 export function runItems(
   program: OpenedProgram,
   parameters: Uint8Array,
