@@ -1,6 +1,6 @@
-// Goal: however many ask for a blob at once, its file is read and hashed once; a file that changed
-// is read again, and believed only if it is what its name says.
-// Method: real files; the hash function counts.
+// Goal: a blob's file is read and hashed once, however many callers request it concurrently. A changed
+// file is read again, and trusted only if it matches its content id.
+// Method: real files, and a hash function that counts its calls.
 import { mkdtempSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ installSha256(nativeSha256);
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-checks-'));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-test('a blob that many ask for is read once for all of them', async () => {
+test('concurrent requests for a blob read its file only once', async () => {
   const blocks = 8;
   const bytes = new Uint8Array(blocks * blobBlockBytes).fill(3);
   const cid = parseCid(formatCid(blobCid(bytes)))!;
@@ -64,7 +64,7 @@ test('a blob that many ask for is read once for all of them', async () => {
 
 const item = new Uint8Array(4 * blobBlockBytes).fill(5);
 
-/** How often `work` hashes as many bytes as the item has. */
+/** The number of bytes that `work` hashes, as a multiple of the item's size. */
 async function passes(work: () => Promise<unknown>): Promise<number> {
   counted.bytes = 0;
   await work();
@@ -89,7 +89,7 @@ test('an item is hashed once by the node that it is uploaded to, and once by one
   expect(await seat.manifest(cid)).toEqual(await origin.manifest(cid));
 });
 
-test('a file that changes right after it was written is not believed', async () => {
+test('a file that changes right after it was written is detected as corrupt', async () => {
   const store = await storeOf();
   const cid = await store.put(item);
   const path = (await store.path(cid))!;
@@ -98,7 +98,7 @@ test('a file that changes right after it was written is not believed', async () 
   await expect(store.path(cid)).rejects.toMatchObject({ code: 'BLOB_CORRUPT' });
 });
 
-test('a file that was written long ago is read before its first use', async () => {
+test('a file that was written long ago is verified before its first use', async () => {
   let ms = 0;
   const store = await storeOf(() => ms);
   const cid = await store.put(item);

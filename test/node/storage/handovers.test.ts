@@ -1,6 +1,6 @@
-// Goal: a node keeps what proves the seats of later epochs, also where an epoch ended without votes of
-// its own, and whether it was there or has caught up.
-// Method: a bare ledger whose closing blocks become final by blocks above them or by themselves. Nodes
+// Goal: a node keeps the proofs of the seats of later epochs, even if an epoch's last block had no votes
+// of its own, and whether the node was online or caught up later.
+// Method: a bare ledger whose closing blocks become final either through later blocks or directly. Nodes
 // with real disks do the same in test/integration/epochs.whole.test.ts.
 import { expect, test } from 'vitest';
 import { handoverChanges, readHandovers } from '../../../node/storage/handovers.ts';
@@ -25,7 +25,7 @@ import type { LedgerWorld } from '../../support/ledger-world.ts';
 import { openMemoryStore } from '../../support/memory-store.ts';
 import { auditOf, piecesOf } from '../../support/state-proof-scene.ts';
 
-/** A block above the end of an epoch, and the votes that make both final. */
+/** A block after the end of an epoch, and the votes that make both blocks final. */
 function overrunOf(world: LedgerWorld, height: number) {
   const chain = world.chains[height]!;
   const rules = rulesOnParent(chain, chain.header.epoch, world.rules)!;
@@ -42,7 +42,7 @@ function overrunOf(world: LedgerWorld, height: number) {
   return { certificate, overrun: [block] };
 }
 
-test('each change of the seats is kept, whatever made the end of the epoch final', async () => {
+test('every change of seats is stored, however the end of the epoch became final', async () => {
   const world = changing(5);
   const reached = new Set<string>();
   observeMarks((line) => reached.add(line));
@@ -71,7 +71,7 @@ test('each change of the seats is kept, whatever made the end of the epoch final
   observeMarks(null);
   expect(reached).toContain('B19');
   expect((await readHandovers(store, epochOf(world))).length).toBeGreaterThan(4);
-  // Without one of them nobody can follow.
+  // If one handover is missing, the proof cannot be verified.
   const [, ...rest] = await readHandovers(store, epochOf(world));
   const cut = issueStateProof({ ...piecesOf(world, stateKeys.epoch()), handovers: rest });
   expect(auditOf(world, cut).code).toBe('AUDIT_HANDOVER');

@@ -1,5 +1,6 @@
-// Goal: proofs from what the store keeps are those of the whole list, and so is its frontier.
-// Method: append in runs of any length, compare with the list itself; take pieces away.
+// Goal: the proofs and the frontier that are read from the store equal those of the whole list.
+// Method: append in batches of any length and compare with the list itself; then read with pieces
+// missing.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { appendHashes, readFrontier, readHistory } from '../../../node/storage/history.ts';
@@ -23,7 +24,7 @@ async function written(runs: readonly number[]) {
   return { store, frontier, size };
 }
 
-test('however it grew, frontier and proofs are those of the list, at every size', async () => {
+test('frontier and proofs match the list at every size, however it was appended', async () => {
   const runs = fc.array(fc.integer({ min: 0, max: 9 }), { maxLength: 8 });
   const law = fc.asyncProperty(runs, async (grown) => {
     const { store, frontier, size: all } = await written(grown);
@@ -40,13 +41,13 @@ test('however it grew, frontier and proofs are those of the list, at every size'
   await fc.assert(law, { numRuns: 60 });
 });
 
-test('what the store lacks is said, not made up', async () => {
+test('returns null if the store lacks a piece', async () => {
   const { store } = await written([20]);
   expect(await readFrontier(store, 21)).toBeNull();
   expect(historyProofs(await readHistory(store, 21, [3]), 21, [3])).toBeNull();
 });
 
-test('a proof reads pieces in proportion to the logarithm of the history', async () => {
+test("a proof reads a number of pieces that is logarithmic in the history's length", async () => {
   const { store } = await written([80]);
   let reads = 0;
   const counted = {

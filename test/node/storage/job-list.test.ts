@@ -1,5 +1,5 @@
-// Goal: a job that was submitted is listed once, whenever it is ordered, also in that millisecond.
-// Method: the rows of a submission and of a block with the same job, at all distances in time.
+// Goal: a submitted job is listed once, whenever it is ordered, even in the same millisecond.
+// Method: the rows of a submission and of a block with the same job, at different time offsets.
 import { expect, test } from 'vitest';
 import { orderedChanges, readJobs, submissionChanges } from '../../../node/storage/jobs.ts';
 import { hex } from '../../../protocol/brand.ts';
@@ -8,7 +8,7 @@ import { type BlockItem, blockItemCodec } from '../../../protocol/ledger/block.t
 import { fakeWorld, smallProgram } from '../../support/ledger-world.ts';
 import { openMemoryStore } from '../../support/memory-store.ts';
 
-test.each([-1, 0, 1])('ordered %i ms after it was submitted', async (after) => {
+test.each([-1, 0, 1])('a job ordered %i ms after its submission is listed once', async (after) => {
   const world = fakeWorld(4, 3);
   const signed = world.job(smallProgram);
   const item: BlockItem = { kind: 'job', signed };
@@ -21,7 +21,7 @@ test.each([-1, 0, 1])('ordered %i ms after it was submitted', async (after) => {
   await store.batch([...rows, ...ordered], { durable: false });
   const page = await readJobs(store, null, 10);
   expect(page).toEqual({ ids: [jobId(signed.job)], next: null });
-  // The pages of one row each come to the same.
+  // Pages of one row each give the same result.
   const seen: string[] = [];
   for (let cursor: string | null = null; ; ) {
     const { ids, next } = await readJobs(store, cursor, 1);

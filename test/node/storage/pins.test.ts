@@ -1,7 +1,8 @@
-// Goal: what a job that was acknowledged works on stays until the job has ended, whatever is
-// uploaded or fetched meanwhile, also over a restart; and not a moment longer.
-// Method: pins alone over random jobs and times, against the names in the jobs; a job that ends on
-// a ledger; and one real node that hears nobody, with a small quota, started twice.
+// Goal: the blobs of an acknowledged job are kept until the job ends and no longer, whatever is uploaded
+// or fetched meanwhile, and even across a restart.
+// Method: the pins alone, with random jobs and times, compared with the ids that the jobs refer to; a
+// job that ends on a ledger; and one real node without peers, with a small quota, which is started
+// twice.
 import fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
 import { nativeKeys } from '../../../node/crypto.ts';
@@ -25,7 +26,7 @@ import { openMemoryBlobs } from '../../support/memory-blobs.ts';
 import { createMachines, primesJob } from '../../support/nodes.ts';
 
 const itemBytes = 1_000;
-/** Sends away everything that may be sent away. */
+/** Evicts every blob that can be evicted. */
 async function flush(blobs: Blobs, quotaBytes: number): Promise<void> {
   const refused = await blobs.put(new Uint8Array(quotaBytes)).catch((error: unknown) => error);
   if (!(refused instanceof StorageError) || refused.detail.code !== 'BLOB_QUOTA') return;
@@ -42,7 +43,7 @@ describe('pins of jobs', () => {
   });
   const items = Array.from({ length: 6 }, (_, seed) => pattern(itemBytes, seed));
 
-  /** Whether, after each step, what is named by a job that is held is what is still here. */
+  /** Checks after each step that exactly the blobs that held jobs refer to are still stored. */
   const check = async (pinsOf: typeof jobPins): Promise<void> => {
     const wish = fc.record({
       program: fc.nat(5),
@@ -86,11 +87,11 @@ describe('pins of jobs', () => {
     );
   };
 
-  test('hold what is here of what a job names, until no job names it any more', async () => {
+  test("keep a job's local blobs until no job refers to them", async () => {
     await check(jobPins);
   });
 
-  test('that were never given back, or given back too early, are told', async () => {
+  test('are caught by the check if they are never released, or released too early', async () => {
     await expect(
       check((blobs) => ({ ...jobPins(blobs), follow: () => undefined })),
     ).rejects.toThrow();
@@ -102,7 +103,7 @@ describe('pins of jobs', () => {
     ).rejects.toThrow();
   });
 
-  test('of a job that is open stay beyond its time to be ordered, and go when it has ended', async () => {
+  test('outlast the inclusion deadline of an open job, and are released when it ends', async () => {
     const blobs = openMemoryBlobs({ quotaBytes });
     const pins = jobPins(blobs);
     const program = await blobs.put(items[0]!);
@@ -119,7 +120,7 @@ describe('pins of jobs', () => {
     const later = jobPins(blobs);
     await later.hold(ended.job);
     finished(other, [ended]);
-    // Its time to be ordered is not over: it is the end of the job that gives back.
+    // Its inclusion deadline has not passed, so it is the end of the job that releases the pins.
     expect(other.tip.header.timeMs).toBeLessThan(ended.job.includeByMs + 60_000);
     later.follow({ ...other.tip, header: { ...other.tip.header, timeMs: 0 } });
     await later.settled();
@@ -127,7 +128,7 @@ describe('pins of jobs', () => {
     expect(await blobs.has(program), 'the first still holds it').toBe(true);
   });
 
-  test('a list that is damaged or not here holds no items, and stops nobody', async () => {
+  test('tolerate an item list that is damaged or missing', async () => {
     const blobs = openMemoryBlobs({ quotaBytes });
     const pins = jobPins(blobs);
     const { cid } = listBlob([await blobs.put(items[0]!)]);
@@ -151,7 +152,7 @@ describe('a node', async () => {
         yield pattern(bytes, seed);
       })(),
     );
-  /** Uploads until one is refused; gives how many were taken. */
+  /** Uploads blobs until one is refused. Returns how many were accepted. */
   const uploadAll = async (node: AnwansiNode): Promise<number> => {
     for (let seed = 100; seed < 200; seed++)
       try {
@@ -162,7 +163,7 @@ describe('a node', async () => {
       }
     throw new Error('uploads have no end');
   };
-  /** A job over items that were uploaded, signed well. */
+  /** A correctly signed job over uploaded items. */
   const listJob = async (node: AnwansiNode): Promise<[SignedJob, readonly Uint8Array[]]> => {
     const { job: like } = await primesJob(machines, node);
     node.blobs.release(like.program);
@@ -184,7 +185,7 @@ describe('a node', async () => {
     return [{ job, signature: keys.sign(message) }, [job.program, list, ...cids]];
   };
 
-  test('keeps a job whole from its acknowledgement on, over restarts and against uploads', async () => {
+  test('keeps all blobs of an acknowledged job despite restarts and uploads', async () => {
     const [node] = (await machines.start([0])) as [AnwansiNode];
     const [signed, named] = await listJob(node);
     expect(await node.submit(signed)).toEqual({ verdict: 'accept' });
@@ -203,7 +204,7 @@ describe('a node', async () => {
     await flush(again.blobs, quotaBytes);
     expect(await here(again)).toEqual(named.map(() => true));
     expect(again.blobs.bytes()).toBeLessThanOrEqual(quotaBytes);
-    // The twin: with a hand on the pins, the same pressure sends everything away.
+    // Control: once the pins are released by hand, the same pressure evicts everything.
     for (const cid of named) again.blobs.release(cid);
     await flush(again.blobs, quotaBytes);
     expect(await here(again)).toEqual(named.map(() => false));

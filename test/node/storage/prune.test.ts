@@ -1,5 +1,5 @@
-// Goal: what is forgotten is what no start needs; the rest stays.
-// Method: a store in memory with votes, blocks and statements on both sides of each line.
+// Goal: pruning deletes only records that no restart needs.
+// Method: an in-memory store with votes, blocks and statements on both sides of each threshold.
 import { expect, test, vi } from 'vitest';
 import { jobNameChange, submissionChanges } from '../../../node/storage/jobs.ts';
 import { prune } from '../../../node/storage/retention.ts';
@@ -10,7 +10,7 @@ import { busy, finished } from '../../support/ledger-steps.ts';
 import { fakeWorld, smallProgram } from '../../support/ledger-world.ts';
 import { openMemoryStore } from '../../support/memory-store.ts';
 
-test('votes and blocks far below the final view go, and nothing near or above it', async () => {
+test('deletes votes and blocks far below the final view, and none near or above it', async () => {
   const { parent } = busy();
   const store = openMemoryStore();
   const final = { ...parent, header: { ...parent.header, view: 10_000 } };
@@ -33,7 +33,7 @@ test('votes and blocks far below the final view go, and nothing near or above it
   expect(await prune(store, final)).toBe(0);
 });
 
-test('statements go when their job has ended, and stay while it is open or unknown', async () => {
+test('deletes statements of ended jobs, and keeps those of open or unknown jobs', async () => {
   const world = fakeWorld(7, 31, { version: 1 });
   const first = world.job(smallProgram);
   const [ended] = finished(world, [first]);
@@ -51,7 +51,7 @@ test('statements go when their job has ended, and stay while it is open or unkno
   expect(await store.range('statement', {})).toHaveLength(2);
 });
 
-test('a job that nobody ordered goes a week later, with its name', async () => {
+test('deletes a job that was never ordered after a week, along with its name', async () => {
   const world = fakeWorld(7, 32);
   const ordered = world.job(smallProgram);
   world.block([{ kind: 'job', signed: ordered }]);
@@ -70,7 +70,7 @@ test('a job that nobody ordered goes a week later, with its name', async () => {
     expect(await store.range(bucket, {})).toHaveLength(1);
 });
 
-test('a pruning reads no submission that is younger than a week, and an older one once', async () => {
+test('reads no submission that is less than a week old, and an older one only once', async () => {
   const world = fakeWorld(4, 33);
   const ordered = world.job(smallProgram);
   world.block([{ kind: 'job', signed: ordered }]);
