@@ -1,4 +1,5 @@
-// Goal: the client lists, reads and writes the objects of a real S3 server, and names what fails.
+// Goal: the client lists, reads and writes the objects of a real S3 server, and reports failures
+// clearly.
 // Method: rclone serves a folder; what the client returns is compared with the files.
 import { randomBytes } from 'node:crypto';
 import { readFileSync, rmSync } from 'node:fs';
@@ -10,7 +11,7 @@ import { lacksS3, type S3Server, startS3 } from '../../support/s3.ts';
 
 const signal = new AbortController().signal;
 
-// needs rclone
+// Requires rclone.
 describe.skipIf(lacksS3).each([true, false])('a server whose hasEtags is %s', (hasEtags) => {
   let s3: S3Server;
   let store: ObjectStore;
@@ -20,7 +21,7 @@ describe.skipIf(lacksS3).each([true, false])('a server whose hasEtags is %s', (h
   });
   afterAll(() => s3.stop());
 
-  test('lists more than 1,000 keys in order, and none of a folder that begins alike', async () => {
+  test('lists more than 1,000 keys in order, and none from a folder with a similar name', async () => {
     const urls = Array.from({ length: 2_100 }, (_, at) => s3.write(`lake/many/${at}.txt`, `${at}`));
     s3.write('lake/many-more/other.txt', 'x');
     const listed = await store.list('s3://lake/many', signal);
@@ -28,7 +29,7 @@ describe.skipIf(lacksS3).each([true, false])('a server whose hasEtags is %s', (h
     expect(listed.filter(({ etag, bytes }) => etag === '' || bytes === 0)).toEqual([]);
   });
 
-  test('writes, lists and reads keys as people name them', async () => {
+  test('writes, lists and reads keys with special characters', async () => {
     const keys = [
       '007',
       'a b+c.txt',
@@ -56,7 +57,7 @@ describe.skipIf(lacksS3).each([true, false])('a server whose hasEtags is %s', (h
     expect(await buffer(store.read(empty!, signal))).toHaveLength(0);
   });
 
-  test('tells of an object that has changed or is gone', async () => {
+  test('reports an object that has changed or is gone', async () => {
     const [object] = await store.list(s3.write('lake/one', 'first'), signal);
     for (const text of ['longer text', 'one', ...(hasEtags ? ['other'] : [])]) {
       s3.write('lake/one', text);
@@ -68,7 +69,7 @@ describe.skipIf(lacksS3).each([true, false])('a server whose hasEtags is %s', (h
       await expect(store.list(url, signal)).rejects.toMatchObject({ code: 'OBJECT_MISSING' });
   });
 
-  test('tells of wrong keys, and of none', async () => {
+  test('reports wrong or missing credentials', async () => {
     const url = s3.write('lake/private', 'x');
     const wrong = { ...s3.environment, AWS_SECRET_ACCESS_KEY: 'another' };
     const cases = [

@@ -1,5 +1,5 @@
-// Goal: no name leaves the prefix of a store, nothing but the signed item reaches a program, and
-// whatever a store does is ridden out or named.
+// Goal: no object name escapes a store's prefix, only the signed item reaches a program, and any
+// misbehavior of a store is tolerated or reported.
 // Method: names and settings as data; subtasks with stored items against a mock on loopback.
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -51,7 +51,10 @@ function stored(item: string, place: Partial<StoredPlace>): StoredSource {
 }
 const second = stored('second\n', { start: 6 });
 
-/** Its value is what it finds in the files of its items; it runs one subtask of a group. */
+/**
+ * An executor that returns the contents of its item files. It runs only one subtask of a group at a
+ * time.
+ */
 const reader = {
   runSubtask: async ({ items }: SubtaskRun) => {
     const parts = items.map((item) => {
@@ -63,7 +66,7 @@ const reader = {
   },
 } as unknown as Executor;
 
-/** The items that a program would see, or why there are none. */
+/** Returns the items that a program would see, or the reason why they are unavailable. */
 async function seen(items: StoredSource[], allowed = stores, signal = never): Promise<string> {
   const run = { items } as unknown as SubtaskRun;
   const outcome = await withStores(reader, { stores: allowed, scratch }).runSubtask(run, signal);
@@ -72,7 +75,7 @@ async function seen(items: StoredSource[], allowed = stores, signal = never): Pr
     : `${outcome.class}: ${outcome.reason}`;
 }
 
-describe('a name', () => {
+describe('an object name', () => {
   test.each([
     ...['../private/a', './a', 'a//b', 'a/', '', '%2e%2e/a', '..;/a', '..\\a', '.. /a', 'a\nb'].map(
       (rest) => `s3://lake/logs/${rest}`,
@@ -83,7 +86,7 @@ describe('a name', () => {
     expect(mock.requests).toEqual([]);
   });
 
-  test('of the web is not dialled, unless it is below an allowed prefix', async () => {
+  test('with a web URL is requested only if it is under an allowed prefix', async () => {
     const item = (rest: string) => [stored('first\n', { url: `${mock.endpoint}/lake/${rest}` })];
     expect(await seen(item('logs/a.txt'))).toMatch(/OBJECT_NOT_ALLOWED/);
     const web = await allowedStores([{ prefix: `${mock.endpoint}/lake/logs` }], '.');
@@ -93,7 +96,7 @@ describe('a name', () => {
     expect(await seen(item('logs/%61.txt'), web)).toBe('first\n');
   });
 
-  test('that is accepted has an address below the prefix, however often it is decoded', () => {
+  test('that is accepted stays under the prefix, however often it is URL-decoded', () => {
     const pieces = ['a', 'ü', '.', '..', '/', '%', '2e', '2f', '\\', ';', '?', '#', '@', ' ', '\t'];
     const keys = fc.array(fc.constantFrom(...pieces), { maxLength: 6 }).map((all) => all.join(''));
     let accepted = 0;
@@ -111,7 +114,7 @@ describe('a name', () => {
     expect(accepted).toBeGreaterThan(100);
   });
 
-  test('selects the longest prefix, whose submitters alone count', async () => {
+  test("selects the longest matching prefix, and only that prefix's submitters are allowed", async () => {
     const all = [...stores, ...(await mock.allow({ prefix: 's3://lake/logs/hr', submitters: [] }))];
     expect(selectStore(all, 's3://lake/logs/hr/a', 'ab')).toBeInstanceOf(StoreError);
     expect(selectStore(all, 's3://lake/logs/a', 'ab')).not.toBeInstanceOf(StoreError);
@@ -119,7 +122,7 @@ describe('a name', () => {
 });
 
 describe('stored items', () => {
-  test('that follow each other come in one request, with their heads and unpacked', async () => {
+  test('are fetched in one request if adjacent, with their heads added and decompressed', async () => {
     const frame = zstdCompressSync('packed\n');
     mock.objects.set('lake/logs/b.zst', frame);
     const items = [
@@ -132,14 +135,14 @@ describe('stored items', () => {
     expect(mock.requests).toHaveLength(2);
   });
 
-  test('of a group are fetched once, also if the sandbox takes one subtask at a time', async () => {
+  test('of a group are fetched once, even if the sandbox runs one subtask at a time', async () => {
     const runs = [stored('first\n', {}), second].map((item) => ({ items: [item] }));
     const { runSubtasks } = withStores(reader, { stores, scratch });
     expect(await runSubtasks!(runs as unknown as SubtaskRun[], never)).toHaveLength(2);
     expect(mock.requests).toHaveLength(1);
   });
 
-  test('are never unpacked beyond their size, nor larger than an item', async () => {
+  test('are never decompressed beyond their declared size or the maximum item size', async () => {
     const bomb = zstdCompressSync(Buffer.alloc(32 * 1024 * 1024));
     mock.objects.set('lake/logs/a.txt', bomb);
     const item = (plainBytes: number) => [stored('\0\0\0', { bytes: bomb.length, plainBytes })];
@@ -148,13 +151,13 @@ describe('stored items', () => {
     expect(mock.requests).toHaveLength(1);
   });
 
-  test('are given up when their subtask is cancelled', async () => {
+  test('are abandoned when their subtask is canceled', async () => {
     const stop = new AbortController();
     mock.misbehave = () => stop.abort();
     expect(await seen([second], stores, stop.signal)).toMatch(/^killed/);
   });
 
-  test('are unavailable where the scratch folder is gone', async () => {
+  test('are unavailable if the scratch folder is gone', async () => {
     const executor = withStores(reader, { stores, scratch: join(scratch, 'gone') });
     const outcome = await executor.runSubtask({ items: [second] } as unknown as SubtaskRun, never);
     expect(outcome).toMatchObject({
@@ -182,7 +185,7 @@ describe('a store', () => {
     ['sends the whole object', whole],
     ['sends the whole object, and never ends', endless],
     ['sends the range as if it were all', (_, response) => response.end('second\n')],
-  ])('that %s is ridden out', async (_, misbehave) => {
+  ])('that %s is tolerated', async (_, misbehave) => {
     mock.misbehave = misbehave;
     expect(await seen([second])).toBe('second\n');
   });
@@ -199,7 +202,7 @@ describe('a store', () => {
       /eu-west-1/,
     ],
     ['sends another range', refuses(206, 'X', { 'content-range': 'bytes 7-9/19' }), /send ranges/],
-  ])('that %s is named with the object', async (_, misbehave, cause) => {
+  ])('that %s causes an error that names the object', async (_, misbehave, cause) => {
     mock.misbehave = misbehave;
     const said = await seen([second]);
     expect(said).toMatch(cause);
@@ -212,7 +215,7 @@ describe('a store', () => {
     expect(mock.requests).toHaveLength(1);
   });
 
-  test('that sends whole objects is not read far for a range', async () => {
+  test('that ignores ranges is not read up to a distant offset', async () => {
     mock.misbehave = endless;
     expect(await seen([stored('x', { start: 2 ** 30 })])).toMatch(/does not send ranges/);
   });
@@ -220,13 +223,13 @@ describe('a store', () => {
   test.each<[string, Misbehaviour]>([
     ['before its answer', () => undefined],
     ['amid its answer', (_, response) => response.writeHead(200).flushHeaders()],
-  ])('that is silent %s is given up', async (_, misbehave) => {
+  ])('that is silent %s times out', async (_, misbehave) => {
     mock.misbehave = misbehave;
     const hasty = [{ ...stores[0]!, patience: { ...littlePatience, idleMs: 30 } }];
     expect(await seen([second], hasty)).toMatch(/UNREACHABLE .*has sent nothing/);
   });
 
-  test('that is silent is given up also if each subtask is cancelled before a timeout', async () => {
+  test('that is silent times out even if each subtask is canceled before the timeout', async () => {
     mock.misbehave = () => undefined;
     const hasty = [{ ...stores[0]!, patience: { ...littlePatience, idleMs: 200 } }];
     const said: string[] = [];
@@ -235,7 +238,7 @@ describe('a store', () => {
     expect(said.at(-1)).toMatch(/has sent nothing/);
   });
 
-  test('gets signed requests with the region and the token, and may find them expired', async () => {
+  test('gets requests signed with the region and token, and an expired token is reported', async () => {
     const file = join(scratch, 'lake.key');
     writeFileSync(file, 'aws_access_key_id=ID\naws_secret_access_key=SECRET\naws_session_token=T');
     mock.misbehave = refuses(400, 'ExpiredToken');
@@ -260,7 +263,7 @@ describe('pages of places', () => {
     { noNullPrototype: true },
   );
 
-  test('give back what was written, 1,024 places each', () => {
+  test('round-trip, with 1,024 places per page', () => {
     fc.assert(
       fc.property(fc.array(fc.option(place), { minLength: 1 }), (some) => {
         const places = Array.from({ length: 1_030 }, (_, at) => some[at % some.length]!);
@@ -271,7 +274,7 @@ describe('pages of places', () => {
     );
   });
 
-  test('are void with another count, an item that is too large, or other bytes', () => {
+  test('are rejected for a wrong count, an oversized item or malformed bytes', () => {
     const page = (changes: Partial<StoredPlace>) =>
       [...encodePlaces([{ ...second.place, ...changes }])][0]!;
     expect(decodePlaces(page({ bytes: 2 ** 24 }), 1)).toHaveLength(1);

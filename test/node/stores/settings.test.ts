@@ -1,6 +1,6 @@
-// Goal: stores and keys are read as people write them, and what is wrong is named; the client of
-// commands uses the user's settings, and notices what a store gets wrong.
-// Method: files in a temporary folder, the page for operators, and a mock on loopback.
+// Goal: store settings and credentials are read in their common formats, and mistakes are reported
+// clearly. The command-line client uses the user's settings, and detects invalid answers from a store.
+// Method: files in a temporary folder, the example in the operator's manual, and a mock on loopback.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -33,7 +33,7 @@ const profile = (name: string, id: string): string =>
   `[${name}]\naws_access_key_id = ${id}\naws_secret_access_key = a/b+c\n`;
 
 describe('[[stores]]', () => {
-  test('of the page for operators are accepted', async () => {
+  test("from the operator's manual are accepted", async () => {
     const page = readFileSync(
       new URL('../../../docs/reference/stores.md', import.meta.url),
       'utf8',
@@ -73,7 +73,7 @@ describe('[[stores]]', () => {
     await expect(settled(saved('config.toml', text))).rejects.toThrow(message);
   });
 
-  test('of a development network reach each seat, for its public accounts', async () => {
+  test('of a development network are passed to each seat, and allow its public accounts', async () => {
     const storesFile = saved('dev.toml', `${lake}credentials_file = "lake.key"`);
     const wish = { root: join(folder, 'net'), seats: 4, nonce: new Uint8Array(32), apiPort: 0 };
     const { seats, stores } = await layDevNetwork({ ...wish, storesFile });
@@ -85,7 +85,7 @@ describe('[[stores]]', () => {
   });
 });
 
-describe('a file of keys', () => {
+describe('a credentials file', () => {
   test.each([
     profile('other', 'OTHER') + profile('default', 'ID'),
     profile('only', 'ID').replaceAll('\n', '\r\n'),
@@ -93,12 +93,12 @@ describe('a file of keys', () => {
     '# renewed daily\nexport AWS_ACCESS_KEY_ID="ID"\nexport AWS_SECRET_ACCESS_KEY=\'a/b+c\'',
     '{"Credentials": {"AccessKeyId": "ID", "SecretAccessKey": "a\\/b+c"}}',
     '\ufeffAccess key ID,Secret access key\r\nID,a/b+c\r\n',
-  ])('is read in form %#', async (content) => {
+  ])('is read in format %#', async (content) => {
     const keys = await fileKeys(saved('some.key', content))();
     expect(keys).toEqual({ accessKeyId: 'ID', secretAccessKey: 'a/b+c' });
   });
 
-  test('is named if it is missing, or has no keys or half of them', async () => {
+  test('is reported if it is missing, has no keys or lacks the secret key', async () => {
     await expect(fileKeys(join(folder, 'none'))()).rejects.toThrow('none: there is no such file');
     await expect(fileKeys(saved('k', 'hello'))()).rejects.toThrow('expected aws_access_key_id');
     await expect(fileKeys(saved('k', 'aws_access_key_id=A'))()).rejects.toThrow('its secret key');
@@ -116,14 +116,14 @@ describe('the client', () => {
   const open = (url: string, environment = {}) =>
     openStore(url, { endpoint: mock.endpoint, environment, patience: littlePatience });
 
-  test('tells objects from files', () => {
+  test('distinguishes store URLs from file paths', () => {
     expect(['s3://a/b', 'https://a/b', 'http://127.0.0.1:1/b'].every(isStoreUrl)).toBe(true);
     expect(['s3/a', 'http://a.example/b', 'http://127.0.0.1.example/'].some(isStoreUrl)).toBe(
       false,
     );
   });
 
-  test('takes keys from variables, then from a profile, and gives none to a web server', async () => {
+  test('takes credentials from variables, then a profile, and sends none to a web server', async () => {
     mkdirSync(join(folder, '.aws'));
     saved('.aws/credentials', profile('default', 'USUAL') + profile('work', 'WORK'));
     saved('.aws/config', '[profile work]\nregion = eu-north-1\n');
@@ -141,7 +141,7 @@ describe('the client', () => {
     await expect(signer({ AWS_PROFILE: 'sso' })).rejects.toThrow('[sso] has no keys');
   });
 
-  test('goes on after a break, unless the object has changed meanwhile', async () => {
+  test('resumes after a broken connection, unless the object has changed', async () => {
     mock.objects.set('lake/a', utf8('abcdef'));
     const store = await open('s3://lake/');
     const read = (later: string) => {
@@ -164,7 +164,7 @@ describe('the client', () => {
       '<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>a</NextContinuationToken></ListBucketResult>',
       /cut short/,
     ],
-  ])('does not take %j for a listing', async (text, message) => {
+  ])('rejects %j as a listing', async (text, message) => {
     mock.misbehave = (_, response) => response.end(text);
     await expect((await open('s3://lake/')).list('s3://lake/', signal)).rejects.toThrow(message);
   });

@@ -1,6 +1,6 @@
-// Goal: a job whose items lie in a store settles with the right result, whoever tells the seats its
-// places; where seats cannot read the store, its submitter and their operators are told why.
-// Method: four whole nodes on a network in memory, with rclone or a mock as their store.
+// Goal: a job whose items are in a store settles with the right result, whichever peer gives the seats
+// its places. If seats cannot read the store, the submitter and the operators are told why.
+// Method: four complete nodes on an in-memory network, with rclone or a mock as their store.
 import { randomUUID } from 'node:crypto';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
@@ -33,7 +33,10 @@ const keys = nativeKeys(devAccountSeed(0));
 const url = 's3://lake/logs/words.txt';
 const seats = [0, 1, 2, 3];
 
-/** Items that no other test has, with `count` times "one" and twice as often "two". */
+/**
+ * Items that are unique to one test. Together they contain "one" `count` times, and "two" twice as
+ * often.
+ */
 function wordItems(count: number): Uint8Array[] {
   const unique = randomUUID().replace(/[^a-f]/g, '');
   const word = (at: number) => `${at}`.replace(/\d/g, (digit) => 'ghijklmnop'[Number(digit)]!);
@@ -137,7 +140,7 @@ function failuresOf(nodes: readonly AnwansiNode[]): string[][] {
   });
 }
 
-// needs rclone
+// Requires rclone.
 describe.skipIf(lacksS3)('with a real store', () => {
   let s3: S3Server;
   let stores: readonly StoreAccess[];
@@ -149,7 +152,7 @@ describe.skipIf(lacksS3)('with a real store', () => {
   });
   afterAll(() => s3.stop());
 
-  test('items of several pages, some uploaded, give the result and are not kept', async () => {
+  test('a job with several pages of stored and uploaded items settles without keeping stored ones', async () => {
     const items = wordItems(2_500);
     s3.write('lake/logs/words.txt', Buffer.concat(items));
     const nodes = await startSeats({ stores: () => stores });
@@ -170,7 +173,7 @@ describe.skipIf(lacksS3)('with a real store', () => {
       (path: string) => writeFileSync(path, 'x'.repeat(9_999)),
     ],
     ['missing', /no such object/, (path: string) => rmSync(path)],
-  ])('an object that is %s voids the job, and all are told', async (_, cause, spoil) => {
+  ])('an object that is %s voids the job, and the submitter and operator are told', async (_, cause, spoil) => {
     const items = wordItems(40);
     s3.write('lake/logs/words.txt', Buffer.concat(items));
     const nodes = await startSeats({ stores: () => stores });
@@ -184,7 +187,7 @@ describe.skipIf(lacksS3)('with a real store', () => {
     expect(findings.find(({ name }) => name === 'stores')?.cause).toContain(url);
   });
 
-  test('packed items come through a way that is busy, slow, breaks, or drops ranges', async () => {
+  test('compressed items arrive through a proxy that is busy, slow, broken or ignores ranges', async () => {
     const items = wordItems(16);
     const frames = items.map((item) => zstdCompressSync(item));
     s3.write('lake/logs/words.txt', Buffer.concat(frames));
@@ -213,7 +216,7 @@ describe.skipIf(lacksS3)('with a real store', () => {
     expect(mock.requests.length).toBeGreaterThan(ways.length);
   });
 
-  test('keys that the store refuses are told, and new ones are read without a restart', async () => {
+  test('rejected credentials are reported, and new ones are read without a restart', async () => {
     const items = wordItems(8);
     s3.write('lake/logs/words.txt', Buffer.concat(items));
     const file = join(s3.folder, '..', 'renewed.key');
@@ -238,7 +241,7 @@ describe('seats that may not read the store', () => {
     ['have none', null, /no \[\[stores\]\] has a prefix/],
     ['allow other accounts', { submitters: ['ab'.repeat(32)] }, /not among the submitters/],
     ['allow fewer bytes', { bytes_per_job: 100 }, /bytes_per_job is 100/],
-  ])('because they %s ask it for nothing, and say so', async (_, settings, cause) => {
+  ])('because they %s send it no request, and report why', async (_, settings, cause) => {
     const items = wordItems(400);
     mock.objects.set('lake/logs/words.txt', Buffer.concat(items));
     const stores = settings === null ? [] : await mock.allow(settings);
@@ -253,7 +256,7 @@ describe('seats that may not read the store', () => {
     expect(mock.requests).toEqual([]);
   });
 
-  test('get what a peer has, as do those whose store fails', async () => {
+  test('fetch the items from a peer, as do seats whose store fails', async () => {
     const items = wordItems(400);
     mock.misbehave = refuses(503, 'SlowDown');
     const stores = await mock.allow();
@@ -263,7 +266,7 @@ describe('seats that may not read the store', () => {
     expect(await job.run()).toMatch(counted(400));
   });
 
-  test('are known beforehand', async () => {
+  test('can be detected before the job is submitted', async () => {
     const stores = await mock.allow({ submitters: [hex(keys.publicKey)] });
     const gateway = await gatewayOf((await startSeats({ stores: () => stores }))[0]!);
     const many = Array.from({ length: 3_000 }, (_, at) => `s3://lake/logs/${at}`);
@@ -283,7 +286,7 @@ describe('seats get the places', () => {
     return items;
   };
 
-  test('from other seats, if the origin tells only one', async () => {
+  test('from other seats, if the origin is reachable by only one of them', async () => {
     const [items, stores] = [stock(16), await mock.allow()];
     const nodes = await startSeats({
       stores: () => stores,
@@ -295,7 +298,7 @@ describe('seats get the places', () => {
             : network.request(peer, protocol, ...rest),
       }),
     });
-    // No seat ends before all have asked the store.
+    // No seat finishes until all of them have sent a request to the store.
     const held: (() => void)[] = [];
     mock.misbehave = (_request, _response, serve) => void held.push(serve);
     const job = await prepare(nodes[0]!, items, placesOf(items));
@@ -306,7 +309,7 @@ describe('seats get the places', () => {
     expect(await job.finish()).toMatch(counted(16));
   });
 
-  test('after all nodes have started again', async () => {
+  test('after all nodes have restarted', async () => {
     const [items, stores] = [stock(16), await mock.allow()];
     const nodes = await startSeats({ stores: () => stores });
     mock.misbehave = () => undefined;
