@@ -1,6 +1,6 @@
-// Goal: the shim answers each call of WASI preview 1 as the specification and a real system do.
-// Method: assembled commands that put out the answer of each call; tables of expected errors; seeded
-// sequences of calls on files against Node's own WASI on a real folder.
+// Goal: the shim answers each WASI preview 1 call as the specification requires and a real system does.
+// Method: hand-assembled commands that output the result of each call; tables of expected errors; seeded
+// sequences of file calls, compared with Node's own WASI on a real folder.
 import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -153,7 +153,7 @@ const cases: Readonly<Record<string, readonly (readonly [WasiCall, Expected])[]>
   ],
 };
 
-test.each(Object.entries(cases))('%s', async (_name, steps) => {
+test.each(Object.entries(cases))('calls return the expected results: %s', async (_name, steps) => {
   const slots = await answers(steps.map(([call]) => call));
   const wrong = steps.filter(([, expected], at) =>
     typeof expected === 'string'
@@ -163,9 +163,9 @@ test.each(Object.entries(cases))('%s', async (_name, steps) => {
   expect(wrong.map(([call]) => call.map(String).join(' '))).toEqual([]);
 });
 
-test('a sleep moves the clock to the first timeout', async () => {
+test('a sleep advances the clock to the earliest timeout', async () => {
   const sleep = (tag: string, ns: string) => `${tag.padEnd(24, '\0')}${ns.padEnd(24, '\0')}`;
-  // A text is passed with its length, which here is the address of the events.
+  // A string is passed together with its length, which here serves as the address of the events.
   const [polled, time] = await answers([
     ['poll_oneoff', sleep('a', '\x09') + sleep('b', '\x05'), 2, out],
     ['clock_time_get', 1, 0n, out],
@@ -173,7 +173,7 @@ test('a sleep moves the clock to the first timeout', async () => {
   expect([size(polled!), time!.readBigUInt64LE(out.at)]).toEqual([1, 1_000_001_005n]);
 });
 
-test('arguments and variables arrive as they were given', async () => {
+test('arguments and environment variables are passed unchanged', async () => {
   const args = ['guest', '', 'a "b"\\ ]\n\u0001é😀', '{}'];
   const slots = await answers(
     ['args', 'environ'].flatMap((name): WasiCall[] => [
@@ -186,7 +186,7 @@ test('arguments and variables arrive as they were given', async () => {
   expect([texts(0), texts(2)]).toEqual([`${args.join('\0')}\0`, 'A=[1]\0']);
 });
 
-test('a whole file lies at its path, for which {} and {.} stand', async () => {
+test('a whole input file is available at its path, which replaces {} and {.}', async () => {
   const job = { args: ['guest', '{}', 'o/{.}.png'], paths: ['-d/a.b.jpg'] };
   const [sizes, args, , content] = await answers(
     [
@@ -201,7 +201,7 @@ test('a whole file lies at its path, for which {} and {.} stand', async () => {
   expect([given, got(content!)]).toEqual(['guest\0./-d/a.b.jpg\0o/-d/a.b.png\0', 'input']);
 });
 
-test('random bytes depend on the item and the arguments alone', async () => {
+test('random bytes depend only on the item and the arguments', async () => {
   const drawn = async (job: GuestJob, item: string) =>
     (await answers([['random_get', out, 20]], job, item))[0]!.toString('hex');
   const all = [drawn({}, 'a'), drawn({}, 'a'), drawn({}, 'b'), drawn({ args: ['x'] }, 'a')];
@@ -244,8 +244,8 @@ function onDisk(module: Uint8Array): Uint8Array {
   }
 }
 
-// Other systems choose other errors.
-test.runIf(process.platform === 'linux')('files behave as those of Linux do', async () => {
+// Other operating systems return different errors.
+test.runIf(process.platform === 'linux')('file calls behave as they do on Linux', async () => {
   const calls = fc.array(anyCall, { minLength: 80, maxLength: 80 });
   for (const some of fc.sample(calls, { seed: 25, numRuns: 12 })) {
     const all = [opens('a', create), opens('b', create), ...some];

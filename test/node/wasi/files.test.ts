@@ -1,6 +1,7 @@
-// Goal: commands get the bytes of their input unchanged and numbered; output that will not fit is
-// refused; and the files of a result stay below their folder.
-// Method: files in memory; made-up measurements; listings with odd paths, into folders with links.
+// Goal: commands receive their input as unchanged, numbered items. Output that will not fit is rejected,
+// and the files of a result stay inside their folder.
+// Method: in-memory files; synthetic measurements; listings with unusual paths, written into folders
+// with links.
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -34,7 +35,7 @@ async function itemsOf(cut: CommandSetting['cut'], texts: Readonly<Record<string
   return items;
 }
 
-test('numbered items are unchanged bytes, counted over all files, and cut only at line ends', async () => {
+test('items have unchanged bytes, are numbered across files, and are cut only at line ends', async () => {
   const [long, packed] = [`${'a b'.repeat(400_000)}\n`, gzipSync('text').toString('latin1')];
   const texts = { a: `${long}\xef\xbb\xbfx\r\nend`, b: '', c: packed };
   expect(await itemsOf('lines', texts)).toEqual([
@@ -43,7 +44,7 @@ test('numbered items are unchanged bytes, counted over all files, and cut only a
   expect(await itemsOf('whole', texts)).toEqual([`0\n${texts.a}`, `1\n${packed}`]);
 });
 
-test('each file is an item with its path, also an empty one', async () => {
+test('each file is one item with its path, even an empty file', async () => {
   expect(await itemsOf('each', { 'd/e\u0301': '', b: 'x' })).toEqual(['0 d/\xc3\xa9\n', '1 b\nx']);
   await expect(itemsOf('each', { 'a\nb': '' })).rejects.toThrow('has a control character');
   await expect(itemsOf('each', { big: 'x'.repeat(2 ** 24) })).rejects.toThrow(
@@ -51,7 +52,7 @@ test('each file is an item with its path, also an empty one', async () => {
   );
 });
 
-test('output that grows beyond 16 MiB is refused, and a sum is not', async () => {
+test('concatenated output that would exceed 16 MiB is rejected, but a sum is not', async () => {
   const measured = { items: [{ bytes: 2 ** 20, valueBytes: 2 ** 19 }] } as unknown as Measured;
   const jobOf = (items: number) => ({ measured, items, inputBytes: items * 2 ** 20 });
   const [concat, sum] = [await programOf({}), await programOf({ combine: 'sum' })];
@@ -65,7 +66,7 @@ afterAll(() => fs.rmSync(root, { recursive: true }));
 const listing = (...paths: string[]) =>
   utf8(paths.map((path) => `==> ${path} (3 bytes) <==\nnew\n`).join(''));
 
-test('files are written with their folders, and a reader keeps his own', async () => {
+test('files are written with their folders, and existing files are replaced only if forced', async () => {
   const folder = join(root, 'made', 'here');
   await checkFolder(folder);
   const coded = utf8('==> a/b (4 bytes, base64) <==\nAP8=\n');
@@ -97,7 +98,7 @@ test('nothing outside of the folder changes', async () => {
   expect([fs.readdirSync(outside), fs.readFileSync(own, 'utf8')]).toEqual([['own'], 'old']);
 });
 
-test('a file gives way to a folder of its name, and one bad name keeps no other file back', async () => {
+test('a file is renamed if a folder needs its name, and one bad name blocks no other file', async () => {
   const folder = join(root, 'both');
   expect(await writeFolder(folder, listing('f', 'f/g', 'f~'), false)).toBe(3);
   expect(fs.readdirSync(folder, { recursive: true }).sort()).toEqual(['f', 'f/g', 'f~', 'f~~']);

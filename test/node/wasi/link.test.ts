@@ -1,6 +1,7 @@
-// Goal: a linked command ends, fails and grows as under a system; its combiners give one result in any
-// order; its bytes never change; and a reader is shown no more than is proved.
-// Method: assembled commands, run in this process; seeded outputs against plain models; a pinned hash.
+// Goal: a linked command exits, fails and grows its memory as on a real system. Its combiners give the
+// same result in any order, its bytes never change, and a verifier shows only what is proved.
+// Method: hand-assembled commands run in this process; seeded outputs compared with simple models; a
+// pinned hash.
 import { hash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -29,7 +30,10 @@ import {
 const start = (...body: number[]) => ({ name: '_start', body });
 const times = (count: number, code: readonly number[]) => Array(count).fill(code).flat();
 
-/** A start function; an exit below 600 blocks, an indirect call, and callers with 0 to 2 results. */
+/**
+ * A module with a start function, an exit nested in 600 blocks, an indirect call, and callers with 0 to
+ * 2 results.
+ */
 const windingGuest = guestOf(
   usualImports,
   [
@@ -42,8 +46,8 @@ const windingGuest = guestOf(
   { 4: [1, 0x70, 0, 1], 8: [7], 9: [1, 0, 0x41, 0, 0x0b, 1, 3] },
 );
 
-describe('the end of a command', () => {
-  test('nothing runs after an exit that is allowed, and another one fails', async () => {
+describe('running a command', () => {
+  test('nothing runs after an allowed exit status, and any other status fails', async () => {
     expect(`${resultOn(await linked(windingGuest, { okStatuses: [1] }), [''])}`).toBe('ab');
     const strict = await linked(windingGuest);
     expect(() => resultOn(strict, [''])).toThrow(/exit status 1$/);
@@ -51,7 +55,7 @@ describe('the end of a command', () => {
     expect(() => resultOn(never, ['fine'])).toThrow(/exit status 0$/);
   });
 
-  test('a failure tells both ends of the standard error', async () => {
+  test('a failure reports the start and the end of standard error', async () => {
     const cat = await linked(catGuest);
     expect(() => resultOn(cat, ['!no\nway'])).toThrow('exit status 3; standard error: !no way');
     expect(() => resultOn(cat, [`!first${'x'.repeat(9000)}last`])).toThrow(
@@ -59,7 +63,7 @@ describe('the end of a command', () => {
     );
   });
 
-  test('files and output survive the growth of the memory, and new pages are empty', async () => {
+  test('files and output survive memory growth, and new pages are zeroed', async () => {
     const grow = (pages: number) => [...number(pages), 0x40, 0, 0x1a];
     const anySet = [
       ...number(131_072),
@@ -104,7 +108,7 @@ describe('combiners', async () => {
     pick: (count: number) => all.next().value % count,
   }));
 
-  test('concat keeps the order of the input, of small outputs and large ones', () => {
+  test('concat keeps the input order for both small and large outputs', () => {
     const item = fc.tuple(fc.string(), fc.constantFrom(0, 1, 9000));
     fc.assert(
       fc.property(fc.array(item, { minLength: 3 }), picks, (parts, job) => {
@@ -178,7 +182,7 @@ describe('combiners', async () => {
   ];
   const writer = callsGuest([...makes('log', 4), ...makes('tmp/own', 5), ['fd_close', 1]]);
 
-  test('files has the output of each file, also an empty one', async () => {
+  test('files contains the output for each input file, even an empty one', async () => {
     const each = await linked(catGuest, { combine: 'files', cut: 'each', extension: 'txt' });
     const paths = ['b.c/.x', 'a é.md', 'b.c/d.tar.gz'];
     expect(filesOf(resultOn(each, ['1\n', '', '\0'], { paths }))).toEqual([
@@ -186,7 +190,7 @@ describe('combiners', async () => {
     ]);
   });
 
-  test('files joins what parts write to one path, and refuses that of whole files', async () => {
+  test('files joins what parts write to one path, but rejects that for whole files', async () => {
     const side = [{ name: 'unchanged', bytes: utf8('x') }];
     const parts = await linked(writer, { combine: 'files' }, side);
     expect(filesOf(resultOn(parts, ['a', 'b']))).toEqual(['log=hihi']);
@@ -211,7 +215,7 @@ test.each([
   await expect(linked(module)).rejects.toThrow(reason);
 });
 
-test('a damaged module is linked or refused with a code', async () => {
+test('a damaged module is either linked or rejected with a code', async () => {
   const changes = fc.tuple(fc.integer({ min: 8, max: windingGuest.length - 1 }), fc.nat(255));
   for (const [at, byte] of fc.sample(changes, { seed: 25, numRuns: 25 }))
     await commandProgram(windingGuest.with(at % 400, byte), usualSetting, []).catch((error) =>
@@ -219,7 +223,7 @@ test('a damaged module is linked or refused with a code', async () => {
     );
 });
 
-describe('what a reader can check', async () => {
+describe('what a verifier can check', async () => {
   const files = ['one', ''].map((text, at) => ({ name: `f/${at}`, bytes: utf8(text) }));
   const { bytes: ran } = await commandProgram(windingGuest, usualSetting, files);
   const again = async (module: Uint8Array, program = ran) =>
@@ -227,13 +231,13 @@ describe('what a reader can check', async () => {
   const replaced = (from: string, to: string) =>
     Buffer.from(Buffer.from(ran).toString('latin1').replace(from, to), 'latin1');
 
-  test('version 1 of the linker gives these bytes for ever', () => {
+  test('version 1 of the linker always produces the same bytes', () => {
     expect(hash('sha256', ran)).toBe(
       'eeb5511885b6f6ff2ca820f6356c9cf7e677bfa4d3c81c2ee358994874f0a958',
     );
   });
 
-  test('only the original module, with a true claim, gives the program again', async () => {
+  test('relinking reproduces the program only from the original module and a true claim', async () => {
     expect(await again(windingGuest)).toBe(hash('sha256', ran));
     expect(await again(catGuest)).not.toBe(hash('sha256', ran));
     for (const lie of [replaced('"okStatuses":[0]', '"okStatuses":[1]'), replaced('one', 'two')])
@@ -244,7 +248,7 @@ describe('what a reader can check', async () => {
     );
   });
 
-  test('no file takes the place of a device', async () => {
+  test('a file cannot replace a device', async () => {
     const linked = async (name: string) =>
       commandProgram(windingGuest, programOrigin(ran)!, [{ name, bytes: utf8('x') }]);
     for (const name of ['dev/stdin', 'tmp', './dev/stdin', '/dev/stdin', 'a/../dev/stdin'])
@@ -252,7 +256,7 @@ describe('what a reader can check', async () => {
     await expect(linked('device/stdin')).resolves.toBeDefined();
   });
 
-  test('the command is shown as claimed, and only if the shim reads it so', () => {
+  test('the command line is shown as claimed, and only if the shim parses it the same way', () => {
     const shown = (parameters: string, program: string | null = null, bytes = ran) =>
       commandRows(bytes, utf8(parameters), { program })?.[0]?.text;
     const call = '{"args":["guest","a b\\n"],"env":["A=1"]}';
