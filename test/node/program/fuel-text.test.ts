@@ -1,4 +1,4 @@
-// Goal: fuel amounts are parsed as people write them, and never displayed as more than they are.
+// Goal: fuel amounts are parsed in their usual notation, and never displayed as more than they are.
 // Method: a property test over all amounts, and the examples from the documentation.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';

@@ -103,7 +103,7 @@ describe('pins of jobs', () => {
     ).rejects.toThrow();
   });
 
-  test('outlast the inclusion deadline of an open job, and are released when it ends', async () => {
+  test('last beyond an open job’s inclusion deadline, and survive the end of another job', async () => {
     const blobs = openMemoryBlobs({ quotaBytes });
     const pins = jobPins(blobs);
     const program = await blobs.put(items[0]!);
