@@ -1,8 +1,8 @@
-// Goal: an author writes AssemblyScript over texts and own classes: equal values are equal bytes,
-// parameters are read or refused with the reason, and what is thrown is told with its line. Whoever
-// writes the functions of the ABI gets the same program as ever.
-// Method: one program with a value of every kind, built by the kit and called in the sandbox, on
-// random words against the same value written in JavaScript; then a folder as version 0.2.0 left it.
+// Goal: an AssemblyScript program can work with strings and its own classes. Equal values have equal
+// bytes, parameters are parsed or rejected with a reason, and a thrown error is reported with its line.
+// A program that implements the ABI functions directly still builds to the same bytes.
+// Method: build one program that uses every kind of value, run it in the sandbox on random words, and
+// compare with the same value computed in JavaScript. Then build a project as version 0.2.0 created it.
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -76,7 +76,7 @@ export function combine(a: Found<string>, b: Found<string>): Found<string> {
   return a;
 }
 `;
-/** The line of the source with this text. */
+/** The number of the source line that contains this text. */
 const lineOf = (text: string): number =>
   source.split('\n').findIndex((line) => line.includes(text)) + 1;
 
@@ -102,14 +102,14 @@ const mapped = (item: string, parameters = '{"needed":true}'): CallResult =>
   mapItem(program, bytes(parameters), bytes(item), fuel);
 
 const { stringify: json } = JSON;
-/** Control characters have one form here, where JavaScript has shorter ones for some. */
+/** The program escapes every control character as \uXXXX, whereas JavaScript has some shorter forms. */
 const quoted = (word: string): string =>
   json(word).replace(/\\([bfnrt])/g, (_, kind: string) => {
     const code = '\b\f\n\r\t'.charCodeAt('bfnrt'.indexOf(kind));
     return `\\u${code.toString(16).padStart(4, '0')}`;
   });
 
-/** The value of some words, of which `own` are those of the first item. */
+/** The expected value for some words. `own` holds the words of the first item. */
 function foundIn(own: readonly string[], others: readonly string[] = []): string {
   const all = [...own, ...others];
   const words = [...new Set(all)].sort();
@@ -132,7 +132,7 @@ const word = fc.oneof(
 const words = fc.array(word, { minLength: 1, maxLength: 12 });
 
 describe('a typed program in AssemblyScript', () => {
-  test('gives equal values equal bytes', () => {
+  test('encodes equal values as equal bytes', () => {
     const property = fc.property(words, words, (one, other) => {
       const [a, b] = [mapped(`${one.join(' ')}\n`), mapped(`${other.join(' ')}\n`)];
       expect(text(a)).toBe(foundIn(one));
@@ -142,7 +142,7 @@ describe('a typed program in AssemblyScript', () => {
     fc.assert(property, { numRuns: 60 });
   });
 
-  test('without a function for the result shows the value as JSON in lines', () => {
+  test('renders the value as indented JSON if it has no render function', () => {
     const value = foundIn(['b', '"{a]', '\\', '\\"', 'b']);
     const lines = json(JSON.parse(value.replace(/-?\d{19,}/g, '"$&"')), null, 2);
     expect(text(render(program, bytes(''), bytes(value), fuel))).toBe(
@@ -150,7 +150,7 @@ describe('a typed program in AssemblyScript', () => {
     );
   });
 
-  test('reads its parameters, and says what is wrong with them', () => {
+  test('parses its parameters and explains why invalid ones are rejected', () => {
     const least = (add: bigint): string => `"least":${add - 2n ** 63n},`;
     expect(text(mapped('a', ' { "add" : 127 , "needed" : false } '))).toContain(least(127n));
     expect(text(mapped('a', '{"needed":true,"fault":"\\u0061\\n\\/"}'))).toContain('"counts":{}');
@@ -180,7 +180,7 @@ describe('a typed program in AssemblyScript', () => {
     ['null', `program.ts:${lineOf('found.first!')}:`],
     ['index', 'called by ~lib/array/Array<bool>#__get, called by program/map'],
     ['deep', 'too-deep: anw_map went too deep in program/deep'],
-  ])('says why it failed: %s', (fault, said) => {
+  ])('reports why it failed: %s', (fault, said) => {
     expect(text(mapped('a', json({ fault, needed: true })))).toContain(said);
   });
 
@@ -188,7 +188,7 @@ describe('a typed program in AssemblyScript', () => {
     ['a wrong type', 'found.least += options.add', 'found.least = text', /program\.ts\(\d+,17\)/],
     ['no combine', 'export function combine', 'function combine', /exports no function combine/],
     ['a fraction', 'least: i64 = i64.MIN_VALUE', 'least: f64 = 0', /no floating-point numbers/],
-  ])('that has %s does not compile, with the reason', async (name, text, wrong, said) => {
+  ])('with %s fails to compile and reports the reason', async (name, text, wrong, said) => {
     await expect(
       build(name.replaceAll(' ', '-'), source.replace(text, wrong)),
     ).rejects.toMatchObject({
@@ -198,7 +198,7 @@ describe('a typed program in AssemblyScript', () => {
   });
 });
 
-test('a folder of version 0.2.0 builds to the same program', async () => {
+test('a project created by version 0.2.0 still builds to the same program', async () => {
   const folder = join(directory, 'old', 'sum');
   const template = fileURLToPath(new URL('../../../programs/template-as/source/', import.meta.url));
   mkdirSync(join(folder, 'source'), { recursive: true });

@@ -1,6 +1,6 @@
-// Goal: the compiler of C or Rust is the one that an author has: by CC or RUSTC, by PATH, else the
-// system's; what was used is told, and what is missing is named, with how to get it.
-// Method: folders of made-up tools, and a real build by a compiler that lies elsewhere.
+// Goal: a C or Rust build uses the author's compiler, found through CC or RUSTC, then PATH, then the
+// system folder. The build reports which tools it used, or which are missing and how to install them.
+// Method: folders of fake tools, and a real build with a compiler in a non-standard location.
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
@@ -16,7 +16,7 @@ import { runWords } from '../../support/command-line.ts';
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-kit-compilers-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** A folder of such tools; those that end in `-` may not be executed. */
+/** Creates a folder of fake tools. A name that ends in `-` gives a file that is not executable. */
 function folderOf(name: string, tools: readonly string[], text = '#!/bin/sh\nexit 1\n'): string {
   const folder = join(directory, name);
   mkdirSync(folder);
@@ -28,7 +28,7 @@ function folderOf(name: string, tools: readonly string[], text = '#!/bin/sh\nexi
   return folder;
 }
 
-describe('the tools of C', () => {
+describe('finding the C tools', () => {
   const both = folderOf('both', ['clang', 'wasm-ld']);
   const other = folderOf('other', ['clang', 'clang-16', 'wasm-ld', 'gcc']);
   const bare = folderOf('bare', ['clang']);
@@ -71,11 +71,11 @@ describe('the tools of C', () => {
       tools(other, other, 'clang-16'),
     ],
     ['no CC that is no clang', { CC: join(other, 'gcc'), PATH: both }, none, tools(both, both)],
-  ] as const)('are %s', (_, environment, folder, expected) => {
+  ] as const)('uses %s', (_, environment, folder, expected) => {
     expect(findToolsOfC(environment, folder)).toEqual(expected);
   });
 
-  test('that are missing are named, each with its package, and only those', () => {
+  test('names only the missing tools, each with its package', () => {
     const said = (folder: string, environment = {}): string => {
       try {
         return JSON.stringify(findToolsOfC(environment, folder));
@@ -95,16 +95,16 @@ describe('the tools of C', () => {
     expect(said(both, { CC: '/nowhere/clang-16' })).toMatch(
       /^CC=\/nowhere\/clang-16 \(the C compiler\) is not installed: /,
     );
-    // The folder in which the compiler runs is another one.
+    // A relative path is rejected because the compiler runs in a different directory.
     const nearby = relative(process.cwd(), join(both, 'clang'));
     expect(said(both, { CC: nearby })).toContain(`CC=${nearby} (the C compiler) is not installed`);
     expect(said(both)).toContain(join(both, 'clang'));
   });
 });
 
-describe('the tools of Rust', () => {
+describe('finding the Rust tools', () => {
   const target = 'wasm32-unknown-unknown';
-  /** A folder with a made-up rustc, whose toolchain has the libraries of these targets. */
+  /** Creates a folder with a fake rustc whose toolchain has the libraries for these targets. */
   const rustcFor = (name: string, ...targets: string[]): string => {
     const root = join(directory, `${name}-root`);
     for (const one of targets) {
@@ -123,13 +123,13 @@ describe('the tools of Rust', () => {
     ['the first of PATH that has the target', { PATH: `${none}:${native}:${other}` }, one, other],
     ['RUSTC as a path', { RUSTC: join(one, 'rustc'), PATH: other }, none, one],
     ['RUSTC as a name', { RUSTC: 'rustc', PATH: other }, none, other],
-  ] as const)('are %s', async (_, environment, folder, expected) => {
+  ] as const)('uses %s', async (_, environment, folder, expected) => {
     const root = `${expected}-root`;
     const found = await findRust(environment, directory, folder);
     expect(found).toEqual({ rustc: join(expected, 'rustc'), root });
   });
 
-  test('that are missing are named, with their packages', async () => {
+  test('names the missing tools and their packages', async () => {
     const packages =
       /\(Debian, Ubuntu: apt install .*libstd-rust-dev-wasm32 lld; with rustup: rustup /;
     for (const [environment, folder, said] of [
@@ -149,7 +149,7 @@ describe('a build', () => {
   const run = (environment: Record<string, string>, ...words: string[]) =>
     runWords([programNew, programBuild], ['program', ...words], { directory, environment });
 
-  test('in C takes the compiler of PATH, and says which, if asked', async (context) => {
+  test('in C uses the compiler on PATH, and names it with -v', async (context) => {
     if (!hasClang()) context.skip('clang is missing');
     const log = join(directory, 'log');
     const own = folderOf(
@@ -172,7 +172,7 @@ describe('a build', () => {
     expect(readFileSync(log, 'utf8')).toContain(`-fuse-ld=${far}/wasm-ld`);
     expect(readFileSync(module).equals(bytes)).toBe(true);
     expect((await run({ PATH: own }, 'build', 'mine')).err).not.toContain('compiled by');
-    // The examples are built by the system's alone.
+    // The example programs are always built with the system compiler.
     rmSync(log);
     const { recipe } = await openProject(join(directory, 'mine'));
     const { isOwn, ...example } = recipe;
@@ -185,14 +185,14 @@ describe('a build', () => {
     expect(Buffer.compare(nqueens, readFileSync(programPath('nqueens')))).toBe(0);
   });
 
-  test('in C without its compiler says so, with 2 and no stack', async () => {
+  test('in C reports a missing compiler with exit code 2', async () => {
     await run({}, 'new', 'toolless', '--lang', 'c');
     const { exitCode, err } = await run({ CC: '/nowhere/clang' }, 'build', 'toolless');
     expect(exitCode).toBe(2);
     expect(err).toMatch(/error PROGRAM_TOOL_MISSING CC=\/nowhere\/clang \(the C compiler\)/);
   });
 
-  test('in Rust gives the same bytes wherever it lies, and names no place', async (context) => {
+  test('in Rust gives the same bytes in any folder and embeds no local paths', async (context) => {
     if (!(await hasRust())) context.skip('rustc, or its target for WebAssembly, is missing');
     const modules: Buffer[] = [];
     for (const [folder, home] of [
@@ -213,7 +213,7 @@ describe('a build', () => {
     expect(module.includes('program.rs')).toBe(true);
   });
 
-  test('in Rust without a linker says so', async (context) => {
+  test('in Rust reports a missing linker', async (context) => {
     if (!(await hasRust())) context.skip('rustc, or its target for WebAssembly, is missing');
     const { rustc, root } = await findRust(process.env, directory);
     const text = `#!/bin/sh\n[ $# = 1 ] && exec '${rustc}' "$@"\nexec '${rustc}' "$@" -Clinker=no-lld\n`;
@@ -225,7 +225,7 @@ describe('a build', () => {
     expect(err).toContain(`the linker for ${own}/rustc is not installed: install lld (Debian`);
   });
 
-  test('in AssemblyScript says which compiler it takes', async () => {
+  test('in AssemblyScript names its compiler with -v', async () => {
     await run({}, 'new', 'other-one');
     const { err } = await run({}, 'build', 'other-one', '-v');
     expect(err).toMatch(/^compiled by \S+asc\.js \(AssemblyScript \d+\.\d+\.\d+\)$/m);

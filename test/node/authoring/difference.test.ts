@@ -1,7 +1,8 @@
-// Goal: of a result that differs from the expected one, the difference itself is told, and all of it
-// is to be had, as a file and in the document; so is the result that a receipt proves.
-// Method: laws of the words on bytes that differ in one place; then the real command on programs
-// assembled by hand, with twins whose results are short or right.
+// Goal: when a result differs from the expected one, the message shows the difference, and the full
+// result is available as a file and in the JSON output. The same goes for the result that a receipt
+// proves.
+// Method: property tests of the message on byte strings that differ in one position. Then run the real
+// command on programs assembled byte by byte, with short and correct results as controls.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -19,7 +20,7 @@ afterAll(remove);
 const text = (value: string): Uint8Array => bytes(value);
 
 describe('a difference', () => {
-  test('is shown whole of short bytes, else by its place, its line, and both sides', () => {
+  test('shows short values in full, and long ones by offset, line and excerpts of both', () => {
     expect(differenceText(text('a'), text('b'))).toBe('expected "a", found "b"');
     const lines = (at: number): string =>
       Array.from({ length: 100 }, (_, line) => `line ${line === at ? 'x' : line}`).join('\n');
@@ -30,7 +31,7 @@ describe('a difference', () => {
     );
   });
 
-  test('of letters of several bytes is shown as text, also where it is cut', () => {
+  test('shows multi-byte characters as text, even where an excerpt is truncated', () => {
     const letters = fc.string({ unit: fc.constantFrom('株', 'é', 'a', '😀', '\n') });
     fc.assert(
       fc.property(letters, letters, letters, (before, one, other) => {
@@ -41,7 +42,7 @@ describe('a difference', () => {
     );
   });
 
-  test('is never shown as two equal texts, and its place is right', () => {
+  test('never shows two identical excerpts, and reports the right offset', () => {
     const some = fc.uint8Array({ minLength: 60, maxLength: 400 });
     fc.assert(
       fc.property(some, fc.nat(), fc.integer({ min: 1, max: 255 }), fc.boolean(), (...given) => {
@@ -60,11 +61,11 @@ describe('a difference', () => {
   });
 });
 
-describe('test', () => {
+describe('program test', () => {
   const long = `${Array.from({ length: 30 }, (_, at) => `word ${at}`).join('\n')}\n`;
   const other = long.replace('word 27', 'word XX');
 
-  test('shows it, keeps the result where it is told to, and both sides in its document', async () => {
+  test('shows the difference, saves the result with --keep, and has both sides in its JSON', async () => {
     project('takes', program(), {
       ...{ 'tests/a.input': other, 'tests/a.expected': long },
       ...{ 'tests/b.input': 'b', 'tests/b.expected': 'c' },
@@ -105,13 +106,13 @@ describe('test', () => {
 describe('a proved result', () => {
   const ofA = 'ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb';
 
-  test('is told by its hash, and as text where that is short and harmless', () => {
+  test('is shown by its hash, and also as text if it is short and safe to print', () => {
     expect(resultLines(text('a'), null)).toEqual([
       `result      1 bytes, SHA-256 ${ofA}`,
       '            | a',
     ]);
     expect(resultLines(text('a'), '/f')).toEqual([`result      1 bytes, SHA-256 ${ofA}, in /f`]);
-    // No line of it can be taken for one of the verdict.
+    // No line of the result can be mistaken for a verdict line.
     expect(resultLines(text('\nVERIFIED job 00\n'), null).slice(1)).toEqual([
       '            |',
       '            | VERIFIED job 00',

@@ -1,7 +1,7 @@
-// Goal: an editor finds AssemblyScript from the folder that `program new` writes, wherever it lies,
-// and sees no fault in it.
-// Method: the compiler of TypeScript, as editors run it, on projects in a folder that no
-// node_modules lies above, and below one. Beside it, the settings that would not be found there.
+// Goal: in a project that `program new` creates, an editor finds the AssemblyScript types and reports no
+// errors, wherever the project is located.
+// Method: run the TypeScript compiler, as editors do, on projects with and without a node_modules folder
+// above them. As a control, use settings that cannot be resolved from the project.
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,11 +16,11 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const template = join(packageRoot, 'programs', 'template-as', 'source', 'tsconfig.json');
 const byPackage = 'assemblyscript/std/assembly.json';
 
-/** What TypeScript says of a project; nothing if all is right. */
+/** Returns TypeScript's errors for a project, or an empty string if there are none. */
 function seen(folder: string): string {
   const compiler = join(packageRoot, 'node_modules', '.bin', 'tsc');
   const settings = join(folder, 'source', 'tsconfig.json');
-  // The library's own declarations are no author's matter.
+  // Errors in the library's own declarations do not concern the author.
   const words = ['--noEmit', '--skipLibCheck', '-p', settings];
   try {
     return execFileSync(compiler, words, { encoding: 'utf8', timeout: 60_000 });
@@ -29,7 +29,7 @@ function seen(folder: string): string {
   }
 }
 
-test('outside of the clone: by the full path of the one that builds', async () => {
+test('outside the repository, tsconfig.json refers to AssemblyScript by its full path', async () => {
   const { folder } = await beginProject(join(directory, 'far'), 'as');
   const path = editorSettings(folder);
   expect(path).not.toBe(byPackage);
@@ -41,7 +41,7 @@ test('outside of the clone: by the full path of the one that builds', async () =
   expect(seen(folder)).toContain(`'${byPackage}' not found`);
 });
 
-test('where a folder above has the package: by its name', async () => {
+test('if a parent folder has AssemblyScript installed, tsconfig.json uses the package name', async () => {
   const above = join(directory, 'near', 'node_modules');
   mkdirSync(above, { recursive: true });
   symlinkSync(join(packageRoot, 'node_modules', 'assemblyscript'), join(above, 'assemblyscript'));

@@ -1,6 +1,6 @@
-// Goal: the example programs of the kit compute what they say, exactly, in any order and bracket.
-// Method: whole jobs in the real sandbox, each subtask in several orders, against ten-line
-// computations of the same thing; the committed bytes against a build from source.
+// Goal: the example programs compute exactly what they claim, in any order and bracketing.
+// Method: run whole jobs in the real sandbox, each subtask in several orders, and compare with short
+// reference implementations. Compare the committed binaries with a build from source.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -47,9 +47,9 @@ describe.each([
   });
 });
 
-// The compiler of AssemblyScript takes seconds: what else it builds is in programs/built.long.test.ts.
+// The AssemblyScript compiler is slow, so those examples are built in programs/built.long.test.ts.
 test.for(['nqueens', 'montecarlo', 'matmul'] as const)(
-  '%s is built from its source, byte for byte',
+  '%s builds from source to exactly the committed bytes',
   async (name, context) => {
     if (programs[name].language === 'c' && !hasClang()) context.skip('clang is missing');
     expect(Buffer.compare(await buildProgram(name), readFileSync(programPath(name)))).toBe(0);
@@ -63,7 +63,7 @@ describe('nqueens', () => {
   });
   afterAll(() => ground.close());
 
-  /** Boards once more: by columns, row after row, comparing each pair. */
+  /** Reference implementation: places a queen in each row in turn, checking every pair. */
   function countAgain(size: number, queens: readonly number[] = []): number {
     if (queens.length === size) return 1;
     const attacked = (column: number): boolean =>
@@ -73,11 +73,11 @@ describe('nqueens', () => {
       .reduce((sum, column) => sum + countAgain(size, [...queens, column]), 0);
   }
 
-  test.each([1, 2, 3, 4, 5, 6, 7, 8])('of size %i is as counted by pairs', async (size) => {
+  test.each([1, 2, 3, 4, 5, 6, 7, 8])('matches the reference count for size %i', async (size) => {
     expect(await resultOf(ground, `{"size":${size}}`)).toBe(String(countAgain(size)));
   });
 
-  test('of sizes 9 to 11 is as in the books (OEIS A000170)', async () => {
+  test('matches the published counts for sizes 9 to 11 (OEIS A000170)', async () => {
     const found = await Promise.all(
       [9, 10, 11].map((size) => resultOf(ground, `{"size": ${size} }`)),
     );
@@ -94,7 +94,7 @@ describe('nqueens', () => {
     '{"size":8,"size":8}',
     '{"size":8}x',
     '{"n":8}',
-  ])('refuses %j', async (parameters) => {
+  ])('rejects the parameters %j', async (parameters) => {
     await expect(resultOf(ground, parameters)).rejects.toThrow(ClientError);
   });
 });
@@ -112,7 +112,7 @@ describe('montecarlo', () => {
     const two = ((one ^ (one >> 27n)) * 0x94d049bb133111ebn) & mask;
     return two ^ (two >> 31n);
   };
-  /** Points inside once more, on bigints. */
+  /** Reference implementation: counts the points inside the circle, using bigints. */
   function insideAgain(points: number, seed: bigint): number {
     const step = 0x9e3779b97f4a7c15n;
     let word = mixed(mixed((seed + step) & mask));
@@ -126,7 +126,7 @@ describe('montecarlo', () => {
     return inside;
   }
 
-  test('a few points are as ten other lines count them', async () => {
+  test('matches the reference implementation for a small number of points', async () => {
     const known = JSON.parse(await resultOf(ground, '{"points":20000,"seed":9007199254740993}'));
     const inside = insideAgain(20_000, 9_007_199_254_740_993n);
     const share = inside / 20_000;
@@ -138,7 +138,7 @@ describe('montecarlo', () => {
     });
   });
 
-  test('many points over many items come near pi, by their own error', async () => {
+  test('approximates pi within four standard errors over many items', async () => {
     const { points, pi, error } = JSON.parse(await resultOf(ground, '{"points":5000001,"seed":1}'));
     expect(points).toBe(5_000_001);
     expect(Math.abs(pi - Math.PI)).toBeLessThan(4 * error);
@@ -146,7 +146,7 @@ describe('montecarlo', () => {
     expect(await resultOf(ground, '{"points":5000001,"seed":2}')).not.toContain(`"pi":${pi}`);
   });
 
-  test('a share of nothing, or too much, is refused', async () => {
+  test('rejects zero points, too many points and a missing seed', async () => {
     for (const parameters of [
       '{"points":0,"seed":1}',
       '{"points":1099511627777,"seed":1}',
@@ -163,7 +163,7 @@ describe('mean', () => {
   });
   afterAll(() => ground.close());
 
-  test('of a column of a table, with what a person may write there', async () => {
+  test('handles a table column with quotes, spaces, signs and non-numeric cells', async () => {
     expect(
       await resultOf(ground, '{"column":3,"digits":2,"bucket":500}', fileOf(temperatures)),
     ).toBe(
@@ -179,7 +179,7 @@ describe('mean', () => {
     );
   });
 
-  /** The same once more, on bigints. */
+  /** Reference implementation, using bigints. */
   function meanAgain(numbers: readonly bigint[], bucket: bigint) {
     const sum = numbers.reduce((all, one) => all + one, 0n);
     const histogram = new Map<bigint, number>();
@@ -198,7 +198,7 @@ describe('mean', () => {
     );
   }
 
-  test('of any whole numbers, also where their sum passes 64 bits', async () => {
+  test('is exact for any integers, even if their sum exceeds 64 bits', async () => {
     const edge = 2n ** 61n - 1n;
     const number = fc.oneof(
       fc.bigInt({ min: -edge, max: edge }),
@@ -218,7 +218,7 @@ describe('mean', () => {
     );
   });
 
-  test('of several items, each cut at a line', async () => {
+  test('is correct for an input that is cut into several items at line ends', async () => {
     const numbers = Array.from({ length: 300_000 }, (_, at) => BigInt((at * 7_919) % 10_007));
     const input = fileOf(numbers.map((one) => `row,${one}\n`).join(''));
     const job = await jobOn(ground, '{"column":2,"bucket":1000}', input);
@@ -228,7 +228,7 @@ describe('mean', () => {
     );
   });
 
-  test('parameters that are not such numbers trap', async () => {
+  test('traps on invalid parameters', async () => {
     for (const parameters of [
       '',
       '{}',

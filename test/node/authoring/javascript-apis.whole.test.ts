@@ -1,7 +1,8 @@
-// Goal: what programs and npm libraries expect of JavaScript gives what it gives in Node, or fails by
-// name; programs that do not use it do not pay for it; tables arrive as rows with named cells.
-// Method: the same expressions in a program and here; three libraries as npm has them; what is missing,
-// inside `try`; a package.json above the sources.
+// Goal: the JavaScript APIs that programs and npm libraries expect either behave as in Node or fail with
+// an error that names them. Programs that do not use them do not pay for them. Tables arrive as rows
+// with named cells.
+// Method: evaluate the same expressions in a program and in Node; use three unmodified npm libraries;
+// call missing APIs inside `try`; put a package.json above the sources.
 import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,7 +21,7 @@ const packages = fileURLToPath(new URL('../../../node_modules', import.meta.url)
 symlinkSync(packages, join(directory, 'node_modules'));
 
 let count = 0;
-/** A program with this `map`; `files` are relative to its sources. */
+/** Builds a program with this `map`. The paths in `files` are relative to the source folder. */
 async function build(source: string, files: Record<string, string> = {}, input?: InputForm) {
   const folder = join(directory, `${count++}`, 'project', 'source');
   const all = { 'program.js': `${source}\nexport const combine = (a, b) => a + b;`, ...files };
@@ -86,7 +87,7 @@ describe('web APIs', () => {
     expect(built.map(`${at}`)).toEqual(inNode(code));
   });
 
-  test('an address has the parts that it has in Node, plain or not', () => {
+  test('parses simple and unusual URLs into the same parts as Node', () => {
     const host = fc.constantFrom(
       'a.example',
       'a-1.b',
@@ -109,7 +110,7 @@ describe('web APIs', () => {
     );
   });
 
-  test('plain addresses take a tenth of the fuel of others', () => {
+  test('simple URLs use less than a tenth of the fuel of other URLs', () => {
     const lines = (host: string): string => `https://${host}/some/page.html?x=1\n`.repeat(20);
     const fuel = (item: string): bigint => {
       const called = mapItem(built.program, utf8(''), utf8(item), 2n ** 33n);
@@ -119,7 +120,7 @@ describe('web APIs', () => {
     expect(10n * fuel(lines('example.com'))).toBeLessThan(fuel(lines('Example.com')));
   });
 
-  test('are left out of a program that only has their names in texts', async () => {
+  test('are left out of a program that only mentions their names in strings', async () => {
     const plain = await build('export const map = () => "URL, atob, TextDecoder";');
     expect(plain.bytes.length).toBeLessThan(700_000);
     expect(built.bytes.length).toBeGreaterThan(1_000_000);
@@ -129,7 +130,7 @@ describe('web APIs', () => {
   });
 });
 
-describe('what is missing', () => {
+describe('a missing API', () => {
   const cases = {
     'Buffer.from("a")': "'Buffer' is not defined (this is not Node)",
     'new Intl.NumberFormat()': "'Intl' is not defined",
@@ -145,7 +146,7 @@ describe('what is missing', () => {
     '/(a)/.test("a") && RegExp.$1': 'there is no RegExp.$1',
   };
 
-  test('fails by name and line inside try, and the build warns', async () => {
+  test('fails with its name and line even inside try, and the build warns', async () => {
     const lines = Object.keys(cases).map((code) => `() => ${code},`);
     const { map, warnings } = await build(`const cases = [\n${lines.join('\n')}\n() => 1];
       export function map(text) { try { cases[text](); } catch {} return 'went on'; }`);
@@ -161,7 +162,7 @@ describe('what is missing', () => {
     ]);
   });
 
-  test('can be asked for, or defined', async () => {
+  test('can be tested for with typeof, or defined by the program', async () => {
     const { map, warnings } = await build(`globalThis.process = { pid: 1 };
       export const map = () => [typeof Buffer === 'undefined' ? 0 : Buffer.poolSize, process.pid];`);
     expect([map('a'), warnings]).toEqual([[0, 1], []]);
@@ -190,11 +191,11 @@ describe('libraries', () => {
     expect(map(text)).toEqual(encode(text));
     expect(map('fail')).toContain('in map (program.js:2)');
     expect(warnings).toEqual([expect.stringContaining('run again for each item')]);
-    // A combine does without them.
+    // A combine does not need the tokenizer's tables.
     expect(combine(program, utf8('1'), utf8('2'), 2n ** 24n)).toMatchObject({ value: utf8('3') });
   });
 
-  test('are taken as for a browser', async () => {
+  test('are resolved through their browser entry points', async () => {
     const manifest = { main: 'node.js', browser: { './node.js': './web.js', fs: false } };
     const { map } = await build(`import name from 'dual'; export const map = () => name;`, {
       'node_modules/dual/package.json': JSON.stringify(manifest),

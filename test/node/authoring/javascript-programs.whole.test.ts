@@ -1,7 +1,7 @@
-// Goal: a program in JavaScript computes what Node computes, its values are canonical bytes, and
-// whatever its author gets wrong is told with the file and the line.
-// Method: one program with a function for each case, called in the sandbox; sources that cannot be
-// built; random values against the same ones in another order; the first program of the documentation.
+// Goal: a JavaScript program computes what Node computes, its values are canonical bytes, and the
+// author's mistakes are reported with the file and line.
+// Method: one program with a function for each case, run in the sandbox; sources that cannot be built;
+// random values with their keys reordered; the first program in the documentation.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -22,7 +22,7 @@ const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const fuel = 2n ** 28n;
 
 let count = 0;
-/** A program of these files; the first one is its entry. */
+/** Builds a program from these files. The first file is the entry point. */
 function build(files: Readonly<Record<string, string>>): Promise<Uint8Array> {
   const source = join(directory, `${count++}`, 'source');
   for (const [name, text] of Object.entries(files)) {
@@ -110,14 +110,14 @@ beforeAll(async () => {
 const mapped = (item: string, parameters = ''): string =>
   textOf(mapItem(program, bytes(parameters), bytes(item), fuel));
 
-test('the same sources are the same program, in whatever folder', async () => {
+test('the same sources build to the same program in any folder', async () => {
   expect(Buffer.compare(await build(files), built)).toBe(0);
   const other = { ...files, 'program.js': source.replace('calls = 0', 'calls = 1') };
   expect(Buffer.compare(await build(other), built)).not.toBe(0);
 });
 
-test('what a program returns', () => {
-  // Every call begins with the memory as it was built.
+test('returns canonical JSON and keeps no state between calls', () => {
+  // Every call starts from the memory image of the build.
   expect([mapped('state'), mapped('state')]).toEqual(['1', '1']);
   expect(mapped('none')).toBe('');
   expect(mapped('parameters')).toBe('{}');
@@ -129,7 +129,7 @@ test('what a program returns', () => {
   expect(mapped('deep')).toBe('400');
 });
 
-test('texts arrive as they are, with every character', () => {
+test('passes every character of the input to the program unchanged', () => {
   const character = fc.constantFrom(
     'a',
     '\0',
@@ -149,7 +149,7 @@ test('texts arrive as they are, with every character', () => {
     }),
     { numRuns: 50, seed: 1 },
   );
-  // `split` returns the lines: the last one has its line end, too.
+  // The final newline is removed, so that `split` returns exactly the lines.
   for (const [item, lines] of [
     ['a\nb\n', 'a\nb'],
     ['a\n\n', 'a\n'],
@@ -158,7 +158,7 @@ test('texts arrive as they are, with every character', () => {
     ['\0\n', '\0'],
   ])
     expect(JSON.parse(mapped(`length ${item}`))[2]).toBe(lines);
-  // What is no UTF-8 is replaced, as Node does it: here with a byte of 0, which the engine cannot read.
+  // Invalid UTF-8 is replaced as in Node. The input also has a NUL byte, which the engine cannot read.
   for (const odd of [[0x80], [0xc3], [0xed, 0xa0, 0x80], [0xc0, 0x80], [0xf5, 0x80, 0x80, 0x80]]) {
     const item = Uint8Array.of(...bytes('length \0'), ...odd);
     const called = textOf(mapItem(program, bytes(''), item, fuel));
@@ -166,7 +166,7 @@ test('texts arrive as they are, with every character', () => {
   }
 });
 
-test('equal values are equal bytes, whatever order their names came in', () => {
+test('equal values have equal bytes, whatever the order of their keys', () => {
   const shuffled = (value: unknown): unknown =>
     value === null || typeof value !== 'object'
       ? value
@@ -187,7 +187,7 @@ test('equal values are equal bytes, whatever order their names came in', () => {
   );
 });
 
-test('values are combined and shown', () => {
+test('combines and renders values', () => {
   const combined = (a: string, b: string) => textOf(combine(program, bytes(a), bytes(b), fuel));
   expect(combined('{"a":1}', '[2]')).toBe('[{"a":1},[2]]');
   expect(combined('"throw"', '{}')).toBe(
@@ -200,7 +200,7 @@ test('values are combined and shown', () => {
   expect(shown('5', '{"as":"text"}')).toBe('shown: 5');
 });
 
-/** The message about a case, and the line that it names, which is that of the case by default. */
+/** Each row has a case, its expected message, and the reported line if that is not the case's own. */
 test.each([
   ['random', /there is no Math.random/],
   ['now', /there is no clock/],
@@ -211,7 +211,7 @@ test.each([
   ['memory', /out of memory/],
   ['endless', /^out-of-fuel: anw_map used up its fuel: in endless /, 'for (;;)'],
   ['tooDeep', /^too-deep: anw_map went too deep: in deep /, 'const deep'],
-  // These were returned: the line is that of the function.
+  // These cases return invalid values, so the reported line is that of `map`.
   ['nothing', /returned nothing: return a value, or null if there is none/, 'function map'],
   ['notANumber', /returned NaN at sums.1: a number has to be finite/, 'function map'],
   ['infinite', /returned Infinity: a number has to be finite/, 'function map'],
@@ -224,13 +224,13 @@ test.each([
   ['pattern', /returned a RegExp: return plain data/, 'function map'],
   ['function', /returned a function: return plain data/, 'function map'],
   ['nested', /returned more than 200 arrays or objects inside each other/, 'function map'],
-])('%s is told with its line', (name, message, line = `  ${name}: `) => {
+])('the failure in case %s is reported with its line', (name, message, line = `  ${name}: `) => {
   const said = mapped(name);
   expect(said).toMatch(message);
   expect(said).toMatch(new RegExp(`\\(?${lineOf(line)}\\b`));
 });
 
-test('what has no line is told without', () => {
+test('a thrown value that is not an Error is reported with advice to throw an Error', () => {
   expect(mapped('thrown')).toContain('the program threw [object Object]; throw new Error(text)');
 });
 
@@ -247,13 +247,13 @@ test.each([
   [`\n\nconst a = await 1;\n${both}`, 'program.js:3: a program cannot wait'],
   [`\n\nconst a = ;\n${both}`, 'program.js:3: Unexpected ";"'],
   [`\n\nnull.part;\n${both}`, "cannot read property 'part' of null, in program.js:3"],
-])('%j is not built', async (text, message) => {
+])('%j fails to build', async (text, message) => {
   await expect(build({ 'program.js': text })).rejects.toMatchObject({
     detail: { code: 'PROGRAM_BUILD_FAILED', said: expect.stringContaining(message) },
   });
 });
 
-test('the documentation begins with a program that counts what it says', async () => {
+test('the first program in the documentation gives the documented output', async () => {
   const root = new URL('../../../', import.meta.url);
   const page = readFileSync(new URL('docs/programming.md', root), 'utf8');
   const block = (start: string): string => page.split(`\n${start}\n`)[1]!.split('\n```\n')[0]!;
@@ -264,12 +264,12 @@ test('the documentation begins with a program that counts what it says', async (
   expect(textOf(render(first, bytes(''), bytes(value), fuel))).toBe(
     block('```\n{').replace(/^/, '{\n'),
   );
-  // It is what `program new` gives, below one line of comment.
+  // It is the `program new` template without its first comment line.
   const template = new URL('programs/template-js/source/program.js', root);
   expect(readFileSync(template, 'utf8').split('\n').slice(1).join('\n')).toBe(text);
 });
 
-test('a folder without the entry is told', async () => {
+test('reports a source folder that has no entry file', async () => {
   const sources = [join(directory, 'missing/source')] as const;
   const recipe = { name: 'a', version: '1', cut: { kind: 'lines' }, language: 'ts' } as const;
   await expect(buildProgram({ ...recipe, sources, entry: 'program.ts' })).rejects.toMatchObject({

@@ -1,7 +1,7 @@
-// Goal: a project in JavaScript or TypeScript behaves as one in any other language: its laws are
-// checked, its input may come from any editor, and it is the same program wherever it is built.
-// Method: the commands on the project that `program new` creates, and on one whose combine depends
-// on the order; the same log as other editors save it; a build in another time zone and language.
+// Goal: a JavaScript or TypeScript project behaves like one in any other language: its laws are checked,
+// its input may come from any editor, and it builds to the same program everywhere.
+// Method: run the commands on the project that `program new` creates, and on one whose combine depends
+// on order. Save the same log as different editors would. Build in another time zone and locale.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ test('the new project has no counterexample', async () => {
   expect([exitCode, out]).toEqual([0, expect.stringContaining('no counterexample found')]);
 });
 
-test('a combine that depends on the order is refuted, by an example of two values', async () => {
+test('a combine that depends on order is refuted with a two-value counterexample', async () => {
   await run('new', 'lines', '--lang', 'js');
   const lines = 'export const map = (text) => text.split("\\n");\n';
   const write = (combine: string) =>
@@ -47,7 +47,7 @@ test('a combine that depends on the order is refuted, by an example of two value
   expect(await check()).toMatchObject({ exitCode: 0 });
 });
 
-test('a log may come from any editor', async () => {
+test('accepts input with CRLF, a byte order mark, UTF-16 or no final newline', async () => {
   const text = readFileSync(log, 'utf8');
   const windows = text.replaceAll('\n', '\r\n');
   const tests = join(directory, 'statuses/tests');
@@ -62,7 +62,7 @@ test('a log may come from any editor', async () => {
   expect([exitCode, out.match(/^ok /gm)]).toEqual([0, Array(5).fill('ok ')]);
 });
 
-test('it is the same program in another place, time zone and language', async () => {
+test('builds the same program in another directory, time zone and locale', async () => {
   const file = join(directory, 'statuses/statuses.wasm');
   const built = readFileSync(file);
   rmSync(file);

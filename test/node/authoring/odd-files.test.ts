@@ -1,6 +1,6 @@
-// Goal: whatever lies in a program's folder, the kit's commands end, and none calls it a bug.
-// Method: links to folders, to nowhere and in circles, and pipes, among real sources and tests; the
-// stamp still changes with what a link leads to.
+// Goal: the authoring commands finish without an internal error, whatever a project folder contains.
+// Method: put named pipes and directory, dangling and circular symlinks among real sources and tests.
+// Check that the build stamp still depends on the files behind a symlink.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,7 +33,7 @@ const now = async () => builtModule(await openProject(folder));
 const inSource = (name: string): string => join(folder, 'source', name);
 
 describe('sources', () => {
-  test('behind a link to a folder count as those in it', async () => {
+  test('in a symlinked folder count toward the build stamp', async () => {
     const shared = join(folder, 'shared');
     mkdirSync(shared);
     writeFileSync(join(shared, 'library.ts'), 'one');
@@ -50,7 +50,7 @@ describe('sources', () => {
     ['a link to the folder around it', (path) => symlinkSync('..', path)],
     ['a pipe that nobody writes to', pipe],
     ['a link to a device without end', (path) => symlinkSync('/dev/zero', path)],
-  ])('may have %s among them', async (_, make) => {
+  ])('may include %s', async (_, make) => {
     make(inSource('odd.ts'));
     expect(await stamped()).toMatch(/\.wasm$/);
     // Without a stamp the times decide, of the same files.
@@ -62,7 +62,7 @@ describe('sources', () => {
   });
 });
 
-test('a pipe is no test, and no program.json', async () => {
+test('a named pipe is ignored as a test file and rejected as program.json', async () => {
   pipe(join(folder, 'tests', 'b.expected'));
   pipe(join(folder, 'tests', 'a.json'));
   const { cases } = await readCases(await openProject(folder));

@@ -1,6 +1,6 @@
-// Goal: `program new` and `program build` do what they say, touch nothing that is there, leave no
-// module that looks new when it is not, and tell each fault with its code and a remedy.
-// Method: the real commands and compilers in folders of our own.
+// Goal: `program new` and `program build` work as documented, never overwrite existing files, never
+// leave a stale module that looks current, and report each error with its code and a remedy.
+// Method: the real commands and compilers in temporary folders.
 import {
   existsSync,
   mkdirSync,
@@ -20,7 +20,7 @@ const { directory, project, remove, run } = openKit();
 afterAll(remove);
 
 describe('new', () => {
-  test('writes a program with its tests, and touches nothing that is there', async () => {
+  test('creates a program with its tests, and does not overwrite an existing one', async () => {
     const { exitCode, out } = await run('new', 'fresh', '--lang', 'c');
     expect([exitCode, out]).toEqual([0, `${join(directory, 'fresh')}\n`]);
     const files = readdirSync(join(directory, 'fresh'), {
@@ -46,7 +46,7 @@ describe('new', () => {
     expect(readFileSync(join(directory, 'fresh', 'source', 'program.c'), 'utf8')).toBe('mine');
   });
 
-  test('refuses a name that no program may have, says one like it, and leaves nothing behind', async () => {
+  test('rejects an invalid name, suggests a similar one, and creates nothing', async () => {
     const before = readdirSync(directory);
     for (const [name, like] of [
       ['Upper', 'upper'],
@@ -67,7 +67,7 @@ describe('new', () => {
     expect(readdirSync(directory)).toEqual(before);
   });
 
-  test('tells another language, a file in the way, a link to nowhere, a place that is none', async () => {
+  test('rejects an unknown language, an existing file, a dangling link and an unwritable path', async () => {
     const before = readdirSync(directory);
     const rust = await run('new', 'rusty', '--lang', 'cobol');
     expect([rust.exitCode, rust.err]).toEqual([
@@ -91,7 +91,7 @@ describe('new', () => {
     expect(readdirSync(directory).sort()).toEqual([...before, 'file', 'link'].sort());
   });
 
-  test('its next commands name the folder, by a path where its name is taken', async () => {
+  test('suggests next commands that use a path if a bundled program has the same name', async () => {
     const { err } = await run('new', 'mean', '--lang', 'c');
     expect(err).toMatch(/^ {2}anwansi program check \.\/mean --input/m);
     expect((await run('new', 'means', '--lang', 'c')).err).toMatch(
@@ -102,7 +102,7 @@ describe('new', () => {
 });
 
 describe('build', () => {
-  test('says what the compiler says, and leaves no module that looks new', async (context) => {
+  test("prints the compiler's errors and leaves no stale module that looks current", async (context) => {
     if (!hasClang()) context.skip('clang is missing');
     await run('new', 'broken', '--lang', 'c');
     expect((await run('build', 'broken')).exitCode).toBe(0);
@@ -123,7 +123,7 @@ describe('build', () => {
       exitCode: 3,
       err: expect.stringContaining('PROGRAM_NOT_BUILT'),
     });
-    // Where it cannot be renamed, the compiler's word is still the one that is heard.
+    // If the old module cannot be renamed, the compiler's error is still the one reported.
     rmSync(`${module}.old`);
     mkdirSync(join(`${module}.old`, 'in the way'), { recursive: true });
     writeFileSync(module, built);
@@ -132,7 +132,7 @@ describe('build', () => {
     expect(stuck.err).toContain(`${module} is from an earlier build and cannot be renamed`);
     rmSync(`${module}.old`, { recursive: true });
     await run('build', 'broken');
-    // What a network would refuse is refused here, with the reason; what lies aside stays there.
+    // A module that a network would reject is rejected here with the reason. The .old file is kept.
     writeFileSync(source, 'int x = 1;\n');
     const refused = await run('build', 'broken');
     expect(refused.exitCode).toBe(8);
@@ -152,7 +152,7 @@ describe('build', () => {
     ['as', 'ts', /^fun/, 'unreachable();', 'program/anw_map'],
     ['c', 'c', /^static u64/, '__builtin_trap();', 'fails'],
   ] as const)(
-    'in %s keeps the names of functions, for traps to tell',
+    'in %s keeps function names so that traps can report them',
     async ([lang, end, first, trap, told], context) => {
       if (lang === 'c' && !hasClang()) context.skip('clang is missing');
       const name = `named-${lang}`;
@@ -182,14 +182,14 @@ describe('build', () => {
       expect(out).toMatch(
         new RegExp(`^FAIL {2}thousand: item 0 failed: trap .* in ${told}\\b`, 'm'),
       );
-      // Names only: nothing of this machine.
+      // The module contains function names, but no paths from this machine.
       expect(readFileSync(join(directory, name, `${name}.wasm`), 'latin1')).not.toContain(
         directory,
       );
     },
   );
 
-  test('in C, a stack that is full traps, and runs into no data', async (context) => {
+  test('in C makes a stack overflow trap instead of overwriting data', async (context) => {
     if (!hasClang()) context.skip('clang is missing');
     await run('new', 'stack', '--lang', 'c');
     const source = join(directory, 'stack', 'source', 'program.c');
@@ -212,7 +212,7 @@ describe('build', () => {
     }
   });
 
-  test('of a folder that is none tells what is wrong', async () => {
+  test('explains why a folder is not a valid project', async () => {
     mkdirSync(join(directory, 'empty'));
     expect((await run('build', 'empty')).err).toContain('it has no program.json');
     project('odd', null, {

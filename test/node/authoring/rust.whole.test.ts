@@ -1,8 +1,8 @@
-// Goal: an author writes safe Rust over texts and own types: equal values are equal bytes whatever
-// order they came in, parameters are read or refused with the reason, a panic tells its message and
-// line, and an error of the compiler names the author's file and line.
-// Method: one program with a value of every kind, built by the kit and called in the sandbox, on
-// random words against the same value written in JavaScript; then everything that can go wrong.
+// Goal: a program can be written in safe Rust with strings and its own types. Equal values have equal
+// bytes whatever their insertion order, parameters are parsed or rejected with a reason, a panic reports
+// its message and line, and a compiler error names the author's file and line.
+// Method: build one program that uses every kind of value, run it in the sandbox on random words, and
+// compare with the same value computed in JavaScript. Then trigger each kind of failure.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -88,7 +88,7 @@ fn fail(fault: &str) {
     }
 }
 `;
-/** The line of the source with this text. */
+/** The number of the source line that contains this text. */
 const lineOf = (text: string): number =>
   source.split('\n').findIndex((line) => line.includes(text)) + 1;
 
@@ -104,7 +104,7 @@ const build = async (name: string, text: string): Promise<Uint8Array> => {
   writeFileSync(join(folder, 'source', 'program.rs'), text);
   return buildProgram(recipe, { environment: process.env });
 };
-/** The compiler's own limit. */
+/** The same as the compiler's timeout. */
 const buildMsMax = 120_000;
 type CallResult = ReturnType<typeof mapItem>;
 let program: OpenedProgram;
@@ -119,11 +119,11 @@ const text = (called: CallResult): string =>
 const mapped = (item: string, parameters = ''): CallResult =>
   mapItem(program, bytes(parameters), bytes(item), fuel);
 
-/** As Rust sorts texts: by their bytes. */
+/** Sorts strings by their bytes, as Rust does. */
 const sorted = (words: Iterable<string>): string[] =>
   [...new Set(words)].sort((a, b) => Buffer.compare(bytes(a), bytes(b)));
 
-/** The value of some words. */
+/** The expected value for some words. */
 function foundIn(words: readonly string[]): string {
   const json = JSON.stringify;
   const counts = sorted(words).map(
@@ -148,7 +148,7 @@ const word = fc.oneof(
 const words = fc.array(word, { minLength: 1, maxLength: 12 });
 
 describe('a program in Rust', () => {
-  test('gives equal values equal bytes, in whatever order they came', () => {
+  test('encodes equal values as equal bytes, whatever their insertion order', () => {
     const property = fc.property(words, words, (one, other) => {
       const [a, b] = [mapped(`${one.join(' ')}\n`), mapped(`${other.join(' ')}\n`)];
       expect(text(a)).toBe(foundIn(one));
@@ -160,7 +160,7 @@ describe('a program in Rust', () => {
     fc.assert(property, { numRuns: 60 });
   });
 
-  test('without a function for the result shows the value as JSON in lines', () => {
+  test('renders the value as indented JSON if it has no render function', () => {
     const value = foundIn(['b', '"{a]', '\\', '\\"', 'b']);
     const lines = JSON.stringify(JSON.parse(value.replace(/\d{30,}/, '"$&"')), null, 2);
     expect(text(render(program, bytes(''), bytes(value), fuel))).toBe(
@@ -168,7 +168,7 @@ describe('a program in Rust', () => {
     );
   });
 
-  test('reads its parameters, and says what is wrong with them', () => {
+  test('parses its parameters and explains why invalid ones are rejected', () => {
     expect(text(mapped('a', ' { "add" : 5 , "fault" : null } '))).toContain(`${2n ** 128n - 6n}`);
     expect(text(mapped('a', '{"fault":"\\u00e9\\ud834\\udd1e\\n"}'))).toMatch(
       /unknown fault "é𝄞\\n"/,
@@ -200,13 +200,13 @@ describe('a program in Rust', () => {
     ['deep', 'too-deep: anw_map went too deep in program::deep'],
     ['large', 'memory access out of bounds in program::large'],
     ['clock', 'time not implemented on this platform'],
-  ])('says why it failed: %s', (fault, said) => {
+  ])('reports why it failed: %s', (fault, said) => {
     const reason = text(mapped('a', JSON.stringify({ fault })));
     expect(reason).toContain(said);
     expect(reason).not.toMatch(/::h[0-9a-f]{16}|\/library|\/usr|\/rust/);
   });
 
-  test('that does not compile is shown with file and line', async () => {
+  test('reports a compile error with its file and line', async () => {
     const wrong = source.replace('found.big[0] = ', 'found.big = ');
     await expect(build('wrong', wrong)).rejects.toMatchObject({
       detail: { code: 'PROGRAM_BUILD_FAILED' },

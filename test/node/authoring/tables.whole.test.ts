@@ -1,6 +1,6 @@
-// Goal: a step in JavaScript means what step.d.ts says, and an author's commands find its faults.
-// Method: seeded batches through the real sandbox, against an interpreter in this file that calls the
-// same step; projects with one fault each through `program test` and `program check`.
+// Goal: a JavaScript step behaves as step.d.ts specifies, and the authoring commands find its errors.
+// Method: run seeded batches in the real sandbox and compare with an interpreter in this file that calls
+// the same step. Run `program test` and `program check` on projects with one error each.
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -61,7 +61,7 @@ function sandboxed(name: string): Promise<SandboxedProgram> {
   return sandboxProgram({ signal, resolvePath, onExit: (end) => ends.push(end) }, name, '');
 }
 
-/** Its rows depend on the order of messages and of fields, and it changes them in place. */
+/** A step that mutates rows in place, and whose rows depend on the order of messages and fields. */
 const notes = `function step(row, m, { key, from, round, timeMs, send, refuse }) {
   if (m.wrong) return wrong[m.wrong](row, send, refuse);
   if (m.isEnd) return null;
@@ -106,7 +106,7 @@ describe('a step in the sandbox', () => {
     runBatches(sandbox, readBatches('', utf8(jsonLines(lines))));
 
   type Sent = { key: string; from: string | null; message: unknown };
-  /** @param undoes - False for the twin, whose refusal keeps what the step did in place. */
+  /** @param undoes - False for the control, in which a refusal does not roll back in-place changes. */
   function interpreted(batch: readonly { key: string; message: unknown }[], undoes: boolean) {
     const step = new Function(`return ${notes}`)();
     const rows = new Map<string, string>();
@@ -138,13 +138,13 @@ describe('a step in the sandbox', () => {
     return [refusals, kept.map(([key, row]) => `{"key":${JSON.stringify(key)},"value":${row}}`)];
   }
 
-  test('gives what an interpreter gives, and not what one without undoing gives', async () => {
+  test('matches the reference interpreter, and differs from one without rollback', async () => {
     const texts = ['a', 'z', '10', '9', 'é', '"', '\\', ']\n[', ']\n=[', '\0', '\uff5e', '😀'];
     let differing = 0;
     for (let seed = 0; seed < 30; seed++) {
       const { below } = stream(hash('dev', `notes ${seed}`));
       const text = () => texts[below(texts.length)]!;
-      // The first has more messages than one call takes.
+      // The first batch has more messages than fit in one call.
       const batch = Array.from({ length: seed === 0 ? 1_500 : 1 + below(60) }, () => ({
         key: text(),
         message: {
@@ -170,7 +170,7 @@ describe('a step in the sandbox', () => {
     ['throwing', 'TABLE_STEP_THREW', 'in throwing (program.ts:20)'],
     ['chance', 'STEP_TRAPPED', 'there is no Math.random'],
     ['endless', 'STEP_OUT_OF_FUEL', 'fuel'],
-  ])('fails its transition by %s', async (wrong, code, said) => {
+  ])('fails the transition in case %s', async (wrong, code, said) => {
     const [tested] = await apply([{ key: 'a', message: { wrong } }]);
     expect(tested!.failure).toMatchObject({
       code,
@@ -188,7 +188,7 @@ describe('a step in the sandbox', () => {
     ['half', 'half a character'],
     ['tooDeep', 'more than 32 levels'],
     ['caught', 'caught'],
-  ])('refuses a message by %s, with all that it did', async (wrong, said) => {
+  ])('refuses the message and rolls back its effects in case %s', async (wrong, said) => {
     const [, tested] = await apply([
       { key: 'a', value: 5 },
       { key: 'a', message: { wrong } },
@@ -197,12 +197,12 @@ describe('a step in the sandbox', () => {
     expect(await tested!.rows()).toEqual(['{"key":"a","value":5}']);
   });
 
-  test('may use all that the host allows', async () => {
+  test('may use the maximum key length, value size and nesting depth', async () => {
     const [tested] = await apply([{ key: 'a', message: { wrong: 'most' } }]);
     expect(tested).toMatchObject({ failure: null, refusals: [], messages: 2 });
   });
 
-  test('`program test` names the line of the test and of the source', async () => {
+  test('`program test` reports the failing line in both the test and the source', async () => {
     const throwing = ['', { key: 'a', message: { wrong: 'throwing' } }];
     const cases = {
       unexpected: [throwing, []],
@@ -222,7 +222,7 @@ describe('a step in the sandbox', () => {
     expect(out).toContain('tests/miswritten.input: line 1: expected {"key","value"}');
   });
 
-  test('`program check` passes it, and tests nothing without a message', async () => {
+  test('`program check` passes the step, and gives no verdict on an input without messages', async () => {
     const message = (field: string) => ({ field, text: 'q', to: ['b', 'c'] });
     const lines = [...'zyxabc'].map((field, at) => ({
       key: `k${at % 4}`,
@@ -235,7 +235,7 @@ describe('a step in the sandbox', () => {
   });
 });
 
-test('`program check` finds a variable, by each way of grouping', async () => {
+test('`program check` detects global state with each way of grouping messages', async () => {
   await project('counting', 'let calls = 0; export const step = () => ++calls;');
   const ways = async (count: number) => {
     const lines = Array.from({ length: count }, (_, at) => ({ key: `k${at}`, message: 0 }));
@@ -251,7 +251,7 @@ test('`program check` finds a variable, by each way of grouping', async () => {
   expect(await ways(1)).toEqual([false, true, false, false]);
 });
 
-test('a program of one kind is not taken for another', async () => {
+test('job, machine and table programs cannot be used in place of one another', async () => {
   for (const line of ['run bank --input x', 'program bench bank'])
     expect((await anwansi(line)).err).toContain('bank is the program of a table, not of a job');
   const load = (name: string) => loadProgram(name, resolvePath);
@@ -266,7 +266,7 @@ test('a program of one kind is not taken for another', async () => {
   expect((await anwansi('program build mine')).err).toContain('a table exports a step');
 });
 
-test('the step of the manual takes a signed order once, and no other', async () => {
+test('the step in the manual accepts a signed order once and refuses forged ones', async () => {
   const page = readFileSync(join(packageRoot, 'docs/tables.md'), 'utf8');
   symlinkSync(join(packageRoot, 'node_modules'), resolvePath('node_modules'));
   await project('signed', /```ts\n(import \{ ed25519.*?)```/s.exec(page)![1]!);

@@ -1,8 +1,8 @@
-// Goal: what `program new` gives an author does what it says: memory grows as often as it doubles,
-// and a trap tells that it ran out; parameters come in any order and may be left out; a text is
-// never written past its end; a function that is to keep its name keeps it.
-// Method: programs of the templates, in both languages, built by the kit and called in the sandbox;
-// fuel tells how often memory grew. Beside each, the same with the fault put in.
+// Goal: the templates of `program new` work as documented. Memory grows by doubling, and a trap reports
+// when it runs out. Parameters may come in any order or be omitted. A text buffer is never written past
+// its end. A function marked NAMED keeps its name.
+// Method: build programs from the C and AssemblyScript templates and run them in the sandbox. The fuel
+// used shows how often memory grew. As a control, each program is also built with the defect added.
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -25,11 +25,11 @@ const programs = fileURLToPath(new URL('../../../programs/', import.meta.url));
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const fuel = 2n ** 34n;
 
-/** The languages whose authors write the functions of the ABI. */
+/** The languages in which these tests implement the ABI functions directly. */
 type Language = 'as' | 'c';
 
 let count = 0;
-/** A program whose anw_map is the given body, of what it has to include and have before it. */
+/** Builds a program whose anw_map has the given body. `before` holds its imports and helpers. */
 async function built(
   language: Language,
   body: string,
@@ -69,7 +69,7 @@ async function built(
   return openProgram(await buildProgram(recipe));
 }
 
-/** What a call of anw_map comes to: a text, or why there is none. */
+/** Calls anw_map, and returns its value as a string or the reason why it failed. */
 function mapped(program: OpenedProgram, parameters = '', item = 'item'): string {
   const called = mapItem(program, bytes(parameters), bytes(item), fuel);
   return called.ok ? new TextDecoder().decode(called.value) : `${called.class}: ${called.reason}`;
@@ -77,7 +77,7 @@ function mapped(program: OpenedProgram, parameters = '', item = 'item'): string 
 
 const mebibyte = 2 ** 20;
 type Step = readonly [bytes: number, count: number];
-/** Takes memory in the steps that its item names, and writes a byte in each. */
+/** Allocates memory in the steps that the item lists, and writes one byte to each allocation. */
 const takes: Readonly<Record<Language, string>> = {
   c: `const u32 *step = (const u32 *)item, *end = (const u32 *)(item + item_length);
       for (; step < end; step += 2)
@@ -96,16 +96,16 @@ const fuelOf = (program: OpenedProgram, ...steps: readonly Step[]): bigint => {
   return called.fuel;
 };
 
-test.for(['c', 'as'] as const)('memory in %s', async (language, context) => {
+test.for(['c', 'as'] as const)('memory in %s grows rarely and traps when it runs out', async (language, context) => {
   if (language === 'c' && !hasClang()) context.skip('clang is missing');
   const program = await built(language, takes[language]);
-  // A growth costs a million: of the 1 760 steps, hardly one may grow it. What AssemblyScript
-  // fills with zeros costs its bytes / 8.
+  // Growing memory costs a million units, so very few of the 1,760 steps may grow it. AssemblyScript
+  // also zeroes memory, which costs one unit per 8 bytes.
   const filled = language === 'as' ? BigInt(240 * mebibyte) / 8n : 0n;
   const half = fuelOf(program, [130 * mebibyte, 1], [65_536, 1_760]);
   expect(half - filled).toBeLessThan(16_000_000n);
   expect(fuelOf(program, [65_536, 3_840]) - filled).toBeLessThan(22_000_000n);
-  // As much as there is, and then a trap that says so.
+  // All available memory can be allocated. Beyond that, a trap reports that memory ran out.
   expect(taken(program, [200 * mebibyte, 1])).toMatchObject({ ok: true });
   expect(taken(program, [240 * mebibyte, 1], [mebibyte, 14])).toMatchObject({ ok: true });
   const out = language === 'c' ? 'out_of_memory, called by allocate' : 'memory/outOfMemory, called';
@@ -122,7 +122,7 @@ test.for(['c', 'as'] as const)('memory in %s', async (language, context) => {
     });
 });
 
-test('an allocator that takes page by page is told from ours by its fuel', async (context) => {
+test("an allocator that grows page by page uses far more fuel than the template's", async (context) => {
   if (!hasClang()) context.skip('clang is missing');
   const steps: Step = [65_536, 128];
   expect(fuelOf(await built('c', takes.c), steps)).toBeLessThan(10_000_000n);
@@ -138,7 +138,7 @@ const readsOfAs = `
     return result(changetype<usize>(bytes), bytes.byteLength);
   }`;
 
-/** Reads three numbers, of which as many have to be there as its item says. */
+/** Reads three numbers. The item says how many of them are required. */
 const readsNumbers: Readonly<Record<Language, readonly [body: string, before: string]>> = {
   c: [
     `u64 numbers[] = {7, 8, 9};
@@ -151,7 +151,7 @@ const readsNumbers: Readonly<Record<Language, readonly [body: string, before: st
      return text_result(&shown);`,
     'static const char *const names[] = {"from", "to", "step"};',
   ],
-  // Asked for in another order than that of the names: that is no matter either.
+  // The parameters are read in a different order than they are listed, which must not matter.
   as: [
     `const needed = load<u8>(item) - 48;
      openParameters(text, length);
@@ -165,7 +165,7 @@ const readsNumbers: Readonly<Record<Language, readonly [body: string, before: st
 
 describe.for(['c', 'as'] as const)('parameters in %s', (language) => {
   const isMissing = language === 'c' && !hasClang();
-  test('may come in any order and be left out; what is none is refused', async (context) => {
+  test('may come in any order or be omitted, and invalid ones are rejected', async (context) => {
     if (isMissing) context.skip('clang is missing');
     const reads = await built(language, ...readsNumbers[language]);
     const read = (text: string): string[] =>
@@ -219,7 +219,7 @@ describe.for(['c', 'as'] as const)('parameters in %s', (language) => {
       ['null', 'no', 'no', 'no'],
     ] as const)
       expect(read(parameters), parameters).toEqual(said);
-    // Any subset, in any order and spacing, against what JSON says.
+    // Any subset, in any order and with any spacing, must be read as JSON defines it.
     const space = fc.constantFrom('', ' ', '\n\t');
     const number = fc.bigInt({ min: 0n, max: 2n ** 63n - 1n });
     const order = fc.shuffledSubarray(['from', 'to', 'step']);
@@ -246,7 +246,7 @@ describe.for(['c', 'as'] as const)('parameters in %s', (language) => {
   });
 });
 
-test('parameters that trap in AssemblyScript tell so, and memory that ran out tells itself', async () => {
+test('AssemblyScript traps distinguish wrong parameters from running out of memory', async () => {
   const body = `openParameters(text, length);
     const least = optionalNumber('least', 5);
     needParameters();
@@ -258,7 +258,7 @@ test('parameters that trap in AssemblyScript tell so, and memory that ran out te
   expect(mapped(needs, '{"least":1000000000}')).toContain('unreachable in memory/outOfMemory');
 });
 
-test('texts among the parameters of AssemblyScript', async () => {
+test('AssemblyScript reads string parameters and rejects invalid ones', async () => {
   const body = `openParameters(text, length);
     const least = optionalNumber('least', 5), word = neededText('word');
     const unit = optionalText('einheit ü', 'm');
@@ -284,7 +284,7 @@ test('texts among the parameters of AssemblyScript', async () => {
     expect(mapped(reads, parameters), parameters).toBe(said);
 });
 
-test('a reader that takes names in their own order is told from ours', async () => {
+test("a sequential parameter reader, unlike the template's, rejects reordered names", async () => {
   const inOrder = await built(
     'as',
     `if (!openParameters(text, length)) return result(text, 0);
@@ -299,7 +299,7 @@ test('a reader that takes names in their own order is told from ours', async () 
 });
 
 describe('C', () => {
-  test('a text that is full traps, and what lies behind it is not written', async (context) => {
+  test('writing to a full text buffer traps instead of overflowing', async (context) => {
     if (!hasClang()) context.skip('clang is missing');
     const body = `
       Text shown = open_text(item_length);
@@ -320,7 +320,7 @@ describe('C', () => {
     expect(mapped(unbounded, '', '123')).toBe('four');
   });
 
-  test('a function that is NAMED tells its name in a trap, and another may not', async (context) => {
+  test('a NAMED function appears in a trap message, while an unmarked one does not', async (context) => {
     if (!hasClang()) context.skip('clang is missing');
     const fails = (named: string) =>
       built(
@@ -332,7 +332,7 @@ describe('C', () => {
     expect(mapped(await fails(''))).toMatch(/unreachable in anw_map$/);
   });
 
-  test('a value that is none traps by name', async (context) => {
+  test('an invalid value traps in wrong_value', async (context) => {
     if (!hasClang()) context.skip('clang is missing');
     const { recipe } = await beginProject(join(directory, 'value'), 'c');
     const program = openProgram(await buildProgram(recipe));

@@ -1,6 +1,6 @@
-// Goal: `program test` tells a failing test, one that lacks a file, a lawless program and a stale
-// module apart, tries the orders that it says, and lets no test hide another.
-// Method: the real command in folders of our own, on programs assembled by hand.
+// Goal: `program test` distinguishes a failing test, a missing test file, a program that breaks the laws
+// and a stale module. It tries the orders that it reports, and one failing test never hides another.
+// Method: the real command in temporary folders, on programs assembled byte by byte.
 import { existsSync, mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -16,7 +16,7 @@ afterAll(remove);
 
 const eightBytes = (number: bigint): Uint8Array =>
   new Uint8Array(new BigUint64Array([number]).buffer);
-/** A body that gives eight bytes, always the same. */
+/** A function body that always returns the same eight bytes. */
 const constant = (number: bigint): number[] => [
   ...[...op.i32(8), ...op.i64(number), 0x37, 0, 0],
   ...op.i64((8n << 32n) | 8n),
@@ -24,10 +24,10 @@ const constant = (number: bigint): number[] => [
 const floats = (...numbers: number[]): Uint8Array =>
   new Uint8Array(new Float64Array(numbers).buffer);
 
-describe('test', () => {
+describe('program test', () => {
   const eight = { 'tests/a.input': floats(1, 2, 3), 'tests/a.expected': floats(6) };
 
-  test('passes where the bytes are those that were expected, at the end of a line or not', async () => {
+  test('passes if the result matches the expected bytes, with or without a final newline', async () => {
     project('adds', eightByteProgram('float sum'), eight);
     const { exitCode, out } = await run('test', 'adds', '--seed', '1');
     expect([exitCode, out]).toEqual([
@@ -41,14 +41,14 @@ describe('test', () => {
     });
   });
 
-  test('cuts lines that are one item smaller, and tries these in several orders', async () => {
+  test('cuts a single item of lines into smaller items and tries them in several orders', async () => {
     const few = { 'tests/a.input': 'b\na\n\nc', 'tests/a.expected': 'b\na\n\nc' };
-    // Keeps the first of two: right in one item, and another in each order.
+    // Combine keeps its first operand: correct for one item, but different for each order.
     project('first', program(), few);
     const first = await run('test', 'first', '--seed', '1');
     expect(first.exitCode).toBe(4);
     expect(first.out).toMatch(/^FAIL {2}a: .*of 4, with the input cut smaller, gave a different/m);
-    // Counts its items: no order shows, but where the input is cut does.
+    // Counts its items: the result does not depend on order, but does depend on the cut.
     const counts = constant(1n);
     const one = { 'tests/a.input': 'b\na\n', 'tests/a.expected': eightBytes(1n) };
     const counting = program({ anw_map: counts, anw_combine: combines.sum.body });
@@ -56,7 +56,7 @@ describe('test', () => {
     expect((await run('test', 'counting', '--seed', '1')).out).toMatch(
       /^FAIL {2}a: 0x0100000000000000 from one item, but 0x0200000000000000 from the same lines in 2 /m,
     );
-    // Adds up what does not depend on items; another rule of cutting is kept to.
+    // The first program does not depend on the cut. The second is not cut by lines, so its cut is kept.
     const nought = program({ anw_map: constant(0n), anw_combine: combines.sum.body });
     project('nought', nought, { ...one, 'tests/a.expected': eightBytes(0n) });
     expect(await run('test', 'nought', '--seed', '1')).toMatchObject({
@@ -80,7 +80,7 @@ describe('test', () => {
     ]);
   });
 
-  test('fails with what was expected and what was found', async () => {
+  test('prints the expected and the actual result on failure', async () => {
     project('differs', program(), {
       'tests/a.input': 'found',
       'tests/a.expected': 'expected',
@@ -94,7 +94,7 @@ describe('test', () => {
     );
   });
 
-  test('tells a program whose result depends on the order, whatever was expected', async () => {
+  test('reports a result that depends on order, whatever the expected result', async () => {
     const many = Array.from({ length: 64 }, (_, at) => 10 ** (at % 17) / 3);
     project('minds', eightByteProgram('float sum'), {
       'tests/a.input': floats(...many),
@@ -105,7 +105,7 @@ describe('test', () => {
     expect(out).toMatch(/^FAIL {2}a: items \d+ to \d+ gave a different result in another order/m);
   });
 
-  test('tells an item that fails, and what is missing', async () => {
+  test('reports a failing item, missing tests and a missing build', async () => {
     project('traps', program({ anw_map: op.unreachable }), eight);
     expect((await run('test', 'traps')).out).toMatch(
       /^FAIL {2}a: item 0 failed: trap \(anw_map trapped: /m,
@@ -123,7 +123,7 @@ describe('test', () => {
     expect(existsSync(join(directory, 'unbuilt', 'unbuilt.wasm'))).toBe(false);
   });
 
-  test('tells what a test lacks, for that test; the others run', async () => {
+  test("reports a test's missing or invalid files and still runs the other tests", async () => {
     project('halves', program(), {
       'tests/good.input': 'good',
       'tests/good.expected': 'good',
@@ -152,7 +152,7 @@ describe('test', () => {
     expect(err).not.toContain('.swap');
   });
 
-  test('of a program that makes its items, an input is needless, and parameters may be refused', async () => {
+  test('for a program that generates its items, reports an unused input and bad parameters', async () => {
     const bytes = readFileSync(bundledProgram('nqueens'));
     project('queens', bytes, {
       'tests/eight.json': '{"size":8}',
@@ -173,7 +173,7 @@ describe('test', () => {
 describe('a module that is older than its sources', () => {
   const files = { 'tests/a.input': 'a', 'tests/a.expected': 'a', 'source/program.ts': 'now' };
   const bytes = program();
-  /** A project as build leaves it, built just after its sources were written. */
+  /** Creates a project in the state that a build leaves it in, with an up-to-date stamp. */
   async function built(name: string) {
     mkdirSync(join(directory, name, 'source', 'node_modules'), { recursive: true });
     project(name, bytes, files);
@@ -190,7 +190,7 @@ describe('a module that is older than its sources', () => {
   };
   const later = new Date(Date.now() + 3_600_000);
 
-  test('is refused with a remedy; what was only touched, or is no source, is not', async () => {
+  test('is rejected with a remedy, but not if a file was only touched or is not a source', async () => {
     const { opened, source } = await built('stamped');
     expect(await stale('stamped')).toBeNull();
     utimesSync(source, later, later);
@@ -211,11 +211,11 @@ describe('a module that is older than its sources', () => {
     expect(await stale('stamped')).not.toBeNull();
   });
 
-  test('is told by time where no stamp is of it', async () => {
+  test('is detected by modification time if it has no matching stamp', async () => {
     const { opened, source } = await built('unstamped');
     const past = new Date(Date.now() - 60_000);
     for (const file of [source, join(opened.folder, 'program.json')]) utimesSync(file, past, past);
-    // Built by other means: its stamp is of another module.
+    // The module was built by another tool, so the stamp belongs to a different module.
     writeFileSync(opened.target, program({ anw_combine: op.pack(2, 3) }));
     expect(await stale('unstamped')).toBeNull();
     utimesSync(source, later, later);
