@@ -1,6 +1,7 @@
-// Goal: people send tokens over HTTP and by commands, on a running network of version 2, and are told
-// what it cost or why it was refused; every answer is as the OpenAPI document says.
-// Method: an embedded network of four with a real API, and one of version 1 that has no transactions.
+// Goal: users can send tokens over HTTP and with commands on a running version 2 network, and see the
+// cost or the reason for a rejection. Every response matches the OpenAPI document.
+// Method: an embedded network of four with a real API, and a version 1 network, which has no
+// transactions.
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -56,7 +57,7 @@ const run = (words: string) =>
 const tokensOf = async (account: string): Promise<bigint> =>
   BigInt((await run(`account show ${account} --json`)).document.data.tokens);
 
-test('account send moves tokens, says what it cost, and its receiver can send them on', async () => {
+test('account send moves tokens and prints the cost, and the recipient can spend them', async () => {
   const shown = await run('account show --key-file owner.key --json');
   const { key, tokens, seats } = shown.document.data;
   expect([tokens, seats]).toEqual(['0', []]);
@@ -88,12 +89,12 @@ test.each([
   [`--to dev1 --tokens ${2n ** 64n}`, 'no number of tokens'],
   ['--to 2f --tokens 5', 'no public key'],
   [`--to ${'00'.repeat(32)} --tokens 5`, 'the key of nobody'],
-])('account send %s is refused before anything is sent', async (words, why) => {
+])('account send %s is rejected before anything is sent', async (words, why) => {
   const refused = await run(`account send ${words}`);
   expect([refused.exitCode, refused.err]).toEqual([2, expect.stringContaining(why)]);
 });
 
-test('the HTTP API takes a transaction once, and tells what became of it', async () => {
+test('the HTTP API orders a transaction only once and reports its state', async () => {
   const document = (await (await ask(served.app, '/openapi.json')).json()) as Document;
   const get = async (path: string, init: RequestInit = {}) => {
     const response = await ask(served.app, path, init);
@@ -119,7 +120,7 @@ test('the HTTP API takes a transaction once, and tells what became of it', async
   }
   const ordered = { id, state: 'ordered', height: expect.any(Number), reason: null };
   expect(await post(bytes)).toMatchObject({ status: 202, body: ordered });
-  // The nonce is used: a proof that it was ordered, for as long as it could be ordered again.
+  // The used nonce proves that the transaction was ordered, for as long as it could be replayed.
   const proof = await node.stateProof(stateKeys.nonce(signed.transaction.account, 1n));
   const audit = auditStateProof(proof, devTrust, { suite: nativeSuite });
   expect([audit.verdict, audit.proved?.value === null]).toEqual(['verified', false]);
@@ -134,7 +135,7 @@ test('the HTTP API takes a transaction once, and tells what became of it', async
   expect((await post(bytes.subarray(1))).status).toBe(400);
 });
 
-test('`transact` does several things at once, or none of them', async () => {
+test('`transact` applies several actions atomically', async () => {
   const node = createClient({ url: api.address });
   const transfer = (to: number, tokens: bigint) =>
     ({ kind: 'transfer', to: devAccount(to).publicKey, tokens }) as const;
@@ -149,7 +150,7 @@ test('`transact` does several things at once, or none of them', async () => {
   expect(await Promise.all(held)).toEqual([-12n, 5n, 6n].map((more) => devAccountTokens + more));
 });
 
-test('a network of version 1 says that it has none', async () => {
+test('a version 1 network reports that it does not support transactions', async () => {
   const old = await start(1);
   try {
     const { node } = localNode(old);

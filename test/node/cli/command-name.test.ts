@@ -1,6 +1,6 @@
-// Goal: a command that a message names can be copied and works where it is read.
-// Method: the ways in which npm, npx and people start the program; then messages of a command that
-// was started in another way, beside the same as JSON values.
+// Goal: a command that a message suggests can be copied and run in the user's shell.
+// Method: each way in which npm, npx and users start the program. Then compare the messages of a command
+// that was started through npm with its JSON output.
 import { expect, test } from 'vitest';
 import { defineCommand } from '../../../node/cli/frame/command.ts';
 import { asCalled, type Call, commandName } from '../../../node/cli/frame/command-name.ts';
@@ -35,12 +35,12 @@ test.each<[string, Partial<Call>, string]>([
     `npx --package './a b.tgz' anwansi`,
   ],
   ['npx with a file', { script: cached, environment: { ...npx, PATH: `${cached}/..` } }, cached],
-])('from %s', (_, call, name) => {
+])('derives the command name for: %s', (_, call, name) => {
   const usual = { clone: null, script: '', directory: '/home/me/data', environment: {} };
   expect(commandName({ ...usual, ...call })).toBe(name);
 });
 
-test('only commands are replaced', () => {
+test('replaces "anwansi" only where it starts a command', () => {
   const kept = 'a node of anwansi runs; anwansi-test; /opt/anwansi run; anwansi\n';
   expect(asCalled(kept, 'X')).toBe(kept);
   const text = 'See: anwansi a\nanwansi b && anwansi c\n  anwansi d; `anwansi --help` says more';
@@ -59,7 +59,7 @@ const command = defineCommand({
   },
 });
 
-test('messages and help name it so, values and events as ever', async () => {
+test('messages and help use the invoked name, while JSON and events keep "anwansi"', async () => {
   const calledAs = 'npm run -s anwansi --';
   const plain = await runWords([command], ['try'], { calledAs });
   expect(plain.err).toBe(`look: ${calledAs} try\nerror USAGE no\nSee: ${calledAs} try --help\n`);

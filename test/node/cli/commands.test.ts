@@ -1,6 +1,6 @@
-// Goal: `quote` and `explain` say what is so, the catalogue knows every code of the sources, and
-// the real process minds signals and closed pipes.
-// Method: the table of S6 to S11, as it was decided; a search through the sources; child processes.
+// Goal: `quote` and `explain` are accurate, the catalog has every code used in the sources, and the real
+// process handles signals and closed pipes.
+// Method: the table specified by S6 to S11, a search through the sources, and child processes.
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -21,10 +21,10 @@ const root = fileURLToPath(new URL('../../..', import.meta.url));
 const run = (words: string[]) => runWords([quote, explain], words);
 
 describe('quote', () => {
-  test('shows the decided numbers, and never a bound of 0', async () => {
+  test('prints the specified numbers, and never a bound of 0', async () => {
     const { document, out } = await run(['quote', '--json']);
     const rows = document.data.quotes as Record<string, unknown>[];
-    // Seats; adversarial, executions, lanes: for 1/5 of the seats and a loss of 1e-9.
+    // Columns: seats, adversarial seats, executions, lanes. The adversary is 1/5 and the loss is 1e-9.
     expect(
       rows.map((row) => [row.seats, row.adversarial_seats, row.executions_per_subtask, row.lanes]),
     ).toEqual([
@@ -49,7 +49,7 @@ describe('quote', () => {
     [16, 1],
     [31, 2],
     [64, 9],
-  ])('of %i seats at 1e-%i has the bound that `run` and `verify` print', async (seats, loss) => {
+  ])('for %i seats at 1e-%i gives the bound that `run` and `verify` print', async (seats, loss) => {
     const job = { lossExponent: loss, adversary: '1/5' } as const;
     const { assurance } = scene({ seats, job, network: hiddenWorld }).audit();
     const words = ['quote', '--seats', `${seats}`, '--loss', `1e-${loss}`, '--json'];
@@ -59,7 +59,7 @@ describe('quote', () => {
     expect(printed).toContain(`; with at most ${atFaulty} if `);
   });
 
-  test('takes a wish, and refuses one that cannot be had', async () => {
+  test('accepts --loss and --adversary, and rejects unsupported values', async () => {
     const wish = ['quote', '--seats', '4096', '--adversary', 'max', '--json'];
     expect((await run(wish)).document.data.quotes).toMatchObject([
       { adversarial_seats: 1365, executions_per_subtask: 26, lanes: 157 },
@@ -79,7 +79,7 @@ describe('quote', () => {
 });
 
 describe('explain', () => {
-  test('turns a code into sentences, and knows what was meant', async () => {
+  test('describes a code, and suggests the right one for a typo', async () => {
     const { out } = await run(['explain', 'store_locked']);
     for (const part of ['STORE_LOCKED', 'what ', 'why ', 'remedy ', 'exit '])
       expect(out).toContain(part);
@@ -92,7 +92,7 @@ describe('explain', () => {
     );
   });
 
-  test('has every code once, each with sentences', () => {
+  test('lists every code once, described in full sentences', () => {
     const codes = codeCatalogue.map(({ code }) => code);
     expect(codes).toEqual([...new Set(codes)].sort());
     for (const { code, meaning, cause, remedy } of codeCatalogue) {
@@ -112,7 +112,7 @@ describe('explain', () => {
     expect([...new Set(missing)].sort(), 'codes without an entry in node/cli/codes/').toEqual([]);
   });
 
-  test('finds codes in each position where they stand, and nothing else', () => {
+  test('the source scan finds codes wherever they are used, and nothing else', () => {
     expect(codesIn("f({ code: 'USAGE', x })")).toEqual(['USAGE']);
     expect(codesIn("return reject('BAD');\nreturn ignore('LATE');")).toEqual(['BAD', 'LATE']);
     expect(codesIn("? refuse('J3', 'JOB_OLD') : 'LANE_LATE'")).toEqual(['JOB_OLD', 'LANE_LATE']);
@@ -130,10 +130,10 @@ function sources(directory: string): string[] {
     .map((name) => join(directory, name));
 }
 
-/** Codes of other people’s software, and names of environment variables. */
+/** Third-party codes and names of environment variables. */
 const foreign = /^(LEVEL|ERR|ANWANSI|CARGO|RUSTUP)_|^(FIND_NODE|PEER_RESPONSE)$/;
 
-/** Upper-case literals that stand where a code stands, or have two words. */
+/** Finds upper-case literals that are used as a code or contain an underscore. */
 function codesIn(text: string): string[] {
   const code = text.replace(/\/\*[\s\S]*?\*\/|(?<=^|\s)\/\/.*/g, '');
   const found = code.matchAll(
@@ -148,7 +148,7 @@ describe('the real process', () => {
   const script = join(root, 'node', 'anwansi.mjs');
   const execute = promisify(execFile);
 
-  test('prints, exits with the code of its outcome, and minds a closed pipe', async () => {
+  test('prints its output, sets its exit code, and handles a closed pipe', async () => {
     const { stdout } = await execute(process.execPath, [script, 'quote', '--seats', '7']);
     expect(stdout).toContain('only if more than 2 of 7 collude');
     await expect(execute(process.execPath, [script, 'explain', 'NO_SUCH'])).rejects.toMatchObject({
@@ -163,7 +163,7 @@ describe('the real process', () => {
     expect(err).toBe('');
   });
 
-  /** A process whose one command waits, and takes its time to clean up when told so. */
+  /** Starts a process whose only command waits forever, and runs `cleanUp` on exit. */
   async function waiting(cleanUp: string): Promise<ChildProcess> {
     const path = join(scratch, `hold-${cleanUp.length}.ts`);
     const frame = JSON.stringify(join(root, 'node', 'cli', 'frame'));
@@ -186,7 +186,7 @@ describe('the real process', () => {
     return child;
   }
 
-  test('on a signal cleans up and exits with its code; a second signal does not wait', async () => {
+  test('cleans up on a signal and exits with its code; a second signal skips the cleanup', async () => {
     for (const [signal, code] of [
       ['SIGINT', 130],
       ['SIGTERM', 143],
@@ -202,7 +202,7 @@ describe('the real process', () => {
     const stubborn = await waiting("process.stderr.write('begun'); await new Promise(() => {});");
     stubborn.kill('SIGINT');
     await once(stubborn.stderr!, 'data');
-    // One on the heels of the first is its echo, as npm makes it: somebody goes on asking.
+    // A signal right after the first counts as npm's duplicate of it, so keep sending signals.
     const asking = setInterval(() => stubborn.kill('SIGINT'), 50);
     expect((await once(stubborn, 'close'))[0]).toBe(130);
     clearInterval(asking);

@@ -1,5 +1,6 @@
-// Goal: doctor looks at the doors that the node has, not at those that nodes usually have.
-// Method: a scripted node that names its addresses, real listeners, settings of a node that is down.
+// Goal: `node doctor` checks the ports that the node actually uses, not just the default ones.
+// Method: a scripted node that reports its addresses, real listeners, and the settings of a stopped
+// node.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -30,7 +31,7 @@ afterEach(async () => {
   open = [];
 });
 
-/** A port that takes connections, or that took them and is free again. */
+/** Returns a port that is listening if `taken` is true, and a free port otherwise. */
 async function port(taken: boolean): Promise<number> {
   const server = createServer((socket) => socket.destroy());
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -40,7 +41,7 @@ async function port(taken: boolean): Promise<number> {
   return found;
 }
 
-/** What doctor says of ports and settings. */
+/** Returns the doctor's findings about ports and settings. */
 async function doors(words: string[], api = node.url, environment: World['environment'] = {}) {
   const all = ['node', 'doctor', '--api', api, ...words, '--json'];
   const world = { directory: scratch, environment };
@@ -54,8 +55,8 @@ async function doors(words: string[], api = node.url, environment: World['enviro
 const listensOn = (...addresses: string[]): void =>
   node.on('GET /v1/status', says({ ...status, addresses }));
 
-describe('of a node that answers', () => {
-  test('the ports that it says it has', async () => {
+describe('for a running node', () => {
+  test('checks the ports that the node reports', async () => {
     const [one, other] = [await port(true), await port(false)];
     listensOn(`/ip4/127.0.0.1/tcp/${one}/p2p/12D3`);
     expect(await doors([])).toEqual([`ports ok: port ${one} takes connections`]);
@@ -68,23 +69,23 @@ describe('of a node that answers', () => {
     ]);
   });
 
-  test('each port once, by the loopback where it is open there', async () => {
+  test('checks each port once, over loopback if it is open there', async () => {
     const one = await port(true);
-    // 192.0.2.1 is nobody's: it would not answer.
+    // 192.0.2.1 is an unassigned address, which would not respond.
     listensOn(`/ip4/192.0.2.1/tcp/${one}/p2p/12D3`, `/ip4/127.0.0.1/tcp/${one}/p2p/12D3`);
     expect(await doors([])).toEqual([`ports ok: port ${one} takes connections`]);
     listensOn(`/ip4/0.0.0.0/tcp/${one}`);
     expect(await doors([])).toEqual([`ports ok: port ${one} takes connections`]);
   });
 
-  test('none at all, and what is no address', async () => {
+  test('warns if the node reports no usable address', async () => {
     for (const addresses of [[], ['/dns4/x/tcp/1', '/ip4/1.2.3.4/tcp/0', 'x'.repeat(9_999)]]) {
       listensOn(...addresses);
       expect(await doors([])).toEqual(['ports warning: the node listens for peers nowhere']);
     }
   });
 
-  test('the port that the person names', async () => {
+  test('checks the port given with --p2p-port', async () => {
     const [one, other] = [await port(true), await port(false)];
     listensOn(`/ip4/127.0.0.1/tcp/${one}`);
     expect(await doors(['--p2p-port', `${other}`])).toEqual([
@@ -93,7 +94,7 @@ describe('of a node that answers', () => {
   });
 });
 
-describe('of a node that is down', () => {
+describe('for a stopped node', () => {
   const nobody = 'http://127.0.0.1:9';
   const settings = (name: string, text: string): string[] => {
     const directory = join(scratch, name);
@@ -102,7 +103,7 @@ describe('of a node that is down', () => {
     return ['--data-dir', directory];
   };
 
-  test('the ports of its config.toml, which should be free', async () => {
+  test('checks that the ports in config.toml are free', async () => {
     const [one, other] = [await port(true), await port(false)];
     const words = settings(
       'two',
@@ -114,7 +115,7 @@ describe('of a node that is down', () => {
     ]);
   });
 
-  test('the usual port where nothing is set, that of the environment, or of the person', async () => {
+  test('checks the default port unless the environment or --p2p-port sets another', async () => {
     const words = settings('plain', '');
     expect((await doors(words, nobody)).join()).toContain('port 26920');
     const one = await port(true);
@@ -125,7 +126,7 @@ describe('of a node that is down', () => {
     );
   });
 
-  test('asks the API of its config.toml, unless the person names one', async () => {
+  test('uses the API port from config.toml unless --api is given', async () => {
     const one = await port(false);
     const words = ['node', 'doctor', '--json', ...settings('api', `[api]\nport = ${one}\n`)];
     const asked = async (...more: string[]) =>
@@ -134,7 +135,7 @@ describe('of a node that is down', () => {
     expect(await asked('--api', node.url)).toBe(node.url);
   });
 
-  test('says that it runs, where it does and answers elsewhere', async () => {
+  test('notices from the key lock that the node is running at another address', async () => {
     const run = (...words: string[]) =>
       runWords([nodeInit, genesisNew, nodeDoctor], words, { directory: scratch });
     const folders = ['v0', 'v1', 'v2', 'v3'];
@@ -155,7 +156,7 @@ describe('of a node that is down', () => {
     expect((await api()).remedy).toMatch(/^Start it/);
   });
 
-  test('settings that keep it from starting', async () => {
+  test('reports settings that prevent the node from starting', async () => {
     expect((await doors(settings('bad', 'listen = 1\n'), nobody)).join()).toMatch(
       /^settings failed: .*config\.toml: there is no setting/,
     );

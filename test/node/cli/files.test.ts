@@ -1,7 +1,7 @@
-// Goal: `-` and pipes are inputs like others, no output replaces another file that a command line
-// names, and what the system refuses is told as the person's matter, with a code and a reason.
-// Method: a command of our own on files, links and pipes of a folder; the real process where pipes
-// and signals are the system's.
+// Goal: `-` and pipes work as inputs, an output never overwrites another file named on the command line,
+// and operating system errors are reported as user errors with a code and a reason.
+// Method: run a test command on files, links and pipes in a folder. Use the real process to test
+// operating system pipes and signals.
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -35,7 +35,7 @@ linkSync(at('a'), at('other-name-of-a'));
 mkdirSync(at('folder'));
 symlinkSync('folder', at('link-to-folder'));
 
-/** Files that `copy` was given, after it has ended. */
+/** The file paths that the last run of `copy` received. */
 let given: readonly string[] = [];
 
 const copy = defineCommand({
@@ -65,8 +65,8 @@ const input = (...pieces: string[]) =>
     for (const piece of pieces) yield Buffer.from(piece);
   };
 
-describe('a source', () => {
-  test('is standard input where it is a dash, under the name that the person gave it', async () => {
+describe('an input file', () => {
+  test('is read from standard input if it is "-", and is still shown as "-"', async () => {
     const piped = await run(['-'], { stdin: input('a ', 'b') });
     expect(piped).toMatchObject({ exitCode: 0, out: 'a b\n', err: 'read -\n' });
     expect(given.map((path) => existsSync(dirname(path)))).toEqual([false]);
@@ -77,13 +77,13 @@ describe('a source', () => {
     expect((await run(['--trust', 'dev', '--json'])).document.data.trust).toBe('dev');
   });
 
-  test('is standard input once', async () => {
+  test('can be standard input only once per command', async () => {
     const twice = await run(['-', '--more', '-']);
     expect(twice.exitCode).toBe(2);
     expect(twice.err).toContain('file and --more both name standard input');
   });
 
-  test('may be a pipe to which somebody writes later', async () => {
+  test('may be a named pipe that is written to later', async () => {
     execFileSync('mkfifo', [at('pipe')]);
     const reading = run(['pipe']);
     const writer = createWriteStream(at('pipe'));
@@ -95,20 +95,20 @@ describe('a source', () => {
   });
 });
 
-describe('a target', () => {
+describe('an output file', () => {
   test.each([
     ['twice the same', ['--out', 'b', '--keep', './b']],
     ['two names of one file', ['--out', 'a', '--keep', 'other-name-of-a']],
     ['a link to the source', ['a', '--out', 'link-to-a']],
     ['a link to what is not there yet', ['--out', 'later', '--keep', 'link-to-later']],
     ['one folder by two names', ['--out', 'folder/x', '--keep', 'link-to-folder/x']],
-  ])('that is another file too is refused: %s', async (_, words) => {
+  ])('is rejected if the command line also names it as another file: %s', async (_, words) => {
     const { exitCode, err, out } = await run(words);
     expect({ exitCode, out }).toEqual({ exitCode: 2, out: '' });
     expect(err).toContain('error OUTPUT_SHARED');
   });
 
-  test('of its own is taken, a dash where standard output has what it holds', async () => {
+  test('is accepted if it is distinct, and may be "-" only where the option allows that', async () => {
     for (const words of [
       ['a', '--out', 'b', '--keep', 'c'],
       ['a', '--out', '/dev/null', '--keep', '/dev/null'],
@@ -120,13 +120,13 @@ describe('a target', () => {
   });
 });
 
-test('a target that its disk does not take whole is not left in part', () => {
+test('an output file that does not fit on disk is not left partly written', () => {
   const options = JSON.stringify(join(packageRoot, 'node', 'cli', 'frame', 'options.ts'));
   const code = `
     const { writeTarget } = await import(${options});
     for (const [file, bytes] of [['new', 8_192], ['new', 9], ['new', 10], ['large', 8_192]])
       await writeTarget(file, new Uint8Array(bytes)).catch(({ message }) => console.log(message));`;
-  // The shell's limit stands for the disk: a file may have one block.
+  // The shell's file size limit of one block simulates a full disk.
   const words = ['-c', 'ulimit -f 1; exec "$@"', 'sh', process.execPath, '--input-type=module'];
   const { NODE_COMPILE_CACHE: _, ...env } = process.env;
   const said = execFileSync('sh', [...words, '-e', code], { cwd: directory, env }).toString();
@@ -135,8 +135,8 @@ test('a target that its disk does not take whole is not left in part', () => {
   expect(existsSync(at('large'))).toBe(false);
 });
 
-describe('what the system refuses', () => {
-  test('is the person’s matter, with a reason and a code that is explained', async () => {
+describe('operating system errors', () => {
+  test('are reported as user errors, with a reason and a documented code', async () => {
     expect(await run(['none'])).toMatchObject({ exitCode: 3 });
     const folder = await run(['folder']);
     expect(folder.exitCode).toBe(2);
@@ -156,27 +156,27 @@ describe('what the system refuses', () => {
       expect(refusal?.code, code).toBe(ours);
       expect(codeEntry(ours)?.exitCode).toBeGreaterThan(1);
     }
-    // Of the network, and of our own making: not of files.
+    // Network errors and internal errors are not treated as file errors.
     expect(systemRefusal(error('EACCES', { syscall: 'connect', address: '::1' }))).toBe(null);
     expect(systemRefusal(error('EACCES', {}))).toBe(null);
     expect(systemRefusal(new TypeError('a is undefined'))).toBe(null);
   });
 
-  test('names a trust file that is a folder, and leaves one without an end', async () => {
+  test('a trust file that is a folder or an endless stream is rejected', async () => {
     const trusting = (file: string) =>
       readTrust(file, { resolvePath: (path) => resolve(directory, path) });
     await expect(trusting('folder')).rejects.toMatchObject({ path: at('folder') });
     await expect(trusting('/dev/zero')).rejects.toThrow('at most 4194304 characters');
   });
 
-  test('a folder for temporary files that is not there is told as that', async () => {
+  test('a missing temporary folder is reported as TEMPORARY_FOLDER', async () => {
     vi.stubEnv('TMPDIR', at('nowhere'));
     const { exitCode, err } = await run(['-']).finally(() => vi.unstubAllEnvs());
     expect([exitCode, err]).toEqual([2, expect.stringContaining('error TEMPORARY_FOLDER')]);
     expect(err).toContain(`${at('nowhere')}: there is no such`);
   });
 
-  test('a directory that is gone is needed for relative paths only', async () => {
+  test('a deleted working directory is reported as DIRECTORY_GONE for a relative path', async () => {
     const gone = join(place.temporary, 'gone');
     mkdirSync(gone);
     const words = ['-c', 'rmdir "$PWD"; exec "$@"', 'sh'];
@@ -190,7 +190,7 @@ describe('what the system refuses', () => {
 });
 
 describe('the real process', () => {
-  test('ends by one signal while it waits for a pipe, and leaves nothing behind', async () => {
+  test('exits on one signal while waiting for a pipe, and removes its temporary files', async () => {
     execFileSync('mkfifo', [at('silent')]);
     const { child, ended, says } = startAnwansi(['-v', 'verify', 'silent', '--trust', 'dev'], {
       place,
@@ -203,7 +203,7 @@ describe('the real process', () => {
     rmSync(at('silent'));
   });
 
-  test('says so where its result does not fit on the disk', async () => {
+  test('reports a result that does not fit on disk', async () => {
     const wrapper = ['sh', '-c', 'exec "$@" > /dev/full', 'sh'];
     const { exitCode, err } = await anwansi(['explain', 'USAGE'], { place, wrapper });
     expect(exitCode).toBe(2);

@@ -1,7 +1,7 @@
-// Goal: `run` computes elsewhere only where no node is there: one that is slow is waited for, one
-// that stays silent ends the command; what is no node is told as such.
-// Method: real listeners on loopback that refuse, are mute, hang up, answer late, or speak another
-// protocol; short waits.
+// Goal: `run` falls back to an embedded network only if there is no node. It waits for a slow node,
+// fails on a silent one, and reports a listener that is not a node.
+// Method: real loopback listeners that refuse, stay silent, hang up, respond late or speak another
+// protocol, with short timeouts.
 import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import { jobList } from '../../../node/cli/commands/job.ts';
@@ -20,7 +20,7 @@ afterEach(async () => {
   for (const close of closing.splice(0)) await close();
 });
 
-/** A listener that does with each connection what a test says; its URL. */
+/** Starts a listener that passes each connection to `meet`, and returns its URL. */
 async function listener(meet: (socket: Socket) => void): Promise<string> {
   const sockets = new Set<Socket>();
   const server: Server = createServer((socket) => {
@@ -41,7 +41,7 @@ async function scripted(): Promise<ScriptedServer> {
   return server;
 }
 
-/** Looks for a node there as `run` does, and says what came of it. */
+/** Looks for a node at `url` as `run` does, and returns the outcome. */
 async function looked(url: string, patient = false, probeMs = waits.probeMs) {
   const seek = defineCommand({
     name: 'seek',
@@ -57,8 +57,8 @@ async function looked(url: string, patient = false, probeMs = waits.probeMs) {
   return runWords([seek], ['seek', '--json']);
 }
 
-describe('a node at the usual place', () => {
-  test('that answers is taken; where nothing listens there is none, and nothing is said', async () => {
+describe('looking for a node at the default address', () => {
+  test('uses a node that responds, and silently finds none if nothing listens', async () => {
     const server = await scripted();
     server.on('GET /v1/status', says(status));
     const found = await looked(server.url, false, 10_000);
@@ -69,7 +69,7 @@ describe('a node at the usual place', () => {
     expect([none.exitCode, none.document.data.url, none.err]).toEqual([0, null, '']);
   });
 
-  test('that is only slow is waited for, and the person is told', async () => {
+  test('waits for a slow node and prints a note', async () => {
     const server = await scripted();
     server.on('GET /v1/status', (request, response) => {
       if (server.asked.length > 1) return says(status)(request, response);
@@ -94,7 +94,7 @@ describe('a node at the usual place', () => {
   test.each([
     ['is mute', () => {}],
     ['hangs up', (socket: Socket) => socket.destroy()],
-  ])('that %s to the end ends the command, and says how to force either', async (_, meet) => {
+  ])('fails if the listener always %s, and shows how to choose with --api', async (_, meet) => {
     const url = await listener(meet);
     for (const patient of [false, true]) {
       const { exitCode, document } = await looked(url, patient);
@@ -108,7 +108,7 @@ describe('a node at the usual place', () => {
     expect(codeEntry('NODE_SILENT')?.exitCode).toBe(6);
   });
 
-  test('that is none is not asked, and is told as such', async () => {
+  test('skips and reports a listener that is not a node or that requires a token', async () => {
     const other = await scripted();
     const strangers = [other.url, await listener((socket) => socket.end('SSH-2.0-other\r\n'))];
     for (const url of strangers) {
@@ -131,7 +131,7 @@ describe('a node at the usual place', () => {
   });
 });
 
-test('`run` with an option of another command says which one it has', async () => {
+test('`run --seats` is rejected with a hint to use --nodes', async () => {
   const command = runOn(async () => {
     throw new Error('a network is started');
   });

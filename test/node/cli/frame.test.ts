@@ -1,6 +1,6 @@
-// Goal: the command line keeps its contract: result on stdout and all else on stderr, one JSON
-// document, stable exit codes, no stack for what is foreseen, clean-ups on every way out.
-// Method: commands of our own in made-up surroundings.
+// Goal: the command line keeps its contract: the result on stdout and everything else on stderr, one
+// JSON document, stable exit codes, no stack trace for expected errors, and cleanup on every exit path.
+// Method: test commands in a fake environment.
 import { describe, expect, test } from 'vitest';
 import { defineCommand } from '../../../node/cli/frame/command.ts';
 import { CliError, exitCodeMeanings, exitCodes } from '../../../node/cli/frame/error.ts';
@@ -138,7 +138,7 @@ describe('a command line', () => {
     expect(refuted.document).toMatchObject({ success: false, data: { findings: 2 } });
   });
 
-  test('resolves paths against the caller, and leaves - and words alone', async () => {
+  test('resolves paths against the caller\'s directory, leaving "-" and other values alone', async () => {
     const given = ['--json', 'echo', 'a/../b', 'x', 'y', '--out-file', '/abs', '--mode', 'two'];
     expect((await run([...given, '--count', '9'])).document.data).toMatchObject({
       first: '/home/me/b',
@@ -169,7 +169,7 @@ describe('a command line', () => {
     [['--quiet', 'help', 'ehco'], 'there is no command ehco', 'Did you mean echo?'],
     [['help', 'thing', 'mkae'], 'there is no command thing mkae', 'Did you mean thing make?'],
     [['help', 'echo', 'a'], 'there is no command echo a', 'See: anwansi echo --help'],
-  ])('refuses %j with exit code 2', async (words, message, hint) => {
+  ])('rejects %j with exit code 2', async (words, message, hint) => {
     const { exitCode, out, err } = await run(words);
     expect(exitCode).toBe(2);
     expect(out).toBe('');
@@ -178,7 +178,7 @@ describe('a command line', () => {
     expect(err).toContain(hint);
   });
 
-  test('gives a list that was not given as an empty one, and says nothing of that in its help', async () => {
+  test('treats an omitted list option as empty, without showing a default in the help', async () => {
     expect((await run(['thing', 'make', '--json'])).document.data).toEqual({ part: [] });
     const given = await run(['thing', 'make', '--part', 'a', '/b', '--json']);
     expect(given.document.data).toEqual({ part: ['/home/me/a', '/b'] });
@@ -208,7 +208,7 @@ describe('a command line', () => {
 });
 
 describe('an error', () => {
-  test('that was foreseen is a sentence and a hint, without a stack', async () => {
+  test('prints a message and a hint without a stack trace if it is expected', async () => {
     const { exitCode, out, err } = await run(['fail', 'foreseen', '-v']);
     expect(exitCode).toBe(5);
     expect(out).toBe('');
@@ -220,7 +220,7 @@ describe('an error', () => {
     expect(plain.err).not.toMatch(/\n +at /);
   });
 
-  test('that nobody foresaw shows its stack and causes only when asked', async () => {
+  test('prints its stack trace and causes only on request if it is unexpected', async () => {
     const short = await run(['fail', 'bug']);
     expect(short.exitCode).toBe(1);
     expect(short.err).toContain('error UNEXPECTED a is undefined\nThis is a bug.');
@@ -233,7 +233,7 @@ describe('an error', () => {
     expect((await run(['fail', 'text'])).err).toContain('error UNEXPECTED a text, not an error');
   });
 
-  test('lets all clean-ups run, last one first, even when one of them fails', async () => {
+  test('still runs all cleanups in reverse order, even if one of them fails', async () => {
     for (const how of ['bug', 'nothing']) {
       const { err } = await run(['fail', how]);
       const order = ['cleaned last thing', 'this one fails', 'cleaned first thing'];
@@ -250,7 +250,7 @@ describe('an error', () => {
     ['SIGHUP', 129],
     ['EPIPE', 141],
     [new Error('thrown in a callback'), 1],
-  ] as const)('by %s ends a command that never would', async (what, code) => {
+  ] as const)('such as %s ends a command that would otherwise run forever', async (what, code) => {
     const interrupt: World['interrupt'] = (give) => setTimeout(() => give(what), 5);
     const { exitCode, err } = await run(['hold'], { interrupt });
     expect(exitCode).toBe(code);
@@ -259,7 +259,7 @@ describe('an error', () => {
   });
 });
 
-test('colours show on a terminal only, and NO_COLOR, FORCE_COLOR and TERM are respected', async () => {
+test('uses colors only on a terminal, and respects NO_COLOR, FORCE_COLOR and TERM', async () => {
   const colored = async (words: string[], world: World) =>
     (await run(['fail', 'bug', ...words], world)).err.includes('\x1b[31m');
   expect(await colored([], { terminal: true })).toBe(true);
@@ -284,7 +284,7 @@ describe('progress', () => {
     awaited: 'the reveals of seats 3 and 5, at most 4 s',
   };
 
-  test('is a few lines with lanes, subtasks, the bound so far and what is awaited', () => {
+  test('shows the lanes, subtasks, current bound and what the job is waiting for', () => {
     expect(renderProgress(view, 80)).toEqual([
       'revealing  6.2 s',
       '  lanes     ████████████░░░░░░░░░░░░  1 of 2',
@@ -338,13 +338,13 @@ describe('progress', () => {
     expect(shown(false, true, [view])).toBe('');
   });
 
-  test('on a terminal is drawn, and taken away before anything else is written', () => {
+  test('on a terminal is erased before anything else is written', () => {
     const drawn = renderProgress(view, 59).join('\n');
     expect(shown(true, false, [view])).toBe(`${drawn}\n\x1b[6A\x1b[0Ja note in between\n`);
   });
 });
 
-test('a table has its columns under one another', () => {
+test('a table aligns its columns', () => {
   expect(
     table([
       ['a', 'bb'],
@@ -353,7 +353,7 @@ test('a table has its columns under one another', () => {
   ).toBe('a    bb\nccc');
 });
 
-test('an option with one value is refused with two', async () => {
+test('rejects a single-value option that is given two different values', async () => {
   for (const twice of [
     '--out-file a --out-file=b',
     '--count 1 --count 2',

@@ -1,5 +1,6 @@
-// Goal: what ran out is told with the option that raises it, where one does, and a bill is added up.
-// Method: failures of each kind under limits below and at the most that a job may give.
+// Goal: an out-of-fuel message names the option that raises the limit, if any, and bills add up
+// correctly.
+// Method: each kind of failure, with limits below and at the maximum for a job.
 import { describe, expect, test } from 'vitest';
 import { billOf, billText, failureWords, unrenderableWords } from '../../../node/cli/print/fuel.ts';
 import type { Measured } from '../../../node/program/measure.ts';
@@ -15,14 +16,14 @@ const measured = (fuels: readonly bigint[]): Measured => ({
   ...{ combine: null, combineMs: 0, render: null, unrun: null },
 });
 
-describe('words', () => {
+describe('failure messages', () => {
   const limits = { fuelItem: 2n ** 20n, fuelCombine: 2n ** 34n, fuelFold: 2n ** 38n };
   const input = { kind: 'list', root: new Uint8Array(32), items: 20 } as never;
   const given = { input, parameters: bytes('{"top":3}') };
   const job = { ...limits, ...given, fuelRender: 2n ** 34n } as unknown as Job;
   const failure = { class: 'out-of-fuel', subtask: 2, item: 7 } as const;
 
-  test('name the item, the limit, what was measured, and the option that raises it', () => {
+  test('name the item, the limit, the measured fuel and the option that raises the limit', () => {
     const told = failureWords(failure, job, measured([70_000n, 90_000n]));
     expect(told.message).toBe(
       'the job failed: out-of-fuel in item 7 of the job, counted from 0, in subtask 2: it used up its limit of 1.04M units ' +
@@ -42,7 +43,7 @@ describe('words', () => {
     expect(unrenderableWords({ ...dear, class: 'trap' }, job).hint).not.toContain('--fuel');
   });
 
-  test('end with a whole command that looks at what failed, as the job was named', () => {
+  test('include a complete command that reproduces the failure locally', () => {
     const named = { program: 'my prog', input: ['/a file'], params: '{"a":1}' };
     const closer = (terms: Job, as: typeof named | null, what: object = { class: 'trap' }) =>
       failureWords({ ...failure, ...what }, terms, null, as)
@@ -57,7 +58,7 @@ describe('words', () => {
     expect(closer(job, named, combined)).toBe(
       `Look closer, without a network: anwansi program check 'my prog' ${options}`,
     );
-    // Of a job of which only its terms are known, these are told; a stranger's only if harmless.
+    // If only the job record is known, its parameters are shown, provided that they are safe to print.
     const mine = closer(job, null)!;
     expect(mine).toContain('with what was submitted in place of the capitals: ');
     expect(mine).toContain(`bench PROGRAM --item 7 --input INPUT --params '{"top":3}'`);
@@ -69,7 +70,7 @@ describe('words', () => {
       );
   });
 
-  test('tell a combine that ran out of its own limit from a fold, and raise only what can be', () => {
+  test('distinguish the combine and fold limits, and suggest only limits that can be raised', () => {
     const inSubtask = { class: 'combine-failed', subtask: 3, item: null } as const;
     const inLane = { class: 'combine-failed', subtask: null, lane: 0 } as const;
     const most = { ...job, fuelCombine: fuelCallMax };
@@ -89,14 +90,14 @@ describe('words', () => {
     expect(one.hint).toContain('--fuel-combine');
     expect(one.hint).not.toContain('--fuel-fold');
     expect(told(fuelCallMax, most).hint).not.toContain('--fuel');
-    // What was left for it was less than that: those before it had used up the fold.
+    // This combine had less than its own limit left, because earlier combines used up the fold limit.
     const all = told(job.fuelCombine - 1n);
     expect(all.message).toMatch(/where all combines together used up the limit of 274G/);
     expect(all.hint).toMatch(/--fuel-fold 1\.09T/);
     expect(all.hint).not.toContain('--fuel-combine');
   });
 
-  test('a bill counts each seat that agreed once a lane, rounded down', () => {
+  test('a bill counts each agreeing seat once per lane, and rounds down', () => {
     const seat = (number: number, verdict: string) => ({ seat: number, wave: 0, verdict });
     const seats = [seat(1, 'agreed'), seat(1, 'agreed'), seat(2, 'agreed'), seat(3, 'silent')];
     const lane = { claim: { mapFuel: 1_999_999n }, seats };

@@ -1,6 +1,6 @@
-// Goal: the one item that a job failed at can be run alone, by its number in the job, and is told
-// like any other that fails; a number that the job does not have is refused.
-// Method: a program that traps on one letter, and an input of which `bench` passes over that item.
+// Goal: the item on which a job failed can be run alone by its index, and is reported like any other
+// failing item. An index that is out of range is rejected.
+// Method: a program that traps on one letter, and an input in which `bench` does not sample that item.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -30,7 +30,7 @@ const bench = (...options: string[]) =>
     directory: place.directory,
   });
 
-test('an item that others passed over fails alone, with its place, and another does not', async () => {
+test('--item reproduces a failure that sampling missed, and passes a good item', async () => {
   const some = await bench();
   expect(some.exitCode, some.out).toBe(0);
   const alone = await bench('--item', String(failing));
@@ -39,7 +39,7 @@ test('an item that others passed over fails alone, with its place, and another d
     /^fails +item 7, bytes 56 to 63 of the input, "traps\.\.\.", failed here: trap \(anw_map trapped/,
   );
   expect(alone.out).toContain('A job that has this item fails at it.');
-  // `run` would not have tried it, and nothing is said of all the others.
+  // `run` would not have sampled this item, and the output makes no claim about the other items.
   expect(alone.out).not.toContain('parameters');
   expect(alone.out).not.toContain('would not submit');
   const sound = await bench('--item', '6');
@@ -51,7 +51,7 @@ test('an item that others passed over fails alone, with its place, and another d
   expect(data.failed).toMatchObject([{ index: failing, class: 'trap', start: 56, bytes: 8 }]);
 });
 
-test('a number that the job does not have is refused, and so are two wishes at once', async () => {
+test('rejects an --item that is out of range or combined with --items', async () => {
   const beyond = await bench('--item', '20', '--json');
   expect(beyond.exitCode).toBe(2);
   expect(beyond.document.errors[0]).toMatchObject({ code: 'ITEM_OUT_OF_RANGE' });

@@ -1,5 +1,5 @@
-// Goal: whoever watches a job sees at once where it is, and how to come back when he goes.
-// Method: a scripted node whose stream of events says nothing, the same, something else, the end.
+// Goal: `job watch` shows the job's state immediately, and prints how to resume when it is interrupted.
+// Method: a scripted node whose event stream is silent, repeats the state, changes it, or ends the job.
 import type { ServerResponse } from 'node:http';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { jobWatch } from '../../../node/cli/commands/job.ts';
@@ -15,7 +15,7 @@ beforeEach(async () => {
 });
 afterEach(() => server.stop());
 
-/** The job is so now, and of what comes each event is told. */
+/** Scripts the node to return `now` as the job's state and to stream `events`. */
 function node(now: JobView, events: readonly (readonly ['seen' | 'ended', JobView])[]): void {
   server.on(`GET /v1/jobs/${digest}`, says(now));
   server.on(`GET /v1/jobs/${digest}/events`, (_, response: ServerResponse) => {
@@ -25,7 +25,7 @@ function node(now: JobView, events: readonly (readonly ['seen' | 'ended', JobVie
   });
 }
 
-/** Watches; once the stream is asked for and has had time to speak, somebody presses Ctrl+C. */
+/** Runs `job watch`, and sends Ctrl+C shortly after it has opened the event stream. */
 async function watch(...more: string[]) {
   const interrupt = (give: (what: Interruption) => void): void => {
     const look = setInterval(() => {
@@ -40,7 +40,7 @@ async function watch(...more: string[]) {
   });
 }
 
-/** What was told before the closing document. */
+/** Parses the events that were printed before the final JSON document. */
 const toldIn = (out: string) =>
   out
     .trimEnd()
@@ -51,7 +51,7 @@ const toldIn = (out: string) =>
 const attach = () => `anwansi job watch ${digest} --api ${server.url}`;
 const events = () => server.asked.filter((one) => one.endsWith('/events')).length;
 
-test('before anything happens it is told where the job is', async () => {
+test("prints the job's current state before any event arrives", async () => {
   node(job(7), []);
   const plain = await watch();
   expect(plain.err).toMatch(/^running/);
@@ -60,7 +60,7 @@ test('before anything happens it is told where the job is', async () => {
   expect(document.success).toBe(false);
 });
 
-test('who leaves is told how to come back, in words and in the document', async () => {
+test('on Ctrl+C, prints the command to resume, both as text and in the JSON', async () => {
   node(job(7), [['seen', job(8)]]);
   const plain = await watch();
   expect([plain.exitCode, plain.out]).toEqual([130, '']);
@@ -73,7 +73,7 @@ test('who leaves is told how to come back, in words and in the document', async 
   expect(document.errors).toMatchObject([{ code: 'INTERRUPTED' }]);
 });
 
-test('who loses the node is told how to come back; who asks for no job of it is not', async () => {
+test('prints the command to resume if the node is lost, but not if the job is unknown', async () => {
   node(job(7), []);
   server.on(`GET /v1/jobs/${digest}/events`, says({ no: 'stream' }));
   const lost = await watch('--json');
@@ -88,7 +88,7 @@ test('who loses the node is told how to come back; who asks for no job of it is 
   expect([unknown.exitCode, unknown.err.includes('job watch')]).toEqual([3, false]);
 });
 
-test('what the stream repeats is not said twice, and what is new in it is', async () => {
+test('skips an event that repeats the current state, and prints new ones', async () => {
   const waits = (at: number): JobView => ({ ...job(at), awaits: 'Awaits seat 3.' });
   node(job(7), [
     ['seen', job(8)],
@@ -99,7 +99,7 @@ test('what the stream repeats is not said twice, and what is new in it is', asyn
   expect(toldIn(out).map((one) => one.job)).toEqual([job(7), waits(8), job(9)]);
 });
 
-test('to the end: nobody is told to come back', async () => {
+test('prints no command to resume once the job has ended', async () => {
   node(job(7), [['ended', job(9, 'settled')]]);
   const { exitCode, out, err, document } = await watch('--json');
   expect(exitCode, err).toBe(0);
@@ -112,7 +112,7 @@ test('to the end: nobody is told to come back', async () => {
   expect(err).not.toContain('job watch');
 });
 
-test('a job that has ended is told at once, and no stream is opened for it', async () => {
+test('reports a finished job immediately, without opening a stream', async () => {
   node(job(9, 'settled'), []);
   const { exitCode, out, document } = await watch('--json');
   expect([exitCode, events()]).toEqual([0, 0]);
@@ -123,14 +123,14 @@ test('a job that has ended is told at once, and no stream is opened for it', asy
   expect((await watch()).exitCode).toBe(8);
 });
 
-test('a job that the node does not know is no job to come back to', async () => {
+test('an unknown job exits with code 3 and no command to resume', async () => {
   server.on(`GET /v1/jobs/${digest}`, says(problem, 404, 'application/problem+json'));
   const { exitCode, err } = await watch();
   expect(exitCode).toBe(3);
   expect(err).not.toContain('Follow it again');
 });
 
-test('progress tells how much of the job the guess covers', async () => {
+test('progress shows how much of the job the provisional result covers', async () => {
   const coverage = { lanes: 1, lanesAll: 2, items: 3, itemsAll: 6 };
   const guess: JobView = { ...job(8), provisional: { bound: '1', coverage, lanes: [] } };
   node(job(7), [['seen', guess]]);

@@ -1,8 +1,8 @@
-// Goal: the lines of a check say what was compared and nothing more: a law that is refuted has its
-// FAIL, items that failed are no `ok`, a check without a value names why; an example that is made
-// small takes a bounded time, and a person hears of it.
-// Method: programs whose combine is known through the real command and sandbox, each beside a sound
-// one; a clock of the test.
+// Goal: a check's output claims only what was compared. A refuted law is marked FAIL, failed items are
+// not marked `ok`, and a check that got no values explains why. Shrinking a counterexample has a time
+// limit and is announced to the user.
+// Method: run programs with a known combine through the real command and sandbox, each with a correct
+// program as a control. Progress is tested with a fake clock.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -45,17 +45,17 @@ async function told(module: Uint8Array, ...options: string[]) {
 }
 
 const input = ['--input', 'numbers'];
-/** A program that fails on each item, and one that keeps the laws. */
+/** A program that fails on every item, and one that obeys the laws. */
 const failing = program({ anw_map: op.unreachable });
 const sound = eightByteProgram('sum');
 
-describe('the lines of a check', () => {
-  test.each([[[]], [input]])('have FAIL for the law that is refuted, with %j', async (options) => {
+describe('the output of a check', () => {
+  test.each([[[]], [input]])('marks the refuted law as FAIL, with options %j', async (options) => {
     const { exitCode, lines } = await told(eightByteProgram('first'), ...options);
     expect(exitCode).toBe(4);
     const [, law] = /^REFUTED: (\w+)/.exec(lines.at(-1)!)!;
     expect(lines.filter((line) => line.startsWith(`FAIL  ${law}: `))).toHaveLength(1);
-    // What was found broken at first is not told as held.
+    // The law that was first found to be broken is not reported as ok.
     if (options.length > 0) expect(lines.some((line) => /^FAIL {2}order: /.test(line))).toBe(true);
     expect(lines.some((line) => /^ok {4}(order|commutative): /.test(line))).toBe(false);
     const kept = await told(sound, ...options);
@@ -64,7 +64,7 @@ describe('the lines of a check', () => {
       expect(kept.lines.some((line) => /^ok {4}order: /.test(line))).toBe(true);
   });
 
-  test('have no ok for items that all failed, and say what was compared', async () => {
+  test('has no ok line if all items failed, and says what was compared', async () => {
     const { exitCode, lines } = await told(failing, ...input);
     expect(exitCode).toBe(8);
     expect(lines.filter((line) => /^ok/.test(line))).toEqual([]);
@@ -74,7 +74,7 @@ describe('the lines of a check', () => {
     expect(lines.some((line) => line.includes('Give it what it takes'))).toBe(false);
   });
 
-  test('say why no value was there, and what to give, where nothing was given', async () => {
+  test('explains why no item gave a value, and suggests the missing options', async () => {
     const { exitCode, lines } = await told(failing);
     expect(exitCode).toBe(5);
     expect(lines[0]).toMatch(
@@ -88,9 +88,9 @@ describe('the lines of a check', () => {
   });
 });
 
-describe('items of which some fail', () => {
+describe('a check in which some items fail', () => {
   const map = [...op.ifItemStartsWith(0x74, op.unreachable), ...op.pack(2, 3)];
-  test('say nothing of their order, and little by being run twice', async () => {
+  test('reports order and replay as untested instead of ok', async () => {
     const packed = { ...floatItems([1, 2, 3], directory) };
     const folder = mkdtempSync(join(directory, 'mixed-'));
     const texts = ['sound...', 'traps...', 'sound too'.slice(0, 8)];
@@ -120,7 +120,7 @@ describe('items of which some fail', () => {
   });
 });
 
-describe('an example', () => {
+describe('a counterexample', () => {
   const checked = (name: CombineName, rest: object) =>
     checkLaws(
       lawSubject(eightByteProgram(name), directory, executor),
@@ -128,7 +128,7 @@ describe('an example', () => {
       { runs: 64, seed: '7', bounds: quickBounds, ...rest },
     );
 
-  test('that is small enough at once is the one that was found, and refutes all the same', async () => {
+  test('is not shrunk if it is already small enough, and still refutes the program', async () => {
     const calls: string[] = [];
     const at = { broke: () => calls.push('broke'), isSmallEnough: () => calls.push('asked') > 0 };
     const large = await checked('first', at);
@@ -144,7 +144,7 @@ describe('an example', () => {
     expect(operands(large)).toBeGreaterThan(operands(small));
   });
 
-  test('shows a value that is a text as one, in whatever script', async () => {
+  test('shows a printable value as text, including non-Latin scripts', async () => {
     const lines = async (text: string): Promise<string> => {
       const items = ['aaaaaaa\n', text].map((item) => new TextEncoder().encode(item));
       const folder = mkdtempSync(join(directory, 'texts-'));
@@ -155,7 +155,7 @@ describe('an example', () => {
         source: (index: number) => ({ kind: 'file', path: join(folder, `${index}`) }) as const,
         bytes: async (index: number) => items[index]!,
       };
-      // As it was found: what is made smaller may be of no item any more.
+      // Disable shrinking, since a shrunk value may no longer match any item.
       const options = { runs: 16, seed: '7', bounds: { ...quickBounds, shrunk: 0 } };
       return reportLines(await checkLaws(subject, given, options), () => null, '').join('\n');
     };
@@ -165,7 +165,7 @@ describe('an example', () => {
     expect(broken).toContain('"aaaaaaa\\n" as a text');
   });
 
-  test('keeps what was seen of it where nothing can be run any more', async () => {
+  test('keeps the values already computed if the check is aborted while shrinking', async () => {
     const stop = new AbortController();
     let asked = 0;
     const isSmallEnough = (): boolean => {
@@ -183,11 +183,11 @@ describe('an example', () => {
     const sides = [report.example!.leftValue, report.example!.rightValue];
     const values = report.example!.operands.map(({ value }) => value);
     for (const side of [...sides, ...values]) expect(side.kind).toBe('value');
-    // Of a machine that was stopped nothing is kept or passed on.
+    // An aborted check produces no report to store or share.
     expect(blob).toBeNull();
   });
 
-  test('is told to be made small, in at most so many seconds, before a job', async () => {
+  test('is shrunk before a job with a note that states the time limit', async () => {
     const notes: string[] = [];
     const context = {
       output: { note: (line: string) => notes.push(line), detail: () => {} },
@@ -212,7 +212,7 @@ describe('an example', () => {
     expect(notes).toEqual([
       'a law is broken; making the example small, at most 3 s and what runs then',
     ]);
-    // Only a busy machine, which runs out of time, may leave a sound program untested.
+    // A correct program may be left untested only if a busy machine runs out of time.
     const [untested = 'ends after 3 seconds'] = await passed('sum');
     expect(untested).toContain('ends after 3 seconds');
     expect(notes).toHaveLength(1);
@@ -226,7 +226,7 @@ describe('progress of a check', () => {
     return { output: { progress: () => startProgress(stream, terminal) }, text: () => text };
   };
 
-  test.each([false, true])('is shown after a moment, once a stage (terminal: %s)', (terminal) => {
+  test.each([false, true])('appears after a delay, once per stage (terminal: %s)', (terminal) => {
     vi.useFakeTimers();
     try {
       const { output, text } = fixed(terminal);
@@ -261,7 +261,7 @@ describe('progress of a check', () => {
   });
 });
 
-test('who submits without a test is told what order would mean, and promised nothing', () => {
+test('the warning for an untested program explains the effect of order and promises nothing', () => {
   const pool = { items: 3, made: 0, samples: 0, folds: 0, doubled: 0 };
   const tried = { commutative: 0, associative: 0, canonical: 0, identity: 0, order: 0, replay: 0 };
   const report = { bounds: quickBounds, tried, failedAlike: 0, pool };

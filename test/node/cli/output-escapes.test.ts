@@ -1,5 +1,5 @@
-// Goal: no word of a stranger, such as a file's name or a compiler's message, steers the terminal.
-// Method: escapes in all that goes to standard error, with and without colours of our own.
+// Goal: untrusted text, such as a file name or a compiler message, cannot control the terminal.
+// Method: put escape sequences in everything that goes to standard error, with and without colors.
 import { expect, test } from 'vitest';
 import { openOutput } from '../../../node/cli/frame/output.ts';
 
@@ -20,14 +20,14 @@ const told = (environment: Record<string, string>): string => {
   return text;
 };
 
-test('what steers a terminal is shown as a mark, line ends and tabs as they are', () => {
+test('replaces control characters with a placeholder, but keeps newlines and tabs', () => {
   const text = told({});
   expect(text).not.toMatch(/[^\P{Cc}\n\t]|\u202e/u);
   expect(text.match(/\ufffd\]0;owned\ufffda\ufffd\ufffd2J\ufffdb/g)).toHaveLength(5);
   expect(text).toContain('b\n\ttwo\n');
 });
 
-test('our own colours are still there', () => {
+test("keeps the command line's own color codes", () => {
   const text = told({ FORCE_COLOR: '1' });
   expect(text).toContain('\u001b[31merror CODE\u001b[');
   expect(text).not.toContain('owned\u0007');

@@ -1,6 +1,7 @@
-// Goal: who gives no parameters, or wrong ones, is told that first, and where it stands what the
-// program takes; a count of items is told as its author wrote it.
-// Method: what an executor may say of a count, by the functions that ask it; the code's own words.
+// Goal: an error about missing or wrong parameters says so first, and points to where the program's
+// parameters are documented. An item count is reported as the program returned it.
+// Method: pass possible executor responses to the functions that count items, and check the code
+// catalog.
 import { expect, test } from 'vitest';
 import { submitAndPrint } from '../../../node/cli/shared/run-job.ts';
 import { codeEntry } from '../../../node/codes.ts';
@@ -19,7 +20,7 @@ const items = (count: bigint) => {
   return { kind: 'ok', value };
 };
 
-test('a program that cannot count without parameters is told to have been given none', async () => {
+test('a failed item count says that --params was not given', async () => {
   await expect(counted(trapped, '')).rejects.toMatchObject({
     code: 'COUNT_FAILED',
     message: expect.stringMatching(
@@ -30,7 +31,7 @@ test('a program that cannot count without parameters is told to have been given 
   expect(codeEntry('COUNT_FAILED')?.remedy).toMatch(/^Give it valid parameters .* anw_count\.$/);
 });
 
-test('a count is told with its sign', async () => {
+test('an invalid item count is reported as a signed number', async () => {
   await expect(counted(items(-5n), '')).rejects.toThrow(
     'the program generates -5 items, expected 1 to',
   );
@@ -39,7 +40,7 @@ test('a count is told with its sign', async () => {
   expect(await counted(items(5n), '')).toBe(5);
 });
 
-test('refused parameters name where it stands what the program takes', async () => {
+test('an error about rejected parameters says where to find the expected ones', async () => {
   const refusal = async (name: string, bundled: boolean, parameters: string) => {
     const program = { name, bundled, bytes: bytes(''), exports: { generates: true }, manifest: {} };
     const wish = { program: { ...program, manifest: { cut: { kind: 'whole' } } }, parameters };

@@ -1,6 +1,6 @@
-// Goal: the check of the laws gives advice that fits the program, and `run` pays for no job that is
-// known to be wrong: one that was refuted, or one whose result depends on the cut.
-// Method: small programs in JavaScript through the commands; a table of more than one item.
+// Goal: the check of the laws gives advice that fits the program, and `run` does not pay for a job that
+// is known to be wrong because its program was refuted or its result depends on the cut.
+// Method: run small JavaScript programs through the commands, including on a table of several items.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -39,13 +39,13 @@ test.each([
   ['cents', cents, 'a + b', 0, /^WARN .*2\^53[\s\S]*BigInt/m],
   ['euros', "sum(text, (line) => +line.split(',')[1])", 'a + b', 4, /^Fractions are rounded/m],
   ['capped', `${cents} % 1000`, 'Math.min(a + b, 500)', 4, /^The numbers differ by more/m],
-])('the advice for %s', async (name, map, combine, exitCode, advice) => {
+])('check gives advice that fits the program %s', async (name, map, combine, exitCode, advice) => {
   await build(name, map, combine);
   const checked = await command(`program check ${name} --input prices.csv --seed 1 --runs 300`);
   expect(checked).toMatchObject({ exitCode, out: expect.stringMatching(advice) });
 });
 
-test('run refuses what check has refuted, with the same example', async () => {
+test('run rejects a program that check has refuted, with the same counterexample', async () => {
   await build('first', cents, 'a');
   const checked = await command('program check first --input prices.csv --seed mine --runs 20');
   expect(checked.exitCode).toBe(4);
@@ -55,13 +55,13 @@ test('run refuses what check has refuted, with the same example', async () => {
   });
 });
 
-test('a place that takes no file is refused before the job', async () => {
+test('run rejects an unwritable output path before submitting the job', async () => {
   const { exitCode, err } = await command('run wordcount --input prices.csv --out /proc/result');
   expect([exitCode, err]).toEqual([2, expect.stringContaining('OUTPUT_UNWRITABLE')]);
   expect(err).not.toContain('paid');
 });
 
-test('a table of several items is refused if only its first one has the titles', async () => {
+test('run rejects a program that skips a header row in every item of a large table', async () => {
   const rows = Array.from({ length: 1_100 }, (_, id) => `${id},${'x'.repeat(990)},a,1`);
   write('large.csv', `id,note,site,amount\n${rows.join('\n')}\n`);
   await build('counted', "text.split('\\n').slice(1).length");

@@ -1,7 +1,7 @@
-// Goal: where fuel ran out, the advice is a limit that can do: more than what ran out, more than a
-// call costs and than is known to be used, at most what a job may give; parameters are doubted only
-// where a program failed by what it was given.
-// Method: properties of the arithmetic; the hints of each class of failure.
+// Goal: when fuel runs out, the suggested limit is usable: above the old limit, the cost of a call and
+// any known usage, and at most the maximum for a job. Parameters are questioned only if the program
+// failed because of its input.
+// Method: property tests of the arithmetic, and the hints for each class of failure.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { failureHints, raiseText } from '../../../node/cli/print/forecast.ts';
@@ -10,7 +10,7 @@ import { fuelMaxima, fuelNames, leastCallFuel } from '../../../node/program/fuel
 import { raisedLimit } from '../../../node/program/fuel-limits.ts';
 import { instanceFuel } from '../../../protocol/execution/fuel.ts';
 
-test('a raised limit is above the old one and what is needed, and never above the most', () => {
+test('a raised limit exceeds the old one and covers the need, up to the maximum', () => {
   const units = fc.bigInt({ min: 1n, max: 2n ** 36n });
   fc.assert(
     fc.property(fc.constantFrom(...fuelNames), units, units, (name, limit, needed) => {
@@ -26,7 +26,7 @@ test('a raised limit is above the old one and what is needed, and never above th
   expect(leastCallFuel(1_000)).toBe(instanceFuel + 125n);
 });
 
-test('of a limit that pays for no call is told what one costs, of another one only more', () => {
+test('the hint states the minimum cost of a call only if the limit is below it', () => {
   expect(raiseText('item', 10n)).toBe(
     'It needs 16384 units at the least, if only to begin: give it more, as --fuel 262k, ' +
       'or leave --fuel out: then it is measured.',
@@ -47,7 +47,7 @@ const failed = (
 const hints = (one: PredictedFailure): string =>
   failureHints(one, { name: 'mine', bundled: false }).join('\n');
 
-test('parameters and input are doubted for traps and bad values alone', () => {
+test('the hint questions parameters and input only for traps and bad values', () => {
   for (const failure of ['trap', 'bad-value'] as const)
     expect(hints(failed(failure))).toContain(
       'Every item that was tried (2) failed: are parameters',

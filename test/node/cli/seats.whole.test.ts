@@ -1,6 +1,6 @@
-// Goal: an owner asks for a seat, hands it over, gives it other keys and gives it up by commands, and
-// each says from when on that counts, or what is missing.
-// Method: the commands on a running network of four seats and two newcomers, over its real API.
+// Goal: an owner can request, transfer, rekey and give up a seat with commands. Each command reports
+// when the change takes effect, or what is missing.
+// Method: run the commands against the real API of a network with four seats and two newcomers.
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -35,7 +35,8 @@ const commands = [
 
 async function served(epochMs: number) {
   const dev = devGenesis({ seats: 4, nonce: randomBytes(32), timeMs: Date.now(), version: 2 });
-  // Commands foretell an epoch if every seat is heard in each, which needs enough blocks.
+  // The commands predict an epoch assuming that every seat is heard in each one, which takes enough
+  // blocks.
   const parameters = { ...dev.parameters, heartbeatMs: 200 };
   const network = await startEmbedded({
     ...{ seats: 4, faulty: 0, fault: null, nonce: dev.nonce, readable: [] },
@@ -75,7 +76,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-/** A seat whose node does not run is taken away, at a moment that no test can choose. */
+/** Starts a newcomer's node. A seat without a running node would be removed at an unpredictable time. */
 async function startNewcomer(name: string): Promise<AnwansiNode> {
   await run(`node init --data-dir ${name}`, null);
   const paths = await operatorPaths(join(folder, name));
@@ -97,7 +98,7 @@ const run = (words: string, url: string | null = api.address) =>
   runWords(commands, [...words.split(' '), ...(url === null ? [] : ['--api', url])], {
     directory: folder,
   });
-/** What a command put out as JSON; it must have succeeded. */
+/** Runs a command that must succeed, and returns its JSON data. */
 async function done(words: string) {
   const ended = await run(`${words} --json`);
   expect(ended.exitCode, ended.err + ended.out).toBe(0);
@@ -112,7 +113,7 @@ async function until(isSo: (epoch: EpochView) => boolean): Promise<EpochView> {
   throw new Error('it does not come to that');
 }
 
-test('a seat is asked for, handed over, given other keys, and given up', async () => {
+test('a seat can be requested, transferred, rekeyed and given up', async () => {
   const poor = await run('node join --data-dir a --key-file owner.key');
   expect([poor.exitCode, poor.err]).toEqual([2, expect.stringContaining('TRANSACTION_TOKENS')]);
   const { key: owner } = await done('account show --key-file owner.key');
@@ -123,7 +124,7 @@ test('a seat is asked for, handed over, given other keys, and given up', async (
   await until(({ number }) => number > 0);
   const short = await run('node join --data-dir a --key-file owner.key --bond 9000');
   expect(short.err).toContain('has 9000 tokens and needs 9001');
-  // The owner has no key of a validator, and the validator none of the owner.
+  // The owner does not need the validator's key, and the validator does not need the owner's.
   await done(`node offer --data-dir a --owner 0x${owner.toUpperCase()}`);
   const taken = await run('node join --offer offer.json --key-file other.key');
   expect([taken.exitCode, taken.err]).toEqual([2, expect.stringContaining(`for account ${owner}`)]);
@@ -175,7 +176,7 @@ test('a seat is asked for, handed over, given other keys, and given up', async (
   expect([gone.exitCode, gone.err]).toEqual([3, expect.stringContaining('SEAT_UNKNOWN')]);
 }, 180_000);
 
-test('a seat of the genesis belongs to its own key, and the last four stay', async () => {
+test('a genesis seat is owned by its own key, and the last four seats cannot leave', async () => {
   const poor = await run('node leave --seat 0 --key-file seat0.key');
   const [, advice] = /anwansi (account send --to \w{64} --tokens \d+) /.exec(poor.err) ?? [];
   expect([poor.exitCode, advice], poor.err).toEqual([2, expect.any(String)]);
@@ -183,12 +184,12 @@ test('a seat of the genesis belongs to its own key, and the last four stay', asy
   const { leaves } = await done('node leave --seat 0 --key-file seat0.key');
   expect(leaves).toEqual({ epoch: null, time: null });
   const shown = await run('node status');
-  // The command may run between the end of an epoch's time and the block that begins the next.
+  // The command may run after an epoch's time is up but before the block that starts the next one.
   expect(shown.out).toMatch(/^epoch +\d+, the next one begins (in about|any moment)/m);
   expect(shown.out).toMatch(/^0 .*\(this node\) +its own key +0 +ends once another seat joins$/m);
 });
 
-test('the HTTP API answers as its document says', async () => {
+test('the epoch and account responses match the OpenAPI document', async () => {
   const document = (await (await ask(app, '/openapi.json')).json()) as Document;
   for (const path of ['/v1/epoch', `/v1/accounts/${hex(devAccount(0).publicKey)}`]) {
     const response = await ask(app, path);
@@ -196,7 +197,7 @@ test('the HTTP API answers as its document says', async () => {
   }
 });
 
-test('where seats never change, each command says so', async () => {
+test('on a network with fixed seats, each seat command fails with SEATS_FIXED', async () => {
   // On a busy machine, one thread is not enough for the ten nodes of two networks.
   await stopNetwork();
   const fixed = await served(0);

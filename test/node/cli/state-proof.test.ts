@@ -1,6 +1,7 @@
-// Goal: what a node issues from its store, `anwansi verify` tells apart by exit code and words.
-// Method: a ledger with real dev keys whose headers lie in a real store; the command line in made-up
-// surroundings; each file that passes has twins that must not.
+// Goal: a node issues state proofs from its store, and `anwansi verify` reports each outcome with the
+// right exit code and message.
+// Method: a ledger with real dev keys whose headers are in a real store, and the command line in a fake
+// environment. Each valid file has modified copies that must not verify.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -75,7 +76,7 @@ const run = (...words: string[]) => runWords([verify], ['verify', ...words], { d
 const lastLine = (text: string): string => text.trimEnd().split('\n').at(-1)!;
 
 describe('a node', () => {
-  test('issues a proof of every height that it has, from its store', async () => {
+  test('issues a proof from its store for every height', async () => {
     for (let height = 1; height < world.chains.length; height++) {
       const { verdict, proved } = auditStateProof(await issue(rich, height), devTrust, {
         suite: nativeSuite,
@@ -85,7 +86,7 @@ describe('a node', () => {
     }
   });
 
-  test('refuses what it cannot prove, and says which', async () => {
+  test('refuses to issue an impossible proof, with a specific code', async () => {
     const refusal = (act: Promise<unknown>): Promise<string> =>
       act.then(
         () => 'issued',
@@ -101,7 +102,7 @@ describe('a node', () => {
 });
 
 describe('verify', () => {
-  test('says what an account holds, and of what block', async () => {
+  test("prints an account's balance and the block it was proved at", async () => {
     const ended = await run(file('rich.proof', await issue(rich)), '--trust', 'dev', '-v');
     expect(ended.exitCode, ended.err).toBe(0);
     const lines = ended.out.trimEnd().split('\n');
@@ -127,20 +128,20 @@ describe('verify', () => {
     ['a nonce', () => stateKeys.nonce(devAccount(0).publicKey, 9n), /held nothing: the nonce/],
     ['the open jobs', () => stateKeys.open(), /held 0 jobs/],
     ['a key of no kind', () => utf8('x'), /held nothing/],
-  ])('says what is held under the key of %s', async (_, key, words) => {
+  ])('prints the entry for %s', async (_, key, words) => {
     const ended = await run(file('any.proof', await issue(key())), '--trust', 'dev');
     expect(ended.exitCode, ended.out).toBe(0);
     expect(ended.out).toMatch(words);
   });
 
-  test('by a trust file, whatever its policy asks of jobs', async () => {
+  test('accepts a trust file regardless of its policy for jobs', async () => {
     const policy = { tiers: [], loss: '0', adversary: 'max' } as const;
     const trust = file('trust.json', formatTrust(checkpointOf(genesis, policy)));
     const ended = await run(file('rich.proof', await issue(rich)), '--trust', trust);
     expect([ended.exitCode, lastLine(ended.out)]).toEqual([0, expect.stringMatching(/^VERIFIED /)]);
   });
 
-  test('with --json gives what is proved only if it is', async () => {
+  test('with --json includes the proved entry only if it is verified', async () => {
     const whole = await issue(stateKeys.job(job));
     const path = file('job.proof', whole);
     const { document, exitCode } = await run(path, '--trust', 'dev', '--json');
@@ -173,7 +174,7 @@ describe('verify', () => {
     }
   });
 
-  test('tells a changed proof, a strange one and none apart by their codes', async () => {
+  test('has distinct codes for a tampered proof, a foreign one and a file that is not a proof', async () => {
     const whole = await issue(rich);
     const path = file('rich.proof', whole);
     const other = { ...genesis, timeMs: genesis.timeMs + 1 };
@@ -202,7 +203,7 @@ describe('verify', () => {
     }
   });
 
-  test('still knows a receipt from a state proof', async () => {
+  test('distinguishes a receipt from a state proof', async () => {
     const receipt = file('job.receipt', receiptCodec.encode(issueReceipt(world.pieces(job))));
     const { document } = await run(receipt, '--json');
     expect(document.data).toMatchObject({ kind: 'receipt', job: hex(job), verdict: 'cannot-tell' });

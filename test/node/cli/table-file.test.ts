@@ -1,5 +1,5 @@
-// Goal: files become rows and batches without a changed value, and each flaw is named with its line.
-// Method: small files in memory, in the forms that people save; seeded cells through CSV and back.
+// Goal: files are converted to rows and batches without changing a value, and each error names its line.
+// Method: small in-memory files in common formats, and a CSV round trip of seeded cells.
 
 import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
@@ -31,7 +31,7 @@ test.each<[string, string | Uint8Array]>([
   ['two files joined', plain.replace('\nb', '\n\ufeffid,branch,cents\nb')],
   ['pandas', plain.replace(',5', ',5.0')],
   ['JSON', '[{"id":"007","branch":"süd","cents":5},\n{"cents":-70,"id":"b","branch":"north"}]'],
-])('the same rows come of %s', async (_, data) => {
+])('reads the same rows from a file in this form: %s', async (_, data) => {
   expect((await load(data)).rows).toEqual([
     ['007', { branch: 'süd', cents: 5 }],
     ['b', { branch: 'north', cents: -70 }],
@@ -52,7 +52,7 @@ test.each([
   ]);
 });
 
-test('any text comes through quotes as it is', async () => {
+test('any string survives CSV quoting unchanged', async () => {
   let seed = 29;
   const signs = ['a', ',', '"', '\n', '\t', '\\', 'n', ';', '😀', ' '];
   const sign = () => signs[(seed = (seed * 48_271) % 2_147_483_647) % signs.length];
@@ -77,16 +77,16 @@ test.each([
   ['{"id":1}\n{"id":9007199254740993}', 'TABLE_FILE', 'line 2 of f has a key that is neither'],
   ['{"id":1,"n":9007199254740993}', 'TABLE_BATCH', 'line 1, key "1": a number is between'],
   ['{"id":1}\n{"id":2', 'TABLE_FILE', 'line 2 of f begins an object that never ends'],
-])('%j is refused', async (data, code, said) => {
+])('%j is rejected', async (data, code, said) => {
   await expect(load(data)).rejects.toMatchObject({ code, message: expect.stringContaining(said) });
 });
 
-test('--text keeps a column, and --key takes its title in any case', async () => {
+test('--text keeps a column as strings, and column names are case-insensitive', async () => {
   const { rows } = await load('ID,n\na,1\nb,2\nc,n/a\n', { text: ['N'] });
   expect(rows[0]).toEqual(['a', { n: '1' }]);
 });
 
-test('a batch is canonical, and knows the lines of its file', async () => {
+test('a batch is canonical and maps its messages to lines of the file', async () => {
   const read = (text: string) =>
     oneBatch(messagesIn(memoryFile('f', Buffer.from(text)), 'message', { note() {} }));
   const batch = (await read(
@@ -98,7 +98,7 @@ test('a batch is canonical, and knows the lines of its file', async () => {
 });
 
 test.each([undefined, Number.NaN, 1n, new Date(0), [undefined], { a: () => 1 }])(
-  '%s is no message: as null it would delete a row',
+  '%s is rejected as a message, since encoding it as null would delete a row',
   async (message) => {
     await expect(oneBatch([{ key: 'a', message }])).rejects.toMatchObject({
       detail: { code: 'TABLE_BATCH', key: 'a', line: 1 },
@@ -106,7 +106,7 @@ test.each([undefined, Number.NaN, 1n, new Date(0), [undefined], { a: () => 1 }])
   },
 );
 
-test('batches of any size have every row once, in order', async () => {
+test('batches of any size contain every row once, in order', async () => {
   const rows = Array.from({ length: 500 }, (_, at) => ({ key: `k${at}`, value: at }));
   const whole = Buffer.from((await oneBatch(rows))!.bytes);
   for (const bytes of [1, 100, whole.length - 1, whole.length]) {

@@ -1,5 +1,5 @@
-// Goal: `anwansi-verify`, one file without dependencies, says what `anwansi verify` says.
-// Method: the bundle, run by itself, and the command, on the files of released versions.
+// Goal: `anwansi-verify`, a single file without dependencies, gives the same output as `anwansi verify`.
+// Method: run the standalone bundle and the command on files from released versions.
 
 import { execFile, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -19,7 +19,7 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 const script = join(directory, 'anwansi-verify.mjs');
 writeFileSync(script, verifierText());
 
-/** Runs the bundle where nothing of ours can be found, and without an environment. */
+/** Runs the bundle outside the repository, with an empty environment. */
 const run = (...words: string[]) =>
   new Promise<{ code: number; out: string; err: string }>((resolve) => {
     const child = execFile(
@@ -59,7 +59,7 @@ test.each([
   expect(JSON.parse(mine.out)).toEqual(full.document);
 });
 
-test('a chain that is not verified has the warnings of its steps, and never the word VERIFIED', async () => {
+test('an unverified chain shows the warnings of its steps, and never the word VERIFIED', async () => {
   cpSync(join(directory, 'logs'), join(directory, 'VERIFIED'), { recursive: true });
   const line = 'verify outputs.receipt --trust renewed.json --next job.receipt --input VERIFIED';
   const { exitCode, out } = await runWords([verify], line.split(' '), { directory });
@@ -67,7 +67,7 @@ test('a chain that is not verified has the warnings of its steps, and never the 
   expect(out).not.toContain('VERIFIED');
 });
 
-test('a row and a transition: true, forged, and with another program', async () => {
+test('both verifiers agree on valid and forged table proofs, and on a wrong program', async () => {
   const { honest, forged } = tableScene();
   const file = join(directory, 'table.proof');
   const told = async (bytes: Uint8Array, ...more: string[]) => {
@@ -98,7 +98,7 @@ test('a row and a transition: true, forged, and with another program', async () 
   );
 });
 
-test('what is false, unbelieved or missing has the exit code of its kind', async () => {
+test('forged, untrusted and missing files each have their own exit code', async () => {
   const file = join(fixtures, 'primes.receipt');
   const bytes = readFileSync(file);
   bytes[bytes.length >> 1]! ^= 1;
@@ -116,7 +116,7 @@ test('what is false, unbelieved or missing has the exit code of its kind', async
   expect(readFileSync(join(directory, 'result'), 'utf8')).toBe('78498');
 });
 
-test('both packages have one version', () => {
+test('both packages have the same version', () => {
   const [one, other] = ['package.json', 'packaging/anwansi-verify/package.json'].map(
     (path) => JSON.parse(readFileSync(join(packageRoot, path), 'utf8')).version,
   );

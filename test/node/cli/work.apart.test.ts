@@ -1,5 +1,5 @@
-// Goal: long work shows its bytes, items and the time left; short work shows nothing.
-// Method: an input that takes its time on a faked clock; the real display on a stream of the test.
+// Goal: long-running work shows its bytes, items and remaining time, while short work shows nothing.
+// Method: a slow input on a fake clock, and the real progress display writing to a test stream.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import {
   openOutput,
@@ -15,7 +15,7 @@ afterEach(() => void vi.useRealTimers());
 
 const none = new Uint8Array(0);
 
-/** What is written while 100 pieces of 3 MB are read, each of which is an item. */
+/** Returns the output written while reading 100 items of 3 MB each. */
 async function reading(pieceMs: number, { isTTY = false, isSized = true, fails = false } = {}) {
   let written = '';
   const stderr = { write: (text: unknown) => (written += text), isTTY };
@@ -44,12 +44,12 @@ async function reading(pieceMs: number, { isTTY = false, isSized = true, fails =
   return written;
 }
 
-test('short reading shows nothing', async () => {
+test('a short read shows no progress', async () => {
   expect(await reading(10)).toBe('');
   expect(await reading(10, { isTTY: true })).toBe('');
 });
 
-test('long reading is a few plain lines without a terminal', async () => {
+test('a long read prints a few plain lines without a terminal', async () => {
   expect((await reading(250)).split('\n')).toEqual([
     'reading, 24 of 300 MB, 8 items, about 23 s left',
     'reading, 84 of 300 MB, 28 items, about 18 s left',
@@ -59,7 +59,7 @@ test('long reading is a few plain lines without a terminal', async () => {
   expect(await reading(250, { isSized: false })).toMatch(/^reading, 24 MB, 8 items\n/);
 });
 
-test.each([false, true])('on a terminal it is a bar that goes again (fails: %s)', async (fails) => {
+test.each([false, true])('on a terminal, a progress bar is drawn and then erased (fails: %s)', async (fails) => {
   const written = await reading(250, { isTTY: true, fails });
   expect(written).toContain(
     'reading  12.5 s, about 13 s left\n' +
@@ -68,7 +68,7 @@ test.each([false, true])('on a terminal it is a bar that goes again (fails: %s)'
   expect(written.endsWith('\x1b[2A\x1b[0J')).toBe(true);
 });
 
-test('work that has not moved is not listed again', () => {
+test('unchanged progress is not printed again', () => {
   const lines: unknown[] = [];
   const progress = startProgress({ write: (line) => lines.push(line) }, false);
   for (const [elapsedMs, share] of [
@@ -90,7 +90,7 @@ test('work that has not moved is not listed again', () => {
   expect(lines).toEqual(['running, 0 of 10 items\n', 'running, 5 of 10 items\n']);
 });
 
-test('an execution tells the time left only where its items are counted', () => {
+test('an execution shows the remaining time only if its progress is steady', () => {
   const execution = {
     items: 2_000,
     inputBytes: 2.1e9,
