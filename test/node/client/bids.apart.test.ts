@@ -24,7 +24,7 @@ type Script = Pick<TransactionRequest, 'priceLimit'> & {
   /** Null for a node that quotes no price. */
   readonly quote: bigint | null;
   readonly tokens?: bigint;
-  /** Which of the distinct bids a block orders after 10 s; -1 for the last. */
+  /** The index of the distinct bid that a block orders after 10 s, or -1 for the last bid. */
   readonly ordered?: number;
   /** Whether the node no longer knows the earlier bids by then. */
   readonly forgets?: boolean;

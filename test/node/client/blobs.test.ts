@@ -1,6 +1,7 @@
-// Goal: blobs are checked against their names while they stream, in both directions, and a refused or
-// stalled upload ends with its reason.
-// Method: a real listener that cuts, changes and refuses; laws over lengths, cuts and flipped bits.
+// Goal: blobs are verified against their content ids while streaming in either direction, and a rejected
+// or stalled upload fails with the reason.
+// Method: a real listener that truncates, corrupts and rejects blobs, and property tests over lengths,
+// chunk sizes and flipped bits.
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { splitBlobs } from '../../../node/api-schema/blob-set.ts';
@@ -28,7 +29,7 @@ const client = (more: { token?: string; retries?: number; answerMs?: number } = 
 describe('blobs', () => {
   const long = Uint8Array.from({ length: 700_000 }, (_, index) => (index * 7 + (index >> 9)) & 255);
 
-  test('come back as they were named, however they are cut; anything else is told', async () => {
+  test('are verified against their id for any chunk size, and corruption is detected', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.constantFrom(0, 1, 262_144, 262_145, 700_000),
@@ -59,7 +60,7 @@ describe('blobs', () => {
     );
   });
 
-  test('and lists alike', async () => {
+  test('that are lists are verified too', async () => {
     const entries = [blobCid(long), blobCid(Uint8Array.of(1))];
     const { cid, bytes } = listBlob(entries);
     const path = `GET /v1/blobs/${formatCid(cid)}`;
@@ -69,7 +70,7 @@ describe('blobs', () => {
     expect(await codeOf(all(client().getBlob(cid)))).toBe('CLIENT_BLOB_MISMATCH');
   });
 
-  test('cut short, and endless ones, are no blobs', async () => {
+  test('fail to download if they are truncated or the connection breaks', async () => {
     const cid = blobCid(long);
     const path = `GET /v1/blobs/${formatCid(cid)}`;
     server.on(path, gives(long));
@@ -83,7 +84,7 @@ describe('blobs', () => {
     expect(await codeOf(all(client().getBlob(cid)))).toBe('CLIENT_BROKEN_OFF');
   });
 
-  test('are sent as a stream or whole, and a node that names them otherwise is told', async () => {
+  test('are uploaded whole or as a stream, and a wrong id from the node is detected', async () => {
     let received: Uint8Array = new Uint8Array();
     let named: Cid | null = null;
     server.on('POST /v1/blobs', async (request, response) => {
@@ -105,7 +106,7 @@ describe('blobs', () => {
     expect(await codeOf(client().putBlob(source()))).toBe('CLIENT_BLOB_MISMATCH');
   });
 
-  test('small ones are sent together, and one by one to a node that knows no other way', async () => {
+  test('are uploaded as a set if small, or one by one to a node without blob sets', async () => {
     const blobs = [long.subarray(0, 9), long.subarray(0, 0), long.subarray(3, 80)];
     const cids = blobs.map((bytes) => blobCid(bytes));
     let sets = 0;
@@ -136,7 +137,7 @@ describe('blobs', () => {
     expect([sets, singles]).toEqual([3, [...blobs, ...blobs].map((bytes) => bytes.slice())]);
   });
 
-  test('a source that fails says so itself; a node that takes nothing is given up', async () => {
+  test('an upload rethrows an error of its source, and times out if the node stops reading', async () => {
     server.on('POST /v1/blobs', async (request, response) => {
       await bodyOf(request);
       says({ cid: 'b', bytes: 0 })(request, response);
@@ -166,7 +167,7 @@ describe('blobs', () => {
     expect(taken, 'nothing is read for nobody').toBeLessThanOrEqual(takenThen + 1);
   });
 
-  test('a refusal in the middle of an upload is heard, though the connection is cut', async () => {
+  test('a rejection during an upload is reported even though the connection is closed', async () => {
     const endless = async function* () {
       for (;;) yield long;
     };

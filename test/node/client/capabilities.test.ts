@@ -1,6 +1,6 @@
-// Goal: an invitation has one spelling and tells each typing error; a sealed context opens only where it
-// was made; a client believes no node about an address.
-// Method: seeded invitations with each single edit; sealers that differ in one part; a lying node.
+// Goal: an invitation has exactly one valid spelling, so every typo is detected. A sealed context opens
+// only where it was sealed. A client does not trust a node's claim about an address.
+// Method: every single edit of seeded invitations, sealers that differ in one input, and a lying node.
 
 import { expect, test } from 'vitest';
 import { addressOfKey, findAddress } from '../../../node/client/addresses.ts';
@@ -44,7 +44,7 @@ test.each(capabilityUses)('an invitation of use %s round-trips, and no edit of i
     expect(() => parseInvitation(edit), edit).toThrow('mistyped');
 });
 
-test('a sealed context opens by its key, network and endpoint alone, and whole', async () => {
+test('a sealed context opens only unmodified, with the same key, network and endpoint', async () => {
   const sealer = (keys = alice, network = 'net', name = 'disk') =>
     contextSealer(keys.keyedHash, bytes(network), name);
   const longest = 'é'.repeat(78);
@@ -66,7 +66,7 @@ test('a sealed context opens by its key, network and endpoint alone, and whole',
     ).toBeNull();
 });
 
-test('what a context fixes, a sender cannot choose', () => {
+test('a sender cannot override the fields that a context fixes', () => {
   const seen = withFixedFields(({ method, value }) => [method, value]);
   const sent = { id: 1, method: 'delete', value: { name: 'b', text: 't' } };
   const { signal } = new AbortController();
@@ -77,7 +77,7 @@ test('what a context fixes, a sender cannot choose', () => {
   ]);
 });
 
-test('a record that a node forges, swaps or keeps too long is not believed', async () => {
+test('an address record that is forged, swapped or expired is not trusted', async () => {
   const genesis = devGenesis({ seats: 4, nonce: bytes('nonce'), timeMs: 0, version: usualRules });
   const find = (named = alice, signer = named, seenMs = Date.now()) => {
     const resource = { key: named.publicKey, metadata: [] };

@@ -1,5 +1,5 @@
-// Goal: a stream of events goes on where it broke off, and ends by itself when nothing comes of it.
-// Method: a real listener that breaks off, repeats itself, and sends what is no event.
+// Goal: an event stream resumes after a disconnect, and gives up if it makes no progress.
+// Method: a real listener that disconnects, repeats itself and sends invalid events.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createClient } from '../../../node/client/http.ts';
 import { all, codeOf, digest, job, problem } from '../../support/client-answers.ts';
@@ -14,14 +14,14 @@ afterAll(() => server.stop());
 const client = (more: { token?: string; retries?: number; answerMs?: number } = {}) =>
   createClient({ url: server.url, retries: 0, pauseMs: 1, ...more });
 
-describe('events', () => {
+describe('an event stream', () => {
   const path = `GET /v1/jobs/${digest}/events`;
   const event = (at: number, kind: 'seen' | 'ended', id = String(at)): string =>
     `event: ${kind}\nid: ${id}\ndata: ${JSON.stringify(job(at, kind === 'ended' ? 'settled' : 'running'))}\n\n`;
   const stream = (...texts: readonly string[]) =>
     gives(Buffer.from(texts.join('')), 'text/event-stream');
 
-  test('go on where they broke off, until the job has ended', async () => {
+  test('resumes from the last event after a disconnect, until the job ends', async () => {
     const last: (string | undefined)[] = [];
     const texts = [
       `: hello\n\n${event(5, 'seen')}${event(6, 'seen').slice(0, 40)}`,
@@ -42,7 +42,7 @@ describe('events', () => {
     expect(last).toEqual([undefined, '5', '5']);
   });
 
-  test('that never come, or always the same one, end after some tries', async () => {
+  test('gives up after several reconnects without a new event', async () => {
     let opened = 0;
     server.on(path, (request, response) => {
       opened += 1;
@@ -65,12 +65,12 @@ describe('events', () => {
       stream(`event: seen\ndata: ${'x'.repeat(9_000_000)}`),
       'CLIENT_ANSWER_TOO_LARGE',
     ],
-  ] as const)('with %s are told at once', async (_name, handler, code) => {
+  ] as const)('fails immediately on %s', async (_name, handler, code) => {
     server.on(path, handler);
     expect(await codeOf(all(client().events(digest)))).toBe(code);
   });
 
-  test('stop when their reader does', async () => {
+  test('closes when its reader stops or aborts', async () => {
     let closed = false;
     server.on(path, (_, response) => {
       response.on('close', () => {

@@ -1,5 +1,5 @@
-// Goal: a submitter's gateway to a node uploads, submits, follows and gets receipts over HTTP (C54),
-// and the commands against a node do what they say.
+// Goal: a submitter's gateway uploads blobs, submits and follows jobs, and fetches receipts over HTTP
+// (C54). The commands that talk to a node work as documented.
 // Method: four real nodes with one real API.
 
 import { randomBytes } from 'node:crypto';
@@ -101,7 +101,7 @@ async function wish(inputPath: string | null = join(scratch, 'input.txt')): Prom
   };
 }
 
-describe('a network over HTTP', () => {
+describe('a gateway over HTTP', () => {
   const gateway = (): Gateway => remote;
   const prepare = async (account = 0): Promise<PreparedJob> =>
     prepareJob(
@@ -110,7 +110,7 @@ describe('a network over HTTP', () => {
       signal,
     );
 
-  test('is the one that it says, with a head to anchor on', async () => {
+  test("reports the node's genesis, network id, status and an anchor block", async () => {
     const { genesis } = nodes[0]!.rules;
     expect(genesisCodec.encode(gateway().genesis)).toEqual(genesisCodec.encode(genesis));
     expect(hex(gateway().network)).toBe(hex(nodes[0]!.rules.network));
@@ -123,7 +123,7 @@ describe('a network over HTTP', () => {
     expect(pulse.height).toBeGreaterThanOrEqual(anchor.height);
   });
 
-  test('keeps blobs and lists under their names, twice as well as once', async () => {
+  test('stores blobs and lists under their content ids, idempotently', async () => {
     const bytes = Uint8Array.from({ length: 300_000 }, (_, index) => index & 255);
     for (let time = 0; time < 2; time++)
       expect(await gateway().putBlob(bytes, signal)).toEqual(blobCid(bytes));
@@ -134,7 +134,7 @@ describe('a network over HTTP', () => {
   });
 
   test.each([false, true])(
-    'sends only what the node lacks, unless that is old: %s',
+    'uploads only missing blobs, unless the node is an older release: %s',
     async (isOld) => {
       let sent = 0;
       const counting: Fetch = async (url, init) => {
@@ -164,7 +164,7 @@ describe('a network over HTTP', () => {
     },
   );
 
-  test('takes an input item by item, in order, a few at once', async () => {
+  test('uploads an input item by item, in order, with limited concurrency', async () => {
     const { bytes: program, manifest } = (await wish()).program;
     const file = join(scratch, 'long.txt');
     const input = Buffer.from('one two three four\n'.repeat(250_000));
@@ -217,7 +217,7 @@ describe('a network over HTTP', () => {
     expect(JSON.parse(new TextDecoder().decode(conclusion.result!))).toEqual(words);
   });
 
-  test('refuses a job that it cannot run, and does not know one that nobody submitted', async () => {
+  test('rejects a job with a forged signature, and has no record of it', async () => {
     const prepared = await prepare(1);
     const forged = { ...prepared.signed, signature: new Uint8Array(64) };
     const refused = await gateway()
@@ -228,7 +228,7 @@ describe('a network over HTTP', () => {
     expect((await gateway().look(prepared.id, signal))?.state ?? 'pending').toBe('pending');
   });
 
-  test('lets a follower go when he says so, and when nothing can come any more', async () => {
+  test('stops following a job on abort, or when the job can no longer be ordered', async () => {
     const prepared = await prepare(2);
     const gone = AbortSignal.abort(new Error('enough'));
     const follow = (signal: AbortSignal, of: PreparedJob, through = gateway()) =>
@@ -260,7 +260,7 @@ describe('commands', () => {
     runWords(commands, [...line.split(' '), '--api', api.address], more);
   let job: string;
 
-  test('run --detach gives the id and the line that attaches again, watch the end', async () => {
+  test('run --detach prints the id and a watch command, which follows the job to its end', async () => {
     const detached = await words('run wordcount --input input.txt --name hamlet --detach --json');
     expect(detached.exitCode, detached.err).toBe(0);
     job = detached.document.data.job;
@@ -274,7 +274,7 @@ describe('commands', () => {
     expect(watched.err).toContain(`anwansi job result ${job} --api ${api.address}`);
   });
 
-  test('list, show, result and receipt tell of it, and its receipt verifies offline', async () => {
+  test('list, show, result and receipt report the job, and its receipt verifies offline', async () => {
     const list = await words('job list --state settled --json');
     expect(list.document.data.jobs.map(({ id }: { id: string }) => id)).toContain(job);
     const mine = { id: job, name: 'hamlet', program: { name: 'wordcount' }, parameters: '' };
@@ -303,7 +303,7 @@ describe('commands', () => {
     expect(verified.out, verified.err).toMatch(/VERIFIED job [0-9a-f]{64}\n$/);
   });
 
-  test('what is unknown, ambiguous or too late has its own exit code', async () => {
+  test('unknown ids, invalid arguments and a late cancel give the right exit codes', async () => {
     expect((await words(`job show ${'0'.repeat(64)}`)).exitCode).toBe(3);
     const none = await words('job show 0123456789abcdef');
     expect([none.exitCode, none.err]).toEqual([3, expect.stringContaining('JOB_NOT_FOUND')]);
@@ -316,7 +316,7 @@ describe('commands', () => {
     expect((await words('data put nothing-here')).exitCode).toBe(3);
   });
 
-  test('run against a node excludes what is for embedded networks, and needs a key', async () => {
+  test('run against a node rejects embedded-only options and an unusable key file', async () => {
     for (const flags of ['--nodes 4', '--faulty 1 --fault silent', '--seed a'])
       expect((await words(`run primes --params {} ${flags}`)).exitCode, flags).toBe(2);
     writeFileSync(join(scratch, 'loose.key'), `${'11'.repeat(32)}\n`, { mode: 0o644 });
@@ -331,7 +331,7 @@ describe('commands', () => {
     expect([alone.exitCode, alone.err]).toEqual([2, expect.stringContaining('--api URL')]);
   });
 
-  test('run tells the result also where no file takes it or its receipt', async () => {
+  test('run still prints the result if the result and receipt files cannot be written', async () => {
     const line = ['run', 'primes', '--params', '{"from":0,"to":1000}', '--api', api.address];
     const full = ['--out', '/dev/full', '--receipt', '/dev/full'];
     const paid = await runWords(commands, [...line, ...full], world());
@@ -342,7 +342,7 @@ describe('commands', () => {
     expect((await words(`${get} again.receipt`)).exitCode, paid.err).toBe(0);
   });
 
-  test('run goes to a node that is found, or else starts a network of its own', async () => {
+  test('run uses a node if it finds one, and otherwise starts an embedded network', async () => {
     const started = new Error('a network is started');
     const start = async () => {
       throw started;
@@ -362,7 +362,7 @@ describe('commands', () => {
     }
   });
 
-  test('data goes there and back, and a wrong token goes nowhere', async () => {
+  test('data put and data get round-trip a file, and put fails without the token', async () => {
     const bytes = Buffer.from(Uint8Array.from({ length: 600_000 }, (_, index) => index % 251));
     writeFileSync(join(scratch, 'data'), bytes);
     const put = await words('data put data --json');
@@ -393,7 +393,7 @@ describe('commands', () => {
     expect(verified.out, verified.err).toContain(`VERIFIED job/${job}`);
   });
 
-  test('node status, peers, duties and doctor answer, and doctor tells what is wrong', async () => {
+  test('node status, peers, duties and doctor work, and doctor reports problems', async () => {
     expect((await words('node status --json')).document.data).toMatchObject({
       protocol: 'anwansi/1',
       seats: 4,
@@ -417,7 +417,7 @@ describe('commands', () => {
       expect(nobody.out).toContain(part);
   });
 
-  test('node doctor sees who holds the key of a data directory, in its network alone', async () => {
+  test('node doctor reports the process that holds the key lock, for this network only', async () => {
     const directory = join(scratch, 'seat');
     const paths = await operatorPaths(directory);
     await makeKeys(paths);

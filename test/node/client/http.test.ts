@@ -1,6 +1,6 @@
-// Goal: the client believes no answer that breaks the contract, waits for none for ever, holds
-// none that is too large, and tells a refusal from a broken node and from a stranger.
-// Method: a real listener that answers as each test says; every bad answer has a good twin.
+// Goal: the client rejects responses that break the API contract, take too long or are too large. It
+// distinguishes an API error from a broken node and from a server that is not a node.
+// Method: a real listener scripted by each test, with valid responses as controls.
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import fc from 'fast-check';
@@ -20,8 +20,8 @@ afterAll(() => server.stop());
 const client = (more: { token?: string; retries?: number; answerMs?: number } = {}) =>
   createClient({ url: server.url, retries: 0, pauseMs: 1, ...more });
 
-describe('answers', () => {
-  test('of the contract are given as they are, with the token and no more', async () => {
+describe('responses', () => {
+  test('a valid response is returned without unknown fields, and a token is sent only if set', async () => {
     const tokens: (string | undefined)[] = [];
     server.on('GET /v1/status', (request, response) => {
       tokens.push(request.headers.authorization);
@@ -58,7 +58,7 @@ describe('answers', () => {
     expect(codeEntry(code)?.remedy).toBeTruthy();
   });
 
-  test('a redirect is not followed: a token stays where it belongs', async () => {
+  test('a redirect is not followed, so the token is not sent elsewhere', async () => {
     const count = server.asked.length;
     server.on('GET /v1/elsewhere', says(status));
     server.on('GET /v1/status', (_, response) =>
@@ -68,7 +68,7 @@ describe('answers', () => {
     expect(server.asked.slice(count)).toEqual(['GET /v1/status']);
   });
 
-  test('a refusal keeps code, status and remedy, and loses its control characters', async () => {
+  test('an API error keeps its code, status and remedy, but not its control characters', async () => {
     server.on(`GET /v1/jobs/${digest}`, says(problem, 404, 'application/problem+json'));
     const error = await client()
       .job(digest)
@@ -84,7 +84,7 @@ describe('answers', () => {
     expect(error.message).toBe('no such  [31mjob at all');
   });
 
-  test('where nobody listens, nothing is a node', async () => {
+  test('a closed port gives CLIENT_UNREACHABLE', async () => {
     const gone = await scriptedServer();
     await gone.stop();
     const absent = createClient({ url: gone.url, retries: 1, pauseMs: 1 });
@@ -97,16 +97,16 @@ describe('answers', () => {
     'http://me:secret@127.0.0.1',
     'http://127.0.0.1/?a=b',
     '',
-  ])('%j is no URL of a node', (url) => {
+  ])('%j is rejected as a node URL', (url) => {
     expect(() => createClient({ url })).toThrow(ClientError);
   });
-  test('a path in front and a slash behind are kept apart', () => {
+  test('a node URL keeps its path prefix and loses its trailing slash', () => {
     expect(createClient({ url: 'https://a.example/node/' }).url).toBe('https://a.example/node');
   });
 });
 
-describe('bounds', () => {
-  test('nothing, and what drips, is given up; so is what nobody wants any more', async () => {
+describe('limits', () => {
+  test('a silent or trickling response times out, and an abort signal ends the request', async () => {
     server.on('GET /v1/status', () => {});
     expect(await codeOf(client({ answerMs: 50 }).status())).toBe('CLIENT_TIMEOUT');
     const timers: NodeJS.Timeout[] = [];
@@ -122,7 +122,7 @@ describe('bounds', () => {
     timers.forEach(clearInterval);
   });
 
-  test('a fetch that never looks at its signal is left as well', async () => {
+  test('a fetch that ignores its abort signal still times out', async () => {
     const deaf = createClient({
       url: server.url,
       retries: 0,
@@ -132,7 +132,7 @@ describe('bounds', () => {
     expect(await codeOf(deaf.status())).toBe('CLIENT_TIMEOUT');
   });
 
-  test('too much is not read, whether it is announced or not', async () => {
+  test('an oversized response is not read, with or without a Content-Length', async () => {
     let sent = 0;
     let closed = false;
     server.on('GET /v1/status', (_, response) => {
@@ -156,7 +156,7 @@ describe('bounds', () => {
     expect(await codeOf(client().status())).toBe('CLIENT_ANSWER_TOO_LARGE');
   });
 
-  test('a broken connection is tried again, as often as was said, and a refusal is not', async () => {
+  test('a broken connection is retried up to the limit, but a final rejection is not', async () => {
     let count = 0;
     server.on('GET /v1/status', (request, response) => {
       count += 1;
@@ -183,7 +183,7 @@ describe('bounds', () => {
   });
 });
 
-test('`anwansi/client` is this client, and a page can load it: nothing of Node is in it', async () => {
+test('`anwansi/client` exports this client, and bundles for browsers without Node modules', async () => {
   const entry = 'anwansi/client';
   expect((await import(entry)).createClient).toBe(createClient);
   const bundled = await build({
@@ -211,7 +211,7 @@ test('`anwansi/client` is this client, and a page can load it: nothing of Node i
   await expect(twin, 'what needs Node does not bundle').rejects.toThrow('node:fs');
 });
 
-test('a stranger’s text is one line without control characters, and never too long', () => {
+test('untrusted text is reduced to one line of limited length without control characters', () => {
   fc.assert(
     fc.property(fc.string({ unit: 'binary' }), fc.integer({ min: 1, max: 50 }), (text, length) => {
       const shown = plainText(text, length);

@@ -1,5 +1,5 @@
-// Goal: messages that are sent together share requests, fail each by itself, and never arrive twice.
-// Method: an account against a stand-in node that echoes each message, and refuses as a test says.
+// Goal: messages that are sent together share requests, fail independently, and never arrive twice.
+// Method: an account with a fake node that echoes each message, or rejects it as the test specifies.
 import { expect, test } from 'vitest';
 import { abortable, immediate } from '../../../node/async.ts';
 import { type Client, openAccount } from '../../../node/client/index.ts';
@@ -20,7 +20,7 @@ const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) 
 const has = (messages: readonly Message[], text: string): boolean =>
   messages.some(({ value }) => value.text === text);
 
-/** Decides on a transaction: delivers it or not, and returns its state or throws. */
+/** Handles a transaction: optionally delivers it, then returns its state or throws. */
 type Ruling = (messages: readonly Message[], deliver: () => void, asking: Repeating) => object;
 
 const taken: Ruling = (_, deliver) => {
@@ -83,7 +83,7 @@ async function scene(rule: Ruling = taken, signal?: AbortSignal) {
   return { held, groups, asked, delivered, sendAll, arrived };
 }
 
-test('messages share transactions, the name and one wait, and keep their order', async () => {
+test('concurrent messages share transactions, a name lookup and an inbox poll, in order', async () => {
   const { groups, asked, sendAll, arrived } = await scene();
   expect(await sendAll(upTo(20))).toEqual(upTo(20));
   expect([groups, arrived(), asked]).toEqual([[15, 5], upTo(20), { state: 2, inbox: 1, open: 0 }]);
@@ -117,7 +117,7 @@ test.each([
   ]);
 });
 
-test('a refusal of a repeated submission is no reason to send again', async () => {
+test('messages are not sent again if a repeated submission is rejected', async () => {
   const { groups, sendAll, arrived } = await scene((_, deliver, { repeating }) => {
     repeating!();
     setTimeout(deliver, 5);
@@ -127,7 +127,7 @@ test('a refusal of a repeated submission is no reason to send again', async () =
   expect([groups, arrived()]).toEqual([[3], upTo(3)]);
 });
 
-test('a transaction whose time is over is signed again only if no node can have it', async () => {
+test('an expired transaction is signed again only if no node can have it', async () => {
   for (const isInDoubt of [true, false]) {
     let tries = 0;
     const { groups, asked, sendAll } = await scene((messages, deliver, asking) => {
@@ -141,7 +141,7 @@ test('a transaction whose time is over is signed again only if no node can have 
   }
 });
 
-test('a name that stands for another machine now is read again', async () => {
+test('a name is looked up again if it now refers to another machine', async () => {
   const { held, delivered, sendAll } = await scene();
   await sendAll([0]);
   held.capability = madeBy(new Uint8Array(32).fill(2), 'owner', 'owner');
@@ -149,7 +149,7 @@ test('a name that stands for another machine now is read again', async () => {
   expect(delivered.map(({ to }) => to.to[0])).toEqual([1, 2, 2]);
 });
 
-test('a machine gets no more than its inbox holds, and a signal ends all waits', async () => {
+test("sends no more than a machine's inbox holds, and an abort ends all waits", async () => {
   const stop = new AbortController();
   const { groups, asked, sendAll } = await scene(() => ({ state: 'pending' }), stop.signal);
   const answers = sendAll(upTo(waitingCountMax + 1));

@@ -1,5 +1,6 @@
-// Goal: a client waits out an overloaded node, a slow one, and a stop of its own process; but not for ever.
-// Method: scripted answers in virtual time.
+// Goal: a client tolerates an overloaded node, a slow node and its own process being suspended, but
+// eventually gives up.
+// Method: scripted responses in virtual time.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { awakeTimer } from '../../../node/async.ts';
 import { renewalCountMax, submitRenewing } from '../../../node/client/follow.ts';
@@ -27,7 +28,7 @@ const overloaded = (code: string) =>
   );
 
 test.each(['API_OVERLOADED', 'POOL_FULL'])(
-  'after %s few ask again, each at its time',
+  'after %s, only a few requests are retried, at staggered times',
   async (code) => {
     const asked: number[] = [];
     const client = clientOf(async () => {
@@ -44,7 +45,7 @@ test.each(['API_OVERLOADED', 'POOL_FULL'])(
   },
 );
 
-test('a node that takes nothing is given up, and a signal ends the wait at once', async () => {
+test('gives up on a node that stays overloaded, and an abort ends the wait immediately', async () => {
   const client = clientOf(async () => overloaded('API_OVERLOADED'));
   const stop = new AbortController();
   const given = codeOf(client.submit(signed));
@@ -59,7 +60,7 @@ test('a node that takes nothing is given up, and a signal ends the wait at once'
 test.each([
   [20, 'nothing'],
   [100, 'API_BUSY'],
-])('a node that is busy %i times ends with %s', async (times, code) => {
+])('a request to a node that is busy %i times ends with %s', async (times, code) => {
   let asked = 0;
   const busy = { ...problem, code: 'API_BUSY', status: 429, retryable: true };
   const client = clientOf(async () =>
@@ -73,7 +74,7 @@ test.each([
 test.each([
   [60_000, 'nothing', 6],
   [0, 'JOB_NOT_INCLUDED_IN_TIME', renewalCountMax + 1],
-])('a job that is too late after %i ms at its node ends with %s', async (ms, code, count) => {
+])('a job that the node rejects as expired after %i ms ends with %s', async (ms, code, count) => {
   const nonces = new Set<bigint>();
   const late = new ApiError({ ...problem, code: 'JOB_NOT_INCLUDED_IN_TIME', status: 422 }, '');
   const gateway = {
@@ -90,12 +91,12 @@ test.each([
   expect([await codeOf(submitRenewing(prepared, options)), nonces.size]).toEqual([code, count]);
 });
 
-test('time in which the process stood still does not count', () => {
+test('time in which the process was suspended does not count toward a timeout', () => {
   const fire = vi.fn();
   const timer = awakeTimer(30_000, fire);
   vi.spyOn(performance, 'now').mockReturnValueOnce(performance.now() + 3_600_000);
   expect(timer.elapsedMs()).toBe(1_000);
-  // After a stop, each timer that is due fires once.
+  // After a suspension, each timer that is due fires once.
   vi.runOnlyPendingTimers();
   expect([fire.mock.calls.length, timer.isOver()]).toEqual([0, false]);
   vi.advanceTimersByTime(29_000);
@@ -105,7 +106,7 @@ test('time in which the process stood still does not count', () => {
 test.each([
   [false, 30_000],
   [true, 120_000],
-])('a request without an answer, while others get one: %s', async (isAlive, ms) => {
+])('an unanswered request times out, later if the node answers others: %s', async (isAlive, ms) => {
   const client = clientOf(async (url) =>
     url.endsWith('status') ? Response.json(status) : new Promise(() => {}),
   );
@@ -121,7 +122,7 @@ test.each([
 test.each([
   [1, 'ordered'],
   [0, 'unknown'],
-])('a transaction in a slow chain that grows by %i is %s', async (growth, state) => {
+])('a transaction on a slow chain that grows by %i blocks per poll ends as %s', async (growth, state) => {
   const orderedAt = performance.now() + 200_000;
   let height = 0;
   const fate = async () => ({ state: performance.now() < orderedAt ? 'pending' : 'ordered' });
@@ -148,7 +149,7 @@ test.each([
   [1e9, 1, 2, 5_000],
   [2_000, 1, 1, 100],
 ])(
-  'with a backlog of %s ms, %i items under rules %i declare %i ms',
+  'with a backlog of %s ms, %i items under rules %i declare %i ms per item',
   (backlogMs, items, version, ms) => {
     const job = { ...signed.job, input: { kind: 'generated', items }, subtasks: items } as const;
     const network = { rules: version, seats: 4 };

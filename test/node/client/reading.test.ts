@@ -1,14 +1,15 @@
-// Goal: the history of tries spares methods that write, and loses few reads by that.
-// Method: seeded mixes of methods that read always, never, or by chance; two rules of thumb as twins.
+// Goal: the try history avoids trying methods that write as read-only calls, while missing few reads.
+// Method: seeded mixes of methods that are always, never or sometimes read-only, with two naive
+// strategies as controls.
 import { expect, test } from 'vitest';
 import { type TryHistory, tryHistory } from '../../../node/client/reading.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
 
-/** Of a hundred messages of each method, so many only read. */
+/** The percentage of each method's messages that are read-only. */
 const readsOf = { tell: 100, lookup: 95, ensure: 80, claim: 50, add: 0, reset: 0 };
 
-/** The shares of the reads that got no turn, and of the messages to `add` and `reset` that were tried. */
+/** Returns the share of reads answered without a turn, and of `add` and `reset` messages tried. */
 function shares(history: TryHistory, seed: number): readonly [answered: number, tried: number] {
   const chance = stream(hash('dev', 'mix', seed));
   const methods = Object.entries(readsOf);
@@ -27,7 +28,7 @@ function shares(history: TryHistory, seed: number): readonly [answered: number, 
 }
 
 test.each([1, 2, 3, 4, 5])(
-  '90 %% of the reads of mix %i get no turn; few writes are tried',
+  '90%% of the reads in mix %i need no turn, and few writes are tried',
   (seed) => {
     const [answered, tried] = shares(tryHistory(), seed);
     expect(answered).toBeGreaterThanOrEqual(0.9);
@@ -35,7 +36,7 @@ test.each([1, 2, 3, 4, 5])(
   },
 );
 
-test('neither always trying nor giving up after one write does that', () => {
+test('always trying, or giving up after one write, misses one of those targets', () => {
   expect(shares({ takeTry: () => true, record: () => undefined }, 1)[1]).toBe(1);
   const writing = new Set<string>();
   const unforgiving: TryHistory = {
@@ -45,7 +46,7 @@ test('neither always trying nor giving up after one write does that', () => {
   expect(shares(unforgiving, 1)[0]).toBeLessThan(0.9);
 });
 
-test('a method that has stopped writing is tried again after 32 messages, and from then on', () => {
+test('a method that stops writing is tried again after 32 messages, and then every time', () => {
   const history = tryHistory();
   for (let left = 2_000; left > 0; left--) history.record('a', false);
   const tries = Array.from({ length: 35 }, () => {

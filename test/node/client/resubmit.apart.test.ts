@@ -1,7 +1,7 @@
-// Goal: a job whose time ran out though nothing was wrong is submitted anew by its client, with an
-// id of its own; and no job ever while the one before may still be ordered (nothing runs twice).
-// Method: a law over random networks that lag, forget and are put back, with two careless clients
-// that break it, and the ends of trying. Four real nodes do it in resubmit.long.test.ts.
+// Goal: a client resubmits a valid job that expired, under a new id, but never while the previous job
+// can still be ordered, so that nothing runs twice.
+// Method: a property test over random networks that lag, forget and roll back, with two careless clients
+// as controls, and tests of the retry limits. resubmit.long.test.ts does this with four real nodes.
 
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
@@ -55,14 +55,14 @@ function preparedAt(height: number, timeMs: number): PreparedJob {
   };
 }
 
-/** What a random network does at each question: numbers that decide, in order, round and round. */
+/** The script for a random network: one entry per request, repeated cyclically. */
 type Fate = readonly { readonly steps: number; readonly lag: number; readonly takes: boolean }[];
 
 type Submitted = { readonly prepared: PreparedJob; orderedAt: number | null };
 
 /**
- * A chain that goes on with each question, by 4 s a block, and orders jobs or does not; and a node
- * that knows it up to some blocks before its end, and answers from there.
+ * Models a chain that advances on each request, at 4 s per block, and may or may not order jobs. Its
+ * node responds from a state that lags some blocks behind the tip.
  */
 function model(fate: Fate, withdrawn: boolean) {
   const jobs: Submitted[] = [];
@@ -75,7 +75,7 @@ function model(fate: Fate, withdrawn: boolean) {
       height += 1;
       const open = jobs.find(({ orderedAt }) => orderedAt === null);
       if (open === undefined || !takes) continue;
-      // L22: a block that is not past its time may order it.
+      // L22: a block may order the job if it is not past the job's deadline.
       if (timeOf(height) <= open.prepared.signed.job.includeByMs) open.orderedAt = height;
     }
     return Math.max(1, height - lag);
@@ -117,7 +117,7 @@ function model(fate: Fate, withdrawn: boolean) {
       const at = turn();
       if (timeOf(at) >= signed.job.includeByMs)
         throw new ClientError({ code: 'JOB_REFUSED', refusal: 'JOB_NOT_INCLUDED_IN_TIME' });
-      // The law: whoever waited before can never be ordered, by all that is true of the chain.
+      // The invariant: by the true state of the chain, no earlier submission was or can be ordered.
       for (const { prepared, orderedAt } of jobs) {
         if (orderedAt !== null) throw new Error('submitted anew, and ordered before');
         if (timeOf(height) <= prepared.signed.job.includeByMs)
@@ -156,10 +156,10 @@ type Ran = {
   readonly end: string;
 };
 
-/** The time of a model's chain has nothing to do with ours. */
+/** Does not wait, since the model's chain time is unrelated to real time. */
 const atOnce = async (): Promise<void> => undefined;
 
-/** Submits and follows one job of a network to its end. */
+/** Submits one job to a model network and follows it to its end. */
 async function ran(
   { gateway, jobs, anchor }: ReturnType<typeof model>,
   changed: (gateway: Gateway) => Gateway = (same) => same,
@@ -199,13 +199,13 @@ const fates = fc.array(
   { minLength: 3, maxLength: 25 },
 );
 
-describe('a job whose time ran out', () => {
-  /** Whether jobs were renewed, under a client that is given the gateway as `changed`. */
+describe('an expired job', () => {
+  /** Runs the property and returns the number of resubmissions. `changed` wraps the client's gateway. */
   const renewals = async (changed?: (gateway: Gateway) => Gateway): Promise<number> => {
     let count = 0;
     await fc.assert(
       fc.asyncProperty(fates, fc.boolean(), async (fate, withdrawn) => {
-        // A network that never moves ends by its client's patience only: it moves at last.
+        // Make the chain advance eventually. Otherwise only the client's timeout would end the run.
         const calm = { steps: 1, lag: 0, takes: false };
         const moving = [...fate, calm, calm];
         const world = model(moving, withdrawn);
@@ -213,7 +213,7 @@ describe('a job whose time ran out', () => {
         count += told.length;
         expect(told.length).toBeLessThanOrEqual(renewalCountMax);
         expect(new Set(ids).size).toBe(ids.length);
-        // Whatever the network knows was told; what was told last is what ended.
+        // Every resubmission was reported to the caller, and the last job is the one that ended.
         for (const id of ids.slice(1)) expect(told).toContain(id);
         if (withdrawn) expect(ids.length).toBeLessThanOrEqual(1);
         if (end.startsWith('ended')) expect(end).toBe(`ended ${ids.at(-1)}`);
@@ -224,7 +224,7 @@ describe('a job whose time ran out', () => {
     return count;
   };
 
-  test('is submitted anew, and never while the one before may still be ordered', async () => {
+  test('is resubmitted, but never while the previous one can still be ordered', async () => {
     expect(await renewals()).toBeGreaterThan(50);
   });
 
@@ -236,11 +236,12 @@ describe('a job whose time ran out', () => {
     },
   });
 
-  test('is not submitted anew on an old look, as who believes it would', async () => {
+  test('is not resubmitted based on a stale job state, as a naive client would do', async () => {
     const still = { steps: 0, lag: 0, takes: false };
     const old = { ...still, lag: 30 };
     const on = { ...still, steps: 9 };
-    // Submitted; ordered at the next pulse; past its time at the one after; looks are of before.
+    // The job is submitted, ordered at the next poll and past its deadline at the one after. Job lookups
+    // return a state from before all that.
     const fate = [still, { ...on, takes: true }, on, old, still, old, still, still, still];
     const quiet = (): ReturnType<typeof model> => {
       const world = model(fate, false);
@@ -253,7 +254,7 @@ describe('a job whose time ran out', () => {
     await expect(ran(quiet(), believes)).rejects.toThrow('submitted anew, and ordered before');
   });
 
-  test('would be submitted twice by who looks at another clock than the chain', async () => {
+  test('would be submitted twice by a client that does not use chain time', async () => {
     const hasty = (gateway: Gateway): Gateway => ({
       ...believes(gateway),
       pulse: async (signal) => ({ ...(await gateway.pulse(signal)), timeMs: 2 ** 48 }),
@@ -262,7 +263,7 @@ describe('a job whose time ran out', () => {
     expect(String((told as Error).cause)).toContain('submitted anew');
   });
 
-  test('keeps everything but nonce, anchor and time, and is tried three times', async () => {
+  test('is resubmitted up to three times, changing only its nonce, anchor and deadline', async () => {
     const never = model([{ steps: 1, lag: 0, takes: false }], false);
     const { ids, told, end } = await ran(never);
     expect([ids.length, told.length, end]).toEqual([4, 3, 'NOT_INCLUDED']);
@@ -277,7 +278,7 @@ describe('a job whose time ran out', () => {
     expect(error.message).toContain('; 3 earlier submissions also expired');
   });
 
-  test('offers the least fee of the network, or what was wished if that is more, within its limit', async () => {
+  test("offers the higher of the network's minimum fee and the requested fee, up to its limit", async () => {
     const { gateway } = model([{ steps: 1, lag: 0, takes: false }], false);
     const before = preparedAt(1, 1);
     const { fee } = before.signed.job;
@@ -297,7 +298,7 @@ describe('a job whose time ran out', () => {
     });
   });
 
-  test('that came too late to be taken is anchored anew, whoever says so, three times', async () => {
+  test('is re-anchored up to three times if the client or the API rejects it as too late', async () => {
     const late = [
       new ClientError({ code: 'JOB_REFUSED', refusal: 'JOB_NOT_INCLUDED_IN_TIME' }),
       new ApiError(
@@ -327,7 +328,7 @@ describe('a job whose time ran out', () => {
     expect(await submits(other, 1)).toMatchObject({ tries: 1, told: [], job: other });
   });
 
-  test('is renewed where seats gave up its input, and ends as they say after three times', async () => {
+  test('is resubmitted up to three times if it was voided because its input was unavailable', async () => {
     const voidedBefore = async (count: number, reason: string) => {
       const reasons: string[] = [];
       const ordered = model([{ steps: 1, lag: 0, takes: true }], false);
@@ -335,7 +336,7 @@ describe('a job whose time ran out', () => {
       let ended = 0;
       const record: Gateway['record'] = async (id, signal) => {
         if (ended++ >= count) return gateway.record(id, signal);
-        jobs.length = 0; // It was ordered and has ended: another may take its place.
+        jobs.length = 0; // The job was ordered and has ended, so a new one may replace it.
         return { state: 'voided', reason } as JobRecord;
       };
       const { told, end } = await ran(ordered, (same) => ({ ...same, record }), reasons);
@@ -347,7 +348,7 @@ describe('a job whose time ran out', () => {
     expect(await voidedBefore(9, 'PROGRAM_TOO_SLOW')).toMatchObject({ renewals: 0 });
   });
 
-  test('is not renewed by who has gone', async () => {
+  test('is not resubmitted again after the caller aborts', async () => {
     const control = new AbortController();
     const { gateway, anchor } = model([{ steps: 1, lag: 0, takes: false }], false);
     const options = { gateway, keys, signal: control.signal, pulseMs: 0, show: () => undefined };
@@ -365,8 +366,8 @@ describe('a job whose time ran out', () => {
   });
 });
 
-describe('a network that stands still', () => {
-  /** Follows a job whose chain stands still for 40 looks, with so much time between two of them. */
+describe('a stalled network', () => {
+  /** Follows a job on a chain that stalls for 40 polls. `stepMs` gives the time between polls. */
   async function followed(stepMs: (look: number) => number): Promise<Ran> {
     const { gateway, ...rest } = model([{ steps: 9, lag: 0, takes: true }], false);
     let [nowMs, looks] = [0, 0];
@@ -391,15 +392,15 @@ describe('a network that stands still', () => {
     }
   }
 
-  test('is given up after a while, in which time asleep does not count', async () => {
+  test('fails the job after a timeout that excludes time spent suspended', async () => {
     const asleep = (look: number) => (look === 5 ? 28_000 : 100);
     expect((await followed(asleep)).end).toMatch(/^ended/);
     expect((await followed(() => 700)).end).toBe('NETWORK_NO_QUORUM');
   });
 });
 
-describe('a chain that catches up', () => {
-  /** Chain time behind ours by `lagMs`, at `pace` until it is ours; how long one waits for it. */
+describe('a chain that is catching up', () => {
+  /** Returns the seconds spent waiting for a chain that is `lagMs` behind and advances at `pace`. */
   async function waited({ lagMs, pace, wrongMs = 0 }: Record<string, number>): Promise<number> {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance', 'Date'] });
     try {
@@ -420,13 +421,13 @@ describe('a chain that catches up', () => {
     }
   }
 
-  test('is waited for until its time is ours, however slow its blocks come', async () => {
+  test('is waited for until chain time reaches local time, even if it is slow', async () => {
     expect(await waited({ lagMs: 600_000, pace: 16 })).toBeCloseTo(590 / 15, 0);
     expect(await waited({ lagMs: 600_000, pace: 4 })).toBeCloseTo(590 / 3, 0);
     expect(await waited({ lagMs: 5_000, pace: 1 })).toBe(0.1);
   });
 
-  test('is not waited for where a clock is wrong, nor for ever', async () => {
+  test('is waited for only briefly if a clock is wrong, and never indefinitely', async () => {
     for (const wrongMs of [-3_600_000, 3_600_000])
       expect(await waited({ lagMs: 0, pace: 1, wrongMs })).toBeCloseTo(8, 0);
     expect(await waited({ lagMs: 9e8, pace: 4 })).toBeCloseTo(300, 0);

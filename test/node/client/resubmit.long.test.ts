@@ -1,5 +1,6 @@
-// Goal: after an outage a job that its node could tell nobody of is submitted anew, once, and settles.
-// Method: four real nodes whose chain lags five minutes behind, the submitter's one cut off.
+// Goal: after an outage, a job that its node could not broadcast is resubmitted once and settles.
+// Method: four real nodes whose chain time is five minutes behind, with the submitter's node
+// disconnected.
 import { afterAll, describe, expect, test } from 'vitest';
 import { jobView } from '../../../node/api/job-view.ts';
 import { loadProgram } from '../../../node/authoring/load-program.ts';
@@ -23,7 +24,7 @@ describe('after an outage of five minutes', async () => {
   const machines = await createMachines(4, { genesisMs, faults: { linked } });
   afterAll(() => machines.remove());
 
-  test('a job that its node could tell nobody of settles under another id', async () => {
+  test('a job that its node could not broadcast settles under a new id', async () => {
     const nodes = await machines.start([0, 1, 2, 3]);
     const [node, other] = nodes as [(typeof nodes)[number], (typeof nodes)[number]];
     await until('a block is final', () => node.state().final.header.height > 0);
@@ -34,14 +35,14 @@ describe('after an outage of five minutes', async () => {
     };
     const signal = AbortSignal.timeout(100_000);
     const { executor, root } = machines;
-    // The sandbox reads nothing but blobs.
+    // The sandbox can only read the blob directory.
     const files = folderFiles(blobDirectoryOf(machines.directoryOf(0)));
     const client = localNode({ nodes, executor, scratch: root }).node;
     const gateway = await remoteGateway(client, { files, signal });
     const submitter = { gateway, executor, files, keys };
     const first = await prepareJob(wish, submitter, signal);
     cut = true;
-    // Leaders of its own make it no chain: it waits, and what it has heard of waits with it.
+    // The disconnected node cannot extend the chain by itself, so the jobs it receives stay pending.
     const anchored = await renewJob(first, gateway, keys, signal);
     const prepared = { ...anchored, renewals: 0 };
     const renewals: string[] = [];
@@ -63,7 +64,7 @@ describe('after an outage of five minutes', async () => {
     expect(ending.record.state).toBe('settled');
     expect(renewals.slice(0, 2)).toEqual([hex(prepared.id), hex(ending.prepared.id)]);
     expect(ending.prepared.signed.job.includeByMs).toBeGreaterThan(includeByMs);
-    // The node still knows the first by its id, and why it ended.
+    // The node still knows the first job by its id, and why it ended.
     expect(await jobView(node, prepared.id)).toMatchObject({
       state: 'expired',
       includedHeight: null,

@@ -1,5 +1,5 @@
-// Goal: whoever asks a node outlasts its restart, and is not kept by one that refuses or is gone.
-// Method: scripted answers in virtual time.
+// Goal: a request survives a node's restart, but does not hang if the node rejects it or stays down.
+// Method: scripted responses in virtual time.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ApiError, ClientError } from '../../../node/client/http.ts';
 import { awayMsMax, retryStreamWhileDown, retryWhileDown } from '../../../node/client/retry.ts';
@@ -12,7 +12,7 @@ const url = 'http://127.0.0.1:1';
 const away = () => new ClientError({ code: 'CLIENT_UNREACHABLE', url, reason: 'refused' });
 const signal = new AbortController().signal;
 
-test('a node that is away is asked until it is back, and its absence is told once', async () => {
+test('retries until the node is back, and reports the outage once', async () => {
   const backAt = performance.now() + awayMsMax / 2;
   const told = vi.fn();
   const ask = async () => {
@@ -25,7 +25,7 @@ test('a node that is away is asked until it is back, and its absence is told onc
   expect(told).toHaveBeenCalledTimes(1);
 });
 
-test('one that stays away, refuses, or is not to be waited for ends the question', async () => {
+test('stops retrying if the node stays down or rejects the request, or the caller aborts', async () => {
   const ask = vi.fn(async () => {
     throw away();
   });
@@ -47,7 +47,7 @@ test('one that stays away, refuses, or is not to be waited for ends the question
   await expect(asking).rejects.toThrow('enough');
 });
 
-test('a stream is opened again where the node went away, and closed when nobody reads on', async () => {
+test('a stream is reopened after the node goes down, and closed when the reader stops', async () => {
   const closed: number[] = [];
   let opened = 0;
   const open = async function* () {

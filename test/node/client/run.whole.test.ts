@@ -1,6 +1,6 @@
-// Goal: a program runs jobs through a node with `runJob` alone, in Node and in a page: it hears each
-// step, gets a result that was verified here, and bad wishes are refused before anything is paid.
-// Method: one node with an API that is asked without a socket; a bundle for browsers is made of it.
+// Goal: `runJob` is all that an application needs to run a job, in Node or in a browser. It reports each
+// step, verifies the result locally, and rejects invalid requests before anything is paid.
+// Method: in-process requests to one node's API, and a browser bundle of the client.
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { bundledProgram } from '../../../node/authoring/load-program.ts';
@@ -24,7 +24,7 @@ import { createMachines, type Machines } from '../../support/nodes.ts';
 let machines: Machines;
 let nodes: readonly AnwansiNode[];
 let node: Client;
-/** Paths that were asked for, with their method. */
+/** The method and path of each request made. */
 const asked: string[] = [];
 
 beforeAll(async () => {
@@ -49,7 +49,7 @@ async function eventsOf(request: JobRequest, options: Partial<RunOptions> = {}) 
   return events;
 }
 
-test('a job is told step by step, and its result is verified', async () => {
+test('reports each step of a job, and verifies its result', async () => {
   async function* input() {
     yield new TextEncoder().encode('to be or ');
     yield new TextEncoder().encode('not to be');
@@ -70,7 +70,7 @@ test('a job is told step by step, and its result is verified', async () => {
   expect(last.receipt!.length).toBeGreaterThan(1_000);
 }, 60_000);
 
-test('parameters are a value or JSON text; a program makes its items in this thread', async () => {
+test('takes parameters as a value, rejects invalid JSON, and works with an in-thread executor', async () => {
   const wish = { program: bytesOf('primes'), params: { from: 0, to: 1000 } };
   const executor = threadExecutor();
   const last = (await eventsOf(wish, { executor })).at(-1)!;
@@ -81,7 +81,7 @@ test('parameters are a value or JSON text; a program makes its items in this thr
   });
 }, 60_000);
 
-test('what cannot be asked for, or is bound to fail, is refused and never submitted', async () => {
+test('rejects an invalid job, or one that is certain to fail, without submitting it', async () => {
   asked.length = 0;
   const wordcount = bytesOf('wordcount');
   const input = new TextEncoder().encode('a');
@@ -99,14 +99,14 @@ test('what cannot be asked for, or is bound to fail, is refused and never submit
   expect(asked, 'the last one was tried here').toContain('POST /v1/blobs');
 });
 
-test('whoever breaks off, or gives a signal that fires, is not kept waiting', async () => {
+test('returns promptly if the caller stops iterating or aborts', async () => {
   const wish = { program: bytesOf('primes'), params: { from: 0, to: 1000 } };
   for await (const { kind } of runJob(wish, { node })) if (kind === 'submitting') break;
   const signal = AbortSignal.abort(new Error('enough'));
   await expect(eventsOf(wish, { signal })).rejects.toThrow('enough');
 });
 
-test('a job on an embedded network ends when its node fails, and not for a lesser fault', async () => {
+test('a job on an embedded network fails on a fatal node error, but not on a minor one', async () => {
   let tell: Parameters<AnwansiNode['watch']>[0] = () => undefined;
   const watch: AnwansiNode['watch'] = (listener) => {
     tell = listener;
@@ -123,7 +123,7 @@ test('a job on an embedded network ends when its node fails, and not for a lesse
   await expect(running).rejects.toMatchObject({ code: 'NODE_FAILED' });
 });
 
-test('a bundle for pages has nothing of Node', async () => {
+test('a browser bundle has no Node imports or globals', async () => {
   const contents = "export { createClient, runJob } from 'anwansi/client';";
   const free = { process: 'freeProcess', Buffer: 'freeBuffer' };
   const stdin = { contents, resolveDir: import.meta.dirname };

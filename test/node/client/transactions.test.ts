@@ -1,6 +1,6 @@
-// Goal: nobody is told that a transaction is gone while it may still be ordered, or sends twice because
-// a node was restarted.
-// Method: a node's memory over a replica in a laboratory; a client against a node that forgets.
+// Goal: a transaction is never reported as gone while it can still be ordered, and a node's restart
+// never causes a duplicate transfer.
+// Method: a node's transaction book on top of a test replica, and a client with a node that forgets.
 import { expect, test } from 'vitest';
 import type { Client, TransactionView } from '../../../node/client/http.ts';
 import { transact } from '../../../node/client/transaction.ts';
@@ -28,7 +28,7 @@ function scene() {
   return { replica, book, node, make };
 }
 
-test('a transaction that became impossible while it waited is gone with that reason', () => {
+test('a transaction that became unaffordable while pending is reported gone with that reason', () => {
   const { book, node, make } = scene();
   const { timeMs } = genesis.header;
   const most = (new StateCursor(genesis.map).tokens(network.keys(1_000).publicKey) * 2n) / 3n;
@@ -46,7 +46,7 @@ test('a transaction that became impossible while it waited is gone with that rea
   expect(fate()).toMatchObject({ state: 'gone', reason: 'TRANSACTION_TOKENS' });
 });
 
-test('a transaction is pending until a block that was taken in has ordered or overtaken it', () => {
+test('a transaction is pending until a processed block orders, supersedes or expires it', () => {
   const { replica, book, node, make } = scene();
   const latestMs = genesis.header.timeMs + 1_000;
   const [first, rival, late] = [
@@ -79,7 +79,7 @@ test('a transaction is pending until a block that was taken in has ordered or ov
 const refusal = (code: string, status: number) =>
   new ApiError({ ...{ code, status, title: code, remedy: '', retryable: false } }, code);
 
-/** A client of a node that answers in this order: a state, or the code of a refusal. */
+/** A fake client that gives these responses in order. Each is a state or an error code. */
 function scripted(answers: readonly string[]): { readonly node: Client; readonly asked: string[] } {
   const asked: string[] = [];
   const left = [...answers];
@@ -105,9 +105,9 @@ test.each([
   [['pending', 'gone'], 'gone', null],
   [['pending', 'API_TRANSACTION_UNKNOWN', 'pending', 'ordered'], 'ordered', 7],
   [['pending', 'API_TRANSACTION_UNKNOWN', 'TRANSACTION_REPLAYED'], 'ordered', null],
-  // Its nonce is forgotten by now, and so nobody can tell.
+  // The nonce has been forgotten by now, so the outcome cannot be determined.
   [['pending', 'API_TRANSACTION_UNKNOWN', 'TRANSACTION_NOT_INCLUDED_IN_TIME'], 'unknown', null],
-] as const)('a node that answers %j', async (answers, state, height) => {
+] as const)('reports the right outcome if the node responds with %j', async (answers, state, height) => {
   const { node, asked } = scripted(answers);
   const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 1n }] as const;
   expect(await transact({ node, actions })).toMatchObject({ state, height, price: 1n });

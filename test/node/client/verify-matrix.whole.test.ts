@@ -1,7 +1,9 @@
-// Goal: every kind of file gets the same treatment from the verifier: the policy, the assumptions, the
-// warnings of all parts, no duplicated or unused part, and every dependency compared or marked.
-// Method: a matrix of kinds against these properties, on the files of a released network whose seats
-// changed once. Forgeries are signed with its public keys. The type of `matrix` demands a row for each kind.
+// Goal: the verifier treats every kind of file alike. It applies the policy, states the assumptions,
+// shows the warnings of all parts, rejects duplicated or unused parts, and compares or flags every
+// dependency.
+// Method: test each kind against these properties, using files from a released network whose seats
+// changed once. Forgeries are signed with its well-known keys. The type of `matrix` requires a row for
+// each kind.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -31,11 +33,11 @@ const read = (name: string): Uint8Array => new Uint8Array(readFileSync(join(dire
 const copy = (name: string, as = name) => ({ name: as, data: read(name) });
 const text = (name: string, content: string) => ({ name, data: utf8(content) });
 const example = (name: string) => readFileSync(join(packageRoot, `programs/${name}/${name}.wasm`));
-/** It knows that a seat has left, so files of the first seats get a warning. */
+/** This trust file knows that a seat has left, so files signed by the original seats get a warning. */
 const renewed = parseTrust(readFileSync(join(directory, 'renewed.json'), 'utf8'));
 const formerKeys = 'It rests on keys that may have nothing at stake';
 
-/** The same entry, as the seats of the genesis can still sign it for an epoch of theirs. */
+/** Re-signs the same entry with the genesis seats' keys, which can still sign for their own epochs. */
 function byFormerKeys(bytes: Uint8Array, epoch = 0): Uint8Array {
   const proof = stateProofCodec.decode(bytes);
   const { seats } = genesisCodec.decode(proof.genesis);
@@ -74,15 +76,15 @@ type Row = {
   readonly honest: Request;
   /** Whether a policy with a loss of 1e-15 rejects it. A state proof is not about a sampled job. */
   readonly hasLoss: boolean;
-  /** The same with one part that former keys signed. */
+  /** The same file, with one part signed by former keys. */
   readonly former: Request;
-  /** Null only for a kind that has one part by its format. */
+  /** Null only if the format of this kind has a single part. */
   readonly duplicated: Request | null;
-  /** Null if its format has no room for a part that is not used. */
+  /** Null if the format cannot hold an unused part. */
   readonly unused: Request | null;
   /** The roles that are marked as not compared when no copy is given. */
   readonly open: readonly string[];
-  /** Copies that compare all of them, and for each option one that differs; null if none can be given. */
+  /** Copies that match all dependencies, and a wrong copy per option. Null if no copies can be given. */
   readonly copies: {
     readonly right: VerifyOptions;
     readonly wrong: readonly VerifyOptions[];
@@ -262,7 +264,7 @@ const cases = Object.entries(matrix).flatMap(([kind, named]) =>
 );
 
 describe.each(cases)('$kind: $name', { timeout: 120_000 }, ({ kind, row }) => {
-  test('is verified, with the assumptions of its bound and what was not compared', async () => {
+  test('is verified, and lists its assumptions and what was not compared', async () => {
     const found = await report(row.honest);
     expect(found).toMatchObject({ kind, verdict: 'verified', isDevelopment: true });
     expect(found.assumptions.join(' ')).toMatch(/\bif\b.*\blie\b/i);
@@ -274,7 +276,7 @@ describe.each(cases)('$kind: $name', { timeout: 120_000 }, ({ kind, row }) => {
     expect(marked.map(({ name }) => name)).toEqual(row.open);
   });
 
-  test("meets the reader's policy, or shows nothing", async () => {
+  test("shows no result unless it meets the reader's policy", async () => {
     const strict = await report(row.honest, {
       trust: { ...renewed, policy: { ...renewed.policy, loss: '1e-15' } },
     });
@@ -306,7 +308,7 @@ describe.each(cases)('$kind: $name', { timeout: 120_000 }, ({ kind, row }) => {
   });
 
   if (row.duplicated !== null)
-    test('is refuted with a part twice', async () => {
+    test('is refuted if a part is duplicated', async () => {
       const found = await report(row.duplicated!);
       expect(found).toMatchObject({
         verdict: 'refuted',
@@ -316,7 +318,7 @@ describe.each(cases)('$kind: $name', { timeout: 120_000 }, ({ kind, row }) => {
     });
 
   if (row.unused !== null)
-    test('is not verified with a part that is not used', async () => {
+    test('is not verified if it has an unused part', async () => {
       const found = await report(row.unused!);
       expect(found).toMatchObject({ verdict: 'cannot-tell', result: null, proved: null });
       expect(found.findings.map(({ code }) => code)).toContain('AUDIT_UNUSED_PART');
@@ -344,7 +346,7 @@ describe('single cases', { timeout: 120_000 }, () => {
   const statuses = ({ dependencies }: VerifyReport) =>
     Object.fromEntries(dependencies.map(({ role, status }) => [role, status]));
 
-  test('files that the present seats signed get no warning about former keys', async () => {
+  test('files signed by the current seats get no warning about former keys', async () => {
     for (const request of [
       matrix.receipt['query over tables']!.honest,
       [read('answer.proof')] as const,
@@ -352,7 +354,7 @@ describe('single cases', { timeout: 120_000 }, () => {
       expect((await report(request)).warnings.join()).not.toContain(formerKeys);
   });
 
-  test('a true file is never denied, and the missing one is named', async () => {
+  test('a matching input is never reported as different, and a missing one is named', async () => {
     for (const [given, missing] of [
       ['sales.csv', 'places.csv'],
       ['places.csv', 'sales.csv'],
@@ -380,7 +382,7 @@ describe('single cases', { timeout: 120_000 }, () => {
       expect(statuses(await report(request)).input).toBe('unmatched');
   });
 
-  test('the rows of a table and a large program are asked for by name', async () => {
+  test('missing table rows and a missing large program are requested by name', async () => {
     const table = read('tables.receipt.table');
     const needy = await report([read('tables.receipt'), { table, rows: rows[0]! }]);
     expect(needy).toMatchObject({
@@ -391,7 +393,7 @@ describe('single cases', { timeout: 120_000 }, () => {
     expect(statuses(await report([read('large.receipt')]))).toEqual({ program: 'needed' });
   });
 
-  test('the export of a table is not denied, and the side file is asked for', async () => {
+  test('a table export is not reported as different, and the side file is requested', async () => {
     for (const name of ['pages.receipt', 'tables.receipt']) {
       const { facts } = await report([read(name), { input: rows[0]! }]);
       expect(facts.find((fact) => fact.name === 'input')!.text).toMatch(
@@ -418,7 +420,7 @@ describe('single cases', { timeout: 120_000 }, () => {
   test('a changed byte gives a verdict, never an error', async () => {
     const options = { input: read('hamlet.txt'), file: copy('header.txt') };
     const bytes = read('exec.receipt');
-    // The first place made the reader of linked files throw.
+    // A change at the first offset can make the parser for linked files throw.
     for (const at of [5_866, ...Array.from({ length: 60 }, (_, step) => 5_700 + 7 * step)]) {
       const changed = bytes.with(at, bytes[at] === 78 ? 79 : 78);
       expect((await report([changed, options])).verdict, `${at}`).not.toBe('verified');
@@ -448,14 +450,14 @@ describe('single cases', { timeout: 120_000 }, () => {
     );
   });
 
-  test('an entry of an answer must be from an epoch between the first and the last', async () => {
+  test('an entry in an answer proof must be from an epoch between the first and the last', async () => {
     const found = await report([
       withProofs(answer.proofs.with(1, byFormerKeys(answer.proofs[1]!))),
     ]);
     expect(found).toMatchObject({ verdict: 'refuted', code: 'ANSWER_PROOF_WRONG' });
   });
 
-  test('parts that disagree on how the seats changed are refuted, even by a reader of the genesis', async () => {
+  test('parts that disagree on seat changes are refuted, even with the genesis trust file', async () => {
     const late = byFormerKeys(
       answer.proofs[0]!,
       stateProofCodec.decode(answer.proofs[0]!).final.epoch,
@@ -472,7 +474,7 @@ describe('single cases', { timeout: 120_000 }, () => {
     );
   });
 
-  test('the trust is text, bytes, JSON, a parsed file or dev; without it nothing is verified', async () => {
+  test('accepts trust as a string, bytes, JSON, a parsed file or dev, and requires one', async () => {
     const file = readFileSync(join(directory, 'trust.json'), 'utf8');
     for (const trust of [file, utf8(file), JSON.parse(file), parseTrust(file), 'dev']) {
       const { verdict, result } = await verify(new Blob([read('job.receipt') as never]), { trust });
@@ -487,7 +489,7 @@ describe('single cases', { timeout: 120_000 }, () => {
     });
   });
 
-  test('a copy that would be ignored is an error, and other bytes are a verdict', async () => {
+  test('a copy that would be ignored is a usage error, and an unknown file gets a verdict', async () => {
     for (const [file, options] of [
       ['seat.proof', { input: read('hamlet.txt') }],
       ['row.proof', { input: read('day.jsonl') }],
