@@ -1,5 +1,7 @@
-// Goal: a data set gives the items and parameters of `--input` in every form, and reads a file once.
-// Method: folders of files as people save them, cut directly and through manifests, before and after changes.
+// Goal: a data set gives the same items and parameters as `--input` in every format, and reads each file
+// only once.
+// Method: cut folders of files in common formats both directly and through manifests, before and after
+// changing them.
 import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -39,7 +41,10 @@ function folderOf(name: string, files: Readonly<Record<string, string | Uint8Arr
     const set = { ...where, name, listed: '', files: await listFiles(where, stores, signal) };
     return { set, stores, folder, files: inputFiles(set, stores, signal) };
   };
-  /** Compares with a direct reading; returns the items, and the names of the files that were cut. */
+  /**
+   * Compares with reading the files directly. Returns the items and the names of the files that were
+   * cut.
+   */
   const compare = async ({ program, parameters = '', input = filesInput }: Form) => {
     const job = { program, parameters: utf8(parameters) };
     const expected: string[] = [];
@@ -75,7 +80,7 @@ const lines = (count: number, end = '\n'): string =>
     '',
   );
 
-test('texts are ranges unless they are packed or rewritten', async () => {
+test('text items are byte ranges unless the file is compressed or re-encoded', async () => {
   const { source, compare } = folderOf('texts', {
     'a.txt': lines(30_000),
     'b.txt': `\ufeff${lines(10)}`,
@@ -102,7 +107,7 @@ test('texts are ranges unless they are packed or rewritten', async () => {
 });
 
 test.each(['lines', 'each'] as const)(
-  'numbered items (%s) are ranges, and move with the files before them',
+  'numbered items (%s) are byte ranges, and are cut again if an earlier file is added',
   async (cut) => {
     const { source, compare } = folderOf(cut, { b: 'one\r\ntwo', c: Uint8Array.of(0, 255), d: '' });
     const form = { program: (await commandProgram(catGuest, { ...usualSetting, cut }, [])).bytes };
@@ -115,7 +120,7 @@ test.each(['lines', 'each'] as const)(
   },
 );
 
-test('the decimal places of a column are those of all files', async () => {
+test('the decimal places of a column are determined across all files', async () => {
   const { source, compare } = folderOf('series', {
     a: 'day;mm\r\n1;0,5\r\n2;1,5\r\n',
     b: 'day,mm\n3,2.25\n',
@@ -149,7 +154,7 @@ test('one manifest serves all queries, with the columns and types of all files',
   expect((await compare(query('select sum(x) from t'))).cut).toEqual(['c.gz', 'd.csv']);
 });
 
-test('a damaged line of a manifest costs one file, and check finds other bytes under a tag', async () => {
+test('a damaged manifest line recuts one file, and check finds changed bytes under one tag', async () => {
   const { source, folder, open, compare } = folderOf('damage', { a: 'one\n', b: 'two\n' });
   const form = { program: example('wordcount') };
   await compare(form);

@@ -1,4 +1,5 @@
-// Goal: segments cover a data set once, stay few, and a small change spoils little.
+// Goal: segments cover a data set exactly once and stay few in number, and a small change reruns few
+// items.
 // Method: seeded histories of appended, changed and removed items.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -22,7 +23,7 @@ function step(files: Files, earlier: Files) {
 const named = (prefix: string, length: number) =>
   Array.from({ length }, (_, at) => `${prefix}${at}`);
 
-test('each item is in one segment, also where items are equal, and a second run runs nothing', () => {
+test('every item, even a duplicate, is in exactly one segment, and a rerun runs nothing', () => {
   const files = fc.array(fc.array(fc.constantFrom(...'abcdef'), { maxLength: 90, size: 'max' }), {
     maxLength: 5,
   });
@@ -40,7 +41,7 @@ test('each item is in one segment, also where items are equal, and a second run 
   );
 });
 
-test('a file that grows costs its last item and the new ones', () => {
+test('appending to a file runs only its last item and the new ones', () => {
   const { segments } = step([[...named('a', 999), 'short']], []);
   expect(step([named('a', 1_010)], segments).run).toBe(11);
   expect(step([named('a', 1_000).with(500, 'changed')], segments).run).toBe(64 + 1);
