@@ -1,6 +1,6 @@
-// Goal: nothing of a program reaches the engine that our own caps refuse, by whichever door it came.
-// Method: watch the engine's validation while files are loaded and judged; a module that passes the
-// caps shows that the watch sees.
+// Goal: a program that exceeds our limits never reaches the WebAssembly engine, through any entry point.
+// Method: spy on the engine's validation while files are loaded and judged. A module within the limits
+// shows that the spy works.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -28,12 +28,12 @@ const capped = Object.entries(refused).filter(([, { code }]) =>
   ['PROGRAM_LIMIT', 'PROGRAM_TOO_LARGE', 'PROGRAM_UNSUPPORTED'].includes(code),
 );
 
-describe('a program beyond our caps', () => {
-  test('there are such', () => {
+describe('a program that exceeds the limits', () => {
+  test('has more than 20 fixtures', () => {
     expect(capped.length).toBeGreaterThan(20);
   });
 
-  test.each(capped)('%s: is refused before the engine sees it', async (name, { bytes, code }) => {
+  test.each(capped)('%s: is rejected before the engine sees it', async (name, { bytes, code }) => {
     expect(judgeProgram(bytes)).toMatchObject({ kind: 'rejected', code });
     expect(validate).not.toHaveBeenCalled();
     if (belowLargeCaps.includes(name)) return;
@@ -45,7 +45,7 @@ describe('a program beyond our caps', () => {
   });
 });
 
-test('one within them is validated, and what the engine refuses is refused', async () => {
+test('a program within the limits is validated by the engine, and rejected if invalid', async () => {
   await load('harmless', program());
   expect(validate).toHaveBeenCalledTimes(1);
   const { bytes } = refused['a body with a type error']!;

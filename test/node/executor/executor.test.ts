@@ -1,5 +1,6 @@
-// Goal: whatever a program does, its seat hears an outcome, and the next program runs.
-// Method: real children; hostile programs made byte by byte; after each, a harmless subtask.
+// Goal: whatever a program does, its seat gets an outcome and the next program can run.
+// Method: real child processes and hostile programs assembled byte by byte, followed by a harmless
+// subtask.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { on, once } from 'node:events';
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -24,7 +25,7 @@ import { bytes, hashed, never, openSandbox, parameters, plenty } from '../../sup
 
 const { directory, pool: executor, file, run, expectHealthy } = openSandbox();
 
-/** Fuel of a fold. */
+/** Fuel limits for a fold. */
 const ample = { combine: plenty, fold: plenty };
 
 /** A program that fails on items that start with `t` (trap) or `b` (bad value). */
@@ -51,7 +52,7 @@ describe('subtasks', () => {
     expect(kinds(back)).toEqual(['ok', 'ok', 'bad-value', 'trap', 'ok', 'trap']);
   });
 
-  test('a combine that fails is told when no item fails', async () => {
+  test('a failing combine is reported if no item fails', async () => {
     const stubborn = program({ anw_combine: op.unreachable });
     expect(await run(stubborn, ['a', 'b', 'c'])).toMatchObject({
       hashes: hashed('a', 'b', 'c'),
@@ -62,8 +63,8 @@ describe('subtasks', () => {
     expect(await run(stubborn, ['a', '', ''])).toMatchObject({ value: bytes('a') });
   });
 
-  test('generated items come from an instance of their own', async () => {
-    // anw_item writes nothing: it gives `index` bytes from where its parameters lie.
+  test('generated items come from a separate instance', async () => {
+    // anw_item writes nothing. It returns the first `index` bytes of its parameters.
     const item = [0x20, 0, 0xad, 0x42, 32, 0x86, 0x20, 2, 0x84];
     const generator = program({}, [
       { name: 'anw_item', params: [i32, i32, i64], results: [i64], body: item },
@@ -93,7 +94,7 @@ describe('subtasks', () => {
   });
 });
 
-test('items may lie in one file, in any order, beside items with a file of their own', async () => {
+test('items may be ranges of one file, in any order, mixed with whole-file items', async () => {
   const path = file(bytes('onetwothree'));
   const part = (start: number, length: number) =>
     ({ kind: 'file', path, part: { start, bytes: length } }) as const;
@@ -117,7 +118,7 @@ test('items may lie in one file, in any order, beside items with a file of their
 });
 
 describe('single calls', () => {
-  test('a fold passes over empty values; a render without one gives the value back', async () => {
+  test('a fold skips empty values, and the default render returns the value unchanged', async () => {
     const values = ['', 'left', '', 'right'].map(bytes);
     const folded = await executor().fold(file(program()), values, ample, never);
     expect(folded).toMatchObject({ kind: 'ok', value: bytes('left') });
@@ -137,7 +138,7 @@ describe('single calls', () => {
     });
   });
 
-  test('a fold that is taken up again costs what it costs at once', async () => {
+  test('a resumed fold uses the same total fuel as an uninterrupted one', async () => {
     const path = file(program());
     const values = ['a', 'b', 'c', 'd'].map(bytes);
     const all = await executor().fold(path, values, ample, never);
@@ -151,7 +152,7 @@ describe('single calls', () => {
     expect(await then(all.fuel - first.fuel - 1n)).toMatchObject({ class: 'out-of-fuel' });
   });
 
-  test('a program makes a value by chance, and checks one', async () => {
+  test('a program can sample a value from a seed, and check a value', async () => {
     const value = [...op.get(0), 0xad, ...op.i64(32n), 0x86, ...op.i64(4n), 0x84];
     const params = [i32, i32, i32, i32, i32, i32, i32];
     const path = file(
@@ -174,7 +175,7 @@ describe('single calls', () => {
     });
   });
 
-  test('failures and limits hold for them too', async () => {
+  test('traps and fuel limits apply to fold, render and count', async () => {
     const traps = program({ anw_combine: op.unreachable }, [
       {
         name: 'anw_render',
@@ -189,7 +190,7 @@ describe('single calls', () => {
     const stuck = file(program({ anw_combine: [...op.loopForever, ...op.unreachable] }));
     const spent = { kind: 'failed', class: 'out-of-fuel', fuel: plenty };
     expect(await executor().fold(stuck, two, ample, never)).toMatchObject(spent);
-    // One that never ends fails by the limit of a combine, whatever the fold has.
+    // An endless combine fails at the lower of the combine and fold limits.
     for (const fuel of [
       { combine: plenty, fold: fuelFoldMax },
       { combine: fuelCallMax, fold: plenty },
@@ -208,7 +209,7 @@ describe('single calls', () => {
 
 const loops = program({ anw_map: [...op.loopForever, ...op.unreachable] });
 
-/** Whether a process runs: one that only waits to be buried does not. */
+/** Whether a process is running. A zombie does not count. */
 function runs(pid: number): boolean {
   try {
     return !readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') Z ');
@@ -222,7 +223,7 @@ async function gone(pids: readonly number[]): Promise<void> {
 }
 
 describe('the pool', () => {
-  test('cancels waiting work at once and running work that does not end by killing', async () => {
+  test('cancels queued work immediately, and kills running work that does not end', async () => {
     const running = new AbortController();
     const waiting = new AbortController();
     const first = run(loops, ['a'], { signal: running.signal, fuel: fuelCallMax });
@@ -239,7 +240,7 @@ describe('the pool', () => {
     await gone([pid!]);
   });
 
-  test('serves in the order of asking', async () => {
+  test('runs tasks in the order of submission', async () => {
     const order: number[] = [];
     const asked = [0, 1, 2, 3, 4].map(async (place) => {
       await run(program(), [`${place}`]);
@@ -249,7 +250,7 @@ describe('the pool', () => {
     expect(order).toEqual([0, 1, 2, 3, 4]);
   });
 
-  test('replaces a child after its share of tasks', async () => {
+  test('replaces a child after a set number of tasks', async () => {
     const pool = await createExecutor({ children: 1, readable: [directory], recycleTaskCount: 2 });
     const seen = new Set<number>();
     for (let i = 0; i < 6; i++) {
@@ -276,24 +277,24 @@ describe('the pool', () => {
     expect(await run(program(), ['a'], { pool })).toMatchObject({ kind: 'local' });
   });
 
-  test('says why it cannot start', async () => {
+  test('fails with EXECUTOR_START if a readable folder is missing', async () => {
     const options = { children: 1, readable: [join(directory, 'missing')] };
     await expect(createExecutor(options)).rejects.toMatchObject({ code: 'EXECUTOR_START' });
   });
 
-  test('leaves room for the node: half of the memory of a small container at most', () => {
+  test("lets halted tasks use at most half of a small container's memory", () => {
     const limited = vi.spyOn(process, 'constrainedMemory');
     const bound = (bytes: number): number => {
       limited.mockReturnValue(bytes);
       return defaultHaltedBytesMax() / 1024 ** 2;
     };
     expect([2 ** 29, 2 ** 30].map(bound)).toEqual([256, 512]);
-    // No limit, as different systems say it.
+    // Systems report "no limit" in different ways.
     expect(bound(0)).toBe(bound(2 ** 64));
     limited.mockRestore();
   });
 
-  test('goes before the node where memory runs out', (context) => {
+  test('marks its children to be killed before the node if memory runs out', (context) => {
     const weight = (pid: number | 'self'): number =>
       Number(readFileSync(`/proc/${pid}/oom_score_adj`, 'utf8'));
     if (process.platform !== 'linux') context.skip('only Linux can be told whom to end first');
@@ -348,7 +349,7 @@ describe('the sandbox', () => {
         if (!entry.isDirectory()) expect(entry.name).toMatch(/\.ts$/);
   });
 
-  test('may read what is handed over and nothing else', async () => {
+  test('may read only the permitted folders, and cannot write, spawn or evaluate code', async () => {
     writeFileSync(join(directory, 'inside'), 'x');
     writeFileSync(join(directory, 'addon.node'), 'x');
     const server = createServer((socket) => socket.end());
@@ -387,7 +388,7 @@ describe('the sandbox', () => {
     expect(existsSync(join(directory, 'written')), 'written by the free probe only').toBe(true);
   });
 
-  test('holds no file of its parent, such as a database left open', async () => {
+  test("cannot use its parent's open files, such as a database", async () => {
     const path = join(directory, 'of-the-parent');
     const parentsFile = openSync(path, 'w');
     const hardening = await probeHardening();

@@ -1,6 +1,6 @@
-// Goal: a large or hostile job never keeps a small one from a child, and harms only itself.
-// Method: real children, endless and long programs, short slices; slices are counted, never timed.
-// One child at a time; where first come, first served would wait for ever, the test would hang.
+// Goal: a large or hostile job never starves a small one of a child process, and harms only itself.
+// Method: real children, endless and long programs, and short time slices, which are counted and never
+// timed. One child runs at a time, so first-come, first-served scheduling would hang the test.
 import { subscribe } from 'node:diagnostics_channel';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -56,7 +56,7 @@ type Wishes = {
   fuel?: { item: bigint; combine: bigint };
 };
 
-/** As much as there is: nothing that is endless ends by it here. */
+/** The maximum fuel, so that no endless program runs out during a test. */
 const plenty = { item: fuelCallMax, combine: fuelCallMax };
 
 function run(executor: ChildPool, programPath: string, wishes: Wishes) {
@@ -77,9 +77,9 @@ const until = async (holds: () => boolean): Promise<void> => {
   while (!holds()) await wait(5);
 };
 
-describe('turns', () => {
-  test('a short task ends beside a thousand endless ones of another job', async () => {
-    // Long enough for a child that begins with a program it does not know.
+describe('time slicing', () => {
+  test('a short task finishes despite a thousand endless tasks of another job', async () => {
+    // Long enough for a child to load a program that it has not seen before.
     const executor = await pool({ sliceMs: 200 });
     const stop = new AbortController();
     const hostile = Array.from({ length: 1_000 }, () =>
@@ -97,7 +97,7 @@ describe('turns', () => {
     expect(await run(executor, plain, { turn: 'after' })).toMatchObject(done);
   });
 
-  test('two long jobs take turns amid their items, and both go on where they were', async () => {
+  test('two long jobs alternate mid-task, and both resume where they were halted', async () => {
     const executor = await pool({ sliceMs: 10 });
     const outcomes = [
       run(executor, plain, { turn: 'a', items: 30_000 }),
@@ -110,7 +110,7 @@ describe('turns', () => {
     expect(count('resumed', 'a')).toBe(count('halted', 'a'));
   });
 
-  test('who is alone is never halted', async () => {
+  test('a job without competition is never halted', async () => {
     const executor = await pool({ sliceMs: 1 });
     expect(await run(executor, plain, { turn: 'a', items: 1_000 })).toMatchObject(done);
     const tasks = [1, 2, 3].map(() => run(executor, plain, { turn: 'a', items: 50 }));
@@ -119,11 +119,11 @@ describe('turns', () => {
     expect(executor.pids()).toHaveLength(1);
   });
 
-  test('time that passes while a task is halted is not held against it', async () => {
+  test("time spent halted does not count toward a task's timeout", async () => {
     const executor = await pool({ sliceMs: 1_000_000, guard: () => 150 });
     const guarded = run(executor, endless, { turn: 'guarded' });
     expect(await guarded).toMatchObject({ class: 'timeout' });
-    // The rivals may have all the time there is: their fuel is another.
+    // The rivals have a different fuel limit, for which the guard gives a long timeout.
     const guard = (most: bigint) => (most === fuelCallMax ? 60_000 : 150);
     const shared = await pool({ sliceMs: 15, guard });
     const stop = new AbortController();
@@ -140,9 +140,9 @@ describe('turns', () => {
     for (const outcome of await Promise.all(rivals)) expect(outcome).toEqual(cancelled);
   });
 
-  // Only Linux tells the time that a process ran.
+  // Only Linux reports how long a process has run.
   test.skipIf(process.platform !== 'linux')(
-    'time that the machine slept is not held against a task, but what it ran is',
+    "time spent suspended does not count toward a task's timeout, but running time does",
     async () => {
       const executor = await pool({ guard: () => 150 });
       const [pid] = executor.pids();
@@ -156,7 +156,7 @@ describe('turns', () => {
   );
 });
 
-describe('processes are started', () => {
+describe('a new process is started', () => {
   let starts = 0;
   subscribe('child_process', () => starts++);
   async function counted(options: Partial<ExecutorOptions>): Promise<ChildPool> {
@@ -169,13 +169,13 @@ describe('processes are started', () => {
     for (const outcome of await Promise.all(jobs)) expect(outcome).toMatchObject(done);
   };
 
-  test('for cores, and not for jobs that merely wait', async () => {
+  test('for each core, but not for jobs that are only waiting', async () => {
     const executor = await counted({ children: 2, sliceMs: 1_000_000 });
     for (const round of ['a', 'b', 'c']) await shortJobs(executor, round);
     expect(starts).toBe(1);
   });
 
-  test('once for all short jobs behind long ones that take turns', async () => {
+  test('once for all short jobs that are queued behind alternating long ones', async () => {
     const executor = await counted({ sliceMs: 500 });
     const stop = new AbortController();
     const long = ['x', 'y'].map((turn) => run(executor, endless, { turn, signal: stop.signal }));
@@ -204,7 +204,7 @@ describe('processes are started', () => {
 });
 
 describe('a halted task', () => {
-  /** An endless task that is halted and stays so: another one runs in a slice without end. */
+  /** Starts two endless tasks, and waits until the first one has been halted for the second. */
   async function scene(options: Partial<ExecutorOptions> = {}) {
     const executor = await pool({ sliceMs: 30, ...options });
     const stops = { a: new AbortController(), b: new AbortController() };
@@ -215,7 +215,7 @@ describe('a halted task', () => {
     return { executor, stops, a, b, pid: pid! };
   }
 
-  test('can be cancelled, and the other one too', async () => {
+  test('can be cancelled, as can the task that runs in its place', async () => {
     const { executor, stops, a, b } = await scene();
     stops.a.abort();
     expect(await a).toEqual(cancelled);
@@ -225,7 +225,7 @@ describe('a halted task', () => {
     expect(await run(executor, plain, { turn: 'c' })).toMatchObject(done);
   });
 
-  test('dies alone when its child is killed, halted or amid a slice', async () => {
+  test('fails without affecting other jobs if its child is killed', async () => {
     const { executor, stops, a, b, pid } = await scene();
     process.kill(pid, 'SIGKILL');
     expect(await a).toMatchObject({ class: 'killed', reason: expect.stringContaining('SIGKILL') });
@@ -237,7 +237,7 @@ describe('a halted task', () => {
     expect(await b).toEqual(cancelled);
   });
 
-  test('goes when halted ones hold too much memory', async () => {
+  test('is killed if halted tasks use too much memory', async () => {
     const { executor, stops, a, b } = await scene({ haltedBytesMax: 1 });
     expect(await a).toMatchObject({ class: 'host-oom', reason: expect.stringContaining('halted') });
     expect(count('ended', 'b')).toBe(0);
@@ -246,7 +246,7 @@ describe('a halted task', () => {
     expect(await run(executor, plain, { turn: 'c' })).toMatchObject(done);
   });
 
-  test('is one of few: further jobs wait until one of them ends', async () => {
+  test('counts toward a limit, beyond which further jobs wait', async () => {
     const executor = await pool({ haltedCountMax: 2, sliceMs: 10 });
     const stop = new AbortController();
     const turns = ['a', 'b', 'c', 'd', 'e'];

@@ -1,6 +1,6 @@
-// Goal: of each example program, an item, a combine, a fold and a rendering end well with exactly
-// the fuel that they use, and with no limit below it; each run of each child uses the same.
-// Method: real children; what is used under a large limit is the limit of the next run.
+// Goal: for each example program, an item, a combine, a fold and a render succeed with exactly the fuel
+// that they use, and fail with any less. Every run in every child uses the same fuel.
+// Method: real children. The fuel used under a large limit becomes the limit for the next run.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -34,7 +34,7 @@ afterAll(async () => {
 
 type Done = Extract<SubtaskOutcome, { kind: 'done' }>;
 
-/** A limit that is enough, and ten that are not. */
+/** Returns ten limits that are below the fuel used. */
 const tooLittle = (used: bigint): bigint[] => [
   ...[used - 1n, used - 2n, used - 100n, 16_384n, 1n],
   ...[2n, 3n, 5n, 7n, 11n].map((part) => used - used / part),
@@ -59,7 +59,7 @@ describe.each(examples)('%s', (name, parameterText, items) => {
     return outcome;
   };
 
-  test('each item', async () => {
+  test('each item needs exactly its measured fuel', async () => {
     for (const source of sources) {
       const free = await run([source], fuelCallMax, 1n);
       expect(free.states).toEqual(Uint8Array.of(1));
@@ -74,7 +74,7 @@ describe.each(examples)('%s', (name, parameterText, items) => {
     }
   });
 
-  test('all of them, their combines, their fold and its rendering', async () => {
+  test('the subtask, its combines, the fold and the render need exactly their measured fuel', async () => {
     const free = await run(sources, fuelCallMax, fuelCallMax);
     const { itemMax, combineMax, combineSum } = free.spent;
     expect(combineSum).toBeGreaterThan(combineMax);

@@ -1,6 +1,6 @@
-// Goal: a program that does its worst comes to its stated end, in the sandbox of a node, and leaves
-// nothing behind: no memory in the node, no process, no wrong answer to whoever is next.
-// Method: the hostile fixtures in real children, one after another; after each a harmless program.
+// Goal: a hostile program has its expected outcome in a node's sandbox, and leaves no memory in the
+// node, no process, and no effect on the next program's result.
+// Method: run the hostile fixtures one by one in real children, each followed by a harmless program.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { type Fate, running } from '../../fixtures/hostile/running.ts';
 import { program } from '../../fixtures/programs/assemble.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-hostile-'));
-/** What a call costs before it runs, for all fixtures: their data and exports are in it. */
+/** Enough fuel for the setup of a call in any fixture, including its data and exports. */
 const setup = 5_000_000n;
 const growthMax = 64 * 1024 * 1024;
 const fates = ['none', 'ok', 'trap', 'bad-value', 'out-of-fuel', 'too-deep'] as const;
@@ -36,7 +36,7 @@ async function run(bytes: Uint8Array, fuel: bigint): Promise<SubtaskOutcome> {
   return executor.runSubtask({ ...subtask, fuel: limits }, new AbortController().signal);
 }
 
-/** What both items and their combine came to, in a word. */
+/** Summarizes the outcome of both items and their combine in one word. */
 function fateOf(outcome: SubtaskOutcome): Fate | string {
   if (outcome.kind === 'local') return `${outcome.class}: ${outcome.reason}`;
   if (outcome.combineFailed) return 'combine';
@@ -59,7 +59,7 @@ beforeAll(async () => {
 afterAll(async () => {
   const pids = executor.pids();
   await executor.close();
-  // Signal 0 asks whether a process is there.
+  // Signal 0 tests whether a process exists.
   for (const pid of pids) expect(() => process.kill(pid, 0)).toThrow();
   rmSync(directory, { recursive: true });
 });
@@ -70,16 +70,16 @@ test.each(Object.entries(running))('%s', async (_, { bytes, fate, fuel }) => {
   expect(executor.pids().length).toBe(1);
 });
 
-test('what is refused is not run, by the names of the admission', async () => {
+test('an inadmissible program is not run, and is reported with its admission code', async () => {
   for (const [name, { bytes, code }] of Object.entries(refused)) {
     if (belowLargeCaps.includes(name)) continue;
     const outcome = await run(bytes, 100_000n);
     expect(outcome, name).toMatchObject({ kind: 'local', class: 'inadmissible' });
     const reason = outcome.kind === 'local' ? outcome.reason : '';
-    // Our own reader looks before the engine does, and names what it finds.
+    // Our parser runs before the engine does, and reports its own code.
     const named = code === 'PROGRAM_NOT_WASM' ? /PROGRAM_[A-Z_]+: / : new RegExp(`${code}: `);
     expect(reason, name).toMatch(named);
-    // Whatever it is called, what is said of it can be read.
+    // Whatever names the module contains, the reason is short and printable.
     expect(reason, name).toMatch(/^[ -~…]{1,500}$/);
   }
   await harmless();

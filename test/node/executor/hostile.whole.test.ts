@@ -1,5 +1,5 @@
-// Goal: a program that does its worst harms nobody: neither its seat nor the next program.
-// Method: real children, with and without memory, killed, starved and fed with nothing.
+// Goal: a hostile program harms neither its seat nor the next program.
+// Method: real children, some of which are killed, short of memory or given a missing input.
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { createExecutor } from '../../../node/executor/pool.ts';
@@ -14,7 +14,7 @@ const { directory, pool: executor, file, run, expectHealthy } = openSandbox();
 
 describe('hostile programs', () => {
   const loop = [...op.loopForever, ...op.unreachable];
-  /** Does something again and again. */
+  /** Repeats `body` in an endless loop. */
   const forever = (body: readonly number[]) => [
     ...[0x03, 0x40, ...body, 0x0c, 0, 0x0b],
     ...op.unreachable,
@@ -91,14 +91,14 @@ describe('hostile programs', () => {
     if (outcome.kind === 'done')
       expect(again).toEqual({
         ...outcome,
-        // What a trap used is for this machine's own accounts.
+        // The fuel used before a trap is only for local accounting.
         spent: { ...outcome.spent, used: expect.any(BigInt) },
         slowestItemMs: expect.any(Number),
       });
     await expectHealthy();
   });
 
-  test('an endless combine', async () => {
+  test('an endless combine runs out of fuel', async () => {
     const outcome = await run(program({ anw_combine: loop }), ['a', 'b']);
     expect(outcome).toMatchObject({
       ...{ kind: 'done', combineFailed: true, value: null },
@@ -108,7 +108,7 @@ describe('hostile programs', () => {
     await expectHealthy();
   });
 
-  test('what takes longer than its guard is not the program’s failure', async () => {
+  test('exceeding the time guard is a local timeout, not a failure of the program', async () => {
     const guard = () => 300;
     const pool = await createExecutor({ children: 1, readable: [directory], guard });
     const fuel = fuelCallMax;
@@ -123,7 +123,7 @@ describe('hostile programs', () => {
     await pool.close();
   });
 
-  test('a fold is guarded by the lesser of its limits, not by all that it may use', async () => {
+  test("a fold's time guard is based on the lower of its two fuel limits", async () => {
     const given: bigint[] = [];
     const guard = (fuel: bigint) => {
       given.push(fuel);
@@ -143,7 +143,7 @@ describe('hostile programs', () => {
     await pool.close();
   });
 
-  test('a machine without memory to grow by says so, and nothing of the program', async (context) => {
+  test('running out of host memory is a local failure, not a failure of the program', async (context) => {
     const hardening = await probeHardening();
     if (!hardening.memoryBounded) context.skip('prlimit is missing');
     const pages = unsigned(4_096);
@@ -184,7 +184,7 @@ describe('hostile programs', () => {
     expect(await among(3_000 * megabyte, starting(first))).toMatchObject(whole);
   });
 
-  test('a child that is killed', async () => {
+  test('a killed child is reported as a local failure and replaced', async () => {
     const outcome = run(map(loop), ['item'], { fuel: fuelCallMax });
     const [pid] = executor().pids();
     process.kill(pid!, 'SIGKILL');
@@ -193,7 +193,7 @@ describe('hostile programs', () => {
     expect(executor().pids()).not.toContain(pid);
   });
 
-  test('items that nobody has', async () => {
+  test('a missing item file is reported as a local failure', async () => {
     const path = join(directory, 'missing');
     const items = [{ kind: 'file', path } as const];
     const fuel = { item: plenty, combine: plenty };

@@ -1,6 +1,6 @@
-// Goal: no call of a program can tell that the instance was used before.
-// Method: programs that leave traces in every place; random sequences of calls of the example
-// programs, once with shared instances and once with a new one for each call.
+// Goal: a call to a program cannot detect that its instance was used before.
+// Method: programs that modify every kind of state, and random call sequences on the example programs,
+// run once with reused instances and once with a new instance per call.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { engine } from '../../../node/executor/engine.ts';
@@ -25,7 +25,7 @@ const store = (address: number, value: readonly number[]) => [
   ...[0x3a, 0, 0],
 ];
 const add = 0x6a;
-/** The value is the byte at 2,000. */
+/** Returns the byte at address 2,000 as the value. */
 const answer = op.i64((2_000n << 32n) | 1n);
 const data = { id: 11, content: [1, 0, ...op.i32(16), 0x0b, 1, 7] };
 
@@ -39,7 +39,7 @@ const unshared = (opened: OpenedProgram, bytes: Uint8Array): OpenedProgram => ({
   module: new engine.Module(rewritten(bytes)),
 });
 
-describe('a renewed instance', () => {
+describe('a reset instance', () => {
   const traces = program(
     {
       anw_map: [
@@ -52,7 +52,7 @@ describe('a renewed instance', () => {
     { raw: [data] },
   );
 
-  test('has lost all traces in memory, data and globals', () => {
+  test('keeps no changes to its memory, data or globals', () => {
     const opened = openProgram(traces);
     const first = mapped(opened);
     expect(first).toMatchObject({ ok: true, value: Uint8Array.of((7 + 1_024 + 2) % 256) });
@@ -60,7 +60,7 @@ describe('a renewed instance', () => {
     expect(mapped(unshared(opened, traces))).toEqual(first);
   });
 
-  test('would show a global that nobody sets back', () => {
+  test('would leak state if a global were not reset', () => {
     const opened = openProgram(traces);
     const first = mapped(opened);
     renewInstances(opened.module, []);
@@ -68,7 +68,7 @@ describe('a renewed instance', () => {
     expect(mapped(opened)).not.toEqual(first);
   });
 
-  test('is a new one where memory has grown, or a call has trapped', () => {
+  test('is replaced by a new one after memory grows or a call traps', () => {
     const grows = program({
       anw_map: [...op.i32(1), ...op.grow, ...op.drop, ...store(2_000, [0x3f, 0]), ...answer],
     });
@@ -93,7 +93,7 @@ describe('a renewed instance', () => {
   });
 });
 
-describe('instances are shared', () => {
+describe('instances are reused', () => {
   const judged = (bytes: Uint8Array) => {
     const judgement = judgeProgram(bytes);
     if (judgement.kind === 'rejected') throw new Error(judgement.reason);
@@ -102,7 +102,7 @@ describe('instances are shared', () => {
   const module = (globals: readonly number[]) =>
     renewable(rewritten(moduleOf([{ name: 'run', body: [] }], { 6: globals })));
 
-  test('only where all that a call changes can be set back', () => {
+  test('only if everything that a call can change can be reset', () => {
     expect(judged(program())?.globals).toHaveLength(1);
     expect(judged(program({}, [], { memory: [1, 32, 64] }))).not.toBeNull();
     expect(judged(program({}, [], { memory: [1, 33, 64] }))).toBeNull();
@@ -118,7 +118,7 @@ describe('instances are shared', () => {
     expect(module([2, f64, 0, ...zero, i32, 1, 0x41, 3, 0x0b])?.globals).toHaveLength(1);
   });
 
-  test.each(exampleNames)('and %s gives what it gives in new ones', (name) => {
+  test.each(exampleNames)('and %s gives the same results as in new instances', (name) => {
     const bytes = exampleProgram(name);
     const shared = openProgram(bytes);
     const single = unshared(shared, bytes);

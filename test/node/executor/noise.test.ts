@@ -1,6 +1,8 @@
-// Goal: a program that encodes gives every seat the same outcome, whatever its seed makes of fuel and
-// failures; a check refutes one whose decoding is wrong; a fleet passes the noise on.
-// Method: matmul-masked against matmul on seeded inputs, and assembled programs that fail by their seed.
+// Goal: a program that encodes its items gives every seat the same outcome, however the seed affects
+// fuel and failures. A check refutes a program whose decoding is wrong. A fleet passes the noise to its
+// workers.
+// Method: compare matmul-masked with matmul on seeded inputs, and run assembled programs that fail for
+// some seeds.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -59,7 +61,7 @@ function coded(
     { name: 'anw_decode', ...type, body: decode },
   ]);
 }
-/** Its value is the first byte of its seed. */
+/** A program whose value is the first byte of its seed. */
 const lawless = coded(same, [0x41, 1, 0x21, 3, ...op.pack(4, 3)]);
 
 async function subject(bytes: Uint8Array, texts: readonly string[]) {
@@ -75,7 +77,7 @@ async function subject(bytes: Uint8Array, texts: readonly string[]) {
   };
 }
 
-/** The different claims that eight seats make about two equal items. */
+/** Returns the distinct claims that eight seats make about two equal items. */
 async function claims(bytes: Uint8Array) {
   const { sandboxed, items } = await subject(bytes, ['one', 'one']);
   const run = {
@@ -99,7 +101,7 @@ async function claims(bytes: Uint8Array) {
   return [...found.values()] as { hashes: string[] }[];
 }
 
-test('matmul-masked has the values of matmul, from items and raw values that differ by the seed', () => {
+test('matmul-masked matches matmul, although its raw values differ by seed', () => {
   const [plain, masked] = (['matmul', 'matmul-masked'] as const).map((name) =>
     openProgram(readFileSync(programPath(name))),
   );
@@ -153,25 +155,25 @@ test.each([
   ['encode never ends', coded([...ifOddSeed(op.loopForever), ...same], same)],
   ['decode never ends', coded(same, [...ifOddSeed(op.loopForever), ...same])],
   ['decode points outside', coded(same, [...ifOddSeed([...op.i64(-1n), ...op.return]), ...same])],
-])('seats make one claim, at the limit, if for some seeds %s', async (_, bytes) => {
+])('all seats make the same claim, with fuel at the limit, if for some seeds %s', async (_, bytes) => {
   const one = hex(sha256(utf8('one')));
   expect(await claims(bytes)).toEqual([
     { states: [1, 1], hashes: [one, one], mapFuel: 2n * limit },
   ]);
 });
 
-test('an item fails as its plain map does, however its encoding fails', async () => {
+test('an item fails the way its unencoded map does, even if its encoding fails differently', async () => {
   const bytes = coded([...ifOddSeed(op.loopForever), ...same], same, op.unreachable);
   expect(await claims(bytes)).toMatchObject([{ states: [2, 0], mapFuel: limit }]);
 });
 
-test('each seat and each item has a seed of its own', async () => {
+test('each seat and each item gets its own seed', async () => {
   const found = await claims(lawless);
   expect(found).toHaveLength(8);
   expect(found.filter(({ hashes }) => hashes[0] !== hashes[1]).length).toBeGreaterThan(6);
 });
 
-test('the limit of an item is twice its encoded fuel, and is what a forecast counts', async () => {
+test("an item's limit is twice its encoded fuel, and the estimate uses that limit", async () => {
   const bytes = coded(same, same);
   const { sandboxed, items } = await subject(bytes, ['one']);
   const question = { parameters: sandboxed.parameters, item: utf8('one'), seed: seedOf(0) };
@@ -186,7 +188,7 @@ test('the limit of an item is twice its encoded fuel, and is what a forecast cou
   expect(expectedFuel(measured, { count: 5, bytes: 15 })).toBe(10n * fuel);
 });
 
-test('the third law: a wrong decoding is refuted, a right or a failing one is not', async () => {
+test('the third law refutes a wrong decoding, but not a correct or a failing one', async () => {
   const checked = async (bytes: Uint8Array) => {
     const { sandboxed, items } = await subject(bytes, ['one']);
     const bounds = { ...quickBounds, made: 4, folds: 0, doubled: 0 };
@@ -209,7 +211,7 @@ test('the third law: a wrong decoding is refuted, a right or a failing one is no
     /^FAIL {2}encoding: [\s\S]*decode\(map\(encode\(x\)\)\)\n[\s\S]*LAW_ENCODING/m,
   );
   expect(refutesProgram(wrong.report)).toBe(true);
-  // Its map refuses every item but the empty one, which is what it encodes them to.
+  // This map rejects every item except the empty one, and encode turns every item into the empty one.
   const hiding = await checked(coded(nothing, same, [0x20, 3, 0x04, 0x40, 0, 0x0b, ...nothing]));
   expect([hiding.report.example?.law, refutesProgram(hiding.report)]).toEqual(['encoding', true]);
   expect((await checked(program({ anw_map: nothing }))).report.tried).not.toHaveProperty(
@@ -217,7 +219,7 @@ test('the third law: a wrong decoding is refuted, a right or a failing one is no
   );
 });
 
-test('a reader does not refute a limit that his own noise happened to fit', async () => {
+test('re-execution does not refute an out-of-fuel claim just because its own noise fits', async () => {
   const again = async (bytes: Uint8Array, failure: string) => {
     const path = await files.write(bytes);
     const here: Executor = {
@@ -245,7 +247,7 @@ test('a reader does not refute a limit that his own noise happened to fit', asyn
   expect(await again(program(), 'out-of-fuel')).toMatchObject({ result: { ok: true } });
 });
 
-test('a worker of a fleet gets the noise of each subtask', async () => {
+test('a fleet worker receives the noise of each subtask', async () => {
   const run = {
     ...{ programPath: '', parameters: utf8(''), fuel: { item: limit, combine: limit } },
     ...{ items: [{ kind: 'generated', index: 0 } as const], plan: [0] },

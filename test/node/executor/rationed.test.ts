@@ -1,4 +1,4 @@
-// Goal: a subtask whose work is all in unpaid combines is given up, and does not run to its end.
+// Goal: a subtask whose work consists of unpaid combines is abandoned before it finishes.
 // Method: in the real sandbox, a combine that burns 3e10 units of fuel in little time.
 import { expect, test } from 'vitest';
 import { fuelCallMax } from '../../../protocol/params.ts';

@@ -1,5 +1,7 @@
-// Goal: rewriter 2 admits exactly up to its caps, and a job or a machine with rewriter 1 gets none of it.
-// Method: assembled modules at each cap and one above it; the seat's check over an executor in this thread.
+// Goal: rewriter 2 admits programs exactly up to its limits, and a job or machine with rewriter 1 cannot
+// use these higher limits or new exports.
+// Method: assembled modules at and just above each limit, and the seat's check with an in-thread
+// executor.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -72,7 +74,7 @@ const caps: [string, (size: number) => Uint8Array, number, number][] = [
   ],
 ];
 
-test.each(caps)('the cap on %s', { timeout: 60_000 }, (name, make, first, second) => {
+test.each(caps)('each rewriter enforces its exact limit on %s', { timeout: 60_000 }, (name, make, first, second) => {
   const refusal = name === 'bytes' ? 'PROGRAM_TOO_LARGE' : 'PROGRAM_LIMIT';
   expect([first, first + 1].map((size) => codeOf(make(size), 1))).toEqual(['ok', refusal]);
   expect([second, second + 1].map((size) => codeOf(make(size), 2))).toEqual(['ok', refusal]);
@@ -90,7 +92,7 @@ test('a large module cannot have many functions that are slow to compile', () =>
   expect(modules.map((bytes) => codeOf(bytes, 2))).toEqual(['ok', 'PROGRAM_LIMIT', 'ok']);
 });
 
-test('the hostile modules that only rewriter 1 must refuse are refused for its jobs', async () => {
+test('rewriter 1 still rejects the hostile modules that are within the limits of rewriter 2', async () => {
   const { admit, files } = threadExecutor();
   for (const name of belowLargeCaps)
     expect(await admit!(await files.write(refused[name]!.bytes), 1, signal), name).toMatchObject({
@@ -108,7 +110,7 @@ test('both rewriters write the same bytes', () => {
   }
 });
 
-test('only rewriter 2 knows the exports of noise, and both or neither', () => {
+test('only rewriter 2 accepts anw_encode and anw_decode, and only as a pair', () => {
   expect([1, 2].map((rewriter) => codeOf(encoding, rewriter))).toEqual([
     'PROGRAM_UNKNOWN_EXPORT',
     'ok',
@@ -119,7 +121,7 @@ test('only rewriter 2 knows the exports of noise, and both or neither', () => {
   expect(codeOf(program({}, [coder('anw_encode'), untyped]), 2)).toBe('PROGRAM_EXPORT_TYPE');
 });
 
-test('a seat runs a program only on the terms of its job', async () => {
+test("a seat runs a program only if it fits its job's rewriter and declared size", async () => {
   const thread = threadExecutor();
   const admit: Executor['admit'] = async (path, ...rest) =>
     thread.admit!(await thread.files.write(readFileSync(path)), ...rest);
@@ -141,7 +143,7 @@ test('a seat runs a program only on the terms of its job', async () => {
   }
 });
 
-test('the audit of a job with rewriter 1 does not run what needs the second', async () => {
+test('the audit of a rewriter 1 job does not run a program that needs rewriter 2', async () => {
   const executor = threadExecutor();
   const fuel = { combine: 10n ** 6n, fold: 10n ** 6n, render: 10n ** 6n };
   const work = {
@@ -155,7 +157,7 @@ test('the audit of a job with rewriter 1 does not run what needs the second', as
   expect([(await folded(1)).kind, (await folded(2)).kind]).toEqual(['not-run', 'rendered']);
 });
 
-test('a client names rewriter 2 only where it must, and says what a network lacks', () => {
+test('a client requests rewriter 2 only if needed, and reports a network that lacks it', () => {
   const [small, deep] = [admittedProgram(nested(256)), admittedProgram(nested(257))];
   expect([3, 4].map((rules) => rewriterFields(small, rules))).toEqual([{}, {}]);
   expect(rewriterFields(deep, 4)).toEqual({

@@ -1,5 +1,6 @@
-// Goal: a program whose optimized code fills the stack is as deep as anywhere else.
-// Method: real children that only optimize, and such a program; its twin keeps all in locals.
+// Goal: a program whose optimized code overflows the native stack still has the same depth limit.
+// Method: run such a program in real children that only use the optimizing compiler. A control program
+// keeps all its values in locals.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,7 +21,7 @@ function file(content: Uint8Array): string {
   return path;
 }
 
-test('a stack that optimized code fills: the child calls again in plain code', async () => {
+test('if optimized code overflows the stack, the child retries the call in baseline code', async () => {
   const hardening = await probeHardening();
   const engineFlags = [...hardening.engineFlags, '--no-liftoff'];
   const among = async (name: keyof typeof running) => {
@@ -49,7 +50,7 @@ test('a stack that optimized code fills: the child calls again in plain code', a
     states: tooDeep,
     worn: true,
   });
-  // The twin has all its frame in locals, which the depth counts.
+  // The control's whole frame is in locals, which count toward the depth limit.
   expect(await among('recursion with four thousand locals')).toEqual({
     states: tooDeep,
     worn: false,

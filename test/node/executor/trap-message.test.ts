@@ -1,6 +1,6 @@
-// Goal: a program that traps can say why, in its own memory; whatever else lies there does no harm.
-// Method: a program that writes its message, in the sandbox; then memories and globals of every odd
-// kind against the function that reads them.
+// Goal: a program that traps can leave a message in its memory, and invalid data there does no harm.
+// Method: run a program that writes a message in the sandbox. Then pass malformed memories and globals
+// to the function that reads the message.
 import { expect, test } from 'vitest';
 import { engine, type Global } from '../../../node/executor/engine.ts';
 import { mapItem, openProgram } from '../../../node/executor/program.ts';
@@ -11,7 +11,7 @@ const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const globalKind = 3;
 const vector = 0x7b;
 
-/** Traps with the item as its message; `place` is what the exported global has. */
+/** A program that traps with the item as its message. `place` is the value of the exported global. */
 const fails = (place: number): Uint8Array => {
   const body = [...op.i32(16), 0x20, 2, 0x36, 2, 0, ...op.i32(20), 0x20, 3, 0x36, 2, 0];
   const name = custom('trap_message', [globalKind, 1]);
@@ -21,7 +21,7 @@ const fails = (place: number): Uint8Array => {
   return withExport(made, name);
 };
 
-/** Adds an entry to the exports, and leaves out the first of two sections of globals. */
+/** Adds an entry to the export section, and drops the first of two global sections. */
 function withExport(module: Uint8Array, entry: readonly number[]): Uint8Array {
   const out: number[] = [...header];
   let isFirst = true;
@@ -41,20 +41,20 @@ function withExport(module: Uint8Array, entry: readonly number[]): Uint8Array {
   return Uint8Array.from(out);
 }
 
-test('a program that traps says why', () => {
+test('a program that traps can report its own message', () => {
   const said = (place: number, item: string) =>
     mapItem(openProgram(fails(place)), bytes(''), bytes(item), 2n ** 30n);
   expect(said(16, 'no number: "x"\n')).toMatchObject({
     ...{ class: 'trap', reason: 'anw_map trapped: no number: "x"' },
   });
-  // Where it points to nothing, the engine and the function say it, as always.
+  // If the global points to no message, the reason is the engine's message and the function name.
   for (const place of [0, 1_000, 65_532, -4])
     expect(said(place, 'x')).toMatchObject({
       reason: expect.stringMatching(/^anw_map trapped: unreachable in anw_map$/),
     });
 });
 
-test('what is no message is none', () => {
+test('ignores an invalid trap message, and truncates and sanitizes a valid one', () => {
   const memory = new engine.Memory({ initial: 1 } as never);
   const message = (value: unknown): string =>
     trapMessage({ memory, trap_message: value } as unknown as Parameters<typeof trapMessage>[0]);
@@ -77,7 +77,7 @@ test('what is no message is none', () => {
     expect(message(at(8)), `${start} ${length}`).toBe('');
   }
   write(100, 3);
-  // Half a letter and escape sequences are made safe.
+  // Incomplete UTF-8 and escape sequences are sanitized.
   new Uint8Array(memory.buffer).set([0xc3, 0x1b, 0x5b], 100);
   expect(message(at(8))).toBe('\u{fffd} [');
   const vectors = section(6, [1, vector, 0, 0xfd, 0x0c, ...Array(16).fill(0), 0x0b]);
@@ -90,7 +90,7 @@ test('what is no message is none', () => {
   expect(message(new engine.Global({ value: 'i64' } as never, 8n as never))).toBe('');
 });
 
-test('a function of the program says what it was doing, within fuel of its own', () => {
+test('explain_trap describes a failure, using a separate fuel budget', () => {
   const memory = new engine.Memory({ initial: 1 } as never);
   new Uint8Array(memory.buffer).set(bytes('in count'), 100);
   const at = (start: number, length: number) => (BigInt(start) << 32n) | BigInt(length);
@@ -105,7 +105,7 @@ test('a function of the program says what it was doing, within fuel of its own',
   };
   expect(message(explain)).toBe('in count');
   expect(seen).toEqual({ fuel: 2n ** 26n, depth: 100_000 });
-  // The call that failed ends with what it had.
+  // The counters of the failed call are restored.
   expect(counters).toEqual({ fuel: { value: -5n }, depth: { value: -1 } });
   const fails = () => {
     throw new Error('unreachable');

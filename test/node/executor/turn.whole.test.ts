@@ -1,5 +1,6 @@
-// Goal: a turn that runs whole in the sandbox has the claim of one that is driven step by step.
-// Method: seeded turns of a machine that does what its messages say; requests and reads are counted.
+// Goal: a turn that runs entirely in the sandbox gives the same claim as one that is run step by step.
+// Method: seeded turns of a machine that executes the commands in its messages, counting requests and
+// reads.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -49,7 +50,7 @@ const sender = new Uint8Array(32).fill(255);
 type Order = readonly [verb: string, key: string];
 type Sent = { readonly budget: bigint; readonly messages: readonly (readonly Order[])[] };
 
-/** Keys of odd length have no entry; the others a small or a large one, with a capability. */
+/** Keys of odd length have no entry. Other keys have a small or a large entry with a capability. */
 function stored(key: string): OwnedEntry | null {
   if (key.length % 2 === 1) return null;
   const value = jsonValue(key.repeat(key.length === 4 ? 3_000 : 1), [madeBy(sender, key, '')]);
@@ -86,7 +87,7 @@ const stepwise = (turn: TurnInput) => {
 const each = (orders: readonly Order[]): Sent[] =>
   orders.map((order) => ({ budget: 1_000n, messages: [[order]] }));
 
-test('whole turns have the claims of single steps, with their fuel', async () => {
+test('a whole turn gives the same claim and fuel as running it step by step', async () => {
   const usual = fc.constantFrom('get', 'get', 'set', 'fill', 'delete', 'send', 'work');
   const verb = fc.oneof(
     { arbitrary: usual, weight: 12 },
@@ -137,9 +138,9 @@ test('a turn may use up its fuel, and read more entries than a sandbox holds', a
   expect(outcomes.slice(5)).toMatchObject([{ kind: 'applied' }, { code: 'STEP_OUT_OF_FUEL' }]);
 });
 
-test('entries come together, and ahead once a turn has asked for them', async () => {
+test('entries are fetched in one request, and prefetched on the next turn', async () => {
   const orders: Order[] = ['a', 'bb', 'cc'].map((key) => ['set', key]);
-  /** Reads, by the tick of the event loop in which they happen. */
+  /** Counts the prefetched reads, and the later requests, where reads in one tick are one request. */
   const reads = async (): Promise<{ ahead: number; questions: number }> => {
     const ticks: number[] = [];
     let tick = 0;
@@ -158,19 +159,19 @@ test('entries come together, and ahead once a turn has asked for them', async ()
   expect(await reads()).toEqual({ ahead: 3, questions: 0 });
 });
 
-test('a sandbox that cannot run whole turns runs their steps', async () => {
+test('falls back to single steps if the sandbox cannot run whole turns', async () => {
   const turn = turnOf(4, each([['get', 'bb']]));
   const runTurn = async () => ({ kind: 'local', class: 'unavailable', reason: '' }) as const;
   expect(await run({ ...pool(), runTurn }, turn)).toEqual(await whole(turn));
 });
 
-test('the guard holds for each step, and a cancel ends a turn', async () => {
+test('the time guard applies per step, and cancelling ends a turn', async () => {
   const guard = vi.fn(() => 60_000);
   const executor = await createExecutor({ children: 1, readable: [directory], guard });
   try {
     const endless = turnOf(5, each([['loop', '']]));
     expect(await run(executor, turnOf(5, each([['get', 'a']])))).toMatchObject({ kind: 'done' });
-    // 4,096 steps together take many times the guard.
+    // In total, the 4,096 steps take many times longer than the guard allows for one.
     const messages = Array.from({ length: 64 }, (): Order[] => []);
     const many = Array.from({ length: 64 }, () => ({ budget: 10_000n, messages }));
     guard.mockReturnValue(200);
@@ -194,7 +195,7 @@ test.each([
   [`[0,"${'k'.repeat(81)}"]\n`, true],
   [`${JSON.stringify([0, ...Array(65).fill('a')])}\n`, true],
   ['['.repeat(100_000), true],
-])('question %# of a sandbox is answered only if it names a few keys', async (text, isRefused) => {
+])('sandbox request %# is answered only if it names a limited number of valid keys', async (text, isRefused) => {
   const [questions, replies, refused] = [new PassThrough(), new PassThrough(), vi.fn()];
   serveEntries(questions, replies, (_, key) => stored(key), refused);
   questions.write(text);
@@ -202,7 +203,7 @@ test.each([
   expect([refused.mock.calls.length > 0, replies.read() === null]).toEqual([isRefused, isRefused]);
 });
 
-test('the result of a turn is believed only within its limits', () => {
+test("a turn's result is accepted only within its size and fuel limits", () => {
   const task = { kind: 'machine', fuel: 10n } as Task;
   const believed = (bytes: number, fuel: bigint): boolean =>
     answers(task, { kind: 'value', value: new Uint8Array(bytes), fuel, wallMs: 0 });
