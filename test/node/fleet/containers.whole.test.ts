@@ -1,6 +1,6 @@
-// Goal: the Compose file and the Deployment are valid, and fit the image and the files of a fleet.
-// Method: Compose and kubectl read them offline; their commands run here, without containers, with
-// each mount replaced by its source.
+// Goal: the Compose file and the Deployment are valid, and match the image and a fleet's files.
+// Method: Compose and kubectl parse them offline. Their commands then run locally, without containers,
+// with each mount replaced by its source.
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -31,8 +31,8 @@ type Service = {
   readonly volumes: { source: string; target: string }[];
 };
 
-// Needs Compose, kubectl with its plugin convert, and nats-server.
-describe.skipIf(lacksTools)('the files for containers', { timeout: 120_000 }, () => {
+// Needs Compose, kubectl with the convert plugin, and nats-server.
+describe.skipIf(lacksTools)('the container files', { timeout: 120_000 }, () => {
   const place = newPlace();
   const at = (name: string): string => join(place.directory, name);
   const env = {
@@ -40,7 +40,7 @@ describe.skipIf(lacksTools)('the files for containers', { timeout: 120_000 }, ()
     ...{ HOME: at('home'), FLEET_USER: '1000:1000' },
     ...{ KUBECONFIG: at('kubeconfig'), DOCKER_HOST: `unix://${at('no.sock')}` },
   };
-  // Without a cluster in its settings, kubectl would take whatever listens on port 8080 for one.
+  // Without a configured cluster, kubectl would treat whatever listens on port 8080 as one.
   const asked: string[] = [];
   const cluster = createServer((request, response) => {
     asked.push(request.url!);
@@ -73,7 +73,7 @@ describe.skipIf(lacksTools)('the files for containers', { timeout: 120_000 }, ()
   }
   const servicesOf = async (text: string): Promise<Record<string, Service>> =>
     (await jsonOf('docker-compose -f file.yml config --format json', text)).services;
-  /** The conversion refuses wrong types, and drops the fields that it does not know. */
+  /** Validates a Deployment by converting it, which rejects wrong types and drops unknown fields. */
   async function podOf(text: string) {
     const written = await jsonOf(
       'kubectl patch --local -f file.yml --type merge -p {} -o json',
@@ -88,7 +88,7 @@ describe.skipIf(lacksTools)('the files for containers', { timeout: 120_000 }, ()
     return known.spec.template.spec;
   }
 
-  /** Starts a container's command, and resolves once its log has the text. */
+  /** Starts a container's command, and resolves once its log contains `says`. */
   async function start(words: string[], mounts: Service['volumes'], says: string, cwd = '/tmp') {
     const all = [...mounts, { target: '/tmp', source: place.temporary }];
     const pattern = new RegExp(`(?<=^| )(${all.map(({ target }) => target).join('|')})`, 'g');
@@ -108,7 +108,7 @@ describe.skipIf(lacksTools)('the files for containers', { timeout: 120_000 }, ()
     await vi.waitFor(() => expect(log).toContain(says), { timeout: 60_000, interval: 100 });
   }
 
-  test('are refused with a wrong key or type', async () => {
+  test('fail validation if a key or a type is wrong', async () => {
     await expect(servicesOf(compose.replace('stop_grace', 'stop_grease'))).rejects.toThrow(
       /grease/,
     );
@@ -141,7 +141,7 @@ describe.skipIf(lacksTools)('the files for containers', { timeout: 120_000 }, ()
     expect(volumeMounts[0].name).toBe(volume);
     const mounts = [{ source: at('secret'), target: volumeMounts[0].mountPath }];
     await start(command, mounts, 'waiting for the seat');
-    // Why it makes a copy.
+    // Using the mounted secret directly fails, which is why the pod's command copies it.
     await start(['anwansi', 'worker', 'start', '--config', `/secret/${key}`], mounts, 'KEY_MODE');
     expect(existsSync(env.HOME), 'the root of the pod is read-only').toBe(false);
   });

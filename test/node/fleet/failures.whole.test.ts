@@ -1,6 +1,6 @@
-// Goal: each failure of a worker or of the server is ridden out as docs/fleets.md says, bytes of any
-// size arrive whole, and a worker can do no more than its user allows.
-// Method: a real nats-server; the seat and its workers in this process, with made-up sandboxes.
+// Goal: a fleet survives each worker or server failure as docs/fleets.md describes, data of any size
+// arrives intact, and a worker can do only what its NATS user permits.
+// Method: a real nats-server, with the seat and its workers in this process, using fake sandboxes.
 
 import { randomBytes } from 'node:crypto';
 import { statSync, writeFileSync } from 'node:fs';
@@ -44,7 +44,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
     scene = await openScene(nats, ...rest);
     closers.push(scene.close);
   };
-  /** The values of so many subtasks, all given out at once. */
+  /** Submits `count` subtasks at once and returns their values. */
   const values = (count: number, { executor } = scene.lane(), signal = never) =>
     Promise.all(
       upTo(count).map((at) => executor.runSubtask(scene.runOf(at), signal).then(valueIn)),
@@ -55,7 +55,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
     closers.push(() => connection.close());
     return connection;
   };
-  /** A worker that takes one task, and does no more than it is told. */
+  /** A fake worker that takes one task and then does only what the test makes it do. */
   const taker = async (name: string) => {
     const connection = await connect(await scene.loginOf(name));
     const hello = JSON.stringify({ versions: fleetVersions, cores: 1 });
@@ -77,8 +77,8 @@ describe.skipIf(lacksNats)('a fleet', () => {
   });
   afterAll(() => nats?.remove());
 
-  describe('whose worker is lost', () => {
-    test('gives its task to another after the lease, and repeats no other', async () => {
+  describe('that loses a worker', () => {
+    test('reassigns its task after the lease expires, and repeats no other task', async () => {
       await open({ leaseMs: 1_000 });
       const { connection, taken } = await taker('a');
       const all = values(8);
@@ -98,7 +98,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
       expect(workers.flatMap(({ begun }) => begun)).toEqual([0]);
     });
 
-    test('takes the first answer, also of a worker that seemed lost, and stops the other', async () => {
+    test('accepts the first answer, even from a worker presumed lost, and stops the other', async () => {
       await open({ leaseMs: 1_000 });
       const { connection, taken } = await taker('a');
       const all = values(1);
@@ -118,7 +118,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
       await until('the other is stopped', () => isStopped);
     });
 
-    test('sends a task again whose answer was lost', async () => {
+    test('resends a task whose answer was lost', async () => {
       await open({ leaseMs: 1_000 });
       const { taken } = await taker('a');
       const all = values(1);
@@ -127,7 +127,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
       expect(await all).toEqual([0]);
     });
 
-    test('does not wait for the lease when half of the window is gone', async () => {
+    test('does not wait for the lease once half of the window has passed', async () => {
       await open({ leaseMs: 600_000 });
       const { taken } = await taker('a');
       const all = values(1, scene.lane(600));
@@ -137,7 +137,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
       expect(tasks().repeated).toBeGreaterThan(0);
     });
 
-    test('repeats it on the seat then, if that runs subtasks', async () => {
+    test('reruns the task on the seat after half of the window, if local execution is on', async () => {
       await open({ leaseMs: 500, local: true });
       const worker = await scene.worker('a', stuck);
       expect(await values(2, scene.lane(1_000))).toEqual([0, 1]);
@@ -145,7 +145,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
     });
   });
 
-  test('leaves a lane whose window is shorter than a lease to the seat', async () => {
+  test('runs a lane on the seat if its window is shorter than a lease', async () => {
     await open({ leaseMs: 600_000, local: true });
     const worker = await scene.worker('a', honest, { cores: 4 });
     expect(scene.lane(500_000).executor.width!()).toBe(1);
@@ -157,7 +157,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
   });
 
   describe('whose workers fail', () => {
-    test('asks others', async () => {
+    test('retries the tasks on other workers', async () => {
       await open();
       const bad = await scene.worker('a', broken);
       const all = values(6);
@@ -170,7 +170,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
       ]);
     });
 
-    test('gives up after three, each asked once', async () => {
+    test('gives up after three attempts, each on a different worker', async () => {
       await open();
       const workers = await Promise.all(['a', 'b', 'c'].map((name) => scene.worker(name, broken)));
       const outcome = await scene.lane().executor.runSubtask(scene.runOf(7), never);
@@ -178,7 +178,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
       expect([...workers.map(({ begun }) => begun), scene.onSeat]).toEqual([[7], [7], [7], []]);
     });
 
-    test('tries the seat last, if that runs subtasks', async () => {
+    test('tries the seat last, if local execution is on', async () => {
       await open({ local: true, attempts: 2 });
       const bad = await scene.worker('a', broken);
       expect(await values(2)).toEqual([0, 1]);
@@ -190,7 +190,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
   });
 
   describe('whose server dies', () => {
-    test('sends its tasks again', async () => {
+    test('resends its tasks once the server is back', async () => {
       await open();
       let isBack = false;
       const worker = await scene.worker('a', (...task) => (isBack ? honest : stuck)(...task));
@@ -204,7 +204,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
       expect(worker.begun).toHaveLength(5);
     });
 
-    test('goes on with the cores of the seat', async () => {
+    test("continues on the seat's own cores", async () => {
       await open({ local: true });
       const worker = await scene.worker('a', stuck);
       const all = values(4);
@@ -215,7 +215,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
     });
   });
 
-  test('without a worker runs on the seat, or else gives up after three leases', async () => {
+  test('without workers runs tasks on the seat if allowed, or gives up after three leases', async () => {
     await open({ local: true });
     expect(await values(3)).toEqual(upTo(3));
     await scene.close();
@@ -225,7 +225,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
     expect(scene.onSeat).toEqual([]);
   });
 
-  test('stops the running tasks of a lane that is dropped, and begins only those of others', async () => {
+  test('stops the running tasks of a dropped lane, and starts only those of other lanes', async () => {
     await open();
     let stopped = 0;
     const sandbox: Sandbox = (run, signal) =>
@@ -251,7 +251,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
       expect([tasks().rechecked, tasks().wrong, scene.onSeat]).toEqual([3, 0, []]);
     });
 
-    test.each(['a', 'b'])('lets the seat decide if they differ, and ignores %s', async (liar) => {
+    test.each(['a', 'b'])('lets the seat decide if two answers differ, and ignores the lying worker %s', async (liar) => {
       await open({ recheck: 1, leaseMs: 1_000 });
       const sandboxOf = (name: string) => (name === liar ? wrong : honest);
       const [a, b] = [
@@ -286,7 +286,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
     });
   });
 
-  test('has a worker that is told to stop finish its task, or hand it back', async () => {
+  test('lets a stopping worker finish its task or hand it back', async () => {
     await open({ leaseMs: 600_000 });
     const gate = Promise.withResolvers<void>();
     const sandbox: Sandbox = (run) => gate.promise.then(() => outcomeOf(run));
@@ -303,7 +303,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
     expect([...finishing.begun, ...next.begun].sort()).toEqual(upTo(3));
   });
 
-  describe('carries', () => {
+  describe('transfers', () => {
     const fileOf = async (bytes: Uint8Array): Promise<FileSource> => {
       const path = join(nats.directory, formatCid(blobCid(bytes)));
       await writeFile(path, bytes);
@@ -327,13 +327,13 @@ describe.skipIf(lacksNats)('a fleet', () => {
       await scene.worker('a', echo);
       for (const bytes of [0, 1, 256 * 1024, 256 * 1024 + 1, valueBytesMax])
         expect(await echoes([await fileOf(randomBytes(bytes))]), `${bytes}`).toBe(true);
-      // More than fit into a ticket, and than travel inside a task.
+      // More items than fit in a ticket, and more bytes than are sent inline with a task.
       const { path } = await fileOf(randomBytes(1_100_000));
       const parts = upTo(1_100).map((at) => ({ start: 1_000 * at, bytes: at % 50 ? 1_000 : 0 }));
       expect(await echoes(parts.map((part) => ({ kind: 'file', path, part })))).toBe(true);
     });
 
-    test('stored items as they are', async () => {
+    test('references to stored items unchanged', async () => {
       await open();
       let seen: unknown;
       await scene.worker('a', (run, signal) => {
@@ -347,14 +347,14 @@ describe.skipIf(lacksNats)('a fleet', () => {
       expect(seen).toEqual(items);
     });
 
-    test('blobs once, checked, into a cache that keeps its bound', async () => {
+    test('each blob once, verified, into a cache that stays within its quota', async () => {
       await open({ attempts: 1 });
       const { cache } = await scene.worker('a', echo, { quotaBytes: 1_000_000 });
       const files: FileSource[] = [];
       for (const _ of upTo(5)) files.push(await fileOf(randomBytes(300_000)));
       for (const file of files) expect(await echoes([file])).toBe(true);
       expect(cache.bytes()).toBeLessThanOrEqual(1_000_000);
-      // The seat's copies are damaged: the last one is still cached, the first one is not.
+      // Corrupt the seat's copies. The last blob is still cached, but the first has been evicted.
       const last = await readFile(files[4]!.path);
       for (const { path } of files) await writeFile(path, 'other bytes');
       const { executor } = scene.lane();
@@ -365,8 +365,8 @@ describe.skipIf(lacksNats)('a fleet', () => {
     });
   });
 
-  describe('lets a worker', () => {
-    test('neither add tasks, nor speak or listen for another, nor manage the queue', async () => {
+  describe('a worker', () => {
+    test('cannot add tasks, publish or subscribe as another worker, or manage the queue', async () => {
       await open();
       const connection = await connect(await scene.loginOf('a'));
       const refused = ['task.x', 'cancel.x', 'reset', 'status', 'hello.b.p', 'done.b.p.x.1.0.1'];
@@ -380,7 +380,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
         });
     });
 
-    test('not have the seat publish for it, nor read blobs of no open task', async () => {
+    test('cannot make the seat publish for it, or read blobs outside an open task', async () => {
       await open();
       const watcher = await connect(nats.seatLogin);
       const heard: string[] = [];
@@ -408,7 +408,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
       });
     });
 
-    test('in only with its password, and to a server with the trusted certificate', async () => {
+    test('connects only with its own password, and only to a server with a trusted certificate', async () => {
       await open();
       const login = await scene.loginOf('a');
       await expect(dial({ ...login, user: 'b' })).rejects.toMatchObject({ code: 'FLEET_DENIED' });
@@ -418,7 +418,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
     });
 
     test.each(['rewriter', 'costTable', 'messages'])(
-      'refuse a seat with another %s',
+      'rejects a seat with a different version of %s',
       async (key) => {
         await open();
         await scene.fleet.close();
@@ -438,7 +438,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
     );
   });
 
-  test('gives a worker a program of 20 MB, and the noise of its subtask', async () => {
+  test('sends a worker a 20 MB program and the noise of its subtask', async () => {
     await open();
     const [bytes, noise] = [new Uint8Array(20e6).fill(7), new Uint8Array(32).fill(9)];
     const programPath = join(nats.directory, 'large');
@@ -459,7 +459,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
     expect(seen).toEqual([bytes.length, [...noise]]);
   });
 
-  test('serves one seat: a second one is told, and disturbs nothing', async () => {
+  test('serves only one seat: a second seat gets an error and does not interfere', async () => {
     await open();
     await scene.worker('a');
     const log = { info: () => undefined, warn: () => undefined };

@@ -1,5 +1,5 @@
-// Goal: docs/fleets.md is true, and a name or folder that is taken gets a hint that helps.
-// Method: the blocks of the page in their order, with a real nats-server and four nodes on loopback.
+// Goal: docs/fleets.md is accurate, and a name or folder that is already in use gets a helpful hint.
+// Method: run the page's code blocks in order, with a real nats-server and four nodes on loopback.
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -32,7 +32,7 @@ function namesUnder(heading: string): string[] {
 }
 
 // Needs nats-server.
-test.skipIf(lacksNats)('docs/fleets.md', { timeout: 180_000 }, async ({ onTestFinished }) => {
+test.skipIf(lacksNats)('the commands in docs/fleets.md work as documented', { timeout: 180_000 }, async ({ onTestFinished }) => {
   const network = await startFleet(4, { started: [], parameters: { commitWindowMs: 120_000 } });
   const running: { child: ChildProcess; log: string; ended: Promise<unknown[]> }[] = [];
   onTestFinished(async () => {
@@ -77,7 +77,7 @@ test.skipIf(lacksNats)('docs/fleets.md', { timeout: 180_000 }, async ({ onTestFi
         cpSync(at(name), join(directory, name));
       const others = readFileSync(paths.config, 'utf8').replace(/^\[fleet\]$/m, '');
       writeFileSync(paths.config, `${others}\n[fleet]\n${text}`);
-      // The page tells of the stores later. No job names an object, so none is dialled.
+      // The page covers stores in a later section. No job refers to an object, so no store is contacted.
       const stores = blocks.find(({ kind }) => kind === 'toml worker')!.text;
       appendFileSync(at('fleet/rack1.toml'), stores);
       writeFileSync(at('fleet/lake.key'), 'aws_access_key_id = a\naws_secret_access_key = b\n');
@@ -100,7 +100,7 @@ test.skipIf(lacksNats)('docs/fleets.md', { timeout: 180_000 }, async ({ onTestFi
   await shell('anwansi fleet add rack2');
 });
 
-test('the page has all settings, with their defaults', () => {
+test('the page lists all settings with their defaults', () => {
   const { fleet } = configSchema.shape;
   expect(namesUnder('Settings')).toEqual(Object.keys(fleet.shape).sort());
   for (const [key, value] of Object.entries(fleet.parse({})))
@@ -108,7 +108,7 @@ test('the page has all settings, with their defaults', () => {
 });
 
 // Needs openssl, like all tests with nats-server.
-test.skipIf(lacksNats)('a folder or a name that is taken gets a hint of its own', async () => {
+test.skipIf(lacksNats)('a folder or a name that is already in use gets a specific hint', async () => {
   const twice = async (...words: string[]) => {
     const run = () => runWords(fleetCommands, ['fleet', ...words, '--dir', at('taken')]);
     expect((await run()).exitCode).toBe(0);

@@ -1,5 +1,5 @@
-// Goal: a seat runs real jobs on its fleet and is paid, also when a worker or the server is killed;
-// a wrong worker is named; a node without a fleet loads none of it.
+// Goal: a seat runs real jobs on its fleet and is paid, even if a worker or the server is killed. A
+// worker that gives wrong results is identified. A node without a fleet loads no fleet code.
 // Method: four nodes, nats-server and workers as processes, and the command line.
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ describe.skipIf(lacksNats)('a seat with a fleet', { timeout: 180_000 }, () => {
   beforeAll(async () => {
     nats = await startNats(['good', 'odd']);
     network = await startFleet(4, { started: [], parameters: { commitWindowMs: 120_000 } });
-    // After three leases without a worker the seat abstains: a busy machine must start one sooner.
+    // The seat abstains after three leases without a worker, so allow a busy machine time to start one.
     const settings = 'local = false\nlease_ms = 8000\nrecheck = 0';
     await nats.configure(network.machines[0]!.paths.config, settings);
     await Promise.all([0, 1, 2, 3].map(network.start));
@@ -41,7 +41,7 @@ describe.skipIf(lacksNats)('a seat with a fleet', { timeout: 180_000 }, () => {
     await nats?.remove();
   });
 
-  /** The result of a job, and what became of the duty of seat 0 in it. */
+  /** Runs a job, and returns its result and the outcome of seat 0's duty in it. */
   async function run(...words: string[]) {
     const api = ['--api', network.client(1).url];
     const ended = await anwansi(['run', ...words, ...api, '--out', 'out.json'], { place });
@@ -59,12 +59,12 @@ describe.skipIf(lacksNats)('a seat with a fleet', { timeout: 180_000 }, () => {
     return documentOf(await anwansi(words, { place })).data;
   }
 
-  test('says so when it has no worker', async () => {
+  test('warns when it has no workers', async () => {
     const expected = [{ state: 'warning', cause: 'No worker takes tasks.' }];
     await vi.waitFor(async () => expect(await findings()).toMatchObject(expected), patiently);
   });
 
-  test('names a wrong worker once the lane has accepted another result, and ignores it', async () => {
+  test('identifies and ignores a wrong worker once the lane has accepted another result', async () => {
     const wrong = await ready(nats.startWorker('odd', 1, odd('wrong')));
     const good = await ready(nats.startWorker('good'));
     const { result, duty } = await primes();
@@ -85,7 +85,7 @@ describe.skipIf(lacksNats)('a seat with a fleet', { timeout: 180_000 }, () => {
     expect(await good.ended).toBe(0);
   });
 
-  test('is paid although a worker is killed, and then the server', async () => {
+  test('is paid even if a worker and then the server are killed', async () => {
     const stuck = await ready(nats.startWorker('good', 1, odd('stuck')));
     const running = primes();
     await stuck.says('task begun');
@@ -103,7 +103,7 @@ describe.skipIf(lacksNats)('a seat with a fleet', { timeout: 180_000 }, () => {
     expect(BigInt(duty.paid)).toBeGreaterThan(0n);
   });
 
-  test('gives its workers uploaded items, and has metrics of them', async () => {
+  test('sends uploaded items to its workers, and exports task metrics', async () => {
     const before = await status();
     const words = Array.from({ length: 500_000 }, (_, at) => `word${at % 40_000}\n`);
     await writeFile(join(place.directory, 'words.txt'), words.join(''));
@@ -117,7 +117,7 @@ describe.skipIf(lacksNats)('a seat with a fleet', { timeout: 180_000 }, () => {
   });
 });
 
-test('a node loads the modules of fleets only if it has one', { timeout: 180_000 }, async () => {
+test('a node loads the fleet modules only if a fleet is configured', { timeout: 180_000 }, async () => {
   const network = await startFleet(4, { started: [] });
   const hook = join(place.directory, 'hook.mjs');
   const lines = [
@@ -144,7 +144,7 @@ test('a node loads the modules of fleets only if it has one', { timeout: 180_000
   };
   try {
     expect(await loaded({})).toEqual([]);
-    // No server listens on the port of a node that is not started: it starts all the same.
+    // The URL is the port of a node that was not started, so nothing listens. This node starts anyway.
     const url = `tls://127.0.0.1:${network.machines[1]!.ports.api}`;
     const fleet = { ANWANSI_FLEET_URL: url, ANWANSI_FLEET_CREDENTIALS_FILE: 'keys/peer.key' };
     expect(await loaded(fleet)).toEqual(expect.arrayContaining(['@nats-io/', '/node/fleet/']));
