@@ -1,9 +1,10 @@
 /**
- * Mixed worlds: real replicas run tables, machines and a job while a seat joins, the rules change, a
- * stranger keeps the transaction pools full, and the network, the nodes and one seat misbehave.
+ * Mixed worlds, in which real replicas run tables, machines and a job under many simultaneous faults.
+ * Meanwhile a seat joins, the rules change, an outsider keeps the transaction pools full, and the
+ * network, the nodes and one seat misbehave.
  *
- * A seed decides everything. `mixed-clients.ts` has the actors, `mixed-laws.ts` the models of tokens,
- * tables and machines. The invariants of `checker.ts` and `epoch-laws.ts` apply too.
+ * A seed decides everything. `mixed-clients.ts` has the actors, and `mixed-laws.ts` has the models of
+ * tokens, tables and machines. The invariants of `checker.ts` and `epoch-laws.ts` apply too.
  */
 import { jobId } from '../../protocol/job/job.ts';
 import { type NetworkParameters, quickParameters } from '../../protocol/ledger/genesis.ts';

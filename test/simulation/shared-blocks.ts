@@ -1,6 +1,6 @@
 /**
- * Lets the replicas of a world share the result of applying a block, which is a pure function. The
- * leader's draft and one full check still have to agree on the state root of every block.
+ * Lets the replicas of a world share the result of applying a block, which is a pure function.
+ * The leader's draft and one full check still have to agree on the state root of every block.
  */
 import { hex } from '../../protocol/brand.ts';
 import { itemsRoot } from '../../protocol/ledger/block.ts';
