@@ -1,4 +1,4 @@
-/** Make reproducible address records. */
+/** Generates reproducible address records. */
 import { signedAddressCodec } from '../../protocol/account/address-record.ts';
 import { timeMsMax } from '../../protocol/params.ts';
 import { wireType } from './wire-cases.ts';

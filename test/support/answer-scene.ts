@@ -1,4 +1,6 @@
-/** Proofs of the answer of a counter: true ones, and false ones of which a quorum signed every state. */
+/**
+ * Proofs of a counter machine's answer: valid ones, and forgeries in which a quorum signed every state.
+ */
 import { replyTo } from '../../node/program/machine.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import {
@@ -25,7 +27,7 @@ import { stateProofCodec } from '../../protocol/receipt/state-proof.ts';
 import { devWorld } from './ledger-world.ts';
 import { proofOf } from './state-proof-scene.ts';
 
-/** @param program - That of programs/template-machine. */
+/** @param program - The program in programs/template-machine. */
 export function answerScene(program: Uint8Array) {
   const [world, stranger] = [devWorld(4, 4), devWorld(5, 4)];
   for (let height = 0; height < 3; height++) for (const one of [world, stranger]) one.block();
@@ -78,7 +80,7 @@ export function answerScene(program: Uint8Array) {
       'by a public method': sent({ to: publicCapability(address) }, ['public']),
       'at the last moment': by({ expiresMs: timeMs, methods: ['tell'] }),
     },
-    /** By the check of check.py that refutes them. */
+    /** Grouped by the check in check.py that rejects them. */
     forged: {
       file: { 'cut short': file({}).subarray(0, -1) },
       state: {
@@ -112,7 +114,7 @@ export function answerScene(program: Uint8Array) {
         deleted: ending({ isDeleted: true }),
       },
     },
-    /** False ones that only the step shows to be so. */
+    /** Forgeries that can only be detected by running the step. */
     beyond: {
       'an entry without a proof': file({ proofs: proofs.toSpliced(1, 1) }),
       'a step that fails': sent({ method: 'nonsense' }),

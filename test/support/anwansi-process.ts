@@ -1,4 +1,4 @@
-/** Run the real command line as a process of its own, in an empty directory. */
+/** Runs the real command line as a separate process, in an empty directory. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,14 +8,14 @@ import { fileURLToPath } from 'node:url';
 export const packageRoot = fileURLToPath(new URL('../..', import.meta.url));
 export const script = join(packageRoot, 'node', 'anwansi.mjs');
 
-/** A directory of a test's own; `temporary` is where its processes keep what they throw away. */
+/** A test's private directory. Its processes put their temporary files in `temporary`. */
 export type Place = {
   readonly directory: string;
   readonly temporary: string;
   readonly remove: () => void;
 };
 
-/** Makes an empty directory, and beside it one for temporary files. */
+/** Creates an empty directory, and a sibling directory for temporary files. */
 export function newPlace(): Place {
   const root = mkdtempSync(join(tmpdir(), 'anwansi-test-'));
   const directory = join(root, 'here');
@@ -34,25 +34,25 @@ export type Ended = {
 export type Started = {
   readonly child: ChildProcess;
   readonly ended: Promise<Ended>;
-  /** What standard output has so far. */
+  /** The standard output so far. */
   readonly out: () => string;
-  /** Resolves once standard error has it; rejects if the process ends without. */
+  /** Resolves when standard error contains `text`. Rejects if the process ends first. */
   readonly says: (text: string) => Promise<void>;
 };
 
 export type StartOptions = {
   readonly place: Place;
-  /** Another directory than the place's. */
+  /** The working directory, if it is not `place.directory`. */
   readonly directory?: string;
   readonly environment?: Readonly<Record<string, string>>;
-  /** Another command line than the real one. */
+  /** A script to run instead of the real command line. */
   readonly script?: string;
-  /** Options of Node, and what is put in front of it. */
+  /** Options for Node. `wrapper` is a command that is put in front of Node. */
   readonly nodeOptions?: readonly string[];
   readonly wrapper?: readonly string[];
 };
 
-/** Starts `anwansi` with these words. */
+/** Starts `anwansi` with these arguments. */
 export function startAnwansi(words: readonly string[], options: StartOptions): Started {
   const { place, directory = place.directory, environment = {}, wrapper = [] } = options;
   const [command, ...rest] = [
@@ -95,27 +95,27 @@ export function startAnwansi(words: readonly string[], options: StartOptions): S
   return { child, ended, says, out: () => Buffer.concat(out).toString() };
 }
 
-/** Runs `anwansi` to its end. */
+/** Runs `anwansi` until it exits. */
 export function anwansi(words: readonly string[], options: StartOptions): Promise<Ended> {
   return startAnwansi(words, options).ended;
 }
 
-/** The one JSON document on standard output: anything else there makes it throw. */
+/** Parses standard output as a single JSON document. Throws if there is any other output. */
 export function documentOf({ out }: Pick<Ended, 'out'>) {
   return JSON.parse(new TextDecoder().decode(out));
 }
 
-/** A process and all that descend from it, as the system lists them now. Linux only. */
+/** The ids of a process and all its current descendants. Linux only. */
 export function descendants(pid: number): number[] {
   const parents = new Map<number, number>();
   for (const name of readdirSync('/proc')) {
     if (!/^\d+$/.test(name)) continue;
     try {
-      // The name in brackets may hold blanks; the parent comes second behind it.
+      // The name in parentheses may contain spaces. The parent id is the second field after it.
       const [, parent] = readFileSync(`/proc/${name}/stat`, 'latin1').split(') ')[1]!.split(' ');
       parents.set(Number(name), Number(parent));
     } catch {
-      // It ended while we looked.
+      // The process has exited in the meantime.
     }
   }
   const found = [pid];
@@ -124,7 +124,7 @@ export function descendants(pid: number): number[] {
   return found;
 }
 
-/** Whether a process still runs; one that only waits to be collected does not. */
+/** Whether a process is still running. A zombie does not count as running. */
 export function isRunning(pid: number): boolean {
   try {
     return !/^\d+ \(.*\) [ZX]/s.test(readFileSync(`/proc/${pid}/stat`, 'latin1'));

@@ -1,4 +1,4 @@
-/** Ask an API without a socket, and hold its answers against its own document. */
+/** Calls the API without a socket, and checks its responses against its own OpenAPI document. */
 
 import { z } from 'zod';
 import { type App, createApi } from '../../node/api/app.ts';
@@ -9,7 +9,7 @@ import type { AnwansiNode } from '../../node/runtime/node-interface.ts';
 
 type Lent = { node: AnwansiNode; executor: Executor; scratch: string };
 
-/** An API over a real node; what other parts of a node lend is made up, and `events` is its log. */
+/** An API over a real node, with stubs for its other dependencies. `events` collects its log. */
 export function testApi(
   lent: Lent,
   different: Partial<ApiParts> = {},
@@ -33,7 +33,7 @@ export function testApi(
   return { app, parts, events };
 }
 
-/** A request as a program on this machine sends it. */
+/** Sends a request as a local program would. */
 export function ask(app: App, path: string, init: RequestInit = {}): Promise<Response> {
   return Promise.resolve(app.request(`http://localhost${path}`, init));
 }
@@ -47,18 +47,18 @@ export type Document = {
   components: { schemas: Record<string, Schema> };
 };
 
-/** Routes without a description, and descriptions without a route: `get /path`, or nothing. */
+/** Lists the undocumented routes, and the documented routes that do not exist, as `get /path`. */
 export function undocumented(app: App, document: Document): string[] {
   const put = app.routes
     .filter(({ method }) => method !== 'ALL')
     .map(({ method, path }) => `${method.toLowerCase()} ${path.replaceAll(/:(\w+)/g, '{$1}')}`);
-  const told = Object.entries(document.paths).flatMap(([path, methods]) =>
+  const documented = Object.entries(document.paths).flatMap(([path, methods]) =>
     Object.keys(methods).map((method) => `${method} ${path}`),
   );
-  return [...put.filter((one) => !told.includes(one)), ...told.filter((one) => !put.includes(one))];
+  return [...put.filter((one) => !documented.includes(one)), ...documented.filter((one) => !put.includes(one))];
 }
 
-/** What an answer is that its document does not say; nothing if it is as described. */
+/** The ways in which a response deviates from the document. Empty if it conforms. */
 export async function deviations(
   document: Document,
   method: string,
@@ -71,18 +71,18 @@ export async function deviations(
   );
   const operation = document.paths[template ?? '']?.[method.toLowerCase()];
   if (operation === undefined) return [`${method} ${path} is not described`];
-  const told = operation.responses[response.status];
-  if (told === undefined) return [`${method} ${template}: status ${response.status}`];
-  if (told.content === undefined) return [];
+  const documented = operation.responses[response.status];
+  if (documented === undefined) return [`${method} ${template}: status ${response.status}`];
+  if (documented.content === undefined) return [];
   const type = (response.headers.get('content-type') ?? '').split(';')[0]!;
-  const content = told.content[type];
+  const content = documented.content[type];
   if (content === undefined) return [`${method} ${template}: type ${type}`];
   if (!type.endsWith('json') || content.schema === undefined) return [];
   const read = schemaOf(document, content.schema).safeParse(await response.clone().json());
   return read.success ? [] : read.error.issues.map((one) => `${template}: ${one.message}`);
 }
 
-/** The document's own schema, closed: a field that it does not name is a deviation. */
+/** The document's schema in strict form: a field that it does not list is a deviation. */
 function schemaOf(document: Document, schema: Schema): z.ZodType {
   const named = { ...schema, $defs: document.components.schemas };
   const text = JSON.stringify(named).replaceAll('#/components/schemas/', '#/$defs/');
@@ -94,14 +94,14 @@ function closed(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
   const entries = Object.entries(value).map(([name, inner]) => [name, closed(inner)]);
   const made = Object.fromEntries(entries) as Schema;
-  // One that may be null has two types.
+  // A nullable schema has two types.
   const isObject = [made.type].flat().includes('object') && made.properties !== undefined;
   return isObject && !('additionalProperties' in made)
     ? { ...made, additionalProperties: false }
     : made;
 }
 
-/** The events of a stream as they come: name, id, and the parsed data. */
+/** Yields the events of a stream as they arrive: name, id and parsed data. */
 export async function* eventsOf(response: Response) {
   const decoder = new TextDecoder();
   let text = '';

@@ -7,7 +7,7 @@ import { chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
 
 export const lacksChromium = chromiumPath === null;
 
-/** The report for each set of files. The page is written beside the first file. */
+/** Returns the report for each set of files. The page is written next to the first file. */
 export async function pageReports(...sets: readonly (readonly string[])[]): Promise<string[]> {
   const file = join(dirname(sets[0]![0]!), 'audit.html');
   writeFileSync(file, auditPageText());

@@ -1,4 +1,4 @@
-/** A verifier of schedules for the rules of batches, and machines that record theirs. */
+/** Checks schedules against the rules of batches, and provides machines that record their schedule. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
@@ -11,9 +11,9 @@ import {
   simulate,
 } from '../../node/simulate/index.ts';
 
-/** A message that tells its machine what to do: send these on, and then perhaps throw. */
+/** A message that instructs its machine to send further orders, and then optionally to throw. */
 export type Order = { id: number; to: string; throws: boolean; sends: Order[] };
-/** What hosts have sent, and for each machine the messages whose effects it has kept, in order. */
+/** The orders that hosts sent and, for each machine, the messages whose effects it kept, in order. */
 export type RecordedSchedule = { roots: Order[]; kept: Record<string, number[]> };
 
 const probe = `export function step(state, { method, value }) {
@@ -42,7 +42,7 @@ export function probesIn(world: SimulatedWorld, program: SimulatedProgram): Simu
   });
 }
 
-/** A random tree of orders. Its ids rise from that of the moment. */
+/** A random tree of orders. Its ids count up from the current time plus `offset`. */
 export function orderIn(world: SimulatedWorld, offset = 0): Order {
   let id = world.nowMs + offset;
   const order = (depth: number): Order => ({
@@ -54,7 +54,7 @@ export function orderIn(world: SimulatedWorld, offset = 0): Order {
   return order(2);
 }
 
-/** Turns are late by chance, so batches meet in inboxes in many orders. */
+/** Records one run. Turns are delayed at random, so batches reach inboxes in many different orders. */
 export async function recordedSchedule(
   program: SimulatedProgram,
   seed: number,
@@ -80,14 +80,15 @@ export async function recordedSchedule(
 }
 
 /**
- * The rules that a schedule breaks. It works out the batches by itself, from the orders alone.
- * @param mayFail - Whether a turn may have had no result, so that a sound batch can be missing.
+ * The rules that a schedule breaks. The batches are derived independently, from the orders alone.
+ * @param mayFail - Whether a turn may have ended without a result, so that a valid batch can be
+ *   missing.
  */
 export function brokenRules({ roots, kept }: RecordedSchedule, mayFail = false): string[] {
   const broken = new Set<string>();
   const check = (holds: boolean, rule: string): void => void (holds || broken.add(rule));
   const explained = new Set<number>();
-  /** For each two machines: where each batch was sent, and where it was applied. */
+  /** For each pair of machines: the positions at which each batch was sent and applied. */
   const pairs = new Map<string, [sent: number, applied: number][]>();
   const verify = (batch: readonly Order[], from: { name: string; at: number } | null): void => {
     const { to } = batch[0]!;
@@ -112,7 +113,7 @@ export function brokenRules({ roots, kept }: RecordedSchedule, mayFail = false):
       verify(next, { name: to, at: first });
   };
   for (const root of roots) verify([root], null);
-  // Also what a failed batch has sent, and what was applied twice.
+  // This also catches messages sent by a failed batch, and messages that were applied twice.
   check(Object.values(kept).flat().length === explained.size, 'atomic');
   for (const batches of pairs.values()) {
     const applied = batches.sort(([a], [b]) => a - b).map(([, place]) => place);

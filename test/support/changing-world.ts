@@ -1,4 +1,4 @@
-/** Grow a ledger whose seats change from epoch to epoch, and ask for such changes. */
+/** Builds a ledger whose seats change between epochs, and the transactions that request such changes. */
 
 import { offerSeat, publicSeat } from '../../protocol/account/seat.ts';
 import type { Action, ActionOf, SignedTransaction } from '../../protocol/account/transaction.ts';
@@ -9,7 +9,7 @@ import { signedTransfer } from './transactions.ts';
 
 export const funds = 1_000_000n;
 
-/** What a genesis has for seats that change every ten seconds; keys 0 to 99 have an account each. */
+/** Genesis fields for ten-second epochs in which seats can change. Keys 0 to 99 each have an account. */
 export function changingGenesis({ keys }: Pick<LedgerWorld, 'keys'>): Partial<Genesis> {
   const accounts = Array.from({ length: 100 }, (_, index) => ({
     key: keys.seat(index).publicKey,
@@ -25,7 +25,7 @@ export function changing(seats = 4, seed = 3, version = usualRules): LedgerWorld
 
 let nonce = 1n;
 
-/** A transaction of the account of a seat's key. */
+/** A transaction from the account that belongs to a seat's key. */
 export function acts(world: LedgerWorld, who: number, ...actions: Action[]): SignedTransaction {
   const keys = world.keys.seat(who);
   return signedTransfer(keys, keys.publicKey, world.tip, {
@@ -59,7 +59,7 @@ export function order(world: LedgerWorld, ...signed: SignedTransaction[]): reado
 
 export const epochOf = (world: LedgerWorld): number => world.nextRules().epoch;
 
-/** Goes on to the first block of the next epoch. */
+/** Advances to the first block of the next epoch. */
 export function nextEpoch(world: LedgerWorld, stepMs = 1_000): void {
   const before = epochOf(world);
   for (let block = 0; epochOf(world) === before; block++) {

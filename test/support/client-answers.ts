@@ -1,4 +1,6 @@
-/** Say what a node of the contract would say, and tell what a client makes of it. */
+/**
+ * Sample responses of a node that follows the API contract, and helpers to inspect a client's results.
+ */
 
 import type { JobView, Status } from '../../node/api-schema/schemas.ts';
 import { ApiError, ClientError } from '../../node/client/http.ts';
@@ -38,7 +40,7 @@ export const job = (at: number, state: JobView['state'] = 'running'): JobView =>
   provisional: null,
   at,
 });
-/** A refusal with hostile text in it. */
+/** An error response that contains hostile text. */
 export const problem = {
   type: 'urn:anwansi:code:API_JOB_UNKNOWN',
   title: 'Unknown.',
@@ -49,7 +51,7 @@ export const problem = {
   retryable: false,
 };
 
-/** The code of what a promise rejects with. */
+/** The code of the error with which a promise rejects. */
 export async function codeOf(promise: Promise<unknown>): Promise<string> {
   try {
     await promise;
@@ -59,7 +61,7 @@ export async function codeOf(promise: Promise<unknown>): Promise<string> {
     throw error;
   }
 }
-/** All that comes. */
+/** Collects all items of an async iterable. */
 export async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
   const found: T[] = [];
   for await (const item of items) found.push(item);

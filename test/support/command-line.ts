@@ -1,22 +1,24 @@
-/** Run commands in made-up surroundings and tell all that could be seen of them. */
+/** Runs commands in a fake environment and returns everything observable about them. */
 import type { Command } from '../../node/cli/frame/command.ts';
 import { type Interruption, runCommandLine } from '../../node/cli/frame/frame.ts';
 
-/** What may differ from an empty environment, /home/me, and no terminal. */
+/** Overrides for the defaults: an empty environment, the directory /home/me, and no terminal. */
 export type World = {
   readonly environment?: Record<string, string>;
   readonly directory?: string;
   readonly terminal?: boolean;
-  /** Standard input; empty unless given. */
+  /** Standard input. Default: empty. */
   readonly stdin?: () => AsyncIterable<Uint8Array>;
   readonly calledAs?: string;
-  /** Gets the function that interrupts, as soon as the command listens. */
+  /**
+   * Receives a function that interrupts the command, as soon as the command listens for interruptions.
+   */
   readonly interrupt?: (give: (what: Interruption) => void) => void;
-  /** Gets what is written to standard output, as soon as it is. */
+  /** Receives each chunk as it is written to standard output. */
   readonly heard?: (text: string) => void;
 };
 
-/** Runs one command line. `document` is the parsed one of `--json`. Bytes are shown as Latin-1. */
+/** Runs one command line. `document` is the parsed `--json` output. Bytes are decoded as Latin-1. */
 export async function runWords(commands: readonly Command[], words: string[], world: World = {}) {
   let [out, err] = ['', ''];
   const { terminal = false } = world;
@@ -50,7 +52,7 @@ export async function runWords(commands: readonly Command[], words: string[], wo
   return { exitCode, out, err, document: words.includes('--json') ? documentIn(out) : null };
 }
 
-/** The document of `--json`: all that was put out, or the last line where a command told events. */
+/** Parses the `--json` document: the whole output, or its last line if the command streamed events. */
 function documentIn(out: string) {
   const lines = out.trimEnd().split('\n');
   const isStream = lines.length > 1 && lines[0] !== '{';

@@ -1,4 +1,4 @@
-/** Updates for the conservation rules U1 to U9: each refused one beside one that is just allowed. */
+/** Updates for the conservation rules U1 to U9: refused ones, and counterparts that are just allowed. */
 import { codec } from '../../protocol/codec/codec.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { stream } from '../../protocol/crypto/stream.ts';
@@ -75,7 +75,7 @@ const delivered = {
 const toBoth = [message(own), message(wide), message(own)];
 const holding = { entries: { a: entry(wide) }, uses: ['a'] };
 
-/** By the code of their refusal. */
+/** The cases, grouped by the code with which they are refused. */
 export const conservationCases: Readonly<Record<string, Readonly<Record<string, Setting>>>> = {
   UPDATE_KEY: {
     'a key twice': { writes: [write('a'), { key: 'a', value: null }] },
@@ -166,7 +166,10 @@ export const conservationCases: Readonly<Record<string, Readonly<Record<string, 
   },
 };
 
-/** Updates that are too many or too long for the vectors: mixtures of the cases, and the largest. */
+/**
+ * Updates that are too many or too long for the vectors: mixtures of the cases, and the largest
+ * updates.
+ */
 export function furtherCases(count: number): [string, Setting][] {
   const chance = stream(hash('dev', 'conservation'));
   const all = Object.values(conservationCases).flatMap((some) => Object.entries(some));
@@ -189,7 +192,7 @@ export function furtherCases(count: number): [string, Setting][] {
   ];
 }
 
-/** A case with its values as their bytes, and what `accountFor` makes of it. */
+/** A case with its values encoded as bytes, and the result of `accountFor` for it. */
 export function conservationVector(name: string, setting: Setting) {
   const {
     isAccount = false,

@@ -1,4 +1,4 @@
-/** Say what a disk must hold of a node's life so far, whatever moment the power went. */
+/** Checks what a node's disk must contain, whenever the power failed. */
 
 import type { Bucket, Store } from '../../node/ports.ts';
 import { readSubmission } from '../../node/storage/jobs.ts';
@@ -18,7 +18,7 @@ import { sealedBlockCodec } from '../../protocol/replica/wire.ts';
 import type { SimulatedNetwork } from '../simulation/network.ts';
 import type { Said, Witness } from './crash-world.ts';
 
-/** A node's own words among what left it. */
+/** The messages that a node signed itself, out of all that it sent. */
 export type Words = {
   readonly votes: readonly Vote[];
   readonly statements: readonly SignedStatement[];
@@ -44,15 +44,15 @@ export function ownWords(seat: number, said: readonly Said[]): Words {
   return { votes, statements, proposals };
 }
 
-/** One moment at which the disk may have stopped. */
+/** One moment at which the disk may have lost power. */
 export type Moment = {
   readonly network: SimulatedNetwork;
   readonly seat: number;
   readonly disk: Store;
-  /** What had left by then, and what it had been through. */
+  /** The messages that the node had sent by then. `witness` has its full history. */
   readonly words: Words;
   readonly witness: Witness;
-  /** The least height that the disk must hold as final. */
+  /** The minimum final height that the disk must have. */
   readonly heightMin: number;
   readonly acknowledged: readonly Uint8Array[];
   readonly now: number;
@@ -61,7 +61,7 @@ export type Moment = {
 const voteName = ({ kind, view, block }: Vote): string => `${kind}/${view}/${hex(block)}`;
 const statementName = (one: SignedStatement): string => hex(signedStatementCodec.encode(one));
 
-/** The laws that a disk breaks, each by its name; none for a good one. */
+/** The names of the laws that a disk breaks. Empty for a correct disk. */
 export async function brokenLaws(moment: Moment): Promise<ReadonlySet<string>> {
   const broken = new Set<string>();
   await checkDurable(moment, broken);
@@ -74,7 +74,7 @@ export async function brokenLaws(moment: Moment): Promise<ReadonlySet<string>> {
   return broken;
 }
 
-/** Everything that left is on the disk, byte by byte. */
+/** Checks that every message that was sent is on the disk, byte for byte. */
 async function checkDurable({ disk, words }: Moment, broken: Set<string>): Promise<void> {
   const names = async <T>(bucket: Bucket, { decode }: Codec<T>, name: (one: T) => string) =>
     new Set((await disk.range(bucket, {})).map(([, value]) => name(decode(value))));
@@ -104,7 +104,9 @@ async function started(
   }
 }
 
-/** The final chain is one that it had, as late as was durable, and can be served. */
+/**
+ * Checks that the stored final chain was really final, reaches the persisted height, and can be served.
+ */
 async function checkFinal(
   { disk, witness, heightMin }: Moment,
   final: ChainState | null,
@@ -117,7 +119,7 @@ async function checkFinal(
   if ((await readHeight(disk, final.hash)) !== height) broken.add('final found by hash');
 }
 
-/** It stands where it stood: in its view, with what it voted for, said and was drawn for. */
+/** Checks that the node resumes where it stopped, with its view, votes, statements and duties. */
 function checkGoesOn({ seat, words }: Moment, state: ReplicaState, broken: Set<string>): void {
   const { engine, finalRef, tree, orphans, said, proposed, jobs, final } = state;
   for (const vote of words.votes) {
@@ -136,7 +138,7 @@ function checkGoesOn({ seat, words }: Moment, state: ReplicaState, broken: Set<s
   for (const one of words.statements) {
     const record = cursor.job(one.statement.job);
     if (record !== null && record.ended === null && one.statement.seat === seat) {
-      // A lane that closed has nothing to say any more: its duty is dropped with its words.
+      // A closed lane needs no more statements, so its duty and its statements are dropped.
       const lane = cursor.lane(one.statement.job, one.statement.lane);
       if (lane?.outcome === 'open' && !again.has(statementName(one)))
         broken.add('statements said again');

@@ -1,4 +1,4 @@
-/** Run the machines of a crash world with two jobs, and ask its laws at every batch of one. */
+/** Runs a crash world with two jobs, and checks the crash laws at every write batch of one machine. */
 import type { Bucket } from '../../node/ports.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
@@ -7,10 +7,10 @@ import { brokenLaws, ownWords } from './crash-laws.ts';
 import { type CrashPlan, CrashWorld, type Host, heightOf } from './crash-world.ts';
 import { openMemoryStore } from './memory-store.ts';
 
-/** Virtual milliseconds in which two jobs end, whatever one machine goes through. */
+/** The virtual time in which both jobs must end, whatever happens to one machine. */
 const limitMs = 120_000;
 
-/** A world that ran until both jobs had ended everywhere, or its time was over. */
+/** Runs a world until both jobs have ended on all nodes, or until the time limit. */
 export async function crashRun(plan: CrashPlan): Promise<{ world: CrashWorld; ended: boolean }> {
   const world = new CrashWorld(plan);
   const { header } = genesisChain(world.network.rules);
@@ -19,7 +19,7 @@ export async function crashRun(plan: CrashPlan): Promise<{ world: CrashWorld; en
     world.submit(signed, nonce === 1n ? 1 : 400);
     return jobId(signed.job);
   });
-  // What was never acknowledged need not end.
+  // A job that was never acknowledged does not have to end.
   const due = (): readonly Uint8Array[] => {
     const known = new Set(world.hosts[0]!.witness.acknowledged.map(({ id }) => String(id)));
     return ids.filter((id) => known.has(String(id)));
@@ -33,7 +33,7 @@ export async function crashRun(plan: CrashPlan): Promise<{ world: CrashWorld; en
   return { world, ended };
 }
 
-/** Violations of a run in which seat 0 was stopped once; none for a node that keeps its word. */
+/** The violations of a run in which seat 0 was stopped once. Empty for a correct node. */
 export async function crashFaults(plan: CrashPlan): Promise<readonly string[]> {
   const faults: string[] = [];
   const stopped = async (host: Host, { network, now }: CrashWorld): Promise<void> => {
@@ -56,10 +56,10 @@ export async function crashFaults(plan: CrashPlan): Promise<readonly string[]> {
 }
 
 /**
- * Asks the laws of every disk that a power cut could have left of seat 0: every beginning of what
- * it wrote, with all that left before the next flush.
- * @param forgets - A bucket that the disk does not keep.
- * @returns Names of broken laws, and how many disks were looked at.
+ * Checks the laws for every disk state that a power failure could leave at seat 0: each prefix of its
+ * writes, together with all messages sent before the next flush.
+ * @param forgets - A bucket that the disk loses.
+ * @returns The names of the broken laws, and the number of disk states checked.
  */
 export async function cutEverywhere(
   { network, hosts, now }: Pick<CrashWorld, 'network' | 'hosts' | 'now'>,
@@ -78,7 +78,7 @@ export async function cutEverywhere(
       for (const { bucket, key } of batch.changes)
         if (bucket === 'certificate') heightMin = heightOf(key);
     }
-    // The last moment at which no more than this may be on the disk: the next flush.
+    // The next flush is the last moment at which the disk may contain only this prefix.
     const flush = written.findIndex(({ durable }, place) => durable && place >= count);
     const last = flush === -1 ? written.length : flush;
     const laws = await brokenLaws({

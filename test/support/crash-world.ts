@@ -1,4 +1,4 @@
-/** Run drivers with their stores in virtual time, and cut one's power at any of its batches. */
+/** Runs drivers with their stores in virtual time, and cuts the power of one at any write batch. */
 
 import { immediate } from '../../node/async.ts';
 import type { Bucket, Clock, Store, StoreChange } from '../../node/ports.ts';
@@ -26,17 +26,17 @@ import { oaths } from '../simulation/oaths.ts';
 import { type Chance, chance } from '../simulation/random.ts';
 import { type MemoryStore, openMemoryStore } from './memory-store.ts';
 
-/** Stop at a batch: `before` nothing of it is written, `after` all of it and nothing else done. */
+/** A crash at a write batch: `before` any of it is written, or right `after` all of it is written. */
 export type Cut = {
   readonly batch: number;
   readonly when: 'before' | 'after';
-  /** With the power, what was not flushed is gone; without, only the process is. */
+  /** If true, the power fails and unflushed writes are lost. If false, only the process dies. */
   readonly power: boolean;
-  /** What this machine's clock is off by when it starts again. */
+  /** The offset of this machine's clock after the restart. */
   readonly clockMs?: number;
 };
 
-/** What left a node, in order, with the number of batches that had been written before. */
+/** A message that a node sent, with the number of batches that it had written before. */
 export type Said = {
   readonly batches: number;
   readonly topic: 'jobs' | 'proposals' | 'votes' | 'statements' | 'rules';
@@ -48,11 +48,11 @@ export type Written = {
   readonly durable: boolean;
 };
 
-/** All that is known of a node whatever its disk says. */
+/** The true history of a node, independent of its disk. */
 export type Witness = {
   readonly said: Said[];
   readonly written: Written[];
-  /** Hashes of blocks that it held final, by height. */
+  /** The hashes of the blocks that it finalized, by height. */
   readonly finals: Map<number, string>;
   readonly acknowledged: { readonly id: Uint8Array; readonly batches: number }[];
 };
@@ -68,12 +68,12 @@ export type Host = {
 
 export type CrashPlan = {
   readonly seed: number;
-  /** Of 100 messages, those that are lost. */
+  /** The percentage of messages that are lost. */
   readonly lossPercent?: number;
   readonly cut?: Cut;
-  /** A bucket that the disk of seat 0 does not keep. */
+  /** A bucket that the disk of seat 0 loses. */
   readonly forgets?: Bucket;
-  /** Told of the disk of seat 0 between two lives. */
+  /** Called between the crash and the restart of seat 0, to inspect its disk. */
   readonly stopped?: (host: Host, world: CrashWorld) => Promise<void>;
 };
 
@@ -81,7 +81,7 @@ const seats = 4;
 const deadMs = 700;
 const laneMs = 40;
 
-/** Four machines on one virtual clock; seat 0 is the one that is watched and cut. */
+/** Four machines on one virtual clock. Seat 0 is the machine that is watched and crashed. */
 export class CrashWorld {
   readonly network: SimulatedNetwork;
   readonly hosts: readonly Host[];
@@ -115,7 +115,7 @@ export class CrashWorld {
     }));
   }
 
-  /** Starts all, and runs until `done`, or until so many virtual milliseconds are over. */
+  /** Starts all machines, and runs until `done` returns true or `limitMs` of virtual time has passed. */
   async run(limitMs: number, done: () => boolean): Promise<boolean> {
     const end = this.now + limitMs;
     if (this.hosts.every(({ life }) => life === 0))
@@ -133,7 +133,7 @@ export class CrashWorld {
     return done();
   }
 
-  /** Gives a job to seat 0 as its API does: kept first, then acknowledged and taken. */
+  /** Submits a job to seat 0 as its API does: store it, then acknowledge it and pass it to the driver. */
   submit(signed: SignedJob, afterMs = 1): void {
     const host = this.hosts[0]!;
     this.#at(afterMs, () => {
@@ -189,7 +189,7 @@ export class CrashWorld {
     }
   }
 
-  /** The store as the driver of a host sees it: it may be cut, and it may forget. */
+  /** Writes a batch for the driver of a host, injecting the planned crash and data loss. */
   async #write(host: Host, changes: readonly StoreChange[], durable: boolean): Promise<void> {
     const { cut, forgets } = this.#plan;
     const { seat, disk, witness } = host;
@@ -226,17 +226,17 @@ export class CrashWorld {
 
   #clock(host: Host): Clock {
     const { life } = host;
-    let wish = 0;
+    let latestTimer = 0;
     return {
       now: () => this.now + host.clockMs,
       wake: (at, callback) => {
-        const mine = ++wish;
+        const mine = ++latestTimer;
         this.#at(Math.max(at - host.clockMs - this.now, 0), () => {
-          if (mine === wish && host.life === life) callback();
+          if (mine === latestTimer && host.life === life) callback();
         });
       },
       stop: () => {
-        wish += 1;
+        latestTimer += 1;
       },
     };
   }
@@ -272,7 +272,7 @@ export class CrashWorld {
       case 'execute': {
         const { duty } = effect;
         this.#during(host, laneMs, (driver) => {
-          // A second life comes to something else: what was said before must stay all the same.
+          // After a restart, execution gives a different outcome. Earlier statements must not change.
           const behaviour = host.life > 1 ? ({ abstain: 'timeout' } as const) : {};
           const outcome = simulateLane(duty, behaviour);
           driver.take({ kind: 'executed', key: duty.key, outcome });
@@ -293,7 +293,7 @@ export class CrashWorld {
     witness.finals.set(height, hex(key));
   }
 
-  /** Asks one peer after the other, as `node/runtime/sync.ts` does, of their memory and their disks. */
+  /** Asks one peer after another, as `node/runtime/sync.ts` does. Peers answer from memory or disk. */
   #ask(host: Host, { id, prefer, request }: Extract<Effect, { kind: 'request' }>): void {
     const body = syncRequestCodec.encode(request);
     const others = this.hosts.filter((other) => other !== host);
@@ -326,19 +326,19 @@ export class CrashWorld {
   }
 }
 
-/** A height as the store writes it. */
+/** Decodes a height as the store encodes it. */
 export function heightOf({ buffer, byteOffset }: Uint8Array): number {
   return Number(new DataView(buffer, byteOffset, 8).getBigUint64(0));
 }
 
 const powerCut = new Error('the power is cut');
 
-/** Everything that one event leads to is done: stores in memory only take promises. */
+/** Waits until all consequences of an event are done. In-memory stores wait only on promises. */
 function quiet(): Promise<void> {
   return immediate();
 }
 
-/** The oath that a change makes durable, if it is one. */
+/** The effect that logs the signed message in this change, or null if the change has none. */
 function loggedBy({ bucket, value }: StoreChange): Effect | null {
   if (value === null) return null;
   if (bucket === 'vote') return { kind: 'log-vote', vote: voteCodec.decode(value) };

@@ -1,11 +1,11 @@
-/** Load one source file with a planted bug. All that it imports stays as it is. */
+/** Loads one source file with a planted bug, leaving its imports unchanged. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Cut } from '../simulation/mutant.ts';
 
-/** @param cut - Its file is named from the root of the project. */
+/** @param cut - The replacement. Its file path is relative to the project root. */
 export async function loadCutFile<T>({ file, text, by }: Cut): Promise<T> {
   const url = new URL(`../../${file}`, import.meta.url);
   const parts = readFileSync(url, 'utf8').split(text);

@@ -1,4 +1,4 @@
-/** Judge a book of duties by the blocks alone: what was drawn, said and paid. */
+/** Checks a duty history against the blocks alone: what was drawn, stated and paid. */
 
 import type { DutyView } from '../../node/api-schema/duty-view.ts';
 import type { Store } from '../../node/ports.ts';
@@ -22,7 +22,7 @@ export type ChainRun = {
   readonly chains: readonly ChainState[];
   /** `blocks[h]` leads from height h to height h + 1. */
   readonly blocks: readonly SealedBlock[];
-  /** Jobs that the block of each height ended. */
+  /** The jobs that ended at each height. */
   readonly ended: readonly (readonly EndedJob[])[];
 };
 
@@ -35,22 +35,22 @@ export function runOf({ rules, chains, bodies, ended }: LedgerWorld): ChainRun {
   return { rules, chains, blocks, ended };
 }
 
-/** The heights that a run became final at, one after the other; the last is its tip. */
+/** The heights at which a run was finalized, in order. The last height is its tip. */
 export type Cuts = readonly number[];
 
 export function everyHeight({ chains }: ChainRun): Cuts {
   return chains.slice(1).map(({ header }) => header.height);
 }
 
-/** Jobs that the blocks above one height, up to and with another, ended. */
+/** The jobs that ended above height `from`, up to and including height `to`. */
 export function endedIn({ ended }: ChainRun, from: number, to: number): readonly EndedJob[] {
   return ended.slice(from + 1, to + 1).flat();
 }
 
-/** How a book is written; a twin writes it another way. */
+/** The function that writes the duty history. A test can substitute a mutant. */
 export type Bookkeeper = typeof dutyChanges;
 
-/** The book of all seats, as their nodes would write it. */
+/** The duty history of all seats, as their nodes would write it. */
 export async function bookOf(run: ChainRun, cuts: Cuts, write: Bookkeeper): Promise<Store> {
   const { chains, rules } = run;
   const store = openMemoryStore();
@@ -64,7 +64,7 @@ export async function bookOf(run: ChainRun, cuts: Cuts, write: Bookkeeper): Prom
   return store;
 }
 
-/** All rows of a book, page by page. */
+/** Reads all rows of a duty history, page by page. */
 export async function rowsOf(store: Store, limit = 1_000): Promise<DutyView[]> {
   const rows: DutyView[] = [];
   for (let cursor: string | null = null; ; ) {
@@ -79,7 +79,7 @@ export async function rowsOf(store: Store, limit = 1_000): Promise<DutyView[]> {
   }
 }
 
-/** What is wrong with the rows of all seats; empty for a true book. */
+/** The errors in the rows of all seats. Empty for a correct history. */
 export function bookFaults(run: ChainRun, rows: readonly DutyView[]): readonly string[] {
   return [...drawFaults(run, rows), ...stateFaults(run, rows), ...payFaults(run, rows)];
 }
@@ -93,7 +93,7 @@ function jobsOf({ blocks }: ChainRun): readonly Uint8Array[] {
   );
 }
 
-/** Each drawn slot has one row, and each row is of a drawn slot. */
+/** Checks that each drawn slot has one row, and that each row belongs to a drawn slot. */
 function drawFaults(run: ChainRun, rows: readonly DutyView[]): readonly string[] {
   const faults: string[] = [];
   const cursor = new StateCursor(run.chains.at(-1)!.map);
@@ -116,8 +116,8 @@ function drawFaults(run: ChainRun, rows: readonly DutyView[]): readonly string[]
           open === null
             ? lanes[lane]!.waves[wave]!.seats
             : open.slots.filter((slot) => slot.wave === wave).length;
-        const told = counts.get(`${hex(id)}/${lane}/${wave}`) ?? 0;
-        if (told !== slots) faults.push(`wave ${wave} drew ${slots} seats, ${told} have rows`);
+        const recorded = counts.get(`${hex(id)}/${lane}/${wave}`) ?? 0;
+        if (recorded !== slots) faults.push(`wave ${wave} drew ${slots} seats, ${recorded} have rows`);
         drawn += slots;
       }
     }
@@ -126,11 +126,11 @@ function drawFaults(run: ChainRun, rows: readonly DutyView[]): readonly string[]
   return faults;
 }
 
-/** What the blocks say of each draw, read from their statements. */
+/** The statements in the blocks, grouped by job, lane, wave and seat. */
 export function saidIn({
   blocks,
 }: Pick<ChainRun, 'blocks'>): ReadonlyMap<string, readonly Statement[]> {
-  const said = new Map<string, Statement[]>();
+  const statements = new Map<string, Statement[]>();
   for (const { items } of blocks)
     for (const bytes of items) {
       const item = tryDecode(blockItemCodec, bytes);
@@ -138,20 +138,20 @@ export function saidIn({
       const { statement } = item.signed;
       const { job, lane, wave, seat } = statement;
       const key = `${hex(job)}/${lane}/${wave}/${seat}`;
-      said.set(key, [...(said.get(key) ?? []), statement]);
+      statements.set(key, [...(statements.get(key) ?? []), statement]);
     }
-  return said;
+  return statements;
 }
 
 const endStates = ['counted', 'dissenting', 'abstained', 'silent', 'equivocated', 'late'];
 
-/** Each row is in the state that its own statements and the lane's result give. */
+/** Checks that each row's state follows from its seat's statements and the lane's result. */
 function stateFaults(run: ChainRun, rows: readonly DutyView[]): readonly string[] {
-  const said = saidIn(run);
+  const statements = saidIn(run);
   const cursor = new StateCursor(run.chains.at(-1)!.map);
   return rows.flatMap((row) => {
     const { job, lane, wave, seat, state, closedHeight } = row;
-    const own = said.get(`${job}/${lane}/${wave}/${seat}`) ?? [];
+    const own = statements.get(`${job}/${lane}/${wave}/${seat}`) ?? [];
     const id = unhex(job)!;
     const record = cursor.job(id)!;
     const open = cursor.lane(id, lane);
@@ -170,7 +170,9 @@ function stateFaults(run: ChainRun, rows: readonly DutyView[]): readonly string[
 
 type Claim = Parameters<typeof sameClaim>[0] | null;
 
-/** States that a seat's statements leave open: what it missed depends on when its phases ended. */
+/**
+ * The states that are consistent with a seat's statements. What it missed depends on when phases ended.
+ */
 function possible(
   own: readonly Statement[],
   wave: number,
@@ -191,15 +193,15 @@ function possible(
   return !over || claim === null ? [furthest, missed] : [missed, 'late'];
 }
 
-/** What the rows of a seat say it was paid is what its account has. */
+/** Checks that the payments in a seat's rows add up to what its account gained. */
 function payFaults({ rules, chains }: ChainRun, rows: readonly DutyView[]): readonly string[] {
   const before = new StateCursor(chains[0]!.map);
   const after = new StateCursor(chains.at(-1)!.map);
   return [...rules.genesis.seats.entries()].flatMap(([seat, { publicKey }]) => {
     const earned = after.tokens(publicKey) - before.tokens(publicKey);
-    const told = rows
+    const recorded = rows
       .filter((row) => row.seat === seat)
       .reduce((sum, { paid }) => sum + BigInt(paid), 0n);
-    return earned === told ? [] : [`seat ${seat} earned ${earned}, its rows say ${told}`];
+    return earned === recorded ? [] : [`seat ${seat} earned ${earned}, its rows say ${recorded}`];
   });
 }

@@ -1,4 +1,4 @@
-/** The command line of a release that lacks the latest rules. It is in no package. */
+/** The command line of a release that lacks the latest rules, for tests only and not in any package. */
 import { rulesVersions } from '../../protocol/versions.ts';
 
 (rulesVersions as number[]).pop();

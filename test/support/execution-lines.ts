@@ -1,7 +1,7 @@
-/** Name the lines of the execution page that a test file leaves to others. */
+/** Lists the lines of the execution spec that a test file leaves to other files. */
 import { specLines } from './lines.ts';
 
-/** Every line but these numbers and ranges of numbers. */
+/** All lines except those with the given numbers or in the given ranges. */
 export function linesBut(
   ...own: readonly (number | readonly [first: number, last: number])[]
 ): Readonly<Record<string, string>> {

@@ -1,4 +1,4 @@
-/** Ask the questions whose answers stand in spec/vectors/execution.json. */
+/** Defines the test cases whose results are recorded in spec/vectors/execution.json. */
 import {
   type CallQuestion,
   type CallVector,
@@ -28,7 +28,7 @@ const run = (
   ...{ arguments: given, fuel },
 });
 
-/** Counts the first parameter down to zero, in a local behind it. */
+/** Runs `body` in a loop that counts the first parameter down to zero, in local 1. */
 const repeat = (body: readonly number[]): number[] => [
   ...[0x20, 0, 0x21, 1, 0x03, 0x40, ...body],
   ...[0x20, 1, 0x41, 1, 0x6b, 0x22, 1, 0x0d, 0, 0x0b],
@@ -51,7 +51,7 @@ const doubleBits = (bits: bigint): number[] => [
 const singleBits = (bits: number): number[] => [
   ...[0x43, ...new Uint8Array(new Uint32Array([bits]).buffer)],
 ];
-/** NaNs whose payloads an operation may keep, quiet, or exchange for another. */
+/** NaNs whose payloads an operation may keep, quiet or replace. */
 const strange = doubleBits(0x7ff8_0000_0000_0abcn);
 const signaling = doubleBits(0xfff0_0000_0000_0001n);
 const asInteger = 0xbd;
@@ -71,7 +71,7 @@ const nans: readonly (readonly [name: string, body: readonly number[]])[] = [
   ['f64.promote of a NaN', [...singleBits(0xffa0_0001), 0xbb]],
 ];
 
-/** The deepest frames for what they cost: twenty arguments. */
+/** The largest stack frames for their cost: twenty arguments. */
 const recursion: Source = {
   name: 'run',
   params: new Array<number>(20).fill(i64),
@@ -99,7 +99,7 @@ const subnormal: Source = {
 const fill = [0x41, 0, 0x41, 0, 0x41, 0, 0xfc, 11, 0];
 const growNothing = [0x41, 0, 0x40, 0, 0x1a];
 
-/** A global that the start function makes seven before it does the rest. */
+/** A module whose start function sets a global to 7 and then runs `body`. */
 const started = (body: readonly number[]): readonly [Source[], Extra] => [
   [gives([i32], [0x23, 0]), { body: [...op.i32(7), 0x24, 0, ...body] }],
   { 6: [1, i32, 1, 0x41, 0, 0x0b], 8: [1] },
@@ -171,7 +171,7 @@ const value = (
   ...{ name, params, results: [i64], body },
 });
 const four = [i32, i32, i32, i32];
-/** Items of one to three bytes, from where the parameters lie. */
+/** Generates items of one to three bytes, taken from the start of the parameters. */
 const generating = [
   value('anw_count', [i32, i32], op.i64(3n)),
   value(
@@ -185,7 +185,7 @@ const sampling = value(
   [i32],
   [...[...op.get(0), 0xad, ...op.i64(32n), 0x86, ...op.i64(8n), 0x84]],
 );
-/** Holds where the item's length is the value's. */
+/** A check that passes if the item and the value have the same length. */
 const checking: FunctionSource = {
   ...{ name: 'anw_check', params: [...four, i32, i32, i32], results: [i32] },
   body: [0x20, 3, 0x20, 5, 0x46],
@@ -214,9 +214,9 @@ function calls(): readonly Call[] {
   const whole = BigInt(foundByCall(asked('', plain, 'map', { item })).used!);
   const shared = BigInt(foundByCall(asked('', made, 'map', { item: '#2' })).used!);
   const folded = BigInt(foundByCall(asked('', plain, 'fold', { values })).used!);
-  // The second combine is as dear as the first, or dearer by what its longer arguments cost.
+  // The second combine costs as much as the first, plus the cost of its longer arguments.
   const pair = [values[0]!, values[3]!];
-  const dearest = foundByCall(asked('', plain, 'fold', { values: pair })).used!;
+  const combineFuelMax = foundByCall(asked('', plain, 'fold', { values: pair })).used!;
   return [
     asked('an item', plain, 'map', { item }),
     asked('an item that has just enough', plain, 'map', { item, fuel: `${whole}` }),
@@ -241,10 +241,10 @@ function calls(): readonly Call[] {
     asked('the same without one unit', plain, 'fold', { values, fuel: `${folded - 1n}` }),
     asked('a fold whose combines have just enough', plain, 'fold', {
       values,
-      fuelCombine: dearest,
+      fuelCombine: combineFuelMax,
     }),
     asked('the same without one unit of a combine', plain, 'fold', {
-      ...{ values, fuelCombine: `${BigInt(dearest) - 1n}` },
+      ...{ values, fuelCombine: `${BigInt(combineFuelMax) - 1n}` },
     }),
     asked('combines that may use more than their fold', plain, 'fold', {
       ...{ values, fuel: `${folded - 1n}`, fuelCombine: plenty },
@@ -262,7 +262,7 @@ function calls(): readonly Call[] {
   ];
 }
 
-/** Programs that move where they allocate before they do, and one whose data does not fit. */
+/** Programs whose start function moves the allocation pointer, and a program whose data does not fit. */
 function startCalls(): readonly Call[] {
   const started = (body: readonly number[], data: readonly number[] = []): Uint8Array => {
     const start: FunctionSource = { name: null, params: [], results: [], body };
@@ -288,7 +288,7 @@ function startCalls(): readonly Call[] {
     ),
     ask(
       'a start function that sees the data',
-      // The byte at 0 becomes where allocation begins: 5 * 1 000.
+      // The byte at address 0 determines where allocation begins: 5 * 1,000.
       started(
         [...op.i32(0), 0x2d, 0, 0, ...op.i32(1_000), 0x6c, 0x24, 0],
         [1, 0, ...op.i32(0), 0x0b, 1, 5],
@@ -302,7 +302,7 @@ function outside(): Uint8Array {
   return program({}, [], { raw });
 }
 
-/** All vectors, with what is found here. */
+/** All vectors, with the results of this engine. */
 export function makeVectors(): EngineVectors {
   return {
     runs: runs().map(({ timed, ...question }): RunVector => {

@@ -1,4 +1,4 @@
-/** Run a network with faulty seats by the real command line, and look at what it says of them. */
+/** Runs a network with faulty seats through the real command line, and checks how it reports them. */
 import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import { nativeSuite } from '../../node/crypto.ts';
@@ -12,25 +12,28 @@ import {
   startAnwansi,
 } from './anwansi-process.ts';
 
-/** What a seat that plays a fault may have come to when its lane closed. */
+/** The verdicts that a seat with each fault may have when its lane closes. */
 const expected = {
-  // A seat that is late as well has not told its lie yet.
+  // A liar that is also late has not revealed its lie yet.
   'wrong-result': /^(dissenting|silent|abstaining|unopened)$/,
   silent: /^silent$/,
   equivocate: /^(equivocating|silent)$/,
 } as const;
 export type Fault = keyof typeof expected;
 
-/** Counts primes on a network of seven, of which the last seats play a fault. */
+/** Counts primes on a network of seven seats, the last `faulty` of which have the fault. */
 export function startFaulty(place: Place, fault: Fault, faulty: number): Started {
   const words = ['run', 'primes', '--params', '{"from":0,"to":1000000}', '--json'];
-  const wish = ['--nodes', '7', '--faulty', String(faulty), '--fault', fault];
-  return startAnwansi([...words, ...wish], { place });
+  const flags = ['--nodes', '7', '--faulty', String(faulty), '--fault', fault];
+  return startAnwansi([...words, ...flags], { place });
 }
 
 type Seat = { readonly lane: number; readonly seat: number; readonly verdict: string };
 
-/** Two of seven: the result is exact, and the output and the receipt name the two. */
+/**
+ * For two faulty seats of seven: asserts that the result is correct, and that the output and the
+ * receipt name the faulty seats.
+ */
 export function expectNamed(ended: Ended, fault: Fault): void {
   expect(ended.exitCode, ended.err).toBe(0);
   const { data } = documentOf(ended);
@@ -38,7 +41,7 @@ export function expectNamed(ended: Ended, fault: Fault): void {
   expect(data.work.subtasks).toBeGreaterThanOrEqual(2);
   const seats = data.work.seats as Seat[];
   const faulty = seats.filter(({ seat }) => seat >= 5);
-  // Two lanes of three seats: one faulty seat at least is drawn.
+  // There are two lanes of three seats, so at least one faulty seat is drawn.
   expect(faulty.length, ended.err).toBeGreaterThan(0);
   for (const { lane, seat, verdict } of faulty) {
     expect(verdict, ended.err).toMatch(expected[fault]);
@@ -47,11 +50,11 @@ export function expectNamed(ended: Ended, fault: Fault): void {
   const { lanes } = auditReceipt(readFileSync(data.receipt.file), devTrust, {
     suite: nativeSuite,
   });
-  const told = lanes!.flatMap(({ lane, seats: drawn }) => drawn.map((seat) => ({ lane, ...seat })));
-  expect(seats).toEqual(told);
-  // In each lane those who agree are enough, and none of them plays a fault.
+  const audited = lanes!.flatMap(({ lane, seats: drawn }) => drawn.map((seat) => ({ lane, ...seat })));
+  expect(seats).toEqual(audited);
+  // In each lane, enough seats agree, and none of them is faulty.
   for (const { lane } of lanes!) {
-    const agreed = told.filter((one) => one.lane === lane && one.verdict === 'agreed');
+    const agreed = audited.filter((one) => one.lane === lane && one.verdict === 'agreed');
     expect(new Set(agreed.map(({ seat }) => seat)).size).toBeGreaterThanOrEqual(3);
   }
   expect(ended.err).toContain(`network of 7 validators, ${fault}: seats 5, 6\n`);

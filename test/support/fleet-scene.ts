@@ -1,4 +1,4 @@
-/** A seat's fleet and its workers in this process, on a real server, with sandboxes that are made up. */
+/** A seat's fleet and its workers in this process, with a real NATS server and fake sandboxes. */
 import { mkdtemp, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nativeSha256 } from '../../node/crypto.ts';
@@ -20,7 +20,7 @@ export function indexOf({ items: [first] }: SubtaskRun): number {
   return first?.kind === 'generated' ? first.index : 0;
 }
 
-/** An outcome that fits a subtask; its value is the index of the first item unless given. */
+/** A well-formed outcome for a subtask. Its value defaults to the index of the first item. */
 export function outcomeOf(
   run: SubtaskRun,
   value: Uint8Array = Uint8Array.of(indexOf(run)),
@@ -38,12 +38,12 @@ export function outcomeOf(
 export const honest: Executor['runSubtask'] = async (run) => outcomeOf(run);
 
 export type SceneWorker = {
-  /** The subtasks that it has begun, by {@link indexOf}. */
+  /** The subtasks that the worker has started, by {@link indexOf}. */
   readonly begun: readonly number[];
   readonly cache: Blobs;
-  /** As SIGTERM does. */
+  /** Stops the worker as SIGTERM does. */
   readonly stop: () => Promise<void>;
-  /** Why it ended by itself. */
+  /** The error with which the worker ended, if any. */
   readonly error: () => unknown;
 };
 
@@ -54,10 +54,10 @@ export type FleetScene = {
   /** The subtasks that the seat has run itself. */
   readonly onSeat: readonly number[];
   readonly lane: (windowMs?: number) => ReturnType<Fleet['lane']>;
-  /** A subtask of these items, or of the generated item with this index. */
+  /** A subtask with these items, or with the generated item at this index. */
   readonly runOf: (items: number | SubtaskRun['items']) => SubtaskRun;
   readonly loginOf: (name: string) => Promise<FleetLogin>;
-  /** Resolves once the seat has welcomed it. */
+  /** Starts a worker, and resolves when the seat has accepted it. */
   readonly worker: (
     name: string,
     sandbox?: Executor['runSubtask'],

@@ -1,4 +1,4 @@
-/** Run a network of real processes, and do to them what machines do: kill, start again, ask. */
+/** Runs a network of real processes that tests can kill, restart and query. */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -25,15 +25,15 @@ import { usualRules } from '../../protocol/versions.ts';
 import { script } from './anwansi-process.ts';
 import { primesItems, primesProgram, signPrimes } from './nodes.ts';
 
-/** Machines with a process each. Their disks stay when a process is killed. */
+/** Machines with one process each. A machine's disk survives when its process is killed. */
 export type Fleet = {
   readonly layout: DevLayout;
   readonly client: (seat: number) => Client;
-  /** All machines: those of the genesis in the order of their seats, then those that were added. */
+  /** All machines: the genesis machines in seat order, followed by the added machines. */
   readonly machines: readonly DevSeat[];
   /**
-   * Makes another machine: `init` makes its keys in a directory, and `words` start its process.
-   * Returns its place.
+   * Adds a machine and returns its index. `init` creates its keys in a directory, and `words` are the
+   * arguments that start its process.
    */
   readonly add: (
     init: (directory: string) => Promise<void>,
@@ -41,38 +41,38 @@ export type Fleet = {
   ) => Promise<number>;
   /** Starts the process of a seat and waits until it is ready. */
   readonly start: (seat: number) => Promise<void>;
-  /** kill -9, and waits until it is gone. */
+  /** Sends SIGKILL and waits until the process has exited. */
   readonly kill: (seat: number) => Promise<void>;
   readonly running: () => readonly number[];
   readonly pid: (seat: number) => number;
   /** Memory of a seat's process, in bytes. */
   readonly memory: (seat: number) => Promise<number>;
-  /** Signs and submits a small job at a seat. Its id, once the node has acknowledged it. */
+  /** Signs a small job and submits it to a seat. Returns its id once the node has acknowledged it. */
   readonly submit: (seat: number, account: number) => Promise<string>;
-  /** Ends all processes and says what they wrote on standard error. */
+  /** Sends SIGTERM to all processes and waits until they have exited. */
   readonly stop: () => Promise<void>;
   readonly log: (seat: number) => string;
   readonly remove: () => Promise<void>;
 };
 
 export type FleetWish = {
-  /** Jobs count the primes below this. */
+  /** Jobs count the primes below this number. */
   readonly to?: number;
-  /** What differs from the parameters of development networks. */
+  /** Overrides for the parameters of a development network. */
   readonly parameters?: Partial<NetworkParameters>;
-  /** Version of the network's rules; the default unless given. */
+  /** The version of the network's rules. Default: the default rules. */
   readonly rules?: number;
-  /** Length of its epochs, so that seats can change. */
+  /** The epoch length. Set it so that seats can change. */
   readonly epochMs?: number;
-  /** Milliseconds that a process may take to be ready; a minute unless given. */
+  /** The timeout for a process to become ready. Default: one minute. */
   readonly readyMsMax?: number;
-  /** Seats to start; all unless given. */
+  /** The seats to start. Default: all. */
   readonly started?: readonly number[];
 };
 
-/** Lays out a network of `seats` and starts them. */
-export async function startFleet(seats: number, wish: FleetWish = {}): Promise<Fleet> {
-  const { to = 100_000, parameters = {}, rules = usualRules, epochMs, readyMsMax = 60_000 } = wish;
+/** Creates the files for a network with `seats` seats, and starts its processes. */
+export async function startFleet(seats: number, options: FleetWish = {}): Promise<Fleet> {
+  const { to = 100_000, parameters = {}, rules = usualRules, epochMs, readyMsMax = 60_000 } = options;
   const root = await mkdtemp(join(tmpdir(), 'anwansi-fleet-'));
   const nonce = randomBytes(32);
   const layout = await layDevNetwork({
@@ -187,7 +187,7 @@ export async function startFleet(seats: number, wish: FleetWish = {}): Promise<F
     },
   };
   try {
-    const started = wish.started ?? layout.seats.map(({ seat }) => seat);
+    const started = options.started ?? layout.seats.map(({ seat }) => seat);
     await Promise.all(started.map((seat) => start(seat)));
     return fleet;
   } catch (error) {
@@ -196,14 +196,14 @@ export async function startFleet(seats: number, wish: FleetWish = {}): Promise<F
   }
 }
 
-/** What the logs of stopped machines say when they are read side by side. */
+/** The result of comparing the stores of stopped machines. */
 export type Inspection = {
   readonly votes: number;
-  /** Places in which one seat signed two different votes. */
+  /** Descriptions of the cases in which a seat signed two conflicting votes. */
   readonly doubles: readonly string[];
   /** Heights at which two machines have different blocks. */
   readonly forks: readonly number[];
-  /** The last final height of each. */
+  /** The last final height of each machine. */
   readonly heights: readonly number[];
 };
 

@@ -1,4 +1,4 @@
-/** Kill processes of a fleet at random while jobs stream in, and see what became of each job. */
+/** Kills processes of a fleet at random while jobs are submitted, and checks how each job ended. */
 import { wait } from '../../node/async.ts';
 import { nativeSuite } from '../../node/crypto.ts';
 import { auditReceipt } from '../../protocol/receipt/audit.ts';
@@ -8,26 +8,26 @@ import type { Fleet } from './fleet.ts';
 
 export type HavocPlan = {
   readonly seed: number;
-  /** Times that some processes are killed and started again. */
+  /** The number of rounds in which processes are killed and restarted. */
   readonly rounds: number;
-  /** Processes that are killed in a round. */
+  /** The number of processes killed in each round. */
   readonly victims: number;
-  /** Jobs are submitted this often, in milliseconds. */
+  /** The interval between job submissions. */
   readonly everyMs: number;
 };
 
 export type HavocReport = {
   readonly kills: number;
-  /** Ids that some node acknowledged, each with the seat that did. */
+  /** The acknowledged job ids, each with the seat that acknowledged it. */
   readonly acknowledged: ReadonlyMap<string, number>;
-  /** Submissions that no node acknowledged: its process died meanwhile. */
+  /** The number of submissions that were not acknowledged because the node's process died. */
   readonly refused: number;
 };
 
-/** Milliseconds within which all nodes know what one of them knows. */
+/** The time in which all nodes must catch up with each other. */
 const caughtUpMsMax = 60_000;
 
-/** Streams jobs in while processes die; returns when all are up again. */
+/** Submits jobs continuously while killing processes. Returns when all processes are running again. */
 export async function wreakHavoc(fleet: Fleet, plan: HavocPlan): Promise<HavocReport> {
   const random = chance(plan.seed, 'havoc');
   const acknowledged = new Map<string, number>();
@@ -65,7 +65,7 @@ export async function wreakHavoc(fleet: Fleet, plan: HavocPlan): Promise<HavocRe
   return { kills, acknowledged, refused };
 }
 
-/** How each acknowledged job ended; throws for one that is unknown, or does not end in time. */
+/** Counts how the acknowledged jobs ended. Throws if a job is unknown or does not end in time. */
 export async function endsOf(
   fleet: Fleet,
   { acknowledged }: HavocReport,
@@ -91,7 +91,7 @@ export async function endsOf(
 }
 
 async function checkReceipt(fleet: Fleet, seat: number, id: string): Promise<void> {
-  // Another node issues it, as soon as it has seen the end too.
+  // Get the receipt from another node, as soon as that node has also seen the job end.
   const other = (seat + 1) % fleet.layout.seats.length;
   const deadline = Date.now() + caughtUpMsMax;
   while ((await fleet.client(other).job(id)).state !== 'settled') {

@@ -1,4 +1,4 @@
-/** Play one lane that hides its claims by hand: its draws, what its seats say, the ends of its blocks. */
+/** Drives one hidden lane manually: its draws, its seats' statements and its block ends. */
 import { hash } from '../../protocol/crypto/hash.ts';
 import {
   type AbstainClass,
@@ -20,13 +20,13 @@ import { sceneRules } from './lane-scene.ts';
 
 const job = hash('dev', 'a hidden job');
 
-/** The claim that honest seats come to, and others by number. */
+/** A claim for each number. Number 0 is the claim of honest seats. */
 export function claimOf(number: number): LaneClaim {
   return { laneRoot: hash('dev', 'claim', number), valueCid: null, mapFuel: 1_000n };
 }
 export const truth = claimOf(0);
 
-/** Seven seats, K = 2, three a lane; by default time never ends a phase. */
+/** A lane with seven seats, K = 2 and three seats per lane. By default, no phase times out. */
 export class HiddenScene {
   readonly rules: HiddenRules;
   lane: HiddenLane = emptyHiddenLane;
@@ -37,7 +37,7 @@ export class HiddenScene {
     this.rules = { ...sceneRules, job, commitWindowMs: 1_000, revealWindowMs: 1_000, ...rules };
   }
 
-  /** Draws the next wave from block `height`, and goes on to the block after it. */
+  /** Draws the next wave from block `height`, and advances to the next block. */
   draw(order: readonly number[] = [0, 1, 2, 3, 4, 5, 6], skippedViews = 0): this {
     const { height, lane, rules, timeMs } = this;
     const drawId = hash('draw-id', height, lane.waves.length);
@@ -46,7 +46,7 @@ export class HiddenScene {
     return this;
   }
 
-  /** Offers a statement; the lane has it if it has a place. Returns its refusal, or null. */
+  /** Offers a statement to the lane. Returns the refusal code, or null if the lane accepted it. */
   say(statement: Statement): string | null {
     const message = messageHash({ statement, signature: new Uint8Array(64) });
     const { lane, rules, height, timeMs } = this;
@@ -55,7 +55,7 @@ export class HiddenScene {
     return ordered.ok ? null : ordered.code;
   }
 
-  /** Ends the block at hand, after so many milliseconds and with so many leaders so far. */
+  /** Ends the current block after `stepMs`, with `leaders` distinct leaders so far. */
   end(stepMs = 0, leaders = this.rules.seats): this {
     this.timeMs += stepMs;
     const { height, timeMs, rules } = this;
@@ -71,7 +71,7 @@ export class HiddenScene {
     return { seat, job, lane: this.rules.lane, wave, drawId };
   }
 
-  /** The last wave that drew a seat; the last of all for others. */
+  /** The last wave that drew the seat, or the last wave of the lane if the seat was never drawn. */
   #waveOf(seat: number): number {
     return (
       this.lane.slots.findLast((slot) => slot.seat === seat)?.wave ?? this.lane.waves.length - 1

@@ -1,4 +1,4 @@
-/** A program that returns a constant under the name of the example `mean`, and a receipt of it. */
+/** A program that impersonates the example `mean` and returns a constant, and a receipt for it. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildProgram } from '../../node/authoring/build.ts';

@@ -1,4 +1,4 @@
-/** The input of a job, from files on the disk. */
+/** Builds the input of a job from files on disk. */
 import { findFiles } from '../../node/program/find-files.ts';
 import { filesInput, type JobInput } from '../../node/program/input.ts';
 

@@ -1,9 +1,12 @@
-/** Interrupt a run in the middle of its job, and look at what it leaves behind. */
+/** Interrupts a run in the middle of its job, and checks what it leaves behind. */
 import { readdirSync } from 'node:fs';
 import { expect } from 'vitest';
 import { descendants, isRunning, type Place, startAnwansi } from './anwansi-process.ts';
 
-/** Sends a signal to a `run` that would never end: it ends with the code, and nothing is left. */
+/**
+ * Signals a `run` that would not finish, and asserts that it exits with `code` and leaves nothing
+ * behind.
+ */
 export async function expectLeavesNothing(
   place: Place,
   signal: NodeJS.Signals,

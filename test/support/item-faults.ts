@@ -1,4 +1,4 @@
-/** A node survives a bug that an item or a job runs into. A test must not. */
+/** Fails a test when an item or a job triggers a bug, which a real node would survive. */
 import { observeMarks } from '../../protocol/assert.ts';
 
 export function failOnItemFaults(): void {

@@ -1,4 +1,4 @@
-/** Offer jobs whose fields are at their limits to a seeded ledger, and run what it admits. */
+/** Offers jobs with fields at their limits to a seeded ledger, and runs the jobs that it admits. */
 import { expect } from 'vitest';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { adversaryWords, type Job, jobId, type SignedJob } from '../../protocol/job/job.ts';
@@ -85,7 +85,9 @@ function edgesOf(world: LedgerWorld, stepMs: number): Edges {
   };
 }
 
-/** @param maySleep - Whether its items may be slow. Their deadlines are years of chain time away. */
+/**
+ * @param maySleep - Whether the job's items may be slow, which puts deadlines years of chain time away.
+ */
 export function jobAtLimits(
   world: LedgerWorld,
   { below, percent }: Pick<ReturnType<typeof chance>, 'below' | 'percent'>,
@@ -113,7 +115,7 @@ export function jobAtLimits(
   });
 }
 
-/** Seats run no items, of which a job can have a million: they claim no fuel, or all that is allowed. */
+/** A job can have a million items, so seats do not run them. They claim zero fuel or the maximum. */
 function claimAtLimits(world: LedgerWorld): void {
   const shares = new Map<string, bigint>();
   world.execute = (id, { items, subtasks, plan, fuelItem }, lane, _slot, drawId, lie) => {
@@ -130,7 +132,7 @@ function claimAtLimits(world: LedgerWorld): void {
 const casts = ['honest', 'honest', 'abstain', 'lie', 'silent', 'nobody'] as const;
 const sizes = [4, 5, 7, 16, 17];
 
-/** Asserts that every admitted job is drawn and ends. Returns the states that they ended in. */
+/** Asserts that every admitted job is drawn and ends. Returns the final states of the jobs. */
 export function runJobsAtLimits(seed: number, offered: number): readonly string[] {
   const dice = chance(seed, 'job limits');
   const any = <T>(some: readonly T[]): T => some[dice.below(some.length)]!;
@@ -141,7 +143,7 @@ export function runJobsAtLimits(seed: number, offered: number): readonly string[
   const accounts = [{ key: fakeKeys(seed).account(0).publicKey, tokens: tokensMax }];
   const world = fakeWorld(seats, seed, { version, accounts, ...(version === 1 ? {} : later) });
   claimAtLimits(world);
-  // Without items there is nothing to open.
+  // No items are run, so there is nothing to open.
   const roleOf = (seat: number): SeatRole => {
     if (cast === 'abstain') return cast;
     if (cast === 'nobody') return 'silent';

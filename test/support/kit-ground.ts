@@ -1,4 +1,4 @@
-/** Open a program in a sandbox for a test, and run whole jobs there. */
+/** Opens a program in a sandbox for a test, and runs whole jobs in it. */
 
 import { type LocalJob, runLocally } from '../../node/authoring/local-job.ts';
 import { openItems, sandboxProgram } from '../../node/authoring/workspace.ts';
@@ -6,10 +6,10 @@ import type { SandboxedProgram } from '../../node/program/program.ts';
 
 export type OpenGround = SandboxedProgram & { readonly close: () => Promise<void> };
 
-/** A program, by name or file. */
+/** Opens a program by name or file path. */
 export async function groundOf(program: string, parameters = ''): Promise<OpenGround> {
   const cleanUps: (() => unknown)[] = [];
-  const ground = await sandboxProgram(
+  const sandboxed = await sandboxProgram(
     {
       signal: new AbortController().signal,
       resolvePath: (path) => path,
@@ -21,21 +21,24 @@ export async function groundOf(program: string, parameters = ''): Promise<OpenGr
   const close = async (): Promise<void> => {
     for (const cleanUp of cleanUps) await cleanUp();
   };
-  return { ...ground, close };
+  return { ...sandboxed, close };
 }
 
-/** Runs a job with other parameters on an open program. */
+/** Runs a job with the given parameters on an open program. */
 export async function jobOn(
-  ground: SandboxedProgram,
+  sandboxed: SandboxedProgram,
   parameters: string,
   inputPath: string | null = null,
 ): Promise<LocalJob> {
-  const other = { ...ground, parameters: new TextEncoder().encode(parameters) };
+  const other = { ...sandboxed, parameters: new TextEncoder().encode(parameters) };
   const opened = await openItems(other, inputPath);
   return runLocally(opened.sandboxed, opened.items, 'test');
 }
 
-/** The result of a job as text. @throws Error when it did not end well. */
+/**
+ * The result of a job as a string.
+ * @throws Error if the job did not succeed.
+ */
 export async function resultOf(...asked: Parameters<typeof jobOn>): Promise<string> {
   const job = await jobOn(...asked);
   if (job.kind !== 'done') throw new Error(JSON.stringify(job));

@@ -1,16 +1,20 @@
-/** Make folders as `program new` and `program build` leave them, and run the kit's commands there. */
+/**
+ * Creates folders like those of `program new` and `program build`, and runs the authoring commands in them.
+ */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { programBuild, programNew, programTest } from '../../node/cli/commands/program.ts';
 import { runWords } from './command-line.ts';
 
-/** Opens an empty directory, to be removed in the end. */
+/** Creates an empty directory. Call `remove` when you are done. */
 export function openKit() {
   const directory = mkdtempSync(join(tmpdir(), 'anwansi-kit-project-'));
   const run = (...words: string[]) =>
     runWords([programNew, programBuild, programTest], ['program', ...words], { directory });
-  /** A program's folder of the given module, if any, and files; it is cut every eight bytes. */
+  /**
+   * Creates a program folder with the files and an optional module. Its input is cut every eight bytes.
+   */
   const project = (
     name: string,
     bytes: Uint8Array | null,

@@ -1,4 +1,4 @@
-/** Play one lane by hand: its draws, what its seats say, the ends of its blocks. */
+/** Drives one lane manually: its draws, its seats' statements and its block ends. */
 
 import { saltInput } from '../../protocol/algebra/execution-order.ts';
 import { openItem } from '../../protocol/algebra/transcript.ts';
@@ -43,17 +43,17 @@ export const sceneRules: LaneRules = {
   waves: 12,
 };
 
-/** How a seat's words differ from those of an honest one. */
+/** How a seat's statements differ from those of an honest seat. */
 export type SeatWish = {
   readonly wave?: number;
   readonly lie?: Lie;
-  /** Items from this one on trap. */
+  /** Items from this index on trap. */
   readonly failing?: number;
 };
 
 type Work = Extract<ReturnType<typeof simulateLane>, { kind: 'done' }>;
 
-/** A lane under some rules, and the height at which it is looked at. */
+/** A lane with its rules and the current height. */
 export class LaneScene {
   readonly rules: LaneRules;
   readonly signed: SignedJob;
@@ -75,7 +75,7 @@ export class LaneScene {
     return this.lane.waves.length - 1;
   }
 
-  /** Draws the next wave, from block `height`, and goes on to the block after it. */
+  /** Draws the next wave from block `height`, and advances to the next block. */
   draw(order: readonly number[], skippedViews = 0): this {
     const { height, lane, rules } = this;
     const drawId = hash('draw-id', height, lane.waves.length);
@@ -84,7 +84,7 @@ export class LaneScene {
     return this;
   }
 
-  /** Offers a statement; the lane has it if it has a place. */
+  /** Offers a statement to the lane, which records it if the rules allow it. */
   say(statement: Statement): Ordered {
     const signature = network.keys(statement.seat).sign(this.job);
     const message = messageHash({ statement, signature });
@@ -93,7 +93,7 @@ export class LaneScene {
     return ordered;
   }
 
-  /** Ends the block at hand. By default its time is that of the draw, and all seats have led. */
+  /** Ends the current block. By default, time does not advance and all seats have led a block. */
   end({
     timeMs = this.timeMs,
     beacon = hash('beacon', this.height),
@@ -110,7 +110,7 @@ export class LaneScene {
     return this;
   }
 
-  /** Ends blocks until the wave is closed by its deadlines, or the lane is. */
+  /** Ends blocks until the wave's deadlines close it, or until the lane closes. */
   endWave(): this {
     const { closeMs } = this.lane.waves[this.wave]!;
     for (let blocks = 0; blocks < 4; blocks++) {
@@ -126,7 +126,7 @@ export class LaneScene {
     return { seat, job, lane: rules.lane, wave, drawId: lane.waves[wave]!.drawId };
   }
 
-  /** What a seat makes of the lane. */
+  /** The result of a seat's execution of the lane. */
   work(
     seat: number,
     { wave = this.wave, lie, failing }: SeatWish = {},
@@ -147,11 +147,11 @@ export class LaneScene {
     return { ...outcome, saltKey };
   }
 
-  reveal(seat: number, wish: SeatWish = {}): Reveal & { readonly kind: 'reveal' } {
-    const { claim, saltKey, workRoot, inlineValue: value } = this.work(seat, wish);
+  reveal(seat: number, options: SeatWish = {}): Reveal & { readonly kind: 'reveal' } {
+    const { claim, saltKey, workRoot, inlineValue: value } = this.work(seat, options);
     return {
       kind: 'reveal',
-      ...this.subject(seat, wish.wave),
+      ...this.subject(seat, options.wave),
       claim,
       saltKey,
       workRoot,
@@ -159,28 +159,28 @@ export class LaneScene {
     };
   }
 
-  commit(seat: number, wish: SeatWish = {}): Extract<Statement, { kind: 'commit' }> {
-    const digest = commitDigest(this.reveal(seat, wish));
-    return { kind: 'commit', ...this.subject(seat, wish.wave), digest };
+  commit(seat: number, options: SeatWish = {}): Extract<Statement, { kind: 'commit' }> {
+    const digest = commitDigest(this.reveal(seat, options));
+    return { kind: 'commit', ...this.subject(seat, options.wave), digest };
   }
 
   abstain(seat: number, name: AbstainClass = 'timeout', wave = this.wave): Statement {
     return { kind: 'abstain', ...this.subject(seat, wave), class: name };
   }
 
-  open(seat: number, wish: SeatWish = {}): Extract<Statement, { kind: 'open' }> {
-    const wave = wish.wave ?? this.wave;
+  open(seat: number, options: SeatWish = {}): Extract<Statement, { kind: 'open' }> {
+    const wave = options.wave ?? this.wave;
     const { openingBeacon, drawId } = this.lane.waves[wave]!;
     const beacon = openingBeacon ?? hash('beacon', 'a guess');
     const picks = pickedItems(beacon, drawId, seat, this.rules);
-    const { transcript } = this.work(seat, wish);
+    const { transcript } = this.work(seat, options);
     const openings = picks.map(({ subtask, item }) => openItem(transcript!, subtask, item));
     return { kind: 'open', ...this.subject(seat, wave), openings };
   }
 
-  /** Commits of these seats, and the block that closes the phase behind them. */
-  commitAll(seats: readonly number[], wish: SeatWish = {}): this {
-    for (const seat of seats) this.say(this.commit(seat, wish));
+  /** Orders the commits of these seats, and ends the block that closes the commit phase. */
+  commitAll(seats: readonly number[], options: SeatWish = {}): this {
+    for (const seat of seats) this.say(this.commit(seat, options));
     const { commitByMs } = this.lane.waves[this.wave]!;
     return this.end({ timeMs: Math.max(this.timeMs, commitByMs) });
   }

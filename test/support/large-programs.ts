@@ -1,17 +1,17 @@
-/** Assemble programs of many megabytes: harmless ones, with further functions that `anw_map` calls. */
+/** Assembles harmless programs of many megabytes, padded with functions that `anw_map` calls. */
 import { utf8 } from '../../protocol/brand.ts';
 import { moduleMagic } from '../../protocol/wasm/outline.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { op, unsigned } from '../fixtures/programs/assemble.ts';
 
-/** A function without parameters and results, with so many locals of i32. */
+/** A function without parameters or results, with `locals` locals of type i32. */
 export type AddedBody = { readonly locals: number; readonly code: Uint8Array };
 
 export function repeated(code: readonly number[], count: number): Uint8Array {
   return Buffer.alloc(code.length * count, Uint8Array.from(code));
 }
 
-/** `anw_map` calls each of `count` copies of a function, and returns its item. */
+/** A program whose `anw_map` calls `count` copies of a function and then returns its item. */
 export function programWith({ locals, code }: AddedBody, count = 1): Uint8Array {
   const out = new Writer();
   out.copy(moduleMagic);

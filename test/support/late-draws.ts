@@ -1,4 +1,4 @@
-/** Play a third of the seats as liars who hold back their commits until a beacon suits them. */
+/** Simulates liars with a third of the seats, who withhold their commits until a beacon favors them. */
 import { hex } from '../../protocol/brand.ts';
 import { faultyMax, leaderOf } from '../../protocol/consensus/seats.ts';
 import { jobId } from '../../protocol/job/job.ts';
@@ -20,17 +20,17 @@ export type LateDraws = {
   readonly seed: number;
   readonly seats: number;
   readonly lossExponent: number;
-  /** Blocks for which liars wait in each wave. */
+  /** The number of blocks that liars wait in each wave. */
   readonly patience: number;
 };
 
-/** One way in which a wave can turn out, and the liars' chance to win from there. */
+/** One possible outcome of a wave: its probability, and the liars' chance of winning from there. */
 type WaveEnd = { readonly chance: number; readonly value: number };
 
 const stepMs = 250;
 const waveCount = 7;
 
-/** The worth of so many draws, of which each must be taken or passed before the next is seen. */
+/** The expected value of `tries` draws, if each must be taken or passed up before the next is seen. */
 function stopped(ends: readonly WaveEnd[], tries: number): number {
   let worth = 0;
   for (let left = tries; left > 0; ) {
@@ -40,7 +40,7 @@ function stopped(ends: readonly WaveEnd[], tries: number): number {
     const chance = Math.min(1 - 1e-15, all);
     const mean = better.reduce((sum, end) => sum + end.chance * end.value, 0) / chance;
     const least = Math.min(...better.map(({ value }) => value));
-    // The same ends stay worth taking until the worth has passed the least of them.
+    // The same outcomes remain worth taking until the expected value exceeds the lowest of them.
     const needed =
       mean <= least * (1 + 1e-12)
         ? left
@@ -52,7 +52,10 @@ function stopped(ends: readonly WaveEnd[], tries: number): number {
   return worth;
 }
 
-/** What a lane with so many liars and honest seats is worth, with so many beacons for each wave. */
+/**
+ * The liars' chance to win a lane, by its numbers of liars and honest seats, with `choices` beacons a
+ * wave.
+ */
 function laneWorth({ version, seats, lossExponent }: LateDraws, choices: number) {
   const adversarial = faultyMax(seats);
   const plan = planFor({ seats, adversarial, lossExponent, skippedViews: 0 });
@@ -69,7 +72,8 @@ function laneWorth({ version, seats, lossExponent }: LateDraws, choices: number)
   };
   const endsOf = (wave: number, bad: number, good: number): readonly WaveEnd[] => {
     const [{ needed }, size] = [tables[wave]!, sizeOf(wave, bad, good)];
-    // By the liars of this wave so far: the chances without and with a ripe lie.
+    // Indexed by this wave's liars so far: the probabilities that the lie is not yet, or is,
+    // acceptable.
     let paths = [[1, 0]];
     for (let step = 0; step < size; step++) {
       const next = Array.from({ length: step + 2 }, () => [0, 0]);
@@ -83,7 +87,7 @@ function laneWorth({ version, seats, lossExponent }: LateDraws, choices: number)
       }
       paths = next;
     }
-    // Only a liar of this wave can hold back the next one.
+    // Only a liar in this wave can delay the next wave.
     return paths.flatMap(([open = 0, won = 0], more) => [
       { chance: won, value: 1 },
       {
@@ -102,7 +106,7 @@ function laneWorth({ version, seats, lossExponent }: LateDraws, choices: number)
   return { plan, tables, sizeOf, endsOf, worth };
 }
 
-/** An empty block, drafted only; the state before it is dropped. */
+/** Appends an empty block that is only drafted, not applied, and drops the previous state. */
 function idle(world: LedgerWorld): void {
   const { tip, rules } = world;
   const { chain } = draftBlock(tip, world.seal(rules, tip.header.view + 1, stepMs), [], rules);
@@ -111,7 +115,7 @@ function idle(world: LedgerWorld): void {
   world.ended.push([]);
 }
 
-/** The beacon after the next one, if liars lead both views: they know no others. */
+/** The beacon after the next one, if liars lead both views. Otherwise they cannot predict it. */
 function foreseen(world: LedgerWorld, liars: number): Uint8Array | null {
   const { view: last, beacon } = world.tip.header;
   const views = [last + 1, last + 2];
@@ -125,12 +129,12 @@ function foreseen(world: LedgerWorld, liars: number): Uint8Array | null {
 }
 
 /**
- * Runs one job on the real ledger, and audits its receipt. Liars attack the lane that has most of
- * them. They play alike under all rules, as if each wave had a permutation of its own.
+ * Runs one job on the real ledger, and audits its receipt. The liars attack the lane in which they have
+ * the most seats. They use the same strategy under all rules, as if each wave had its own permutation.
  */
 export function playLateDraws(play: LateDraws): {
   readonly isWrong: boolean;
-  /** Blocks in which liars held back their commits. */
+  /** The number of blocks in which liars withheld their commits. */
   readonly waited: number;
   readonly audit: Audit;
 } {
@@ -153,7 +157,7 @@ export function playLateDraws(play: LateDraws): {
       isFull = world.block(items, { stepMs }).some(({ code }) => code === 'BLOCK_FULL');
     }
   };
-  // An item that is declared at 10 s adds 80 blocks to the commit window.
+  // An item with a declared time of 10 s adds 80 blocks to the commit window.
   const items = (Math.ceil(patience / 80) + 12) * plan.lanesMax;
   const signed = world.job(smallProgram, {
     ...{ input: { kind: 'generated', items }, subtasks: plan.lanesMax },
@@ -195,7 +199,7 @@ export function playLateDraws(play: LateDraws): {
       idle(world);
       waited += 1;
     }
-    // The held commits, and the names that honest seats give once they have heard them (R75).
+    // Order the withheld commits, and the names that honest seats send after seeing them (R75).
     say(() => true);
     if (world.record(id)!.ended === null) world.block([], { stepMs });
   }

@@ -1,4 +1,4 @@
-/** Put a program where a sandbox can read it, for a check of its laws. */
+/** Puts a program where a sandbox can read it, so that its laws can be checked. */
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { validateModule } from '../../node/executor/engine.ts';
@@ -8,7 +8,7 @@ import type { Items } from '../../node/program/laws/runner.ts';
 import type { SandboxedProgram } from '../../node/program/program.ts';
 import { admitProgram } from '../../protocol/wasm/admit.ts';
 
-/** Floats of eight bytes as items, in files of a folder of their own below `directory`. */
+/** Writes eight-byte floats as item files, into a new folder under `directory`. */
 export function floatItems(values: readonly number[], directory: string): Items {
   const folder = mkdtempSync(join(directory, 'items-'));
   const bytes = values.map((value) => new Uint8Array(Float64Array.of(value).buffer));
@@ -21,7 +21,7 @@ export function floatItems(values: readonly number[], directory: string): Items 
   };
 }
 
-/** A program in a folder of its own below `directory`, which the executor can read. */
+/** Writes a program into a new folder under `directory`, which the executor must be able to read. */
 export function lawSubject(
   bytes: Uint8Array,
   directory: string,

@@ -1,4 +1,6 @@
-/** What holds in every state of a ledger with machines: where its tokens are, and where its work waits. */
+/**
+ * Invariants of every state of a ledger with machines: where its tokens are, and where its work waits.
+ */
 import { expect } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
 import { waitingAt } from '../../protocol/ledger/machines/inbox.ts';
@@ -12,7 +14,7 @@ type NamedValue = { readonly name: Uint8Array; readonly value: Uint8Array };
 const sorted = new WeakMap<StateMap, Map<StateKeyKind, NamedValue[]>>();
 const parsed = new WeakMap<Uint8Array, ReturnType<typeof readStateKey>>();
 
-/** The values under keys of a kind, each with the first part of its key. */
+/** The values under all keys of one kind, each with the first part of its key. */
 function valuesOf({ tip: { map } }: MachineWorld, kind: StateKeyKind): readonly NamedValue[] {
   if (!sorted.has(map)) {
     const kinds = new Map<StateKeyKind, NamedValue[]>();
@@ -32,7 +34,10 @@ export function allTokens(world: MachineWorld): bigint {
   return tokensIn(world.tip.map);
 }
 
-/** A machine with batches, a task and a batch each wait in exactly one place, and the counters are true. */
+/**
+ * Asserts that the counters are correct, and that each task, each batch and each machine with batches
+ * waits in exactly one place.
+ */
 export function expectOneQueueEach(world: MachineWorld): void {
   const { store } = world;
   const names = (kind: StateKeyKind) => valuesOf(world, kind).map(({ name }) => name);
@@ -84,7 +89,7 @@ export function expectOneQueueEach(world: MachineWorld): void {
   expect(stray, 'a task leaves nothing behind').toEqual([]);
 }
 
-/** The kinds of work that waits, but for answers of the clock that are more than a day away. */
+/** The kinds of work that are waiting, ignoring clock wake-ups that are more than a day away. */
 export function waitingWork(world: MachineWorld): readonly StateKeyKind[] {
   const tomorrow = BigInt(Math.floor(world.tip.header.timeMs / 1_000) + 86_400);
   const kinds = ['open', 'lane', 'task', 'queue', 'inbox', 'random', 'finished', 'behind'] as const;

@@ -1,4 +1,6 @@
-/** Offer items and lane results with each field at its limits to a seeded ledger, and check every block. */
+/**
+ * Offers items and lane results with each field at its limits to a seeded ledger, and checks every block.
+ */
 import { expect } from 'vitest';
 import { taskOutcome } from '../../node/runtime/ledger-task.ts';
 import { type Action, signedTransactionCodec } from '../../protocol/account/transaction.ts';
@@ -70,7 +72,7 @@ function encoded(encode: () => Uint8Array): Uint8Array | null {
   }
 }
 
-/** Asks for the longest keys, and answers with as many bytes or messages as its dice say. */
+/** A program that requests the longest keys, and answers with a random number of bytes or messages. */
 function straining({ any, many, name, percent }: Dice): Step {
   const keys = many([1, 4], (at) => `${at}${name(79)}`);
   return ({ entries, reply }) => {
@@ -87,7 +89,7 @@ function straining({ any, many, name, percent }: Dice): Step {
   };
 }
 
-/** Its seats run no items, and now and then all of them agree on a result that they have made up. */
+/** A world whose seats run no items, and sometimes all agree on a forged result. */
 class LimitWorld extends MachineWorld {
   readonly #forged = new Map<string, Uint8Array | null>();
   forge: (turns: readonly TurnInput[], isShared: boolean) => Uint8Array | null = () => null;
@@ -123,7 +125,7 @@ class LimitWorld extends MachineWorld {
   }
 }
 
-/** Makes updates that are mostly allowed, of accounts and of machines. */
+/** Generates updates of accounts and machines, most of which are valid. */
 function updatesIn(
   world: LimitWorld,
   dice: Dice,
@@ -329,7 +331,7 @@ const oddFields = [
   { value: new Uint8Array(ledgerValueBytesMax) },
 ];
 
-/** Makes a block, and checks it. Tokens are lost only to prices, entry fees and convictions. */
+/** Builds a block and checks it. Tokens may be lost only to prices, entry fees and slashing. */
 function checkedBlock(
   world: LimitWorld,
   items: readonly BlockItem[],
@@ -366,8 +368,8 @@ function checkedBlock(
 }
 
 /**
- * Plays so many blocks at the limits, and then honest ones until all work has ended.
- * @param seen - Counts what has happened, so that a test can tell that it was not all refused.
+ * Runs `blocks` blocks at the limits, and then honest blocks until all work has ended.
+ * @param seen - Counts the events, so that a test can check that not everything was refused.
  */
 export function playAtLimits(
   rules: LimitRules,

@@ -1,4 +1,6 @@
-/** Take single steps on a bare ledger: a seal, a busy block, a job to its end. */
+/**
+ * Single steps on a bare ledger: sealing a block, building a busy block, and running a job to its end.
+ */
 
 import { hex } from '../../protocol/brand.ts';
 import { leaderOf } from '../../protocol/consensus/seats.ts';
@@ -14,7 +16,7 @@ import { beaconInput, nextBeacon } from '../../protocol/sampling/beacon.ts';
 import { usualRules } from '../../protocol/versions.ts';
 import { fakeWorld, type LedgerWorld, smallProgram } from './ledger-world.ts';
 
-/** The seal of a block after the tip, by the leader of its view. */
+/** The seal of a block after `parent`, by the leader of its view. */
 export function sealAt(
   world: LedgerWorld,
   parent: ChainState,
@@ -31,7 +33,7 @@ export function sealAt(
   return { view, proposer, timeMs: parent.header.timeMs + stepMs, beacon, vrfProof: proof };
 }
 
-/** A chain with a job that is being executed, and a block that orders its commits and another job. */
+/** A chain with a running job, and a block that orders the job's commits and another job. */
 export function busy(version = usualRules): {
   readonly world: LedgerWorld;
   readonly parent: ChainState;
@@ -52,7 +54,7 @@ export function busy(version = usualRules): {
   return { world, parent, seal, draft };
 }
 
-/** The block after the tip, as the rules of jobs look at it. */
+/** The context of the next block, as the job rules see it. */
 export function nextBlock(world: LedgerWorld, stepMs = 1_000): BlockContext {
   const { header, hash: id } = world.tip;
   return {
@@ -62,7 +64,7 @@ export function nextBlock(world: LedgerWorld, stepMs = 1_000): BlockContext {
   };
 }
 
-/** Orders jobs and runs the chain, in its longest steps, until all of them have ended. */
+/** Orders jobs and advances the chain with the maximum time step until all of them have ended. */
 export function finished(world: LedgerWorld, jobs: readonly SignedJob[]): readonly Uint8Array[] {
   const slow = { stepMs: 4_000 };
   const left = world.block(jobs.map((signed) => ({ kind: 'job', signed })));
@@ -72,7 +74,7 @@ export function finished(world: LedgerWorld, jobs: readonly SignedJob[]): readon
   let seen = '';
   for (let height = 0; height < 300; height++) {
     if (ids.every((id) => world.record(id)!.ended !== null)) return ids;
-    // Seats have something new to say only when a lane has changed.
+    // Seats have new statements only when a lane has changed.
     const now = lanesOf(world.tip);
     const due = now === seen ? [] : world.due();
     seen = now;
@@ -84,7 +86,7 @@ export function finished(world: LedgerWorld, jobs: readonly SignedJob[]): readon
   throw new Error('the jobs did not end');
 }
 
-/** What all open lanes are at a chain, to be compared. */
+/** A fingerprint of all open lanes in a chain state, for detecting changes. */
 function lanesOf({ map }: ChainState): string {
   const cursor = new StateCursor(map);
   const lanes = cursor

@@ -1,4 +1,4 @@
-/** Build finished jobs on a bare ledger: real blocks, real statements, no consensus, no network. */
+/** Runs jobs on a bare ledger with real blocks and statements, but without consensus or a network. */
 
 import { nativeKeys, nativeSuite, rememberingSuite } from '../../node/crypto.ts';
 import { foldPlan, noiseSeed, saltInput } from '../../protocol/algebra/execution-order.ts';
@@ -59,14 +59,16 @@ import { simulatedCrypto } from '../simulation/crypto.ts';
 import { type Lie, simulatedLimits, simulatedSum } from '../simulation/lane.ts';
 import { laneTranscript, subtaskWork } from './work.ts';
 
-/** Who holds the keys of a world. Accounts have keys of their own. */
+/** The keys of a world. Accounts and seats have separate keys. */
 export type WorldKeys = {
   readonly suite: CryptoSuite;
   readonly seat: (index: number) => SeatKeys;
   readonly account: (index: number) => SeatKeys;
 };
 
-/** Keys that cost microseconds; not dev keys, so that only a checkpoint can trust them. */
+/**
+ * Fake keys that take microseconds. They are not dev keys, so only a checkpoint can make them trusted.
+ */
 export function fakeKeys(seed: number): WorldKeys {
   const { suite, keys } = simulatedCrypto(hash('dev', 'ledger-world', seed));
   return { suite, seat: keys, account: (index) => keys(100_000 + index) };
@@ -76,30 +78,30 @@ export function fakeKeys(seed: number): WorldKeys {
 export type SeatRole =
   | 'honest'
   | 'lie'
-  /** Tells the true value, and another fuel. */
+  /** Reports the correct value with the wrong fuel. */
   | 'miscount'
   | 'silent'
   | 'abstain'
   | 'equivocate'
-  /** Commits and reveals, and never opens. */
+  /** Commits and reveals, but never opens. */
   | 'unopened'
   /** Reveals only when the lane has drawn a second wave. */
   | 'late'
-  /** Gives the right name with a proof that is made up; never publishes. */
+  /** Sends the correct name with a made-up proof. A `keeper` never publishes. */
   | 'unproven'
   | 'keeper';
 
 /** How the items of a simulated program end. */
 export type WorldProgram = {
   readonly program: Uint8Array;
-  /** Items from this one on trap. */
+  /** Items from this index on trap. */
   readonly failing?: number;
   readonly failure?: ItemFailureClass;
-  /** All items are well, and the fold of this lane fails. */
+  /** The lane whose fold fails although all its items succeed. */
   readonly failingFold?: number;
-  /** Bytes that a lane's value has beside its sum. */
+  /** The number of bytes in a lane's value in addition to its sum. */
   readonly padding?: number;
-  /** Bends what every seat of a lane says, so that nonsense is agreed on. */
+  /** Alters the result of every seat in a lane, so that they agree on nonsense. */
   readonly bend?: (made: LanePiece, lane: number) => LanePiece;
 };
 
@@ -107,7 +109,7 @@ const lies: { readonly [K in SeatRole]?: Lie } = { lie: 'value', miscount: 'fuel
 
 const startMs = 1_700_000_000_000;
 
-/** One chain, grown block by block by whoever calls. */
+/** One chain, which the caller extends block by block. */
 export class LedgerWorld {
   readonly keys: WorldKeys;
   readonly genesis: Genesis;
@@ -115,13 +117,13 @@ export class LedgerWorld {
   /** The chain at every height. */
   readonly chains: ChainState[];
   readonly bodies: (readonly Uint8Array[])[] = [[]];
-  /** Jobs that the block of each height ended. */
+  /** The jobs that ended at each height. */
   readonly ended: (readonly EndedJob[])[] = [[]];
   readonly jobs = new Map<string, { readonly signed: SignedJob; readonly program: WorldProgram }>();
   readonly roles = new Map<number, SeatRole>();
-  /** Accepted leaves and values, by job and lane, as an honest seat keeps them. */
+  /** Accepted leaves and values by job and claim, as an honest seat keeps them. */
   readonly #pieces = new Map<string, LanePiece>();
-  /** A test can put a twin in its place. */
+  /** A test can replace these functions with mutants. */
   transition = { draftBlock, applyBlock };
   #nonce = 1n;
   readonly #holders = new Map<string, SeatKeys>();
@@ -137,7 +139,7 @@ export class LedgerWorld {
     return this.chains.at(-1)!;
   }
 
-  /** Grows the chain by one block. Offered items that have no place there are given back. */
+  /** Extends the chain by one block. Returns the offered items that were refused. */
   block(
     offered: readonly BlockItem[] = [],
     { stepMs = 1_000, skip = 0 }: { stepMs?: number; skip?: number } = {},
@@ -154,12 +156,12 @@ export class LedgerWorld {
     return draft.left;
   }
 
-  /** The seat that leads a view of the next block's epoch. */
+  /** The seat that leads a view in the next block's epoch. */
   leader(view: number, { network, leaderSeed, epoch, seats } = this.nextRules()): number {
     return leaderOf({ network, leaderSeed, epoch, view, seats: seats.length });
   }
 
-  /** What the leader of a view puts on a block above the tip. */
+  /** The seal that the leader of a view puts on the next block. */
   seal(rules: LedgerRules, view: number, stepMs = 1_000): BlockSeal {
     const { epoch, seats } = rules;
     const proposer = this.leader(view, rules);
@@ -170,13 +172,13 @@ export class LedgerWorld {
     return { view, proposer, timeMs: timeMs + stepMs, beacon, vrfProof: proof };
   }
 
-  /** The rules of the next block: those of the next epoch if the tip ends one. */
+  /** The rules for the next block, which are those of the next epoch if the tip ends an epoch. */
   nextRules(): LedgerRules {
     const { epoch } = this.tip.header;
     return rulesOnParent(this.tip, isClosed(this.tip) ? epoch + 1 : epoch, this.rules)!;
   }
 
-  /** The keys of a seat, also of one that joined. */
+  /** The keys of a seat, including a seat that joined later. */
   holder({ publicKey }: Seat): SeatKeys {
     const key = hex(publicKey);
     while (!this.#holders.has(key)) {
@@ -187,7 +189,7 @@ export class LedgerWorld {
     return this.#holders.get(key)!;
   }
 
-  /** A job on this chain, signed by account 0; its anchor is the tip. */
+  /** A job for this chain, signed by account 0 and anchored at the tip. */
   job(program: WorldProgram, changes: Partial<Job> = {}): SignedJob {
     const { header, hash: anchorHash } = this.tip;
     const account = this.keys.account(0);
@@ -242,7 +244,7 @@ export class LedgerWorld {
     throw new Error('the jobs did not end');
   }
 
-  /** All that the seats have to say about the chain as it stands. */
+  /** All statements that the seats would send in the current state. */
   due(): readonly SignedStatement[] {
     const cursor = new StateCursor(this.tip.map);
     return cursor.open().flatMap((id) => {
@@ -261,15 +263,15 @@ export class LedgerWorld {
     });
   }
 
-  /** What the seats of a lane that hides its claims have to say, in an order that a leader chooses. */
+  /** The statements that the seats of a hidden lane would send, in the order that a leader chooses. */
   #dueHidden(id: Uint8Array, record: JobRecord, lane: number): readonly SignedStatement[] {
     const state = new StateCursor(this.tip.map).hidden(id, lane)!;
-    const words = state.slots.flatMap((slot) => {
+    const statements = state.slots.flatMap((slot) => {
       const role = this.roles.get(slot.seat) ?? 'honest';
       return this.#sayHidden(role, id, record, lane, state, slot);
     });
     const rank = ({ kind }: Statement): number => ['name', 'publish'].indexOf(kind);
-    return words.sort((a, b) => rank(a) - rank(b)).map((statement) => this.sign(statement));
+    return statements.sort((a, b) => rank(a) - rank(b)).map((statement) => this.sign(statement));
   }
 
   #sayHidden(
@@ -298,16 +300,16 @@ export class LedgerWorld {
     const name = { ...subject, salt: saltKey, name: claimName(id, lane, claim), proof };
     const commit = { kind: 'commit', ...subject, digest: hiddenCommit(name) } as const;
     const other = { ...commit, digest: sha256(commit.digest) };
-    const words: Statement[] = [];
-    if (commitClose === null) words.push(commit, ...(role === 'equivocate' ? [other] : []));
-    if (role !== 'late' || state.waves.length > 1) words.push({ kind: 'name', ...name });
+    const statements: Statement[] = [];
+    if (commitClose === null) statements.push(commit, ...(role === 'equivocate' ? [other] : []));
+    if (role !== 'late' || state.waves.length > 1) statements.push({ kind: 'name', ...name });
     const inline =
       value !== null && (value.length <= 1_024 || record.tier === 'ledger') ? value : null;
-    if (role !== 'keeper') words.push({ kind: 'publish', ...subject, claim, value: inline });
-    return words;
+    if (role !== 'keeper') statements.push({ kind: 'publish', ...subject, claim, value: inline });
+    return statements;
   }
 
-  /** A statement under the signature of its seat. */
+  /** Signs a statement with the key of its seat. */
   sign(statement: Statement): SignedStatement {
     const message = statementMessage(statement, this.rules.network);
     const cursor = new StateCursor(this.tip.map);
@@ -363,14 +365,14 @@ export class LedgerWorld {
     return [{ kind: 'open', ...subject, openings }];
   }
 
-  /** What a seat of a hidden lane comes to. */
+  /** The result of a seat in a hidden lane. */
   claimOf(
     ...lane: Parameters<LedgerWorld['execute']>
   ): Omit<ReturnType<LedgerWorld['execute']>, 'transcript'> {
     return this.execute(...lane);
   }
 
-  /** What a seat makes of a lane: item i is worth i squared, and combining adds. */
+  /** Executes a lane as a seat would. Item i has the value i squared, and combine is addition. */
   execute(
     id: Uint8Array,
     record: JobRecord,
@@ -449,7 +451,7 @@ export class LedgerWorld {
     return rulesOnParent(this.chains[height - 1]!, epoch, this.rules)!.seats;
   }
 
-  /** What a node keeps of the epochs that ended before the one of a height. */
+  /** The handovers that a node keeps for all epochs that ended before the epoch of `height`. */
   handovers(height: number): readonly Handover[] {
     const { epoch } = this.chains[height]!.header;
     return this.chains.flatMap((chain, at) => {
@@ -499,7 +501,7 @@ function pieceKey(id: Uint8Array, { laneRoot: root, valueCid }: LaneClaim): stri
   return `${hex(id)}/${hex(root)}/${valueCid === null ? '' : hex(valueCid)}`;
 }
 
-/** A world with fake keys. It has the default rules, without a minimum fee and with fixed seats. */
+/** A world with fake keys, the default rules, no minimum fee and fixed seats. */
 export function fakeWorld(seats: number, seed = 1, changes: Partial<Genesis> = {}): LedgerWorld {
   const keys = fakeKeys(seed);
   const listed = Array.from({ length: seats }, (_, index) => {
@@ -521,7 +523,7 @@ export function fakeWorld(seats: number, seed = 1, changes: Partial<Genesis> = {
   });
 }
 
-/** The same, for tests that need hidden lanes. */
+/** Like `fakeWorld`, but throws unless the rules have hidden lanes. */
 export function hiddenWorld(seats: number, seed = 1, changes: Partial<Genesis> = {}): LedgerWorld {
   const world = fakeWorld(seats, seed, changes);
   if (!world.rules.features.hiddenLanes) throw new Error('these rules have no hidden lanes');

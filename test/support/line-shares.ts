@@ -1,9 +1,9 @@
-/** Share the lines of one specification page among several test files. */
+/** Divides the lines of one specification page among several test files. */
 import { specLines } from './lines.ts';
 
 /**
- * The lines of a page that are not in one of the `own` ranges (numbers, both ends included), as
- * `reachEveryLine` takes them: they are another file's to reach.
+ * The lines of a page outside the inclusive `own` ranges, which other files must cover. The result is
+ * in the form that `reachEveryLine` takes.
  */
 export function linesElsewhere(
   page: string,

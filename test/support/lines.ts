@@ -1,4 +1,4 @@
-/** Demand that a test file reaches every numbered line of the specification pages it owns. */
+/** Requires a test file to reach every numbered line of the specification pages that it covers. */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { observeMarks } from '../../protocol/assert.ts';
@@ -10,8 +10,8 @@ export function specLines(page: string): string[] {
 }
 
 /**
- * Call once at the top of a test file: after its tests, every line of the page must have been
- * reached. Lines that a test cannot reach alone are named in `elsewhere` with the reason.
+ * Call once at the top of a test file. After its tests, every line of the page must have been reached.
+ * List the lines that this file cannot reach in `elsewhere`, each with a reason.
  */
 export function reachEveryLine(
   page: string,

@@ -1,4 +1,4 @@
-/** Make reproducible values of the types that version 3 adds. */
+/** Generates reproducible values of the types that version 3 adds. */
 import { transactionCodec } from '../../protocol/account/transaction.ts';
 import { machineCodec } from '../../protocol/ledger/machines/store.ts';
 import { laneResultCodec } from '../../protocol/machine/shared-lane.ts';

@@ -1,4 +1,4 @@
-/** Seeded worlds of machines, each judged by the laws of conservation, order and atomicity. */
+/** Seeded worlds of machines, each checked against the laws of conservation, order and atomicity. */
 import { expect } from 'vitest';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import {
@@ -28,7 +28,7 @@ export function loadMachineTwin(cut: Cut): Promise<MachineTwin> {
   return loadTwin([cut], ['ledger/transition.ts', 'machine/shared-lane.ts']);
 }
 
-/** The rules of a world; or it changes from 3 to 4 while its machines are busy. */
+/** The rules version of a world. With `switch`, it changes from 3 to 4 while the machines are busy. */
 export const worldRules = [3, 4, 'switch'] as const;
 type WorldRules = (typeof worldRules)[number];
 
@@ -45,12 +45,12 @@ function openWorld(
   return new MachineWorld(seats, seed, { ...changes, ...switching });
 }
 
-/** Lets a world that switches do so within a few blocks. */
+/** If the world is to switch rules, schedules the switch within a few blocks. */
 function switchSoon(world: MachineWorld, rules: WorldRules): void {
   if (rules === 'switch') world.switchHeight = world.tip.header.height + 2;
 }
 
-/** What the bank, account 5, hands out: linear notes, and the right to call `add`. */
+/** The capabilities that the bank (account 5) issues: linear notes, and the right to call `add`. */
 function issuedBy(bank: Uint8Array) {
   const notes = Array.from(
     { length: 12 },
@@ -59,12 +59,12 @@ function issuedBy(bank: Uint8Array) {
   return { notes, right: { ...madeBy(bank, 'right', 'right'), methods: ['add'] } };
 }
 
-/** What the bank has received by a capability. */
+/** The entries that the bank has received through the capability with this context. */
 function cameBy(world: MachineWorld, context: string) {
   return world.entries(world.address(5)).filter(({ envelope }) => envelope?.context === context);
 }
 
-/** @param uses - Of the bank's right, when that was revoked. */
+/** @param uses - How often the bank's right had been used when it was revoked. */
 function expectRightsKept(world: MachineWorld, uses: number): void {
   expect(cameBy(world, 'right').length, 'a revoked right never works').toBe(uses);
   const stolen = [
@@ -80,7 +80,10 @@ function expectRightsKept(world: MachineWorld, uses: number): void {
     ).toBe(1);
 }
 
-/** Each message has one answer, and each batch is in the log once and wholly, or has failed wholly. */
+/**
+ * Asserts that each message has one answer, and that each batch is logged once in full or failed in
+ * full.
+ */
 function expectWhole(
   world: MachineWorld,
   batches: readonly Message[][],
@@ -97,7 +100,10 @@ function expectWhole(
   }
 }
 
-/** A bank hands out notes and a narrow right. Three accounts and two captured machines do anything. */
+/**
+ * A bank issues notes and a restricted right. Three accounts and two compromised machines act at
+ * random.
+ */
 export function thieves(seed: number, twin?: MachineTwin, rules: WorldRules = 3): number {
   const world = openWorld(4, seed, rules);
   world.transition = twin ?? world.transition;
@@ -143,10 +149,10 @@ export function thieves(seed: number, twin?: MachineTwin, rules: WorldRules = 3)
     const copies = hand.filter(({ use }) => use === 'many');
     const spend = () => hand.splice(below(Math.max(hand.length, 1)), 1)[0];
     const sends = Array.from({ length: below(3) }, (): Message => {
-      const usual =
+      const fallback =
         (received.length === 0 && percent(70)) || copies.length === 0 ? any(targets) : any(copies);
       return {
-        to: (percent(8) ? any(forged) : percent(10) ? spend() : usual) ?? usual,
+        to: (percent(8) ? any(forged) : percent(10) ? spend() : fallback) ?? fallback,
         method: any(['add', 'add', 'add', 'add', 'steal', 'draw', 'wake', 'withdraw', 'edit']),
         value: jsonValue(
           { timeMs: 0, tokens: '7', key: 'a', text: null },
@@ -191,7 +197,7 @@ export function thieves(seed: number, twin?: MachineTwin, rules: WorldRules = 3)
   return applied;
 }
 
-/** Three accounts write to a log, over epochs, beside a lying and a silent seat. One loses its right. */
+/** Three accounts write to a log across epochs, with a lying and a silent seat. One loses its right. */
 export function writers(seed: number, twin?: MachineTwin, rules: WorldRules = 3): void {
   const world = openWorld(7, seed, rules, { epochMs: 9_000, leastBond: 1n });
   world.transition = twin ?? world.transition;
@@ -262,8 +268,8 @@ const faults = [
 
 /**
  * Three machines with random programs hold the bank's notes and right, and can reach each other. Three
- * people send them random batches, beside up to K faulty seats; one of them loses its rights.
- * @returns What happened, so that a test can tell worlds in which nothing did.
+ * accounts send them random batches while up to K seats are faulty. One account loses its rights.
+ * @returns Counts of events, so that a test can detect worlds in which nothing happened.
  */
 export function programs(seed: number, twin?: MachineTwin, rules: WorldRules = 3) {
   const { below, percent } = chance(seed, 'programs');
@@ -307,7 +313,7 @@ export function programs(seed: number, twin?: MachineTwin, rules: WorldRules = 3
     for (let block = 0; block < blocks; block++) {
       const updates = people.map((account) => {
         const to = { ...rightOf(account, any(machines)), priority: below(2) };
-        // The least budget is the reserve, and buys no step.
+        // The minimum budget is the reserve, which pays for no step.
         const budget = any([6n, 20n, 100n, 100n]);
         const message = () =>
           world.message(account, to, any(['add', 'take', 'tell']), [account, count++], {
@@ -359,7 +365,7 @@ const [update, delivery, turns] = [
   'ledger/machines/turns.ts',
 ];
 
-/** Bugs, each with the law that it breaks and the worlds that are made to show it. */
+/** Planted bugs, each with the law that it breaks and the world that is designed to expose it. */
 export const plantedBugs = [
   ['tokens are conserved', thieves, delivery, 'ledger.credit(from, tokens);', ''],
   ['a note is in one place', thieves, update, 'return isLost ?', 'return false ?'],
@@ -404,7 +410,7 @@ export const plantedBugs = [
 
 const sharedTurns = 'ledger/machines/shared-turns.ts';
 
-/** The same for what rules 4 have of their own. */
+/** Planted bugs in the code that is specific to rules 4. */
 export const plantedSharedBugs = [
   ['tokens are conserved', programs, sharedTurns, 'paid += applied.cost;', ''],
   [

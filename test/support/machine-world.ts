@@ -1,4 +1,4 @@
-/** A bare ledger with machines, whose programs are functions from the JSON of a step to its answer. */
+/** A bare ledger with machines whose programs are functions from a step's JSON input to its answer. */
 
 import { expect } from 'vitest';
 import { replyTo, unpacking } from '../../node/program/machine.ts';
@@ -63,7 +63,7 @@ export type Step = (input: {
 export const builtIn = (name: BuiltInName): Capability => publicCapability(builtInAddress(name));
 export const idle = { writes: [], sends: [], revokes: [] };
 
-/** Appends each value to a list, and answers with it. Refuses the method `bad`. */
+/** Appends each value to a list, and replies with the value. Refuses the method `bad`. */
 export const logging: Step = ({ method, value, reply, entries }) => {
   const log = new Map(entries).get('log');
   if (log === undefined) return { need: ['log'] };
@@ -85,12 +85,12 @@ export class MachineWorld extends LedgerWorld {
   readonly #results = new Map<string, Uint8Array>();
   #serial = 0n;
   #burnt = 0n;
-  /** What all seats say of a turn instead of running it. */
+  /** If set, all seats report this result for a turn instead of running it. */
   captured: ((turn: TurnInput) => readonly BatchOutcome[]) | null = null;
-  /** A test can put a twin in its place. */
+  /** A test can replace this function with a mutant. */
   encodedTurns = encodedTurns;
   stepFuel = 500_000n;
-  /** The first epoch that begins from this height on has rules 4. */
+  /** The first epoch that begins at or after this height uses rules 4. */
   switchHeight = Number.POSITIVE_INFINITY;
 
   constructor(seats = 4, seed = 1, changes: Partial<Genesis> = {}, keys = fakeKeys(seed)) {
@@ -122,7 +122,10 @@ export class MachineWorld extends LedgerWorld {
     return cid;
   }
 
-  /** A block with updates of accounts, and all that seats have to say. Returns why each was refused. */
+  /**
+   * Builds a block with account updates and all due statements. Returns each update's error code, or
+   * null.
+   */
   step(
     ...updates: readonly (readonly [account: number, update: Partial<Update>])[]
   ): readonly (string | null)[] {
@@ -162,7 +165,7 @@ export class MachineWorld extends LedgerWorld {
     return [{ kind: 'switch', version: 4, signers }];
   }
 
-  /** Makes blocks until no batch is left, and checks that no token has come or gone. */
+  /** Builds blocks until no batch is left, and checks that tokens are conserved. */
   settle(): void {
     for (let blocks = 0; blocks < 600 && this.batches().length > 0; blocks++) this.step();
     expect(this.batches().length, 'every message ends').toBe(0);
@@ -177,14 +180,14 @@ export class MachineWorld extends LedgerWorld {
     expect(total(tokens) + this.#burnt, 'tokens are conserved').toBe(BigInt(accountCount) * funds);
   }
 
-  /** Checks that a node which is killed at any height goes on from the bytes on its disk alone. */
+  /** Checks that a node that is killed at any height can continue from the bytes on its disk alone. */
   restartEverywhere(): void {
     const disk = new Map<string, MapChange>();
     for (const [height, chain] of this.chains.slice(0, -1).entries()) {
       for (const change of mapChanges(this.chains[height - 1]?.map ?? emptyMap, chain.map))
         if (change.value === null) disk.delete(hex(change.key));
         else disk.set(hex(change.key), change);
-      // Copies, because what was decoded is remembered by the identity of its bytes.
+      // Copy the bytes, because decoded values are cached by the identity of their byte array.
       const read = [...disk.values()].map(({ key, value }) => ({ key, value: value!.slice() }));
       const started = { ...chain, map: mapUpdate(emptyMap, read) };
       const { header } = this.chains[height + 1]!;
@@ -209,7 +212,7 @@ export class MachineWorld extends LedgerWorld {
     );
   }
 
-  /** A message with a budget and a reply of its own. */
+  /** A message with a budget and a fresh reply capability. */
   message(
     account: number,
     to: Capability,
@@ -221,7 +224,7 @@ export class MachineWorld extends LedgerWorld {
     return { ...plainMessage(to, method, jsonValue(data)), budget: 10_000n, reply, ...changes };
   }
 
-  /** The update that sends messages with whatever the account holds. */
+  /** An update that sends the messages, using all capabilities that the account holds. */
   sending(account: number, ...sends: readonly Message[]): readonly [number, Partial<Update>] {
     const held = this.entries(this.address(account)).filter(
       ({ value }) => value.capabilities.length > 0,
@@ -241,7 +244,7 @@ export class MachineWorld extends LedgerWorld {
     return answers[0]!.envelope!.method === 'failed' ? data.code : data;
   }
 
-  /** The fate of a message of account 0. */
+  /** Sends a message from account 0. Returns its answer, or the code of its refusal or failure. */
   call(
     to: Capability,
     method: string,

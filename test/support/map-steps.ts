@@ -1,11 +1,11 @@
-/** Count what work does with maps and sets: its growth, without a clock. */
+/** Counts operations on maps and sets, to measure how work scales without using a clock. */
 
 const counted = ['get', 'set', 'has', 'delete'] as const;
 type Step = (...given: unknown[]) => unknown;
 
 /**
- * Reads, writes and steps of iterations of all maps and sets while `work` runs. Copying a map of n
- * entries is n steps; so is a walk through it.
+ * The number of reads, writes and iteration steps on all maps and sets while `work` runs. Copying or
+ * iterating over a map of n entries counts as n steps.
  */
 export function mapSteps(work: () => void): number {
   let steps = 0;

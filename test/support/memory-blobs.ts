@@ -1,4 +1,4 @@
-/** Keep blobs in memory: for tests and simulations, with the disk's quota and checks. */
+/** An in-memory blob store for tests and simulations, with the quota and checks of the disk store. */
 import { isList, nameAs, nameBlob, nameText, pinName } from '../../node/storage/blob-files.ts';
 import type { Blobs } from '../../node/storage/blobs.ts';
 import { StorageError } from '../../node/storage/error.ts';
@@ -8,19 +8,19 @@ import { concatBytes } from '../../protocol/brand.ts';
 import { type Cid, listBlob } from '../../protocol/merkle/blob.ts';
 import { blobBlockBytes, smallBlobBytesMax } from '../../protocol/params.ts';
 
-/** A blob store without files, and what a disk may do to it. */
+/** A blob store without files, with a method that simulates disk corruption. */
 export type MemoryBlobs = Blobs & {
-  /** Replaces the bytes of a blob without a word, as a bad disk would. */
+  /** Silently replaces the bytes of a blob, as a bad disk would. */
   readonly damage: (cid: Uint8Array, bytes: Uint8Array) => void;
 };
 
 export type MemoryBlobOptions = {
   readonly quotaBytes: number;
-  /** Milliseconds of the clock by which uploads grow old. */
+  /** The clock, in milliseconds, that determines the age of uploads. */
   readonly now?: () => number;
 };
 
-/** An empty blob store. Its `path` is always null: there are no files. */
+/** Opens an empty blob store. Its `path` always returns null, because there are no files. */
 export function openMemoryBlobs({ quotaBytes, now }: MemoryBlobOptions): MemoryBlobs {
   const held = new Map<string, Uint8Array>();
   const quota = openQuota(quotaBytes, now);

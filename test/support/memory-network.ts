@@ -1,4 +1,4 @@
-/** Be a network within one process: the same promises, with faults on demand. */
+/** An in-process network with the same guarantees as the real one, and with faults on demand. */
 import { abortable, wait } from '../../node/async.ts';
 import { NetworkError } from '../../node/network/error.ts';
 import { requestBytesMax, responseBytesMax } from '../../node/network/limits.ts';
@@ -6,18 +6,18 @@ import type { Network, NetworkHandlers, Topic } from '../../node/ports.ts';
 import { assert } from '../../protocol/assert.ts';
 import { gossipBytesMax } from '../../protocol/params.ts';
 
-/** Messages that one member remembers to have seen; the oldest are forgotten first. */
+/** The number of seen messages that a member remembers. The oldest are forgotten first. */
 const seenCountMax = 65_536;
 
-/** Faults of the network in memory. All are asked at each step, so they may change at any time. */
+/** The faults of the in-memory network. The functions are called at each step, so faults can change. */
 export type MemoryFaults = {
-  /** Whether two members are connected; all are, unless told otherwise. Symmetric. */
+  /** Whether two members are connected. Must be symmetric. Default: all members are connected. */
   readonly linked?: (a: string, b: string) => boolean;
-  /** Milliseconds that something takes from one to the other. */
+  /** The delay from one member to another, in milliseconds. */
   readonly delayMs?: (from: string, to: string) => number;
-  /** Whether one gossip message is lost on its way. */
+  /** Whether a gossip message is lost in transit. */
   readonly loses?: (from: string, to: string, topic: Topic) => boolean;
-  /** Told of messages that were not accepted, or not sent. */
+  /** Called for each message that was not accepted or not sent. */
   readonly log?: (event: MemoryEvent) => void;
 };
 
@@ -30,17 +30,17 @@ export type MemoryEvent = {
 };
 
 export type MemoryNetworks = {
-  /** A member that is stopped. Names are peer ids: each is used once. */
+  /** Creates a stopped member. The name is its peer id, and must be unique. */
   readonly create: (name: string) => Network;
 };
 
 type Member = {
   readonly name: string;
-  /** Null while it is stopped. */
+  /** Null while the member is stopped. */
   handlers: NetworkHandlers | null;
-  /** Numbers of the messages that it has seen. */
+  /** The sequence numbers of the messages that the member has seen. */
   seen: Set<number>;
-  /** Fires when it stops. */
+  /** Aborted when the member stops. */
   stopping: AbortController;
 };
 
@@ -49,7 +49,7 @@ type World = Required<MemoryFaults> & {
   messageCount: number;
 };
 
-/** Connects the networks that it creates. */
+/** Returns a factory for networks that are connected to each other. */
 export function createMemoryNetworks(faults: MemoryFaults = {}): MemoryNetworks {
   const world: World = {
     linked: () => true,
@@ -116,7 +116,7 @@ function publish(world: World, member: Member, topic: Topic, bytes: Uint8Array):
   pass(world, member, topic, bytes.slice(), world.messageCount);
 }
 
-/** Sends a message on to all peers that have not seen it. */
+/** Forwards a message to all peers that have not seen it. */
 function pass(world: World, from: Member, topic: Topic, bytes: Uint8Array, message: number): void {
   for (const to of peersOf(world, from)) {
     if (to.seen.has(message) || world.loses(from.name, to.name, topic)) continue;
@@ -135,7 +135,7 @@ function arrive(
 ): void {
   if (to.handlers === null || !world.linked(from.name, to.name) || to.seen.has(message)) return;
   see(to, message);
-  // A copy for each: a receiver that writes into it must not write into another's.
+  // Each receiver gets its own copy, so that its writes cannot affect other receivers.
   const verdict = to.handlers.judge(topic, bytes.slice(), from.name);
   if (verdict.verdict === 'accept') {
     pass(world, to, topic, bytes, message);

@@ -1,4 +1,4 @@
-/** Keep the store in memory, with the faults that a disk has, on demand. */
+/** An in-memory store that simulates disk faults on demand. */
 import { type Bucket, buckets, type Store } from '../../node/ports.ts';
 import { StorageError } from '../../node/storage/error.ts';
 import { checkChanges } from '../../node/storage/level.ts';
@@ -6,11 +6,11 @@ import { compareBytes, type Hex, hex } from '../../protocol/brand.ts';
 
 type Entry = { readonly key: Uint8Array; readonly value: Uint8Array };
 
-/** A store without a disk, and what may be done to it that a disk does by itself. */
+/** A store without a disk, with methods that simulate disk faults. */
 export type MemoryStore = Store & {
-  /** The next batch is refused with this error and changes nothing. */
+  /** Makes the next batch fail with this error as its cause, without changing anything. */
   readonly failNextWrite: (error: Error) => void;
-  /** As after a power cut: batches since the last durable one are gone. */
+  /** Discards the batches written since the last durable one, as a power failure would. */
   readonly loseUnsynced: () => void;
   /** Lets a closed store be used again, as after a restart. */
   readonly reopen: () => void;

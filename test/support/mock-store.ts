@@ -1,9 +1,9 @@
-/** A store on loopback that serves ranges of objects in memory, or misbehaves as a test says. */
+/** A mock object store on loopback that serves byte ranges from memory, or misbehaves on demand. */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { allowedStores, type StoreAccess, type StoreSettings } from '../../node/stores/allowed.ts';
 
-/** Answers a request, or calls `serve` for the right answer. */
+/** Handles a request itself, or calls `serve` to send the correct response. */
 export type Misbehaviour = (
   request: IncomingMessage,
   response: ServerResponse,
@@ -12,11 +12,14 @@ export type Misbehaviour = (
 
 export type MockStore = {
   readonly endpoint: string;
-  /** By `BUCKET/KEY`. */
+  /** The objects by `BUCKET/KEY`. */
   readonly objects: Map<string, Uint8Array>;
   readonly requests: IncomingMessage[];
   misbehave: Misbehaviour | null;
-  /** What a node allows of it: `s3://lake/logs/`, unless the settings say otherwise. */
+  /**
+   * The node's access list for this store. It allows `s3://lake/logs/` unless `settings` overrides
+   * that.
+   */
   readonly allow: (settings?: Partial<StoreSettings>) => Promise<readonly StoreAccess[]>;
   readonly reset: () => void;
   readonly stop: () => Promise<void>;
@@ -24,13 +27,13 @@ export type MockStore = {
 
 export const littlePatience = { idleMs: 5_000, attempts: 3, pauseMs: 2 };
 
-/** The error document of S3. */
+/** Responds with an S3 error document. */
 export function refuses(status: number, code: string, headers = {}): Misbehaviour {
   return (_, response) =>
     response.writeHead(status, headers).end(`<Error><Code>${code}</Code></Error>`);
 }
 
-/** Misbehaves so many times, then serves. */
+/** Misbehaves for the first `count` requests, and then serves normally. */
 export function atFirst(count: number, misbehave: Misbehaviour): Misbehaviour {
   let left = count;
   return (request, response, serve) => (left-- > 0 ? misbehave(request, response, serve) : serve());

@@ -1,4 +1,4 @@
-/** Assemble modules for the rewriter from lists of bytes, and run what it makes of them. */
+/** Assembles modules for the rewriter from lists of bytes, and runs the rewritten modules. */
 import { readFileSync } from 'node:fs';
 import { type Exports, engine } from '../../node/executor/engine.ts';
 import { type InstrumentOptions, instrument } from '../../protocol/wasm/instrument.ts';
@@ -20,7 +20,7 @@ export type Source = {
   readonly body: readonly number[];
 };
 
-/** Sections by number take the place of those that are made. */
+/** Sections by id, which replace the generated sections. */
 export type Extra = { readonly [id: number]: readonly number[] };
 
 const vector = (entries: readonly (readonly number[])[]): number[] => [
@@ -32,7 +32,7 @@ export const text = (value: string): number[] => [
   ...new TextEncoder().encode(value),
 ];
 
-/** A module of the functions, in order: a type for each, a memory of 1 to 16 pages. */
+/** A module with the functions in order, a type for each function, and a memory of 1 to 16 pages. */
 export function moduleOf(functions: readonly Source[], extra: Extra = {}): Uint8Array {
   const types = functions.map(({ params = [], results = [] }) => [
     ...[0x60, ...vector(params.map((type) => [type]))],
@@ -59,7 +59,7 @@ export function moduleOf(functions: readonly Source[], extra: Extra = {}): Uint8
   return Uint8Array.from([...header, ...sections]);
 }
 
-/** The rewritten module, or an error that says why there is none. */
+/** Returns the rewritten module, or throws an error with the reason for its rejection. */
 export function rewritten(bytes: Uint8Array, options: InstrumentOptions = {}): Uint8Array {
   const made = instrument(bytes, options);
   if (made.kind === 'rejected') throw new Error(`${made.code} at ${made.offset}: ${made.reason}`);
@@ -108,7 +108,7 @@ export function meter(bytes: Uint8Array, fuel: bigint, depth = depthLimit, impor
   return { exports, memory, call };
 }
 
-/** Demands that what a run used is exactly what it needs. */
+/** The fuel that a run uses. Throws unless the run succeeds. */
 export function fuelOf(bytes: Uint8Array, run: (metered: Metered) => Run): bigint {
   const plenty = 10n ** 15n;
   const { outcome, left } = run(meter(bytes, plenty));
@@ -116,7 +116,7 @@ export function fuelOf(bytes: Uint8Array, run: (metered: Metered) => Run): bigin
   return plenty - left;
 }
 
-/** Caps that only those of engines are narrower than. */
+/** Limits so high that only the engines' own limits apply. */
 export const wide = Object.fromEntries(
   Object.keys(protocolLimits).map((name) => [name, 2 ** 40]),
 ) as InstrumentLimits;
@@ -128,7 +128,7 @@ export function exampleProgram(name: (typeof exampleNames)[number]): Uint8Array 
   return new Uint8Array(readFileSync(path));
 }
 
-/** A fresh instance of a program as it is, without counters. */
+/** A fresh instance of an unmodified program, without counters. */
 export function openPlain(bytes: Uint8Array) {
   const { exports } = new engine.Instance(new engine.Module(bytes), {});
   const memory = () => new Uint8Array((exports.memory as { readonly buffer: ArrayBuffer }).buffer);

@@ -1,9 +1,12 @@
-/** Give each machine of a test a network of its own, where the system lets us. */
+/** Gives each machine of a test its own network namespace, if the system permits it. */
 import { spawnSync } from 'node:child_process';
 
-/** Machines on one cable: each has an address, and the words that run a command on it. */
+/** Machines on one virtual cable. Each has an address, and a command prefix that runs a command on it. */
 export type Cable = {
-  /** Whether they are apart for real; else they share this machine under loopback addresses. */
+  /**
+   * True if the machines have separate namespaces. Otherwise they share this host, on loopback
+   * addresses.
+   */
   readonly real: boolean;
   readonly address: (machine: string) => string;
   readonly wrapper: (machine: string) => readonly string[];

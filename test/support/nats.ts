@@ -1,4 +1,4 @@
-/** A real NATS server on loopback with the files of `fleet init`, and workers as processes. */
+/** A real NATS server on loopback, configured with the files of `fleet init`, and worker processes. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -23,11 +23,11 @@ export type TestProcess = {
   readonly child: ChildProcess;
   /** Its standard output and error so far. */
   readonly log: () => string;
-  /** Resolves once its log has the text so many times. */
+  /** Resolves when its log contains `text` at least `times` times. */
   readonly says: (text: string, times?: number) => Promise<void>;
-  /** Its exit code, once it is gone. */
+  /** Resolves to its exit code when it has exited. */
   readonly ended: Promise<number | null>;
-  /** kill -9, and waits until it is gone. */
+  /** Sends SIGKILL and waits until the process has exited. */
   readonly kill: () => Promise<void>;
 };
 
@@ -35,13 +35,14 @@ export type TestFleet = {
   readonly directory: string;
   readonly settings: FleetSettings;
   readonly seatLogin: FleetLogin;
-  /** Gives a node this fleet: adds `[fleet]` to its config.toml, with further lines. */
+  /** Connects a node to this fleet by adding `[fleet]` and any extra `lines` to its config.toml. */
   readonly configure: (configFile: string, lines?: string) => Promise<void>;
-  /** The settings of a worker. */
+  /** The path of a worker's settings file. */
   readonly fileOf: (name: string) => string;
   /**
-   * Runs `anwansi worker start`. It is at work once it `says('ready worker')`, which needs the seat.
-   * @param entry - Words of Node in place of the command; it gets the file and the cores.
+   * Runs `anwansi worker start`. The worker is ready once it `says('ready worker')`, which requires the
+   * seat to be running.
+   * @param entry - Node arguments that replace the command. `--config` and `--cores` are appended.
    */
   readonly startWorker: (name: string, cores?: number, entry?: readonly string[]) => TestProcess;
   /** The server that was started last. */
@@ -53,8 +54,8 @@ export type TestFleet = {
 };
 
 /**
- * Makes a fleet with users for these workers, and starts its server.
- * @param lines - Added to the settings of each worker, such as `[[stores]]`.
+ * Creates a fleet with a user for each worker name, and starts its server.
+ * @param lines - Appended to the settings of each worker, for example `[[stores]]`.
  */
 export async function startNats(names: readonly string[], lines = ''): Promise<TestFleet> {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-nats-'));
@@ -101,7 +102,7 @@ export async function startNats(names: readonly string[], lines = ''): Promise<T
 }
 
 function startProcess(command: string, words: readonly string[], cwd: string): TestProcess {
-  // What a killed worker leaves behind goes with the folder.
+  // Anything that a killed worker leaves behind is removed with the folder.
   const env = { ...process.env, TMPDIR: cwd };
   const child = spawn(command, words, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
   let log = '';

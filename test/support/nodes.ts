@@ -1,4 +1,4 @@
-/** Run whole nodes on one machine: real disks, real sandboxes, a network in memory. */
+/** Runs complete nodes in one process, with real disks and sandboxes and an in-memory network. */
 
 import { randomBytes } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -35,7 +35,7 @@ import { usualRules } from '../../protocol/versions.ts';
 import { packageRoot } from './anwansi-process.ts';
 import { createMemoryNetworks, type MemoryFaults } from './memory-network.ts';
 
-/** Machines of one network: their disks stay when their nodes stop. */
+/** The machines of one network. Their disks survive when their nodes stop. */
 export type Machines = {
   readonly root: string;
   readonly genesis: Genesis;
@@ -43,26 +43,26 @@ export type Machines = {
   /** A folder that the executor can read. */
   readonly scratch: string;
   readonly directoryOf: (seat: number) => string;
-  /** Starts the nodes of these seats, connected with each other and with nobody else. */
+  /** Starts the nodes of these seats, connected only to each other. */
   readonly start: (seats: readonly number[]) => Promise<readonly AnwansiNode[]>;
-  /** Stops whatever nodes are running. */
+  /** Stops all running nodes. */
   readonly stop: () => Promise<void>;
   readonly remove: () => Promise<void>;
 };
 
-/** What differs from machines of a network that begins now and whose messages all arrive. */
+/** Overrides for the defaults: a network that starts now and delivers all messages. */
 export type MachineOptions = {
   readonly blobQuotaBytes?: number;
-  /** Milliseconds since 1970 of the genesis: one of long ago is a network after an outage. */
+  /** The genesis time in milliseconds since 1970. An old time simulates a network after an outage. */
   readonly genesisMs?: number;
   readonly faults?: MemoryFaults;
-  /** What the genesis has otherwise. */
+  /** Overrides for the genesis. */
   readonly changes?: Partial<Genesis>;
-  /** What a node has otherwise. */
+  /** Modifies the options of each node. */
   readonly each?: (options: NodeOptions) => NodeOptions;
 };
 
-/** Makes the machines of a network whose blocks come faster than a dev network's. */
+/** Creates the machines of a network that produces blocks faster than a dev network. */
 export async function createMachines(
   seats: number,
   {
@@ -124,17 +124,17 @@ export async function createMachines(
   };
 }
 
-/** The program that counts primes, as it lies in the repository. */
+/** The path of the program in the repository that counts primes. */
 export const primesProgram = join(packageRoot, 'programs', 'primes', 'primes.wasm');
 
-/** What a job rests on: the network, a recent final block of it, and the program's name there. */
+/** The inputs for signing a job: the network, a recent final block, and the program's content id. */
 export type JobGround = {
   readonly network: Uint8Array;
   readonly program: Uint8Array;
   readonly items: number;
   readonly to: number;
   readonly anchor: { readonly height: number; readonly hash: Uint8Array; readonly timeMs: number };
-  /** Which of the public accounts pays. */
+  /** The index of the public development account that pays. */
   readonly account?: number;
 };
 
@@ -179,7 +179,7 @@ export function signPrimes({
   return { job, signature: keys.sign(message) };
 }
 
-/** How many items the primes below `to` are, as the program itself counts them. */
+/** The number of items for the primes below `to`, as counted by the program itself. */
 export async function primesItems(executor: Executor, path: string, to: number): Promise<number> {
   const parameters = utf8(JSON.stringify({ from: 0, to }));
   const counted = await executor.count(path, parameters, AbortSignal.timeout(10_000));
@@ -203,7 +203,10 @@ export async function primesJob(
   return signPrimes({ network: node.rules.network, program, items, to, anchor });
 }
 
-/** Resolves when a node's state is as it should be. @throws when it is not in time */
+/**
+ * Resolves when the condition holds.
+ * @throws if it does not hold within `msMax`.
+ */
 export async function until(what: string, isSo: () => boolean, msMax = 30_000): Promise<void> {
   const deadline = Date.now() + msMax;
   while (!isSo()) {

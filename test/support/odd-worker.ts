@@ -1,6 +1,6 @@
 /**
- * A worker whose sandbox misbehaves as its first word says, and that tells of each task.
- * `node odd-worker.ts KIND --config FILE --cores N`
+ * A worker that logs each task, and whose sandbox misbehaves as the first argument specifies.
+ * Usage: `node odd-worker.ts KIND --config FILE --cores N`
  */
 import { wait } from '../../node/async.ts';
 import { nativeSha256 } from '../../node/crypto.ts';
@@ -10,7 +10,7 @@ import type { Executor, SubtaskOutcome } from '../../node/ports.ts';
 
 const [kind, , file, , cores] = process.argv.slice(2) as [string, '', string, '', string];
 
-/** Another value, with the hashes that belong to it. */
+/** Changes the value of an outcome, and updates its hash to match. */
 function flipped(outcome: SubtaskOutcome): SubtaskOutcome {
   if (outcome.kind === 'local' || outcome.value === null) return outcome;
   const { value, folds, hashes } = outcome;

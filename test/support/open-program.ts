@@ -1,8 +1,8 @@
-/** Call a program's exports one by one, each in a fresh instance, for tests of what they compute. */
+/** Calls a program's exports one at a time, each in a fresh instance, to test what they compute. */
 import { readFileSync } from 'node:fs';
 import { type Exports, engine, type Memory } from '../../node/executor/engine.ts';
 
-/** A call that trapped, or gave bytes outside of the memory. */
+/** A call trapped, or returned a byte range outside its memory. */
 export class CallFailure extends Error {}
 
 export type OpenProgram = {
@@ -10,7 +10,7 @@ export type OpenProgram = {
   readonly map: (parameters: string, item: Uint8Array) => Uint8Array;
   readonly combine: (a: Uint8Array, b: Uint8Array) => Uint8Array;
   readonly render: (parameters: string, value: Uint8Array) => string;
-  /** Null for parameters that are refused. */
+  /** Returns null if the program rejects the parameters. */
   readonly count: (parameters: string) => bigint | null;
   readonly item: (parameters: string, index: bigint) => Uint8Array;
   readonly sample: (seed: Uint8Array) => Uint8Array;
@@ -22,7 +22,7 @@ export type OpenProgram = {
   ) => number;
 };
 
-/** Opens the program of a file. Calls throw {@link CallFailure}. */
+/** Opens the program in a file. Its calls throw {@link CallFailure}. */
 export function openProgram(path: string): OpenProgram {
   const bytes = readFileSync(path);
   const module = new engine.Module(bytes);
@@ -74,7 +74,7 @@ function called(exports: Exports, name: string) {
   return call;
 }
 
-/** Copies bytes into the program; returns where they are and how many. */
+/** Copies bytes into the program's memory, and returns their pointer and length. */
 function lend(exports: Exports, memory: Memory, bytes: Uint8Array): readonly [number, number] {
   if (bytes.length === 0) return [0, 0];
   const pointer = Number(called(exports, 'anw_alloc')(bytes.length)) >>> 0;
@@ -82,7 +82,7 @@ function lend(exports: Exports, memory: Memory, bytes: Uint8Array): readonly [nu
   return [pointer, bytes.length];
 }
 
-/** What a call comes to: bytes, or that it fails. Two programs are alike if these are. */
+/** The result of a call, or `failed`. Two programs are equivalent if these outcomes are equal. */
 export function outcomeOf<T>(call: () => T): T | 'failed' {
   try {
     return call();

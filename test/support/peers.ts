@@ -1,4 +1,4 @@
-/** Real peers that end with a test, and folders for them. */
+/** Real peers and temporary folders that are cleaned up when the test ends. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -30,7 +30,7 @@ export function testPeer(options: PeerOptions = {}): LocalPeer {
   return peer;
 }
 
-/** Returns what parts them. */
+/** Connects two peers, and returns a function that disconnects them. */
 export function link(a: LocalPeer, b: LocalPeer): () => Promise<unknown> {
   const connections = duplexPair().map((end, at) => [a, b][at]!.connect(end));
   return () => Promise.all(connections.map(({ close, closed }) => [close(), closed][1]));
@@ -42,7 +42,7 @@ export async function converged(...all: readonly Pick<Collection, 'status'>[]): 
   await expect.poll(roots, { timeout: 50_000, interval: 10 }).toBe(1);
 }
 
-/** Connects two peers until a collection of theirs is equal. */
+/** Connects two peers until their copies of a collection have converged, then disconnects them. */
 export async function meet(
   [a, b]: readonly LocalPeer[],
   ...collections: readonly Pick<Collection, 'status'>[]
@@ -52,14 +52,14 @@ export async function meet(
   await part();
 }
 
-/** All that a peer holds of a collection, in order of names. */
+/** All entries that a peer has for a collection, sorted by name. */
 export function heldBy({ replicator }: Collection): Promise<HeldEntry[]> {
   return replicator.transact(function* ({ draft }) {
     return (yield* entriesOf(draft, yield* namesAfter(draft, '', Infinity))).sort(byName);
   });
 }
 
-/** Hands entries over without a connection, each in a message of its own. Returns the refusals. */
+/** Transfers entries without a connection, each in its own message. Returns the refusals. */
 export async function hand(
   from: Collection,
   to: Collection,

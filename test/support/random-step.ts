@@ -1,4 +1,4 @@
-/** Make programs of machines from a seed: lists of random instructions over a hand of capabilities. */
+/** Generates machine programs from a seed: lists of random instructions that act on capabilities. */
 import { chance } from '../simulation/random.ts';
 import type { Step } from './machine-world.ts';
 
@@ -7,13 +7,14 @@ const instructions = [
   ...['drop', 'double', 'revoke', 'fail'],
 ] as const;
 const failures = ['trap', 'out-of-fuel', { refuse: 'no' }, { need: [] }, { writes: 1 }] as const;
-/** Copies that a program keeps in one entry, so that its values stay within their limits. */
+/** The maximum number of copies that a program keeps in one entry, so that values stay within limits. */
 const keptCopyCountMax = 8;
 
 /**
- * A pure function of its input. It picks up the capabilities of the message and of one entry, runs its
- * instructions on them, lawful or not, and stores the rest. Messages by the owner's capability are
- * also appended to the entry `log` and answered, so that a test can tell what was applied.
+ * Returns a pure step function. It takes the capabilities of the message and of one entry, runs its
+ * instructions on them, whether the rules allow that or not, and stores the rest. Messages sent with
+ * the owner's capability are also appended to the entry `log` and answered, so that a test can see what
+ * was applied.
  */
 export function randomStep(seed: number): Step {
   const own = chance(seed, 'program');

@@ -1,4 +1,4 @@
-/** The script of the README that runs a job, and what it prints. */
+/** The README's script that runs a job, and its expected output. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageRoot } from './anwansi-process.ts';
@@ -11,7 +11,7 @@ export function readmeScript(): string {
 /** Progress, then the verified result. */
 export const countedWords = /^\w+ \d of \d\nverified \{"be":2,"not":1,"or":1,"to":2\}\n$/m;
 
-/** The script of the page about the simulator, and what the page says that it prints. */
+/** The script on the simulator's documentation page, and its documented output. */
 export function simulatorPage(): { readonly code: string; readonly printed: string } {
   const page = readFileSync(new URL('../../docs/simulating.md', import.meta.url), 'utf8');
   const [, code, printed] = /^```js\n(.*?)^```\n.*?^```text\n(.*?)^```/ms.exec(page)!;

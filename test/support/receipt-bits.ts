@@ -1,4 +1,4 @@
-/** Turn bits of a receipt of a real network and look whether an audit still believes it. */
+/** Flips bits in a receipt from a real network, and checks whether the audit still accepts it. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { nativeSha256, nativeSuite } from '../../node/crypto.ts';
@@ -22,7 +22,7 @@ export async function smallReceipt(): Promise<Uint8Array> {
   }
 }
 
-/** The verdict of a reader whose sandbox would render whatever it is given. */
+/** The verdict of an auditor whose sandbox would render any value successfully. */
 export function verdictOf(bytes: Uint8Array): string {
   installSha256(nativeSha256);
   const audit = auditReceipt(bytes, devTrust, { suite: nativeSuite });
@@ -30,8 +30,8 @@ export function verdictOf(bytes: Uint8Array): string {
 }
 
 /**
- * Turns every `step`-th bit, in an order that soon has been everywhere, until `untilMs`.
- * @returns how many bits were turned, and those that nobody noticed.
+ * Flips every `step`-th bit until `untilMs`, in an order that quickly covers the whole receipt.
+ * @returns The number of bits flipped, and the bits whose change went undetected.
  */
 export function turnBits(
   receipt: Uint8Array,
@@ -46,7 +46,7 @@ export function turnBits(
   for (let round = 0; round < rounds; round++)
     for (let at = round; at < count; at += rounds) {
       if (Date.now() >= untilMs) return { turned, free };
-      // Each time another bit of the byte, so that all eight places are tried.
+      // Vary the bit within the byte, so that all eight positions are tried.
       const bit = Math.min(at * step + (at % step), bytes.length * 8 - 1);
       bytes[bit >> 3]! ^= 1 << (bit & 7);
       if (verdictOf(bytes) === 'verified') free.push(bit);

@@ -1,4 +1,4 @@
-/** Forge receipts as a quorum of colluding seats could: everything signed and proved, but untrue. */
+/** Forges receipts as a colluding quorum could: fully signed and proved, but false. */
 
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import type { Wire } from '../../protocol/codec/schema.ts';
@@ -20,14 +20,17 @@ import { historyProofs } from '../../protocol/receipt/inclusion.ts';
 import type { LoggedStatement, Receipt, ReceiptLane } from '../../protocol/receipt/receipt.ts';
 import type { LedgerWorld } from './ledger-world.ts';
 
-/** What is untrue. Everything that depends on it is made to fit, and signed by the first q seats. */
+/**
+ * The false parts of a receipt. Everything that depends on them is adjusted and signed by the first q
+ * seats.
+ */
 export type Forgery = {
   readonly job?: Partial<Job>;
   readonly record?: (record: JobRecord) => JobRecord;
   readonly lanes?: (lanes: readonly ReceiptLane[]) => readonly ReceiptLane[];
-  /** What stands in the state in the place of a record. */
+  /** The bytes stored in the state instead of a record. */
   readonly recordBytes?: Uint8Array;
-  /** Whether the records of lanes follow the forged logs. */
+  /** Whether the lane records are updated to match the forged logs. */
   readonly logsFit?: boolean;
   readonly headers?: (header: Header) => Header;
   readonly final?: Partial<Header>;
@@ -35,7 +38,7 @@ export type Forgery = {
   readonly voteKind?: VoteKind;
 };
 
-/** The record's word on a log. */
+/** The fields with which a record commits to a log. */
 export function logWord(log: readonly LoggedStatement[]): Pick<ClosedLane, 'logRoot' | 'logSize'> {
   const entries = log.map(({ height, signed }) => {
     const { kind, seat, wave } = signed.statement;
@@ -44,7 +47,7 @@ export function logWord(log: readonly LoggedStatement[]): Pick<ClosedLane, 'logR
   return { logRoot: listRoot(entries), logSize: log.length };
 }
 
-/** A receipt that only a check of the forged thing itself can tell from a true one. */
+/** Forges a receipt that only a check of the forged part itself can distinguish from a genuine one. */
 export function forge(world: LedgerWorld, receipt: Receipt, forgery: Forgery): Receipt {
   const { network } = world.rules;
   const job = { ...receipt.job.job, ...forgery.job };
@@ -115,7 +118,10 @@ function votes(
   }));
 }
 
-/** A reveal with another fuel in its claim, signed anew by its seat or not; others as they are. */
+/**
+ * Changes the fuel in a reveal's claim, and signs it again if `by` is given. Other entries are
+ * unchanged.
+ */
 export function withFuel(entry: LoggedStatement, by: LedgerWorld | null): LoggedStatement {
   const { statement, signature } = entry.signed;
   if (statement.kind !== 'reveal') return entry;

@@ -1,4 +1,4 @@
-/** Lies about one job that a quorum signed, each with the code that refutes it. */
+/** Forgeries about one job that a quorum signed, each with the code that rejects it. */
 import { utf8 } from '../../protocol/brand.ts';
 import { hash, zeroDigest } from '../../protocol/crypto/hash.ts';
 import type { ClosedLane, JobRecord } from '../../protocol/ledger/jobs/record.ts';
@@ -13,7 +13,7 @@ import type { scene } from './receipt-scene.ts';
 export type Lie = readonly [name: string, forgery: Forgery, code: string];
 type Made = Pick<ReturnType<typeof scene>, 'world' | 'id' | 'bytes'>;
 
-/** Changes what the record says of lane 0. */
+/** Changes the record of lane 0. */
 export const lane0 = (change: (lane: ClosedLane) => ClosedLane) => (record: JobRecord) => ({
   ...record,
   lanes: record.lanes.map((lane, at) => (at === 0 ? change(lane) : lane)),
@@ -24,7 +24,7 @@ const log0 =
   (lanes: readonly ReceiptLane[]): readonly ReceiptLane[] =>
     lanes.map((lane, at) => (at === 0 ? { ...lane, log: change(lane.log) } : lane));
 
-/** Of a job whose seats all were honest. */
+/** The forgeries for a job whose seats were all honest. */
 export function lies({ world, id, bytes }: Made): readonly Lie[] {
   const h = parseReceipt(bytes).headers[1]!.header.height;
   const { ended } = world.record(id)!;
@@ -184,7 +184,7 @@ export function lies({ world, id, bytes }: Made): readonly Lie[] {
   ];
 }
 
-/** Of a job that needed later waves: drawn too early, from another beacon, without openings. */
+/** The forgeries for a job that needed later waves: an early draw, another beacon, missing openings. */
 export function lateLies({ world, id }: Made): readonly Lie[] {
   const later =
     (change: (wave: ClosedLane['waves'][number]) => ClosedLane['waves'][number]) =>

@@ -1,4 +1,4 @@
-/** Set a scene: a ledger on which one job has ended, with its receipt and an auditor at hand. */
+/** Sets up a ledger on which one job has ended, with its receipt and a function that audits it. */
 
 import { utf8 } from '../../protocol/brand.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
@@ -21,7 +21,7 @@ import {
 } from './ledger-world.ts';
 import { specLines } from './lines.ts';
 
-/** What an executor would tell of a fold that went well. */
+/** What an executor reports for a successful fold. */
 export const rendered = { fold: { kind: 'rendered', result: utf8('42') } } as const;
 
 export type Scene = {
@@ -30,11 +30,11 @@ export type Scene = {
   readonly program?: Partial<WorldProgram>;
   readonly job?: Partial<Job>;
   readonly skip?: number;
-  /** Blocks before the job's. */
+  /** The number of blocks before the job is ordered. */
   readonly before?: number;
-  /** Of the rules; the default unless given. */
+  /** The version of the rules. Default: the default rules. */
   readonly version?: number;
-  /** With fake keys, which cost less, if not said otherwise. */
+  /** Creates the world. The default uses fake keys, which are faster. */
   readonly network?: (seats: number) => LedgerWorld;
 };
 
@@ -67,7 +67,7 @@ export function scene({
   return { world, id: id!, bytes, trust, audit };
 }
 
-/** A job of one lane under rules 2, of whose first draw so many seats are silent. */
+/** A one-lane job under rules 2, in whose first draw `silent` seats are silent. */
 export function redrawnScene({
   silent,
   world = hiddenWorld(64, 1, { version: 2 }),
@@ -97,7 +97,7 @@ export function redrawnScene({
 export const statuses = ({ findings }: Audit): string =>
   findings.map(({ check, status }) => `${check} ${status}`).join(', ');
 
-/** The code of the error that an act throws. */
+/** The code of the error that a function throws. */
 export const codeOf = (act: () => unknown): string => {
   try {
     act();
@@ -118,7 +118,7 @@ export function listInput(count: number): {
   return { items, changes: { input: { kind: 'list', root, items: count }, cut: 'lines' } };
 }
 
-/** Lines of the receipt page that one of the test files reaches and the others need not. */
+/** For each test file, the lines of the receipt spec that it covers and that the other files need not. */
 export const receiptLines: Readonly<
   Record<
     | 'audit'
@@ -175,7 +175,7 @@ function lines(...numbers: readonly number[]): readonly string[] {
   return numbers.map((number) => `V${number}`);
 }
 
-/** Lines that a file of tests leaves to another: those that only the other's list has. */
+/** The lines that a test file leaves to others, because they are listed under another file. */
 export function elsewhere(own: keyof typeof receiptLines): Readonly<Record<string, string>> {
   const others = specLines('receipt').flatMap((line) => {
     const [file] = Object.entries(receiptLines).find(([, listed]) => listed.includes(line)) ?? [];

@@ -1,4 +1,4 @@
-/** A folder with the files of the second release, and the command line in it. */
+/** A folder with the files of the second release, and helpers that run the command line in it. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ export function releasedPlace() {
   });
   afterAll(place.remove);
 
-  /** A command that has to succeed. */
+  /** Runs a command and asserts that it succeeds. */
   async function command(line: string) {
     const environment = { HOME: directory, XDG_DATA_HOME: directory };
     const { exitCode, out, err, document } = await runWords(commands, words(line), {

@@ -1,4 +1,6 @@
-/** Open what commit 5f2916b left in test/fixtures/released, and ask today's commands about it. */
+/**
+ * Opens the fixtures that commit 5f2916b wrote to test/fixtures/released, and runs current commands on them.
+ */
 import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -39,7 +41,7 @@ const commands = [
   ...[programCheck, programNew, programTest, quote, run, stateGet, verify],
 ];
 
-/** What a command said at the release: several documents where it told events. */
+/** The output of a command at the release. It has several documents if the command streamed events. */
 export type Answer = {
   readonly words: readonly string[];
   readonly exitCode: number;
@@ -52,27 +54,27 @@ export type Document = {
 
 export const fixtures = fileURLToPath(new URL('../fixtures/released', import.meta.url));
 
-/** What was recorded in a JSON file. */
+/** Reads a JSON file from the fixtures. */
 export const recorded = (name: string) => JSON.parse(readFileSync(join(fixtures, name), 'utf8'));
 
-/** The ids of jobs, and what commands answered. */
+/** The recorded job ids and command outputs. */
 export const released = recorded('answers.json') as {
   readonly jobs: Readonly<Record<'settled' | 'failed' | 'open', string>>;
   readonly answers: readonly Answer[];
 };
 
-/** The released network, running again on a copy of all that is kept of it. */
+/** The released network, running again on a copy of its saved files. */
 export type Reopened = {
-  /** Where the files of the fixture lie, and commands run. */
+  /** The directory that contains the fixture's files, and in which commands run. */
   readonly directory: string;
   readonly api: string;
   readonly ask: (words: readonly string[]) => Promise<Answer>;
-  /** Stops it, removes the copy, and returns how it ended. */
+  /** Stops the network, removes the copy, and returns the exit code and standard error. */
   readonly close: () => Promise<Pick<Awaited<ReturnType<typeof runWords>>, 'exitCode' | 'err'>>;
 };
 
-/** Milliseconds that another run of these tests may have the keys of the network. */
-const patienceMs = 50_000;
+/** How long to wait while another run of these tests holds the network's keys. */
+const lockTimeoutMs = 50_000;
 
 /** Does what `dev --data-dir net` does, in this process. */
 export async function reopen(): Promise<Reopened> {
@@ -80,10 +82,10 @@ export async function reopen(): Promise<Reopened> {
   const { directory } = place;
   cpSync(fixtures, directory, { recursive: true });
   execFileSync('tar', ['-xzf', 'folders.tar.gz'], { cwd: directory });
-  const deadline = Date.now() + patienceMs;
+  const deadline = Date.now() + lockTimeoutMs;
   let network = startDev(directory);
   let api = await network.ready;
-  // On one machine, one process has a key: somebody else may test another checkout.
+  // Only one process on a machine can hold a key, and another checkout may be running these tests.
   while (api === null && (await network.ended).err.includes('KEY_LOCKED')) {
     if (Date.now() > deadline) break;
     await wait(500);
@@ -91,11 +93,11 @@ export async function reopen(): Promise<Reopened> {
     api = await network.ready;
   }
   if (api === null) throw new Error((await network.ended).err);
-  const ask = async (wish: readonly string[]): Promise<Answer> => {
-    const real = wish.map((word) => (word === '{api}' ? api : word));
+  const ask = async (args: readonly string[]): Promise<Answer> => {
+    const real = args.map((word) => (word === '{api}' ? api : word));
     const { exitCode, out } = await runWords(commands, [...real, '--json'], { directory });
     const texts = out.startsWith('{\n') ? [out] : out.trimEnd().split('\n');
-    return { words: wish, exitCode, documents: texts.map((text) => JSON.parse(text)) };
+    return { words: args, exitCode, documents: texts.map((text) => JSON.parse(text)) };
   };
   const close = async () => {
     network.stop();
@@ -106,7 +108,7 @@ export async function reopen(): Promise<Reopened> {
   return { directory, api, ask, close };
 }
 
-/** Starts the network; `ready` is the address of its API, or null if it ended instead. */
+/** Starts the network. `ready` resolves to the address of its API, or to null if it failed to start. */
 function startDev(directory: string) {
   const words = ['dev', '--nodes', '4', '--data-dir', 'net', '--api-port', '0', '--json'];
   const { promise: ready, resolve } = Promise.withResolvers<string | null>();
@@ -121,7 +123,9 @@ function startDev(directory: string) {
   return { ready, ended, stop: () => stop() };
 }
 
-/** Whatever of a released answer is not in today's: fields, types, the exit code, error codes. */
+/**
+ * How a current answer is incompatible with the released one: fields, types, exit code or error codes.
+ */
 export function broken(was: Answer, is: Answer): readonly string[] {
   const codes = ({ documents }: Answer): string =>
     (documents.at(-1)?.errors ?? []).map(({ code }) => code).join();
@@ -131,7 +135,7 @@ export function broken(was: Answer, is: Answer): readonly string[] {
   return faults.map((fault) => `${was.words.join(' ')}: ${fault}`);
 }
 
-/** What of a released document is gone, or has another type. More may be there. */
+/** The parts of a released document that are missing or have another type. Additions are allowed. */
 export function lost(was: unknown, is: unknown, at = 'it'): readonly string[] {
   if (is === undefined) return [`${at} is gone`];
   if (was === null) return [];
@@ -139,7 +143,7 @@ export function lost(was: unknown, is: unknown, at = 'it'): readonly string[] {
   if (before !== now || is === null) return [`${at} was ${before}, is ${is === null ? is : now}`];
   if (Array.isArray(was) && Array.isArray(is)) {
     if (was.length > 0 && is.length === 0) return [`${at} is empty`];
-    // Some fields of a list's entries are null in one and not in another.
+    // A field may be null in one entry of a list and not in another.
     return is.flatMap((one, place) => {
       const each = was.map((other) => lost(other, one, `${at}[${place}]`));
       return each.some((faults) => faults.length === 0) ? [] : (each[0] ?? []);
@@ -151,8 +155,9 @@ export function lost(was: unknown, is: unknown, at = 'it'): readonly string[] {
 }
 
 /**
- * What of a released document is gone or has another value. An object may have more fields, and a
- * list more entries. `because` explains a finding to a person, so it only has to remain a string.
+ * The parts of a released document that are missing or have another value. An object may have more
+ * fields, and a list more entries. `because` explains a finding to a person, so it only has to remain a
+ * string.
  */
 export function changed(was: unknown, is: unknown, at = 'it'): readonly string[] {
   if (is === undefined) return [`${at} is gone`];

@@ -1,4 +1,4 @@
-/** A network whose seats change twice, and other histories that its former seats could sign. */
+/** A network whose seats change twice, and alternative histories that its former seats could sign. */
 import { stateKeys } from '../../protocol/ledger/state.ts';
 import { issueReceipt } from '../../protocol/receipt/issue.ts';
 import { receiptCodec } from '../../protocol/receipt/receipt.ts';
@@ -12,7 +12,7 @@ import { proofOf } from './state-proof-scene.ts';
 const begin = (): LedgerWorld => devWorld(4, 2, changingGenesis(devWorld(4, 2)));
 const proof = (world: LedgerWorld) => proofOf(world, stateKeys.epoch());
 
-/** Lets two epochs pass, after which a seat has other keys if some are named. */
+/** Advances two epochs. If key indexes are given, a seat changes its keys in that time. */
 function pass(world: LedgerWorld, ...keys: [from: number, to: number] | []): LedgerWorld {
   if (keys.length === 2) order(world, acts(world, keys[0], rekey(world, ...keys)));
   nextEpoch(world, 4_000);
@@ -35,7 +35,7 @@ function build() {
   world.block();
   return {
     first,
-    /** At epoch 4, between the two changes. */
+    /** The trust as renewed at epoch 4, between the two changes. */
     renewed,
     honest: {
       earlyReceipt,

@@ -1,4 +1,4 @@
-/** Make reproducible values of the types that peers of collections exchange. */
+/** Generates reproducible values of the types that peers of collections exchange. */
 import { hex } from '../../protocol/brand.ts';
 import { charterCodec } from '../../protocol/replication/charter.ts';
 import { baseCodec, cutCodec } from '../../protocol/replication/cut.ts';

@@ -1,4 +1,4 @@
-/** An internet with routers that translate addresses, in network namespaces that end with the test. */
+/** A simulated internet with NAT routers, in network namespaces that are removed when the test ends. */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 
@@ -7,7 +7,7 @@ const translation = (forward: string): string => `table ip nat {
   chain inwards { type nat hook prerouting priority -100; ${forward} }
 }`;
 
-/** It needs iproute2 and nftables, and the right to make namespaces. */
+/** The routers need iproute2, nftables and permission to create namespaces. */
 export const lacksRouters =
   spawnSync('unshare', [
     '--net',
@@ -17,15 +17,15 @@ export const lacksRouters =
     translation(''),
   ]).status !== 0;
 
-/** The words that run a command on a machine. */
+/** The command prefix that runs a command on a machine. */
 export type Wrapper = readonly string[];
 
 export type Internet = {
   /** A machine with the address 192.0.2.N. */
   readonly server: (n: number) => Promise<Wrapper>;
   /**
-   * A machine with the address 192.168.1.2 behind a router with 192.0.2.N.
-   * @param forwarded - A port of the router, and the machine's to which it leads.
+   * A machine with the address 192.168.1.2, behind a router with the address 192.0.2.N.
+   * @param forwarded - A port of the router, and the machine's port to which it is forwarded.
    */
   readonly home: (
     n: number,
@@ -36,7 +36,9 @@ export type Internet = {
 
 export async function openInternet(): Promise<Internet> {
   const holders: ChildProcess[] = [];
-  /** A namespace lives while a process is in it: this one ends with its standard input. */
+  /**
+   * A namespace exists as long as it has a process. This process exits when its standard input closes.
+   */
   const space = async () => {
     const holder = spawn('unshare', ['--net', 'sh', '-c', 'ip link set lo up && echo && exec cat']);
     holders.push(holder);

@@ -14,16 +14,16 @@ export const s3Keys = { accessKeyId: 'made-up-id', secretAccessKey: 'made-up-sec
 export type S3Server = {
   /** `http://127.0.0.1:PORT` */
   readonly endpoint: string;
-  /** Its folders are the buckets. Changes of their files are seen at once. */
+  /** Each subfolder is a bucket. Changes to the files are visible immediately. */
   readonly folder: string;
-  /** Makes a client use this server, with its keys. */
+  /** The environment variables that make a client use this server and its keys. */
   readonly environment: Readonly<Record<string, string>>;
   readonly credentialsFile: string;
   /** Writes the file of `BUCKET/KEY`, and returns its `s3://` name. */
   readonly write: (path: string, bytes: Uint8Array | string) => string;
-  /** A table `[[stores]]` that allows a prefix of this server for these accounts. */
+  /** A `[[stores]]` table that allows a prefix on this server for these accounts. */
   readonly settings: (prefix: string, submitters: readonly string[]) => string;
-  /** Also removes the folder. */
+  /** Stops the server and removes the folder. */
   readonly stop: () => Promise<void>;
 };
 
@@ -56,13 +56,13 @@ export async function startS3({ hasEtags = true, seesChanges = true } = {}): Pro
   process.once('exit', kill);
   const closed = once(server, 'close');
   const endpoint = await new Promise<string>((resolve, reject) => {
-    let said = '';
+    let log = '';
     server.stderr.setEncoding('utf8').on('data', (text: string) => {
-      said = (said + text).slice(-4_096);
-      const found = /(http:\/\/127\.0\.0\.1:\d+)\//.exec(said);
+      log = (log + text).slice(-4_096);
+      const found = /(http:\/\/127\.0\.0\.1:\d+)\//.exec(log);
       if (found !== null) resolve(found[1]!);
     });
-    closed.then(() => reject(new Error(`rclone serve s3 has ended: ${said}`)), reject);
+    closed.then(() => reject(new Error(`rclone serve s3 has ended: ${log}`)), reject);
   });
   return {
     ...{ endpoint, folder, credentialsFile },

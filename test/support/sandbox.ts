@@ -1,4 +1,4 @@
-/** Run programs in real children, in a folder of one test file. */
+/** Runs programs in real child processes, with one folder for each test file. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { leftPlan } from '../fixtures/programs/plan.ts';
 export const never = new AbortController().signal;
 export const parameters = new TextEncoder().encode('{}');
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
-/** Fuel that is enough for anything small. */
+/** Enough fuel for any small program. */
 export const plenty = 10_000_000n;
 
 /** The packed hashes of values, as outcomes carry them. */
@@ -23,17 +23,17 @@ type Wishes = { pool?: ChildPool; signal?: AbortSignal; fuel?: bigint; plan?: nu
 
 export type Sandbox = {
   readonly directory: string;
-  /** One child, for all tests of the file. */
+  /** A pool with one child process, shared by all tests of the file. */
   readonly pool: () => ChildPool;
-  /** Writes a file that children may read. */
+  /** Writes a file that the child processes may read. */
   readonly file: (content: Uint8Array) => string;
   /** Runs a program on items as one subtask, folded from the left unless a plan is given. */
   readonly run: (
     program: Uint8Array,
     items: readonly string[],
-    wishes?: Wishes,
+    options?: Wishes,
   ) => Promise<SubtaskOutcome>;
-  /** Runs a harmless program: whatever came before it has left nothing behind. */
+  /** Runs a harmless program, to assert that earlier runs had no lasting effect. */
   readonly expectHealthy: (pool?: ChildPool) => Promise<void>;
 };
 
@@ -54,8 +54,8 @@ export function openSandbox(): Sandbox {
     writeFileSync(path, content);
     return path;
   };
-  const run: Sandbox['run'] = (program, items, wishes = {}) => {
-    const { pool = executor, signal = never, fuel = plenty, plan } = wishes;
+  const run: Sandbox['run'] = (program, items, options = {}) => {
+    const { pool = executor, signal = never, fuel = plenty, plan } = options;
     return pool.runSubtask(
       {
         programPath: file(program),

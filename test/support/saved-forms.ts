@@ -1,4 +1,4 @@
-/** One text as editors and shells save it. */
+/** One text in the various encodings and line endings with which editors and shells save it. */
 const wide = (text: string): Buffer => Buffer.from(text, 'utf16le');
 
 export function savedForms(text: string): readonly Uint8Array[] {

@@ -1,4 +1,4 @@
-/** Answer HTTP as a test says: well, badly, slowly, endlessly. A real listener. */
+/** A real HTTP server that responds as a test specifies: correctly, incorrectly, slowly or endlessly. */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
@@ -8,7 +8,7 @@ export type ScriptedServer = {
   readonly url: string;
   /** `METHOD /path?query` of each request, in order. */
   readonly asked: readonly string[];
-  /** What is answered from now on; anything else gets 404 without a reason. */
+  /** Sets the handler for a route. Requests without a handler get an empty 404 response. */
   readonly on: (methodAndPath: string, handler: Handler) => void;
   readonly stop: () => Promise<void>;
 };

@@ -1,10 +1,10 @@
-/** Seeds the properties, and undoes before each test file what an earlier one left in the process that they share. */
+/** Seeds the property tests, and resets the process state that an earlier test file may have changed. */
 import { sha256 } from '@noble/hashes/sha2.js';
 import fc from 'fast-check';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { failOnItemFaults } from './item-faults.ts';
 
-// Properties try the same values in every run; SEED=N tries others.
+// Property tests try the same values in every run. SEED=N selects other values.
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) });
 installSha256(sha256);
 failOnItemFaults();

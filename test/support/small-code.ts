@@ -1,4 +1,6 @@
-/** Make up functions as trees, write them as WebAssembly, and interpret them with their fuel. */
+/**
+ * Generates random functions as trees, compiles them to WebAssembly, and interprets them to count fuel.
+ */
 import { unsigned } from '../fixtures/programs/assemble.ts';
 
 export type Expression =
@@ -24,10 +26,10 @@ export type Statement =
   | { readonly kind: 'call'; readonly callee: number; readonly local: number }
   | { readonly kind: 'return' | 'unreachable' };
 
-/** Locals of each function; the first is its parameter and its result. */
+/** The number of locals in each function. The first is both its parameter and its result. */
 export const localCount = 3;
 
-/** A source of small numbers, the same for the same seed. */
+/** A seeded generator of small random numbers. */
 export function numbers(seed: number): (below: number) => number {
   let state = (seed * 2 + 1) >>> 0;
   return (below) => {
@@ -36,7 +38,7 @@ export function numbers(seed: number): (below: number) => number {
   };
 }
 
-/** Functions that may call each other, themselves included. */
+/** Generates functions that may call each other and themselves. */
 export function makeUp(seed: number, functions: number): readonly (readonly Statement[])[] {
   const pick = numbers(seed);
   const expression = (depth: number): Expression => {
@@ -98,8 +100,8 @@ function expressionCode(expression: Expression): number[] {
 }
 
 /**
- * The statements as instructions; `return` gives the first local.
- * @param afterSet - What follows each time that a local is set.
+ * Compiles statements to instructions. `return` returns the first local.
+ * @param afterSet - Code to emit after each `set` statement.
  */
 export function codeOf(
   statements: readonly Statement[],
@@ -121,7 +123,7 @@ function statementCode(one: Statement, afterSet: readonly number[]): number[] {
       const taken = codeOf(one.taken, afterSet);
       return [...expressionCode(one.test), 0x04, 0x40, ...taken, ...other, 0x0b];
     }
-    // The function's own label would take the result along: `return` is tried in its place.
+    // A branch to the function's own label would need the result value, so `return` is tested instead.
     case 'br':
       return [0x0c, one.label];
     case 'brIf':
@@ -139,7 +141,7 @@ function statementCode(one: Statement, afterSet: readonly number[]): number[] {
   }
 }
 
-/** A function's body: the labels that lead out of the statements lead to the end of a block. */
+/** A function body. The statements are wrapped in a block, so branches out of them go to its end. */
 export const bodyOf = (statements: readonly Statement[]): number[] => [
   ...[0x02, 0x40],
   ...codeOf(statements),
@@ -149,7 +151,7 @@ export const bodyOf = (statements: readonly Statement[]): number[] => [
 export class Trap extends Error {}
 export class Exhausted extends Error {}
 
-/** What a function gives, and the sum of the costs of the instructions that it executes. */
+/** An interpreter that returns a function's result and the total cost of the instructions it executes. */
 export function interpret(
   functions: readonly (readonly Statement[])[],
   { budget, calls }: { readonly budget: number; readonly calls: number },
@@ -168,7 +170,7 @@ export function interpret(
     if (expression.kind === 'add') return (a + b) | 0;
     return expression.kind === 'mul' ? Math.imul(a, b) : Number(a < b);
   };
-  /** Runs statements; a number counts the constructs that a branch still has to leave. */
+  /** Runs statements. A numeric result is the number of constructs that a branch still has to exit. */
   const run = (statements: readonly Statement[], locals: number[]): number | 'return' | null => {
     for (const one of statements) {
       const left = step(one, locals);

@@ -1,4 +1,6 @@
-/** Make the vectors of spec/vectors: what the functions of the specification give for some inputs. */
+/**
+ * Generates the vectors in spec/vectors: the outputs of the specification's functions for sample inputs.
+ */
 
 import {
   foldPlan,
@@ -55,13 +57,13 @@ import { fourTypes, wireTypes } from './wire-cases.ts';
 import { subtaskWork } from './work.ts';
 
 type Json = string | number | boolean | null | readonly Json[] | { readonly [name: string]: Json };
-/** What one function gives, and the lines of the pages that say so. */
+/** The cases for one function, and the specification lines that define it. */
 type Vectors = {
   readonly lines: string;
   readonly cases: readonly { readonly given: Json; readonly gives: Json }[];
 };
 
-/** Bytes as hexadecimal; integers that JSON readers may round as text. */
+/** Converts bytes to hexadecimal, and integers that JSON parsers might round to strings. */
 function plain(value: unknown): Json {
   if (value instanceof Uint8Array) return hex(value);
   if (typeof value === 'bigint' || typeof value === 'number')
@@ -78,9 +80,12 @@ function vectors<G>(lines: string, given: readonly G[], gives: (given: G) => unk
 
 const some = (name: string): Digest => hash('dev', 'vector', name);
 
-/** Values of a type with their bytes: for each choice of kinds and nulls in it one, at most four. */
+/**
+ * Sample values of each type with their encodings: one for each combination of kinds and nulls, up to
+ * four.
+ */
 function typeVectors(): Readonly<Record<string, Json>> {
-  const told = [...wireTypes, ...fourTypes, ...provedTableTypes].map(({ name, codec, value }) => {
+  const samples = [...wireTypes, ...fourTypes, ...provedTableTypes].map(({ name, codec, value }) => {
     const kinds = new Map<string, Json>();
     for (let index = 0; index < 64 && kinds.size < 4; index++) {
       const json = JSON.stringify(plain(kindly(value(index))));
@@ -90,10 +95,12 @@ function typeVectors(): Readonly<Record<string, Json>> {
     }
     return [name, [...kinds.values()]] as const;
   });
-  return Object.fromEntries(told);
+  return Object.fromEntries(samples);
 }
 
-/** The code writes the result of a subtask with `ok` where the pages have a union. */
+/**
+ * The code represents a subtask's result with an `ok` flag, where the specification has a tagged union.
+ */
 function kindly(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(kindly);
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value;
@@ -342,7 +349,7 @@ function algebraVectors(): Readonly<Record<string, Vectors>> {
   };
 }
 
-/** A receipt of a job with a liar, a silent seat and later waves, and every hash on the way. */
+/** A receipt for a job with a liar, a silent seat and later waves, and all its intermediate hashes. */
 function receiptVectors(): Json {
   const made = scene({
     seats: 7,
@@ -393,7 +400,7 @@ function receiptVectors(): Json {
 }
 
 function tableVectors(): Readonly<Record<string, Vectors>> {
-  const usual = { table: some('table'), writer: some('writer'), timeMs: 0, each: null, fuel: 1n };
+  const defaults = { table: some('table'), writer: some('writer'), timeMs: 0, each: null, fuel: 1n };
   return {
     address: vectors(
       'Z31',
@@ -439,7 +446,7 @@ function tableVectors(): Readonly<Record<string, Vectors>> {
           'x'.repeat(letters),
         ]);
         const input = {
-          ...usual,
+          ...defaults,
           root: emptyTableList.cid,
           batch: host.batch(lines),
           isEdit: true,
@@ -461,7 +468,7 @@ export function machineVectors(
   return { conservation: { lines: 'U1 to U9', cases } };
 }
 
-/** The files of spec/vectors that are made here, by name. */
+/** The files in spec/vectors that this module generates, by name. */
 export function makeSpecVectors(): Readonly<Record<string, unknown>> {
   return {
     types: typeVectors(),

@@ -1,4 +1,4 @@
-/** The values of rows in the format of node/sql/table.ts. */
+/** Parses the values of rows in the format of node/sql/table.ts. */
 import type { SqlColumn } from '../../node/sql/table.ts';
 
 type Value = null | bigint | number | string;

@@ -1,4 +1,4 @@
-/** Set a scene for state proofs: a chain whose last header carries any state, signed by anybody. */
+/** Sets up state proofs on a chain whose last header can carry any state and be signed by any seats. */
 
 import { type VoteKind, voteMessage } from '../../protocol/consensus/message.ts';
 import { quorum } from '../../protocol/consensus/seats.ts';
@@ -23,7 +23,7 @@ export function historyOf(world: LedgerWorld): History {
   return { hash: (height) => world.chains[height]?.hash ?? null, subtree: () => null };
 }
 
-/** What a node would gather if the header of a height carried this state; by default its own. */
+/** What a node would gather if the header at `height` had the state `map`. Default: its real state. */
 export function piecesOf(
   world: LedgerWorld,
   key: Uint8Array,
@@ -44,7 +44,7 @@ export function piecesOf(
   return { genesis, key, final, certificate, map: map ?? chain.map, history, handovers };
 }
 
-/** Votes for a header of whoever is named, by default of the first q seats. */
+/** Votes for a header by the given seats, or by default by the first q seats. */
 export function votesFor(
   world: LedgerWorld,
   final: Header,
@@ -65,7 +65,7 @@ export function votesFor(
 export const proofOf = (...given: Parameters<typeof piecesOf>): StateProof =>
   issueStateProof(piecesOf(...given));
 
-/** Audits with a checkpoint of the world, or with other trust. */
+/** Audits a proof against a checkpoint of the world, or against the given trust. */
 export function auditOf(
   world: LedgerWorld,
   proof: StateProof | Uint8Array,
@@ -75,7 +75,7 @@ export function auditOf(
   return auditStateProof(bytes, trust, { suite: world.keys.suite });
 }
 
-/** A world of a few blocks with nothing in them. */
+/** A world with a few empty blocks. */
 export function emptyWorld(
   seats: number,
   heights: number,
@@ -87,13 +87,13 @@ export function emptyWorld(
   return world;
 }
 
-/** Lines of the receipt page that a test of state proofs leaves to others. */
+/** The lines of the receipt spec that a state proof test leaves to other tests. */
 export function othersThan(...own: readonly string[]): Readonly<Record<string, string>> {
   const others = specLines('receipt').filter((line) => !own.includes(line));
   return Object.fromEntries(others.map((line) => [line, 'other tests of the receipt page']));
 }
 
-/** A proof of the entry `epoch`, whose header a quorum signs after it was changed. */
+/** A proof of the entry `epoch`, with a changed header that a quorum has signed again. */
 export function resigned(
   world: LedgerWorld,
   change: Partial<Header>,

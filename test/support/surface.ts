@@ -1,10 +1,10 @@
-/** Lists what programs rely on in a checkout: exports, commands, flags, codes, routes and fields. */
+/** Lists the public interface of a checkout: exports, commands, flags, codes, routes and fields. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
 
-/** Each name with what must stay the same about it. */
+/** Maps each name to the details about it that must not change. */
 export type Surface = Record<string, string>;
 
 /** @param api - Address of a running node of that checkout. */
@@ -22,7 +22,7 @@ export async function surfaceOf(root: string, api: string): Promise<Surface> {
   ]);
 }
 
-/** What of a released surface is gone or different. More may be there. */
+/** The parts of a released interface that are missing or different. Additions are allowed. */
 export function surfaceFaults(was: Surface, is: Surface): readonly string[] {
   return Object.entries(was).flatMap(([name, value]) => {
     if (is[name] === undefined) return [`${name} is gone`];
@@ -37,7 +37,7 @@ async function exportsOf(root: string): Promise<readonly Row[]> {
   const rows: Row[] = [];
   for (const [entry, file] of Object.entries<string>(exports)) {
     rows.push([`entry ${entry}`, '']);
-    // Patterns name no module, and a worker starts when it is imported.
+    // A pattern is not a module, and importing a worker would start it.
     if (/\*|worker/.test(entry)) continue;
     for (const [name, value] of Object.entries(await import(join(root, file)))) {
       const isConstant = !['function', 'object'].includes(typeof value);

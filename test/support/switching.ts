@@ -1,4 +1,4 @@
-/** Change the rules of a ledger, and stand in for software that knows other versions. */
+/** Switches the rules of a ledger, and simulates releases that support other versions. */
 import type { ItemOf } from '../../protocol/ledger/block.ts';
 import { isClosed } from '../../protocol/ledger/epochs/epoch-change.ts';
 import { readyMessage, readyQuorum } from '../../protocol/ledger/epochs/ready.ts';
@@ -6,11 +6,13 @@ import { rulesVersions } from '../../protocol/versions.ts';
 import { changingGenesis } from './changing-world.ts';
 import { devWorld, type LedgerWorld } from './ledger-world.ts';
 
-/** What software knows. The last is its latest; version 5 has the features of that one. */
+/**
+ * The versions that each release supports. The last is its latest, and version 5 has the same features.
+ */
 export const releases = { earlier: [1, 2, 3], this: [1, 2, 3, 4], later: [1, 2, 3, 5, 4] } as const;
 export type Release = keyof typeof releases;
 
-/** Acts as a release would. */
+/** Runs `act` as if this software were the given release. */
 export function asRelease<T>(release: Release, act: () => T): T {
   const known = rulesVersions as number[];
   const before = known.splice(0, known.length, ...releases[release]);
@@ -28,11 +30,11 @@ export function switchable(version: number, seats = 7): LedgerWorld {
 
 type SwitchWish = { version?: number; epoch?: number; seats?: readonly number[] };
 
-/** The certificate for the next block; by default a valid one. */
-export function switchItem(world: LedgerWorld, wish: SwitchWish = {}): ItemOf<'switch'> {
+/** The switch certificate for the next block. By default it is valid. */
+export function switchItem(world: LedgerWorld, options: SwitchWish = {}): ItemOf<'switch'> {
   const rules = world.nextRules();
   const first = Array.from({ length: readyQuorum(rules.seats.length) }, (_, seat) => seat);
-  const { version = 4, epoch = rules.epoch, seats = first } = wish;
+  const { version = 4, epoch = rules.epoch, seats = first } = options;
   const message = readyMessage(rules.network, { epoch, version });
   const signers = seats.map((seat) => ({
     seat,
@@ -41,7 +43,7 @@ export function switchItem(world: LedgerWorld, wish: SwitchWish = {}): ItemOf<'s
   return { kind: 'switch', version, signers };
 }
 
-/** Goes on to the block that closes an epoch. Seats say nothing meanwhile. */
+/** Advances to the block that closes the epoch, without any statements from seats. */
 export function closeEpoch(world: LedgerWorld): void {
   for (let block = 0; !isClosed(world.tip); block++) {
     if (block >= 50) throw new Error('the epoch does not end');
@@ -56,7 +58,7 @@ export function switchRules(world: LedgerWorld): void {
   if (left !== undefined) throw new Error(`the rules did not change: ${left.code}`);
 }
 
-/** Lets the seats speak until a job has ended. */
+/** Orders the seats' statements until the job has ended. */
 export function finishJob(world: LedgerWorld, id: Uint8Array): void {
   for (let block = 0; world.record(id)!.ended === null; block++) {
     if (block >= 100) throw new Error('the job does not end');

@@ -1,4 +1,4 @@
-/** Reproducible values of the types of tables. */
+/** Generates reproducible values of the table types. */
 import { signedTransactionCodec } from '../../protocol/account/transaction.ts';
 import { adversaryWords } from '../../protocol/job/job.ts';
 import { tableHeadCodec, transitionCodec } from '../../protocol/ledger/tables/store.ts';
@@ -96,7 +96,7 @@ const gathered = (d: Draw): Gathered =>
       }
     : { kind: 'failed', failure: failure(d) };
 
-/** Those that a reader of proofs needs. */
+/** The types that a verifier of proofs needs. */
 export const provedTableTypes: readonly WireType[] = [
   wireType(pageCodec, page),
   wireType(tableHeadCodec, (d) => ({

@@ -1,4 +1,6 @@
-/** One seeded life of a table among liars, crashes and changing seats, with the laws that it breaks. */
+/**
+ * Runs a table through a seeded history of liars, crashes and seat changes, and reports the broken laws.
+ */
 import { offerSeat } from '../../protocol/account/seat.ts';
 import type { Action } from '../../protocol/account/transaction.ts';
 import { hex, sameBytes } from '../../protocol/brand.ts';
@@ -28,7 +30,7 @@ export const tableLaws = {
   loss: 'the losses of all its jobs add up to at most that of the table',
 } as const;
 
-/** Failures that no interpreter foresees. */
+/** The failures that the sequential interpreter cannot predict. */
 export const outerCodes = [
   'TABLE_CANCELLED',
   'TABLE_JOB_FAILED',
@@ -78,7 +80,7 @@ export function liveTable(seed: number, batches: number, moreLiars = 0) {
       keep('money', centsOf(rows) === centsOf(first));
       keep('root', sameBytes(record.outcome.root, rootOf(rows, smallPages)));
       if (sameBytes(record.outcome.root, record.root)) continue;
-      // The liars are among the K that are lost.
+      // The liars count among the K seats that may be lost.
       for (const page of world.host.pages(record.outcome.root).filter((one) => one.rows > 0))
         keep(
           'kept',
@@ -111,18 +113,18 @@ export function liveTable(seed: number, batches: number, moreLiars = 0) {
     if (asked.size === batches || (run !== null && draw < 36)) return null;
     const next = drawAsked(chance, 60);
     const each = next.each && valueText(parseJsonText(JSON.stringify(next.each)));
-    const wish = world.wish(table, next.lines, {
+    const request = world.wish(table, next.lines, {
       each,
       rounds: next.rounds,
       ...(below(12) === 0 && { budget: 12_000n }),
     });
-    asked.set(wish.tag, next);
-    return [below(3), wish];
+    asked.set(request.tag, next);
+    return [below(3), request];
   };
 
   for (let block = 0; asked.size < batches || world.store.run(table).get() !== null; block++) {
     if (block > 400 * batches) throw new Error('a transition does not end');
-    // Crashes, and now and then a partition that leaves half of the seats unheard.
+    // Crashes, and occasionally a partition that silences half of the seats.
     if (block % 8 === 0) {
       world.roles.clear();
       const down = [0, 0, 0, bad, bad, Math.floor(seats / 2)][below(6)]!;

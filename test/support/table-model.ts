@@ -1,4 +1,4 @@
-/** Tables without a sandbox: a host in memory, a bank, and a plain interpreter to compare with. */
+/** Tables without a sandbox: an in-memory host, a bank program, and a reference interpreter. */
 import { hex, utf8 } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import type { Stream } from '../../protocol/crypto/stream.ts';
@@ -22,7 +22,9 @@ type Stepped =
   | { refuse: string }
   | { error: string };
 
-/** `seen` depends on the order of all messages that a row has had. Only `deposit` adds cents. */
+/**
+ * The bank's step. `seen` depends on the order of all messages to a row. Only `deposit` creates cents.
+ */
 export function bank(
   row: Account | null,
   { cents = 0, to, hops = 0, kind }: Order,
@@ -44,7 +46,7 @@ export function bank(
   return { row: left(had - paid), sends: [[to!, { cents: paid, hops }]] };
 }
 
-/** The bank behind the interface of a program. */
+/** The bank, wrapped in the interface of a table program. */
 export function bankProgram(input: Uint8Array): StepReply {
   const [, ...lines] = new TextDecoder().decode(input).trimEnd().split('\n');
   const out: string[] = [];
@@ -70,7 +72,7 @@ export function bankProgram(input: Uint8Array): StepReply {
 export const linesOf = (values: readonly unknown[]): Uint8Array =>
   utf8(values.map((one) => `${JSON.stringify(one)}\n`).join(''));
 
-/** Blobs, and the answers to what a transition asks. */
+/** Stores blobs and answers the requests of a transition. */
 export class TableHost {
   readonly blobs = new Map([[hex(emptyTableList.cid), emptyTableList.bytes]]);
   program = bankProgram;
@@ -126,14 +128,16 @@ export class TableHost {
 
 const byBytes = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
 
-/** What a writer asks for. */
+/** A writer's request. */
 export type Asked = {
   readonly lines: readonly BatchLine[];
   readonly each: Order | null;
   readonly rounds: number;
 };
 
-/** One message after the other, on one map. It knows no page, part or call. Null if the transition fails. */
+/**
+ * Applies messages in sequence to one map, without pages, parts or calls. Null if the transition fails.
+ */
 export function interpret(before: Rows, { lines, each, rounds }: Asked) {
   const rows = new Map(before);
   const refusals: [string, number, string][] = [];
@@ -164,7 +168,7 @@ export function interpret(before: Rows, { lines, each, rounds }: Asked) {
   return { rows: rows as Rows, refusals, messages };
 }
 
-/** The root of some rows by its definition, from the top down. */
+/** Computes the root of the rows from its definition, top down. */
 export function rootOf(rows: Rows, limits: PageLimits): Uint8Array {
   const bitsOf = (key: string): string =>
     [...hash('table-key', key)].map((byte) => byte.toString(2).padStart(8, '0')).join('');
@@ -188,7 +192,7 @@ export function rootOf(rows: Rows, limits: PageLimits): Uint8Array {
 export const centsOf = (rows: Rows): number =>
   [...rows.values()].reduce((sum, { cents }) => sum + cents, 0);
 
-/** Among them those whose order as UTF-16 is not that of their bytes, and those that JSON escapes. */
+/** Includes keys that sort differently as UTF-16 and as UTF-8 bytes, and keys that JSON escapes. */
 const oddKeys = [
   '\u{1f600}',
   '\uff5e',
@@ -215,7 +219,7 @@ export function drawRows(chance: Stream, count: number): Rows {
   );
 }
 
-/** About one in four fails; some gather all money in a few rows, so that pages are joined. */
+/** A random request. About one in four fails. Some move all money to a few rows, so that pages merge. */
 export function drawAsked(chance: Stream, keys: number): Asked {
   const { below } = chance;
   const isDoomed = below(4) === 0;

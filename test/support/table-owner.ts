@@ -1,4 +1,4 @@
-/** Create, change and read a table through a node of this process, without a client. */
+/** Creates, changes and reads a table through an in-process node, without a client. */
 
 import { randomBytes } from 'node:crypto';
 import { wait } from '../../node/async.ts';
@@ -21,7 +21,7 @@ export const tablesAt = (node: AnwansiNode) => tableStore(new StateCursor(node.s
 const batchOf = (count: number, line: (at: number) => readonly unknown[]): Uint8Array =>
   utf8(Array.from({ length: count }, (_, at) => `${JSON.stringify(line(at))}\n`).join(''));
 
-/** An edit that makes accounts with 1,000 cents each. */
+/** An edit that creates accounts with 1,000 cents each. */
 export const accountsBatch = (count: number, first = 0): Uint8Array =>
   batchOf(count, (at) => [`a${first + at}`, { cents: 1_000 }]);
 
@@ -35,7 +35,7 @@ export const transfersBatch = (count: number, rows: number, turn = 0): Uint8Arra
 export const workBatch = (count: number, rows: number, turns: number): Uint8Array =>
   batchOf(count, (at) => [`a${(7 * at) % rows}`, { kind: 'work', turns }]);
 
-/** @throws if the node refuses it */
+/** @throws if the node refuses the change. */
 export function changeTableAt(node: AnwansiNode, change: TableChange): void {
   const signed = signedTransfer(tableOwner, tableOwner.publicKey, node.state().final, {
     ...{ nonce: randomBytes(8).readBigUInt64BE(), price: 1n, priceMax: 1_000_000n },
@@ -45,7 +45,7 @@ export function changeTableAt(node: AnwansiNode, change: TableChange): void {
   if (verdict.verdict !== 'accept') throw new Error(`${change.kind}: ${verdict.code}`);
 }
 
-/** Returns its address. */
+/** Creates a table and returns its address. */
 export async function createTableAt(
   node: AnwansiNode,
   name: string,
@@ -69,7 +69,7 @@ export type PlainBatch = {
   readonly fuel?: bigint;
 };
 
-/** Returns the number that its record will have, if no other batch waits. */
+/** Sends a batch. Returns the number that its record will have, if no other batch is waiting. */
 export async function sendBatch(
   node: AnwansiNode,
   table: Uint8Array,
@@ -97,7 +97,7 @@ export async function recordAt(
   return find()!;
 }
 
-/** @throws unless the transition is done */
+/** @throws if the transition fails. */
 export async function applyAt(
   node: AnwansiNode,
   table: Uint8Array,
@@ -126,7 +126,7 @@ export async function pagesAt(
   return pagesOfList(root, (await readBlobAt(node, table, { cid: root }))!);
 }
 
-/** Resolves when every seat among some nodes has all pages of its buckets in the version that the first has. */
+/** Resolves when each node's seat has all pages of its buckets, for the first node's table version. */
 export async function untilHeld(nodes: readonly AnwansiNode[], table: Uint8Array): Promise<void> {
   const { root } = tablesAt(nodes[0]!).head(table).get()!;
   const isThere = (node: AnwansiNode) =>

@@ -1,4 +1,4 @@
-/** A table after two transitions, with proofs of it, true and forged. */
+/** A table after two transitions, with valid and forged proofs about it. */
 import { hash } from '../../protocol/crypto/hash.ts';
 import { stream } from '../../protocol/crypto/stream.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
@@ -17,7 +17,7 @@ import { piecesOf } from './state-proof-scene.ts';
 import { drawRows, linesOf } from './table-model.ts';
 import { TableWorld } from './table-world.ts';
 
-/** It has the keys of a development network. */
+/** Builds the scene with the keys of a development network. */
 export function tableScene() {
   const world = new TableWorld(4, 1, {}, devWorld(4).keys);
   const table = world.create({ lossExponent: 6, adversary: '1/5' });
@@ -50,7 +50,7 @@ export function tableScene() {
     done: receipt(1),
     failed: receipt(2),
   };
-  /** A quorum's proof of any bytes under any key. */
+  /** A proof, signed by a quorum, of arbitrary bytes under an arbitrary key. */
   const planted = (key: Uint8Array, value: Uint8Array): Uint8Array =>
     state(key, mapUpdate(world.tip.map, [{ key, value }]));
   const [a, head, elsewhere] = [piecesFor('a'), world.head(table), stateKeys.job(table)];

@@ -39,9 +39,9 @@ export type Wish = Partial<Omit<TableChangeOf<'apply'>, 'kind' | 'table'>>;
 
 export class TableWorld extends LedgerWorld {
   readonly host = new TableHost();
-  /** The pages that each seat has, by its key. A liar says that it stores, and does not. */
+  /** The pages that each seat stores, by its key. A liar confirms pages without storing them. */
   readonly disks = new Map<string, Set<string>>();
-  /** Seats that compute, and do not store. */
+  /** The seats that compute but do not store pages. */
   readonly full = new Set<number>();
   stepMs = 1_000;
   readonly #tables = new Map<string, Uint8Array>();
@@ -88,7 +88,10 @@ export class TableWorld extends LedgerWorld {
     return { kind: 'transaction', signed } as const;
   }
 
-  /** A block with actions of accounts, and all that seats have to say. Returns why each action failed. */
+  /**
+   * Builds a block with account actions and all due statements. Returns each action's error code, or
+   * null.
+   */
   step(
     ...actions: readonly (readonly [account: number, action: Action | TableChange])[]
   ): readonly (string | null)[] {
@@ -117,7 +120,7 @@ export class TableWorld extends LedgerWorld {
       const stage = this.store.run(table).get()?.stage;
       if (stage?.kind !== 'storing') return [];
       const holders = tableHolders(this.head(table), rules);
-      // Liars first: they would like their word to be enough.
+      // Liars go first, because they want their confirmations to be enough.
       const seats = [...rules.seats.entries()].sort(
         ([a], [b]) => Number(this.roles.has(b)) - Number(this.roles.has(a)),
       );
@@ -131,7 +134,7 @@ export class TableWorld extends LedgerWorld {
           return [];
         return [{ seat, one, role }];
       });
-      // One in a block, so that nobody has the pages whose word was not needed.
+      // One confirmation per block, so that only seats whose confirmation was needed have the pages.
       return said.slice(0, 1).map(({ seat, one, role }) => {
         const disk = this.disks.get(hex(one.publicKey)) ?? new Set();
         for (const { prefix, cid } of role === 'lie' ? [] : this.host.pages(stage.root))
@@ -161,7 +164,7 @@ export class TableWorld extends LedgerWorld {
     };
   }
 
-  /** By account 0. */
+  /** Creates a table as account 0. */
   create(asked: Partial<TableChangeOf<'create'>> = {}): Uint8Array {
     const change = this.creation(asked);
     const [refusal] = this.step([0, change]);
@@ -171,15 +174,15 @@ export class TableWorld extends LedgerWorld {
     return table;
   }
 
-  wish(table: Uint8Array, lines: readonly unknown[], wish: Wish = {}): TableChangeOf<'apply'> {
+  wish(table: Uint8Array, lines: readonly unknown[], options: Wish = {}): TableChangeOf<'apply'> {
     return {
       ...{ kind: 'apply', table, tag: this.#serial++, batch: this.host.batch(lines), each: null },
-      program: wish.isEdit ? null : bankId,
-      ...{ isEdit: false, fuel: 10_000n, rounds: 8, expected: null, budget: 1_000_000n, ...wish },
+      program: options.isEdit ? null : bankId,
+      ...{ isEdit: false, fuel: 10_000n, rounds: 8, expected: null, budget: 1_000_000n, ...options },
     };
   }
 
-  /** Makes blocks until a table is at a stage; by default until it has no transition. */
+  /** Builds blocks until the table reaches a stage, or by default until it has no running transition. */
   settle(table: Uint8Array, stage: 'storing' | null = null): void {
     for (let blocks = 0; (this.store.run(table).get()?.stage.kind ?? null) !== stage; blocks++) {
       if (blocks > 600) throw new Error('a transition does not end');
@@ -187,14 +190,14 @@ export class TableWorld extends LedgerWorld {
     }
   }
 
-  /** Of account 0. Returns `done`, or the code of its refusal or failure. */
-  apply(table: Uint8Array, lines: readonly unknown[], wish: Wish = {}): string {
-    const [refusal] = this.step([0, this.wish(table, lines, wish)]);
+  /** Applies a batch as account 0. Returns `done`, or the code of its refusal or failure. */
+  apply(table: Uint8Array, lines: readonly unknown[], options: Wish = {}): string {
+    const [refusal] = this.step([0, this.wish(table, lines, options)]);
     this.settle(table);
     return refusal ?? endOf(this.records(table).at(-1)!);
   }
 
-  /** All tokens, less those of the genesis. */
+  /** All tokens, including burned ones, minus those of the genesis. */
   surplus(): bigint {
     const cursor = new StateCursor(this.tip.map);
     const { head, run, queue } = this.store;

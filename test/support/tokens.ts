@@ -38,7 +38,7 @@ const counts: { readonly [K in StateKey['kind']]?: Count } = {
   },
 };
 
-// States share the values that did not change between them.
+// A cache by value identity, because states share the values that did not change between them.
 const counted = new WeakMap<Uint8Array, bigint>();
 
 function tokensAt(map: StateMap, key: Uint8Array, value: Uint8Array | null): bigint {

@@ -1,4 +1,4 @@
-/** Sign transactions for tests. */
+/** Signs transactions for tests. */
 import {
   type SignedTransaction,
   type Transaction,
@@ -7,7 +7,7 @@ import {
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
 
-/** A transfer of one token by the holder of some keys, with whatever is changed before it is signed. */
+/** Signs a transfer of one token with the given keys. `changes` are applied before signing. */
 export function signedTransfer(
   { publicKey, sign }: Pick<SeatKeys, 'publicKey' | 'sign'>,
   to: Uint8Array,

@@ -1,4 +1,4 @@
-/** Waits for something that other processes do. */
+/** Waits for a condition that other processes bring about. */
 import { wait } from '../../node/async.ts';
 
 export async function until(what: string, isSo: () => Promise<boolean> | boolean): Promise<void> {

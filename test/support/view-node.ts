@@ -1,4 +1,4 @@
-/** Stand in for a running node where views look at it: a real replica's state, nothing runs. */
+/** A stub node for testing views: it has a real replica's state, but nothing runs. */
 
 import { createMachineIndex } from '../../node/runtime/machine-index.ts';
 import type { AnwansiNode, NodeFailure, UnknownVote } from '../../node/runtime/node-interface.ts';
@@ -9,25 +9,25 @@ import type { ChainState, LedgerRules } from '../../protocol/ledger/chain.ts';
 import { boot, nothingKept } from '../../protocol/replica/boot.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 
-/** What a node is to be looked at as. */
+/** The state that the stub node presents. */
 export type NodeWish = {
   readonly rules: LedgerRules;
   readonly chain: ChainState;
-  /** Seats that are heard at any time; all by default. */
+  /** The seats that the node has heard from, for any time span. Default: all. */
   readonly heard?: readonly number[];
-  /** Milliseconds by which the clocks of seats are ahead; none by default. */
+  /** How far the clocks of seats are ahead, in milliseconds. Default: none are ahead. */
   readonly clocks?: readonly (readonly [seat: number, aheadMs: number])[];
   readonly unknownVote?: UnknownVote;
   readonly seat?: number | null;
   readonly startedAt?: number;
   readonly submissions?: readonly Submission[];
-  /** Why it cannot go on. */
+  /** The reason why the node cannot continue. */
   readonly failure?: NodeFailure;
-  /** Changes the replica's state before it is looked at. */
+  /** Modifies the replica's state before it is used. */
   readonly change?: (state: ReplicaState) => void;
 };
 
-/** The state of an observer whose last final block is a chain's. */
+/** The state of an observer whose last final block is the block of `chain`. */
 function stateAt({ rules, chain, change }: NodeWish): ReplicaState {
   const paces = { repeatMs: 1_000, retryMs: 200, standstillMs: 3_000 };
   const { state } = boot(
@@ -47,9 +47,9 @@ const notForViews = (): never => {
   throw new Error('a view does not ask for this');
 };
 
-export function viewNode(wish: NodeWish): AnwansiNode {
-  const { rules, seat = null, submissions = [] } = wish;
-  const state = stateAt(wish);
+export function viewNode(options: NodeWish): AnwansiNode {
+  const { rules, seat = null, submissions = [] } = options;
+  const state = stateAt(options);
   const all = rules.genesis.seats.map((_, index) => index);
   return {
     rules,
@@ -57,21 +57,21 @@ export function viewNode(wish: NodeWish): AnwansiNode {
     outputs: { value: async () => null, areKept: async () => true },
     seat,
     readyFor: notForViews,
-    failure: () => wish.failure ?? null,
+    failure: () => options.failure ?? null,
     machines: createMachineIndex(() => undefined),
     tables: {
       ...{ list: () => [], read: async () => null, holdings: async () => null },
       addresses: () => [],
       bytes: () => ({ held: 0, all: 0 }),
     },
-    startedAt: wish.startedAt ?? rules.genesis.timeMs,
+    startedAt: options.startedAt ?? rules.genesis.timeMs,
     state: () => state,
     submission: async (id) =>
       submissions.find(({ signed }) => hex(jobId(signed.job)) === hex(id)) ?? null,
     label: async () => null,
-    seatsHeardSince: () => new Set(wish.heard ?? all),
-    clocksAhead: () => new Map(wish.clocks),
-    unknownVote: () => wish.unknownVote ?? null,
+    seatsHeardSince: () => new Set(options.heard ?? all),
+    clocksAhead: () => new Map(options.clocks),
+    unknownVote: () => options.unknownVote ?? null,
     storeTrouble: () => null,
     storeRefusal: notForViews,
     storeFailures: notForViews,

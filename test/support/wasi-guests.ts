@@ -1,4 +1,4 @@
-/** Assemble small WASI commands, and run linked ones in this process. */
+/** Assembles small WASI commands, and runs linked commands in this process. */
 import {
   combine,
   mapItem,
@@ -23,7 +23,7 @@ export function number(value: number | bigint): number[] {
 
 export type Imported = Omit<Source, 'body'> & { readonly name: string; readonly from?: string };
 
-/** The imports have the first indexes. The memory has 2 pages and no maximum. */
+/** Assembles a WASI command. Imports get the first indexes. The memory has 2 pages and no maximum. */
 export function guestOf(
   imports: readonly Imported[],
   functions: readonly Source[],
@@ -65,7 +65,10 @@ export function writes(letter: string): number[] {
   return [...parts, ...moved(1, 1)];
 }
 
-/** Copies its input to its output. One that begins with `!` goes to standard error, with status 3. */
+/**
+ * Copies its input to standard output. Input that starts with `!` goes to standard error, with status
+ * 3.
+ */
 export const catGuest: Uint8Array = guestOf(usualImports, [
   {
     name: '_start',
@@ -80,17 +83,17 @@ export const catGuest: Uint8Array = guestOf(usualImports, [
 ]);
 
 /**
- * An argument of a call: an i32, an i64, a text with its length, a list of one buffer that holds a text
- * or takes so many bytes, or the address at which the call answers.
+ * An argument of a call: an i32, an i64, a string (passed with its length), a list of one buffer that
+ * contains a string or has room for `read` bytes, or the address for the call's result.
  */
 export type CallArgument = number | bigint | string | { write: string } | { read: number } | Out;
 type Out = { readonly at: number };
-/** The second one is where `read` puts its bytes. */
+/** Result addresses. `read` puts its bytes at `far`. */
 export const [out, far]: readonly [Out, Out] = [{ at: 8 }, { at: 72 }];
 export type WasiCall = readonly [name: string, ...given: CallArgument[]];
 const slotBytes = 256;
 
-/** Makes the calls one after the other, and puts out the errno and the answer of each. */
+/** A command that makes the calls in order, and outputs the errno and the result of each. */
 export function callsGuest(calls: readonly WasiCall[]): Uint8Array {
   const [dataAt, slotsAt] = [1024, 32_768];
   const data = new Writer();
@@ -118,13 +121,13 @@ export function callsGuest(calls: readonly WasiCall[]): Uint8Array {
     const index = imports.findIndex((one) => one.name === name);
     return store(slot, [...values.flatMap(number), 0x10, index]);
   });
-  const told = [...store(0, number(slotsAt)), ...store(4, number(calls.length * slotBytes))];
-  return guestOf(imports, [{ name: '_start', body: [...body, ...told, ...moved(1, 1)] }], {
+  const outputVector = [...store(0, number(slotsAt)), ...store(4, number(calls.length * slotBytes))];
+  return guestOf(imports, [{ name: '_start', body: [...body, ...outputVector, ...moved(1, 1)] }], {
     11: [1, 0, ...number(dataAt), 0x0b, ...unsigned(data.length), ...data.written],
   });
 }
 
-/** The answer of each call of {@link callsGuest}: its errno first, then `out` and `far`. */
+/** The result of each call of {@link callsGuest}: its errno first, then `out` and `far`. */
 export function slotsOf(output: Uint8Array): Buffer[] {
   return Array.from({ length: output.length / slotBytes }, (_, at) =>
     Buffer.from(output.subarray(at * slotBytes, (at + 1) * slotBytes)),
@@ -155,11 +158,14 @@ export type GuestJob = {
   readonly args?: readonly string[];
   readonly env?: readonly string[];
   readonly paths?: readonly string[];
-  /** Picks which of so many values is combined next; by default the first. */
+  /** Picks which of `count` values is combined next. Default: the first. */
   readonly pick?: (count: number) => number;
 };
 
-/** The result of a job with these items. @throws what a failing call says */
+/**
+ * The result of a job with these items.
+ * @throws the reason of a failing call.
+ */
 export function resultOn(
   program: OpenedProgram,
   items: readonly (string | Uint8Array)[],

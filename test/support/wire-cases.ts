@@ -1,4 +1,4 @@
-/** Make reproducible values of every wire type: the same from the same seed, for ever. */
+/** Generates values of every wire type, which must always stay the same for the same seed. */
 
 import {
   type Action,
@@ -87,7 +87,7 @@ export class Draw {
   below(n: number): number {
     return this.#chance.below(n);
   }
-  /** An integer in `min..max`, often at a limit or where its encoding grows. */
+  /** An integer in `min..max`, often at a limit or at a value where its encoding gets longer. */
   int(max: number, min = 0): number {
     const edges = [min, max, 0, 1, 23, 24, 255, 256, 65_535, 65_536, 2 ** 32 - 1, 2 ** 32];
     const edge = edges[this.below(edges.length)]!;
@@ -160,7 +160,7 @@ const opening = (d: Draw): Opening => ({
   ...{ itemPath: d.many(3, () => d.digest()), rootB: d.maybe(() => d.digest()) },
   ...{ subtaskValueHash: d.maybe(() => d.digest()), workPath: d.many(3, () => d.digest()) },
 });
-/** Kinds of statements of version 1, which the recorded digests are made of. */
+/** The statement kinds of version 1, from which the recorded digests were computed. */
 const shownKinds = ['commit', 'abstain', 'reveal', 'open'] as const;
 
 const statement = (d: Draw): Statement => {
@@ -383,20 +383,20 @@ const signedTransaction = (d: Draw): SignedTransaction => ({
   signature: d.bytes(64),
 });
 
-/** A codec, and how to make the case of an index. */
+/** A codec, and a function that generates the case for an index. */
 export type WireType = {
   readonly name: string;
   readonly codec: Codec<unknown>;
   readonly value: (index: number) => unknown;
 };
 
-/** @param name - Of a form that later rules have added to a codec. */
+/** @param name - A distinct name for a form that later rules added to the codec. */
 export function wireType<T>(codec: Codec<T>, make: (d: Draw) => T, name = codec.name): WireType {
   const value = (index: number): T => make(new Draw(name, index));
   return { name, codec: codec as Codec<unknown>, value };
 }
 
-/** Every type that travels, is hashed, or stands in the state. */
+/** Every type that is sent, hashed or stored in the state. */
 export const wireTypes: readonly WireType[] = [
   wireType(jobCodec, job),
   wireType(signedJobCodec, signedJob),
@@ -493,7 +493,7 @@ const inFour = <T>(codec: Codec<T>, make: (d: Draw) => T): WireType =>
   wireType(codec, make, `${codec.name} in rules 4`);
 const signer = (d: Draw) => ({ seat: d.int(seat), signature: d.bytes(64) });
 
-/** What version 4 adds: types, and further forms of those above. */
+/** The types that version 4 adds, and its new forms of the types above. */
 export const fourTypes: readonly WireType[] = [
   wireType(readyCodec, (d) => ({ epoch: d.int(2 ** 32), version: d.int(255), ...signer(d) })),
   inFour(headerCodec, (d) => ({ ...header(d), version: d.int(255, 4) })),

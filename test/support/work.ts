@@ -1,4 +1,4 @@
-/** Commitments to work and depths of plans, from plain values and in one step. */
+/** Computes work commitments and plan depths from plain values, in a single step. */
 import { combineEntry } from '../../protocol/algebra/execution-order.ts';
 import type { ItemResult } from '../../protocol/algebra/result.ts';
 import { type LaneTranscript, laneTranscriptStretches } from '../../protocol/algebra/transcript.ts';
@@ -16,10 +16,10 @@ import { atOnce } from '../../protocol/steps.ts';
 /** What an executor reports about one subtask, with the plan that it followed. */
 export type SubtaskTrace = {
   readonly subtask: number;
-  /** Index in the job of the item at place 0. */
+  /** The job-wide index of the subtask's first item. */
   readonly first: number;
   readonly plan: readonly number[] | Int32Array;
-  /** Per place; null where an item above the lowest failing one was not run. */
+  /** The result of each item, or null for an item after the first failing one that was not run. */
   readonly items: readonly (ItemResult | null)[];
   /** Hash of the value after each combine of the plan, in order; null when anything failed. */
   readonly folds: readonly Uint8Array[] | null;
@@ -44,7 +44,7 @@ export function laneTranscript(works: readonly SubtaskWork[]): LaneTranscript {
   return atOnce(laneTranscriptStretches(works));
 }
 
-/** Combines between a plan's value and the item that lies deepest; 0 for a single item. */
+/** The number of combines between a plan's result and its deepest item, which is 0 for a single item. */
 export function foldDepth(plan: Iterable<number>): number {
   const depths: number[] = [];
   for (const entry of plan) {
