@@ -1,8 +1,8 @@
-// Goal: an auditor drops a file on one page and reads the right verdict; the page asks nobody, runs
-// nothing that a receipt says, and works by keys alone.
-// Method: Chromium opens the page as a file and from a server, with released receipts, changed ones,
-// and one by liars whose result is markup (the harmless program of fixtures/programs on one line,
-// seven seats, two with wrong results).
+// Goal: an auditor drops a file on the page and gets the right verdict. The page makes no requests,
+// never treats a receipt's text as code, and works with the keyboard alone.
+// Method: Chromium opens the page from a file and from a server. It is given released receipts,
+// tampered ones, and one with liars whose result is markup (the harmless program of fixtures/programs
+// on one line, seven seats, two of them with wrong results).
 
 import { readFileSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -38,7 +38,10 @@ import { fixtures } from '../support/released.ts';
 import { renewalScene } from '../support/renewal-scene.ts';
 import { tableScene } from '../support/table-scene.ts';
 
-/** Bytes of the page, compressed, with the readers of all inputs, the parser of SQL, the linker of commands and the rules of machines and tables. */
+/**
+ * Limit on the compressed page, which includes all input readers, the SQL parser, the command linker
+ * and the rules for machines and tables.
+ */
 const pageBytesMax = 345 * 1000;
 
 const patience = { timeout: 20_000 };
@@ -79,7 +82,7 @@ afterAll(async () => {
 });
 
 describe('the route', () => {
-  test('gives the page to anyone who reaches the node, and nothing else', async () => {
+  test('serves the page without a token, and keeps other routes protected', async () => {
     const headers = { 'sec-fetch-site': 'cross-site' };
     const answer = await ask(app, '/audit', { headers });
     expect(answer.status).toBe(200);
@@ -95,7 +98,7 @@ describe('the route', () => {
   });
 });
 
-test('the page is small, and is one file', () => {
+test('the page is a single file within the size limit', () => {
   expect(gzipSync(text, { level: 9 }).length).toBeLessThan(pageBytesMax);
   const address = /<[^>]*\b(src|href)=(?!"data:)/;
   const [head] = text.split('<script>');
@@ -119,7 +122,7 @@ async function openPage(url = pathToFileURL(join(directory, 'audit.html')).href)
 
 type Chosen = string | { readonly name: string; readonly bytes: Uint8Array };
 
-/** What the page says after it was given files, first of all the verdict. */
+/** Gives files to the page and returns its report, which starts with the verdict. */
 async function report(page: Page, ...files: readonly Chosen[]): Promise<string> {
   const chosen = files.map((file) => {
     const { name, bytes } =
@@ -131,7 +134,7 @@ async function report(page: Page, ...files: readonly Chosen[]): Promise<string> 
   return verdictOf(page);
 }
 
-/** Without the warning that comes first for a development network. */
+/** The report, without the leading warning about a development network. */
 async function verdictOf(page: Page): Promise<string> {
   await page.locator('.verdict').waitFor();
   const shown = await page.locator('#report').innerText();
@@ -139,7 +142,7 @@ async function verdictOf(page: Page): Promise<string> {
 }
 
 describe('the page', () => {
-  browse('says of each file what the command says', async () => {
+  browse('gives the same verdict as the command for each file', async () => {
     const page = await openPage();
     expect(await report(page, 'primes.receipt')).toMatch(/^CANNOT TELL\n.*development network/);
     await page.click('#trust-dev');
@@ -218,7 +221,7 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('names the file that is still needed, and takes it in a second drop', async () => {
+  browse('names a missing file, and accepts it in a second drop', async () => {
     const page = await openPage();
     await page.click('#trust-dev');
     const half = await report(page, saved('join.receipt'), saved('sales.csv'));
@@ -244,7 +247,7 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse("gets the same verdicts from the library, in a page of one's own", async () => {
+  browse('gets the same verdicts from the library bundled into another page', async () => {
     const { outputFiles } = buildSync({
       stdin: {
         contents: "export { verify } from './node/client/index.ts'",
@@ -289,7 +292,7 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('takes a trust file with the receipt, and shows JSON as it was written', async () => {
+  browse('accepts a trust file together with the receipt, and shows JSON verbatim', async () => {
     const page = await openPage();
     expect(await report(page, 'trust.json', 'mean.receipt')).toMatch(/^VERIFIED\n/);
     expect(await page.locator('.tree').innerText()).toMatch(/mean: 13\.25000000\n/);
@@ -303,7 +306,7 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('tells of a file that it cannot use, and keeps the last verdict', async () => {
+  browse('reports an unusable file, and keeps the previous verdict', async () => {
     const page = await openPage();
     const notice = async (name: string, content: string): Promise<string> => {
       await page.setInputFiles('#file', { name, mimeType: '', buffer: Buffer.from(content) });
@@ -322,7 +325,7 @@ describe('the page', () => {
   });
 
   browse(
-    'shows a program that takes the name of an example as unknown, and compares it',
+    'shows a program that impersonates an example as unknown, and compares its module',
     async () => {
       const page = await openPage();
       await page.click('#trust-dev');
@@ -355,7 +358,7 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('shows who dissented, and takes no text for markup', async () => {
+  browse('shows the dissenting seats, and never renders text as markup', async () => {
     const page = await openPage();
     await page.click('#trust-dev');
     const name = '<img src=x onerror="document.title=2">.receipt';
@@ -372,7 +375,7 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('shows a copier of a network of version 2', async () => {
+  browse('shows a seat that copied its result under rules 2', async () => {
     const page = await openPage();
     await page.click('#trust-dev');
     const roles = { 4: 'unproven', 5: 'unproven' } as const;
@@ -384,7 +387,7 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('says that nothing was checked, also to a reader who accepts that', async () => {
+  browse('warns that nothing was checked, even if the trust file allows that', async () => {
     const network = (seats: number) => devWorld(seats, 2);
     const { bytes, world } = scene({
       seats: 4,
@@ -402,18 +405,18 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('works by keys alone, and from a drop anywhere', async () => {
+  browse('works with the keyboard alone, and accepts a drop anywhere', async () => {
     const page = await openPage();
     await page.bringToFront();
     await page.keyboard.press('Tab');
     expect(await page.evaluate('document.activeElement.id')).toBe('file');
     const chooser = page.waitForEvent('filechooser');
-    // The browser hears of the line above before it gets the key.
+    // Make sure that the browser has registered the listener above before the key press.
     await page.evaluate('0');
     await page.keyboard.press('Enter');
     await (await chooser).setFiles(released('wordcount.receipt'));
     expect(await verdictOf(page)).toMatch(/^CANNOT TELL\n/);
-    // The verdict has the focus; behind it come the trust file and the development networks.
+    // The verdict has the focus. Next in tab order are the trust file and the development networks.
     for (const key of ['Tab', 'Tab', 'Space']) await page.keyboard.press(key);
     await expect.poll(() => verdictOf(page), patience).toMatch(/^VERIFIED\n/);
     const bytes = [...readFileSync(released('primes.receipt'))];
@@ -427,7 +430,7 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('gives no verdict where a known digest comes out wrong', async () => {
+  browse('gives no verdict if the SHA-256 self-test fails', async () => {
     const page = await browser!.context.newPage();
     await page.addInitScript('DataView.prototype.getUint32 = () => 1;');
     await page.goto(pathToFileURL(join(directory, 'audit.html')).href);
@@ -439,7 +442,7 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('does the same when a node serves it, and reaches neither it nor others', async () => {
+  browse('works the same when served by a node, and makes no further requests', async () => {
     const page = await openPage(`${listening.address}/audit`);
     expect(await report(page, 'trust.json', 'primes.receipt')).toMatch(/^VERIFIED\n/);
     await expect(page.evaluate("fetch('/livez')")).rejects.toThrow(/fetch/);

@@ -1,12 +1,12 @@
-// Goal: a program that never returns fails, also with the fuel that users' jobs have.
-// Method: the real command line, and nothing said of fuel: every seat uses up what an item has.
+// Goal: a program that never returns fails, even with the default fuel limit.
+// Method: run the real command line without a fuel option, so every seat uses up the item's fuel.
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { programs } from '../fixtures/programs/hostile.ts';
 import { anwansi, documentOf, newPlace } from '../support/anwansi-process.ts';
 
-test('a program that never returns', async () => {
+test('a program that never returns fails with the default fuel limit', async () => {
   const place = newPlace();
   try {
     writeFileSync(join(place.directory, 'endless.wasm'), programs.endless);

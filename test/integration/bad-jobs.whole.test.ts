@@ -1,7 +1,7 @@
-// Goal: whatever a submitter gives it, the command line says what is wrong, why and what to do,
-// ends with the right code and without a stack, and the network runs the next job.
-// Method: hostile programs, inputs and options, all at once, on one network of four real hosts;
-// then a good job on the same network. Receipts of failed jobs are verified.
+// Goal: for any bad submission, the command line says what is wrong, why, and what to do. It exits with
+// the right code and no stack trace, and the network still runs the next job.
+// Method: submit hostile programs, inputs and options concurrently to one network of four real hosts,
+// then a good job. Verify the receipts of the failed jobs.
 import { mkdirSync, readdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -15,7 +15,7 @@ import { harmlessProgram, programs } from '../fixtures/programs/hostile.ts';
 import { newPlace } from '../support/anwansi-process.ts';
 import { runWords } from '../support/command-line.ts';
 
-/** Nobody waits for windows that all seats fill; a loaded machine must not need a second wave. */
+/** Long windows avoid a second wave on a busy computer, and close early once all seats respond. */
 const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
 const patienceMs = 240_000;
 
@@ -43,14 +43,14 @@ afterAll(async () => {
   place.remove();
 }, patienceMs);
 
-/** Runs a command line in the place, `run` on the shared network. */
+/** Runs a command line in the test directory. `run` uses the shared network. */
 function here(words: string[]) {
   return runWords([runOn(async () => shared), verify], words, { directory: place.directory });
 }
 
 type Row = readonly [what: string, words: string[], code: string, exitCode: number, says: string];
 
-/** A job that is submitted although it fails where it is tried. */
+/** The arguments that submit a job even though it would fail the preflight checks. */
 const unasked = (name: string, ...more: string[]) => [`./${name}.wasm`, ...more, '--unchecked'];
 const primes = ['primes', '--params', '{"from":0,"to":1000000}'];
 
@@ -150,7 +150,7 @@ const outcomes: ReturnType<typeof here>[] = [];
 const ended = (what: string, code: string) =>
   outcomes[rows.findIndex((row) => row[0] === what && row[2] === code)]!;
 
-describe('a bad job is refused or fails by name', () => {
+describe('a bad job is refused or fails with a specific error code', () => {
   test.each(rows.map(([what, , code, exitCode, says], at) => ({ what, code, exitCode, says, at })))(
     '$what ($at): $code, exit $exitCode',
     async ({ code, exitCode, says, at }) => {
@@ -184,7 +184,7 @@ test(
 );
 
 test(
-  'a job without end has a receipt that says so, and an unrenderable one too',
+  'an endless job and an unrenderable job each report why they have no result',
   async () => {
     const [endless, unrenderable] = await Promise.all(
       [
@@ -204,7 +204,7 @@ test(
 );
 
 test(
-  'what fails where it is tried is never submitted: no job, no receipt, nothing paid',
+  'a job that fails the preflight checks is not submitted, has no receipt and costs nothing',
   async () => {
     await Promise.all(outcomes);
     const refused = rows.flatMap(([, words, code], at) =>
@@ -222,7 +222,7 @@ test(
       expect(document.errors[0].hint).toContain('--unchecked');
     }
     expect([...named].sort()).toEqual(['combine', 'item', 'render']);
-    // Only jobs that were submitted have a receipt, and they all have one.
+    // Exactly the submitted jobs have a receipt.
     const submitted = rows.filter(([, words]) => words.includes('--unchecked')).length;
     const found = readdirSync(place.directory).filter((name) => name.endsWith('.receipt'));
     expect(found.filter((name) => !/^(harmless|primes)-/.test(name))).toHaveLength(submitted);
@@ -234,7 +234,7 @@ test(
 );
 
 test(
-  'the network is healthy after all of it',
+  'the network still runs jobs after all the bad ones',
   async () => {
     await Promise.all(outcomes);
     const before = shared.nodes.map((node) => node.state().final.header.height);

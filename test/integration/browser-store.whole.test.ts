@@ -1,5 +1,7 @@
-// Goal: a store in a browser goes on after its database was cleared or deleted, and names a full quota.
-// Method: Chromium with a page from a server on loopback; its debugging protocol clears and limits storage.
+// Goal: a browser store keeps working after its database is cleared or deleted, and reports a full
+// quota.
+// Method: Chromium loads a page from a loopback server. The DevTools protocol clears and limits
+// storage.
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -17,8 +19,8 @@ const contents = `
   globalThis.write = (key, bytes) =>
     put(key, crypto.getRandomValues(new Uint8Array(bytes))).then(() => 'stored', ({ code }) => code);`;
 
-// Not every machine has a browser.
-test.skipIf(chromiumPath === null)('a page goes on writing', { timeout: 120_000 }, async () => {
+// Skipped if Chromium is not installed.
+test.skipIf(chromiumPath === null)('a page reports a full quota, and keeps writing after its database is cleared or deleted', { timeout: 120_000 }, async () => {
   const built = buildSync({
     stdin: { contents, resolveDir: packageRoot },
     bundle: true,
@@ -42,7 +44,7 @@ test.skipIf(chromiumPath === null)('a page goes on writing', { timeout: 120_000 
   expect([...ends, await page.evaluate('asked')]).toEqual(['stored', 'COLLECTION_FULL', true]);
   await debugging.send('Storage.overrideQuotaForOrigin', { origin });
   await debugging.send('Storage.clearDataForOrigin', { origin, storageTypes: 'indexeddb' });
-  // A call that the clearing cuts short fails.
+  // A call that is interrupted by the clearing fails, so retry.
   await expect.poll(() => page.evaluate(`write('k', 1)`), { timeout: 30_000 }).toBe('stored');
   await page.evaluate(
     `new Promise((done) => (indexedDB.deleteDatabase('anwansi/a').onsuccess = done))`,

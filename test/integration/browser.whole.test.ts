@@ -1,6 +1,7 @@
-// Goal: a web page audits a receipt by itself: same verdicts as a node, no request, never stuck.
-// Method: bundle what a page imports; let Chromium open the page as a file, under a policy that
-// forbids every connection, with receipts of a real network, of liars and of endless programs.
+// Goal: a web page audits a receipt by itself, reaches the same verdicts as a node, makes no requests
+// and never hangs.
+// Method: bundle what a page imports, and open the page as a file in Chromium under a policy that
+// forbids all connections. Give it receipts from a real network, from liars and from endless programs.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -41,18 +42,18 @@ import type { PageFunctions, PageOptions } from '../fixtures/browser/page.ts';
 import { receiptsOf } from '../fixtures/browser/receipts.ts';
 import { type Summary, summarize } from '../fixtures/browser/summary.ts';
 
-/** Bytes of what a page loads to audit, and of the worker's script on top, compressed. */
+/** Limits on the compressed size of the verifier bundle and of the additional worker script. */
 const verifierBytesMax = 72 * 1024;
 const workerBytesMax = 24 * 1024;
 
 const compressedBytes = (text: string): number => gzipSync(text, { level: 9 }).length;
 
-/** What code says to load more code, or to reach somebody. */
+/** Matches the APIs that load more code or use the network. */
 const networkWords =
   /\b(require|importScripts|fetch|XMLHttpRequest|WebSocket|EventSource|WebTransport|RTC\w+|sendBeacon|(import|eval|Function)(?=\())\b/g;
 
 describe('the bundle', () => {
-  test('imports nothing of Node, and names no way to a network', async () => {
+  test('imports no Node module and references no network API', async () => {
     const { text, inputs } = await bundleVerifier();
     expect(text.match(/['"`]node:\w+/g)).toBeNull();
     expect(text.match(networkWords)).toBeNull();
@@ -64,7 +65,7 @@ describe('the bundle', () => {
     await expect(twin).rejects.toThrow('node:fs');
   });
 
-  test('uses neither process nor Buffer, but where cborg first asks whether they exist', async () => {
+  test('uses process and Buffer only behind the feature checks of cborg', async () => {
     const free = { process: 'freeProcess', Buffer: 'freeBuffer' };
     const used = async (options: BuildOptions = {}): Promise<readonly string[]> => {
       const { text } = await bundleVerifier({ define: free, ...options });
@@ -72,7 +73,7 @@ describe('the bundle', () => {
     };
     const crypto = 'globalThis.crypto';
     expect(await used()).toEqual(['globalThis.Buffer', crypto, 'globalThis.process']);
-    // With the answer no, all that rests on it is gone.
+    // If `process` is undefined, the bundler removes all code that depends on it.
     expect(await used({ define: { ...free, 'globalThis.process': 'undefined' } })).toEqual([
       crypto,
     ]);
@@ -80,7 +81,7 @@ describe('the bundle', () => {
     expect(await used({ stdin })).toEqual(['freeBuffer', 'freeProcess']);
   });
 
-  test('holds no NUL, raw or written out: in a page it would be another character', async () => {
+  test('contains no raw or escaped NUL, which HTML would replace with another character', async () => {
     const nul = /\0|\\(0(?!\d)|x00|u0000|u\{0+\})/g;
     const texts = [(await bundleVerifier()).text, await bundleWorker()];
     expect(texts.flatMap((text) => text.match(nul) ?? [])).toEqual([]);
@@ -88,7 +89,7 @@ describe('the bundle', () => {
     expect((await bundleVerifier({ stdin })).text.match(nul)).toHaveLength(1);
   });
 
-  test('is small enough to load before one looks', async () => {
+  test('stays within the size limits', async () => {
     const [verifier, worker] = [await bundleVerifier(), await bundleWorker()];
     expect(compressedBytes(verifier.text)).toBeLessThan(verifierBytesMax);
     expect(compressedBytes(worker)).toBeLessThan(workerBytesMax);
@@ -101,7 +102,7 @@ let executor: ChildPool;
 let page: Page;
 let primes: Uint8Array;
 let endlessReceipt: Uint8Array;
-/** All that the page, its workers and other pages of the browser ever asked for. */
+/** Every URL requested by the page, its workers and the browser's other pages. */
 const requests: string[] = [];
 
 async function open(name: string, html: string): Promise<Page> {
@@ -156,7 +157,7 @@ async function auditInPage(
   });
 }
 
-/** Units of fuel of each fold, and of each render, that is not a job's own. */
+/** The fuel limit for folds and renders that do not belong to a job. */
 const plenty = 100_000_000n;
 const fuel = { combine: plenty, fold: plenty, render: plenty };
 
@@ -192,7 +193,7 @@ async function workersEnd(): Promise<void> {
 }
 
 describe('the page', () => {
-  browse('without an executor finds each lane in order, and cannot tell the fold', async () => {
+  browse('without an executor, verifies each lane but cannot check the fold', async () => {
     const { verdict, code, findings, result } = await auditInPage(primes, { wallMs: null });
     expect({ verdict, code, result }).toEqual({
       verdict: 'cannot-tell',
@@ -215,7 +216,7 @@ describe('the page', () => {
     expect(summary).toEqual(await auditInNode(primes));
   });
 
-  browse('refutes one turned bit, and cannot tell without trust', async () => {
+  browse('refutes a receipt with one flipped bit, and cannot tell without trust', async () => {
     const bit = 8 * (primes.length - 100) + 3;
     expect(await auditInPage(flipped(primes, bit))).toMatchObject({
       verdict: 'refuted',
@@ -226,7 +227,7 @@ describe('the page', () => {
     expect(strange).toMatchObject({ verdict: 'cannot-tell', result: null });
   });
 
-  browse('lives on while a fold never ends, ends its worker, and cannot tell', async () => {
+  browse('stays responsive during an endless fold, stops the worker, and cannot tell', async () => {
     expect(await auditInPage(endlessReceipt, { wallMs: null })).toMatchObject({
       code: 'AUDIT_FOLD_NOT_RUN',
     });
@@ -245,7 +246,7 @@ describe('the page', () => {
     expect(await auditInPage(primes)).toMatchObject({ verdict: 'verified', result: '78498' });
   });
 
-  browse('says of a hostile program what a node says', async () => {
+  browse('gets the same outcome as a node for a hostile program', async () => {
     const values = [utf8('left'), utf8('right')];
     for (const [deed, program, expected] of hostilePrograms) {
       const work = { program, parameters: utf8('{}'), values, fuel };
@@ -255,7 +256,7 @@ describe('the page', () => {
     }
   });
 
-  browse('cannot tell of a recursion for which it lacks the stack', async () => {
+  browse('reports too-deep or not-run for a recursion that may exceed the browser stack', async () => {
     const values = [utf8('left'), utf8('right')];
     const work = { program: recursion, parameters: utf8('{}'), values, fuel };
     expect(await foldInNode(work)).toEqual(tooDeep);
@@ -272,7 +273,7 @@ describe('the page', () => {
     }
   });
 
-  browse('believes nothing that a worker can say out of turn', async () => {
+  browse('treats invalid replies and errors from a worker as not-run', async () => {
     const work = { program: new Uint8Array(1), parameters: utf8(''), values: [utf8('a')], fuel };
     const told = async (script: string): Promise<unknown> => foldInPage(work, script);
     const says = (answer: string) => told(`onmessage = () => postMessage(${answer});`);
@@ -289,7 +290,7 @@ describe('the page', () => {
     expect(await says('{ kind: "failed", class: "trap", limit: 1n }')).toMatchObject(trap);
   });
 
-  browse('cannot tell where its policy forbids workers, or WebAssembly', async () => {
+  browse('cannot tell if the content security policy forbids workers or WebAssembly', async () => {
     const forbidding = [{ 'worker-src': "'none'" }, { 'script-src': "'unsafe-inline'" }];
     for (const [at, policy] of forbidding.entries()) {
       const poorer = await open(`poorer-${at}`, await auditPage(await bundleWorker(), policy));
@@ -303,7 +304,7 @@ describe('the page', () => {
 });
 
 describe('the page and a node', () => {
-  browse('come to the same of receipts that liars changed', async () => {
+  browse('agree on receipts with forged parts', async () => {
     const verdicts = new Set<string | null>();
     for (const [deed, bytes] of pieceMutants(primes)) {
       const there = await auditInPage(bytes);
@@ -314,7 +315,7 @@ describe('the page and a node', () => {
     expect(verdicts.size, [...verdicts].join()).toBeGreaterThan(7);
   });
 
-  browse('come to the same of changed bytes, whomever the reader believes', async () => {
+  browse('agree on receipts with changed bytes, under every trust setting', async () => {
     const genesis = genesisCodec.decode(parseReceipt(primes).genesis);
     const strict = { tiers: ['exact'], loss: '1e-12', adversary: 'max' } as const;
     const trusts = ['dev', null, formatTrust(checkpointOf(genesis, strict))];
@@ -332,8 +333,8 @@ describe('the page and a node', () => {
   });
 });
 
-describe('no connection', () => {
-  browse('is made, and one that is tried is refused and seen', async () => {
+describe('network access', () => {
+  browse('the page makes no requests, and its policy blocks an attempted one', async () => {
     const strangers = (): string[] => requests.filter((url) => !/^(file|blob|data):/.test(url));
     expect(requests.length).toBeGreaterThan(0);
     expect(strangers()).toEqual([]);
@@ -348,7 +349,7 @@ describe('no connection', () => {
       where.evaluate((to) => fetch(to, { mode: 'no-cors' }).then(() => {}), url);
     await expect(call(page)).rejects.toThrow(/fetch/);
     expect(served).toBe(0);
-    // The twin: without the policy the same call goes out, and is seen.
+    // Control: without the policy, the same request is sent and recorded.
     const policy = { 'default-src': '*', 'connect-src': '*' };
     await call(await open('careless', await auditPage('', policy)));
     expect(served).toBe(1);

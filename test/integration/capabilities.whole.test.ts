@@ -1,5 +1,6 @@
-// Goal: docs/capabilities.md works as it is written; a machine hears of a peer that goes and returns.
-// Method: four real processes, of which one is killed; the command line and the client.
+// Goal: docs/capabilities.md works as written, and a machine is notified when a peer leaves and
+// returns.
+// Method: use the command line and the client against four real processes, and kill one of them.
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -45,7 +46,7 @@ const run = (words: string[], input = '') =>
 const accountOf = (index: number, signal?: AbortSignal) =>
   openAccount({ node: fleet.client(0), keys: devAccount(index), signal });
 
-test('each command of the page prints what its comment says', slow, async () => {
+test('each command on the page prints what its comment says', slow, async () => {
   const page = readFileSync(join(packageRoot, 'docs/capabilities.md'), 'utf8');
   const lines = [...page.matchAll(/^(anwansi .*?)( [<>] \S+| &)?(?: +# (.*))?$/gm)];
   expect(lines.length).toBeGreaterThan(20);
@@ -56,7 +57,7 @@ test('each command of the page prints what its comment says', slow, async () => 
   let saved = '';
   for (const [, text = '', redirect = '', told = ''] of lines) {
     const words = wordsOf({ text }, place.directory);
-    // Records are found at another node than they were published at.
+    // Look up records at a different node from the one that published them.
     const { url } = fleet.client(words[1] === 'find' ? 1 : 0);
     const running = run(words[0] === 'program' ? words : [...words, '--api', url], saved);
     if (redirect === ' &') {
@@ -77,7 +78,7 @@ test('each command of the page prints what its comment says', slow, async () => 
   expect((await run(['program', 'test', './lookout'])).exitCode).toBe(0);
 });
 
-test('a text gives its own capability, linear or not, unless it is revoked', slow, async () => {
+test('an invitation delivers its capability, linear or not, unless it was revoked', slow, async () => {
   const [giver, stranger, guest] = await Promise.all([accountOf(4), accountOf(5), accountOf(6)]);
   const note = { ...endpointOf(giver.address, 'note'), use: 'linear' as const };
   await giver.update({ ...emptyUpdate, writes: [{ key: 'note', value: jsonValue(null, [note]) }] });
@@ -88,7 +89,7 @@ test('a text gives its own capability, linear or not, unless it is revoked', slo
   await guest.redeem(text, 'note');
   expect((await guest.entry('note'))!.value.capabilities).toEqual([note]);
 
-  // What a stranger has sent there is not taken for the gift.
+  // A capability that a stranger sends to the invitation's account is not mistaken for the original.
   await stranger.give(hex(giver.address), nativeKeys(parseInvitation(text).seed).publicKey);
   await expect(guest.redeem(text, 'again')).rejects.toThrow('was used');
 
@@ -98,7 +99,7 @@ test('a text gives its own capability, linear or not, unless it is revoked', slo
 });
 
 test(
-  'an adapter that has kept nothing opens its own contexts, and leaves others',
+  'a restarted adapter with no state unseals its own contexts and skips the others',
   slow,
   async () => {
     const [owner, holder] = await Promise.all([accountOf(7), accountOf(8)]);
@@ -123,7 +124,7 @@ test(
 );
 
 test(
-  'a machine hears of the loss and the return of a peer, which finds records again',
+  'a machine is notified when a peer leaves and returns, and the peer finds records again',
   slow,
   async () => {
     const ending = new AbortController();

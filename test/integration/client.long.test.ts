@@ -1,7 +1,7 @@
-// Goal: an input of 1 GB goes through `data put`, `data get` and `run --api`, and no process takes
-// 400 MB of memory for it.
-// Method: a network of a process each, the command line as further ones; the kernel's own high
-// water mark of every process, looked at while they live. Its twin holds the input in memory.
+// Goal: a 1 GB input passes through `data put`, `data get` and `run --api`, and every process stays
+// below 400 MB of memory.
+// Method: run each validator and each command in its own process, and sample the kernel's high-water
+// mark of every process while it runs. As a control, one process holds a large buffer in memory.
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { createReadStream, createWriteStream, readFileSync } from 'node:fs';
@@ -24,7 +24,7 @@ const patienceMs = 3_000_000;
 let place: Place;
 let network: Started;
 let api: string;
-/** High water marks in MB, by process and what it is. */
+/** Memory high-water marks in MB, keyed by role and process id. */
 const marks = new Map<string, number>();
 let looking: NodeJS.Timeout;
 
@@ -47,7 +47,7 @@ afterAll(async () => {
   place?.remove();
 }, 120_000);
 
-/** Lines of six words, as many as make up the bytes; nothing of it is held. */
+/** Streams lines of six words to `file` until it reaches `inputBytes`. */
 async function writeWords(file: string): Promise<void> {
   const lines: string[] = [];
   const words = ['alpha', 'beta', 'gamma', 'delta', 'epsilon', 'zeta'];
@@ -55,7 +55,7 @@ async function writeWords(file: string): Promise<void> {
     lines.push(words.map((_, at) => words[(at * 7 + line) % 6]).join(' '));
   const stream = createWriteStream(file);
   for (let [bytes, turn] = [0, 0]; bytes < inputBytes; turn++) {
-    // Turned each time, so that no two items are alike: equal ones would be kept once.
+    // Rotate the lines so that no two items are equal, because equal items would be stored only once.
     const at = (turn * 7_919) % lines.length;
     const chunk = Buffer.from(`${[...lines.slice(at), ...lines.slice(0, at)].join('\n')}\n`);
     bytes += chunk.length;
@@ -66,7 +66,7 @@ async function writeWords(file: string): Promise<void> {
   await finished(stream);
 }
 
-/** Notes what the kernel says of a process and of all that it started. Linux only. */
+/** Records the memory high-water mark of a process and its descendants. Linux only. */
 function look(pid: number, what: string, into: Map<string, number>): void {
   for (const one of descendants(pid))
     try {
@@ -75,7 +75,7 @@ function look(pid: number, what: string, into: Map<string, number>): void {
       const name = `${what} ${one}`;
       into.set(name, Math.max(into.get(name) ?? 0, kb / 1_000));
     } catch {
-      // It ended while we looked.
+      // The process exited in the meantime.
     }
 }
 
@@ -101,7 +101,7 @@ function tooLarge(of: ReadonlyMap<string, number>): string[] {
 }
 
 test(
-  'a blob of 1 GB goes to a node and back',
+  'uploads a 1 GB blob to a node and downloads it within the memory limit',
   async () => {
     const put = await measured(['data', 'put', 'book.txt']);
     const cid = new TextDecoder().decode(put.out).trim();
@@ -128,7 +128,7 @@ test(
   patienceMs,
 );
 
-test('a process that holds the input would be told', async () => {
+test('detects a process that exceeds the memory limit', async () => {
   const greedy = spawn(process.execPath, [
     '-e',
     'const held = Buffer.alloc(500_000_000, 1); setTimeout(() => held, 2_000);',

@@ -1,7 +1,7 @@
-// Goal: in a real process, Ctrl+C leaves a job alone and says how to follow it again, and what is
-// watched is one JSON value a line.
-// Method: four nodes and an API here, the command line as children, but where its being a process
-// is of no matter; a job that does not end.
+// Goal: in a real process, Ctrl+C leaves the job running and prints how to reattach, and `job watch
+// --json` prints one JSON value per line.
+// Method: run four nodes and an API in this process, and the command line in child processes where that
+// matters. One job never ends.
 import { execFile } from 'node:child_process';
 import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -48,7 +48,7 @@ afterAll(async () => {
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 const endless = ['run', 'primes', '--params', '{"from":0,"to":5000000000}'];
 
-test('before anything is submitted there is nothing to attach to', async () => {
+test('does not suggest reattaching if nothing was submitted', async () => {
   const words = ['run', 'primes', '--params', '{"from":2,"to":1}', '--api', api.address];
   const ended = await runWords([run], words, { directory: place.directory });
   expect(ended.exitCode, ended.err).not.toBe(0);
@@ -56,7 +56,7 @@ test('before anything is submitted there is nothing to attach to', async () => {
   expect(ended.err).not.toContain('job watch');
 }, 120_000);
 
-test('the script of the README runs as it stands there, outside of the clone', async () => {
+test('the README script runs unchanged outside the clone', async () => {
   const script = readmeScript();
   expect(script.trimEnd().split('\n').length).toBeLessThanOrEqual(15);
   const folder = join(place.directory, 'script');
@@ -68,7 +68,7 @@ test('the script of the README runs as it stands there, outside of the clone', a
   expect(stdout).toMatch(countedWords);
 }, 120_000);
 
-test('job watch --json prints one JSON value a line, the document last', async () => {
+test('job watch --json prints one JSON value per line, with the final document last', async () => {
   const count = ['run', 'primes', '--params', '{"from":0,"to":3000000}', '--detach', '--quiet'];
   const detached = await anwansi([...count, '--api', api.address], { place });
   expect(detached.exitCode, detached.err).toBe(0);
@@ -86,8 +86,8 @@ test('job watch --json prints one JSON value a line, the document last', async (
   for (const line of lines) expect(line).toMatchObject({ job: { id: job } });
 }, 120_000);
 
-// The last one: its job keeps the sandbox busy to the end.
-test('Ctrl+C during run --api detaches: exit 130, and the line that attaches again', async () => {
+// This test must be last, because its job keeps the sandbox busy until the end.
+test('Ctrl+C during run --api detaches, exits with 130 and prints the command to reattach', async () => {
   const started = startAnwansi([...endless, '--json', '--api', api.address], { place });
   await started.says('running');
   started.child.kill('SIGINT');

@@ -1,5 +1,6 @@
-// Goal: the commands for collections, folders and rules name the cause of a failure, and do so soon.
-// Method: commands in this process, real folders, and servers on free ports that refuse or hang up.
+// Goal: the collection, folder and rules commands fail promptly and name the cause.
+// Method: run the commands in this process, with real folders and with servers on free ports that
+// refuse or close connections.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import {
   cpSync,
@@ -35,7 +36,7 @@ function shell() {
         },
       },
     );
-  /** Watches for longer each time, until the command has said a text. */
+  /** Repeats a watch command for longer each time until its standard error contains `text`. */
   const watchUntil = async (line: string, text: string): Promise<string> => {
     for (watchMs = 600; watchMs < 20_000; watchMs *= 2) {
       const { err } = await run(line);
@@ -51,10 +52,10 @@ function shell() {
   return { directory, at, write, run, watchUntil };
 }
 
-test('sync ends when its server does', async () => {
+test('sync exits when the server closes the connection', async () => {
   const { run } = shell();
   await run('collection new todos');
-  // It does not have the collection, so the command waits until it hangs up.
+  // The server does not have the collection, so the command waits until the connection closes.
   const peer = testPeer();
   const connect: typeof peer.connect = (to) => {
     const connection = peer.connect(to);
@@ -68,7 +69,7 @@ test('sync ends when its server does', async () => {
   expect(exitCode).toBe(6);
 });
 
-test('commands that watch say that they are refused', async () => {
+test('watch commands report that the server refused them', async () => {
   const { run, watchUntil } = shell();
   await run('folder sync notes');
   const token = 'a'.repeat(32);
@@ -81,7 +82,7 @@ test('commands that watch say that they are refused', async () => {
   }
 });
 
-test('folder sync stores no data directory, and says how to begin on a stick', async () => {
+test('folder sync refuses to sync a data directory, and explains how to start with a USB stick', async () => {
   const { directory, run } = shell();
   for (const name of ['notes', 'stick']) mkdirSync(join(directory, name));
   expect((await run('folder sync notes --peer notes')).err).toContain('data directory of --peer');
@@ -92,7 +93,7 @@ test('folder sync stores no data directory, and says how to begin on a stick', a
   expect((await run('folder sync notes --peer stick')).exitCode).toBe(0);
 });
 
-test('a folder keeps its collection when it moves, and shares it with no namesake or copy', async () => {
+test('a folder keeps its collection when moved, and a copy or same-named folder cannot take it', async () => {
   const { at, write, run } = shell();
   write('work/notes/todo');
   write('home/notes/diary');
@@ -108,7 +109,7 @@ test('a folder keeps its collection when it moves, and shares it with no namesak
   }
 });
 
-test("a folder joins a peer's by its base name only if it is empty or has one of its files", async () => {
+test('a folder joins a same-named folder of a peer only if it is empty or shares a file', async () => {
   const { write, run } = shell();
   for (const path of ['work/notes/todo', 'laptop/notes/todo']) write(path, 'order paper');
   write('home/notes/todo', 'call the doctor');
@@ -120,7 +121,7 @@ test("a folder joins a peer's by its base name only if it is empty or has one of
   expect((await join('new')).out).toBe('written todo\n');
 });
 
-test('a folder that only has a state file is known by it', async () => {
+test('a folder is still recognized when only its state file remains', async () => {
   const { at, write, run } = shell();
   write('work/notes/todo');
   await run('folder sync work/notes --name notes');
@@ -131,7 +132,7 @@ test('a folder that only has a state file is known by it', async () => {
   expect(await run('folder sync work/notes')).toMatchObject({ exitCode: 0, out: '' });
 });
 
-test('folders of one name on two peers become one only by --name, and keep their history', async () => {
+test('same-named folders on two peers merge only with --name, and keep their history', async () => {
   const { write, run } = shell();
   write('b/notes/theirs');
   await run('folder sync b/notes --data-dir other');
@@ -176,7 +177,7 @@ test('history lists versions, and restore puts them back', async () => {
   expect((await run('folder sync notes')).out).toBe('stored d/b\nstored a\n');
 });
 
-test('sync says why a directory is no peer, and never "in sync" with another collection', async () => {
+test('sync explains why a directory is not a peer, and refuses a different collection', async () => {
   const { at, write, run } = shell();
   for (const data of ['data', 'phone']) await run(`collection new todos --data-dir ${data}`);
   await run('folder sync notes');
@@ -202,8 +203,8 @@ test('sync says why a directory is no peer, and never "in sync" with another col
 
 const canMount = spawnSync('unshare', ['-rm', 'true']).status === 0;
 
-// It needs a mount namespace, which not every system gives to a user.
-test.skipIf(!canMount)('a disk inside a folder may come and go', { timeout: 120_000 }, () => {
+// This test needs a mount namespace, which some systems deny to ordinary users.
+test.skipIf(!canMount)('a disk inside a folder can be mounted and unmounted without losing its files', { timeout: 120_000 }, () => {
   const { directory, write } = shell();
   write(
     'steps.mjs',
@@ -229,7 +230,7 @@ test.skipIf(!canMount)('a disk inside a folder may come and go', { timeout: 120_
     ],
     ['touch "b/a disk/z"', 'b', 'stored a disk/z'],
     ['umount "a/a disk"', 'a', 'skipped a disk/'],
-    // As in a folder whose disks were never noted.
+    // Simulate a folder whose disks were never recorded.
     ['rm a/.anwansi/*.disks', 'a', 'skipped a disk/'],
     ['rm usb/y; mount --bind usb "a/a disk"', 'a', 'removed a disk/y,written a disk/z'],
     ['mount -t tmpfs none "a/a disk"', 'a', 'skipped a disk/'],
@@ -246,7 +247,7 @@ test.skipIf(!canMount)('a disk inside a folder may come and go', { timeout: 120_
   expect(out.trimEnd().split('\n')).toEqual(steps.map((step) => step[2]));
 });
 
-test('a value is stored as it was written, or refused', async () => {
+test('a value is either stored exactly as written or refused', async () => {
   const { run } = shell();
   await run('collection new v');
   for (const value of ['-5', '[-0]', '{"a:":":"}', '6.02e+23', '{"a":[0.1]}', '"[x] done"']) {
@@ -267,7 +268,7 @@ test('a value is stored as it was written, or refused', async () => {
   expect((await run('collection get v --params {}')).err).toContain('needs --program');
 });
 
-test('a blob that is written into a closed pipe is no bug', async () => {
+test('writing a blob to a closed pipe reports OUTPUT_UNWRITABLE', async () => {
   const { directory, run } = shell();
   writeFileSync(join(directory, 'long'), Buffer.alloc(2_000_000));
   await run('collection new v');

@@ -1,5 +1,7 @@
-// Goal: docs/collections.md works as it is written, in a shell and in two browsers, offline and back.
-// Method: its files are saved and its commands run in order, on free ports; Chromium uses its page.
+// Goal: docs/collections.md works as written, in a shell and in two browsers that go offline and
+// reconnect.
+// Method: save the page's files and run its commands in order, on free ports. Open its web page in
+// Chromium.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -88,7 +90,7 @@ afterAll(async () => {
   place.remove();
 });
 
-test('two browsers and a second tab share the list, offline and back', async (context) => {
+test('two browsers and a second tab share the list, offline and after reconnecting', async (context) => {
   if (chromiumPath === null) return context.skip('Chromium is not installed');
   const browsers = [await startChromium(chromiumPath), await startChromium(chromiumPath)];
   context.onTestFinished(
@@ -125,13 +127,13 @@ test('two browsers and a second tab share the list, offline and back', async (co
   for (const one of [a, b, tab]) await shows(one, ['rice', 'salt'], 'in sync');
 }, 300_000);
 
-test('each further command prints what its comment says', async () => {
+test('each remaining command prints what its comment says', async () => {
   expect(commands.length).toBeGreaterThan(30);
   for (const line of commands.slice(3)) await run(line);
   expect(running.get('watch')!.out).toMatch(/^milk {2}"buy milk"\nmilk {2}removed$/m);
 }, 600_000);
 
-test('the demonstration has three guesses, then one exact value, then the proved one, which is paid', async () => {
+test('the demo prints estimates, then the exact value, then the proved value and its payout', async () => {
   const shell = start(`${/`(anwansi collection demo)`/.exec(page)![1]} --json`);
   expect((await once(shell.child, 'close'))[0], shell.err).toBe(0);
   expect(

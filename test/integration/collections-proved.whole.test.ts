@@ -1,6 +1,7 @@
-// Goal: a peer believes a result only if it is over its own cut; a machine gives cuts one order; the
-// commands say what is wrong.
-// Method: four real processes of version 3, real programs and peers; a writer who misplaces receipts.
+// Goal: a peer trusts a result only if it covers the peer's own cut, a machine gives cuts a single
+// order, and the commands explain their errors.
+// Method: run four real processes under rules 3 with real programs and peers. One writer attaches
+// receipts to the wrong results.
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -56,7 +57,7 @@ afterAll(async () => {
 });
 
 test(
-  'a result counts for its own cut, program and parameters, and merges with what came since',
+  'a result is valid only for its cut, program and parameters, and merges with later entries',
   async () => {
     const peers = [testPeer(), testPeer()];
     const order = await peers[0]!.publicKey();
@@ -100,7 +101,7 @@ test(
 );
 
 test(
-  'two peers that cut apart get one order from a machine',
+  'a machine gives a single order to cuts that two peers made independently',
   async () => {
     cpSync(join(packageRoot, 'programs/sequencer'), join(place.directory, 'sequencer'), {
       recursive: true,
@@ -124,7 +125,7 @@ test(
     await expect(makeCut(b!, sequencer)).rejects.toMatchObject({ code: 'COLLECTION_BLOB_MISSING' });
     await meet(peers, a!, b!);
     await makeCut(b!, sequencer);
-    // The proof of cut 1 proves no third one.
+    // The proof of cut 1 is not valid for cut 3.
     await b!.replicator.write(keepDraft('$cut/3', (await b!.replicator.read('$cut/1'))[0]!.value));
     await meet(peers, a!, b!);
     const cuts = await readCuts(a!, machineOrder(trust));
@@ -173,7 +174,7 @@ test.each([
   ['collection serve --host 0.0.0.0', 2, 'needs a token'],
   ['folder sync .', 2, 'secret keys'],
   ['folder sync todos', 2, 'holds no folder'],
-])('%s ends with %i', async (line, exitCode, told) => {
+])('%s exits with %i', async (line, exitCode, told) => {
   await command('collection new todos --algebra sum --order none');
   const { err, ...ended } = await command(line);
   expect([ended.exitCode, err]).toEqual([exitCode, expect.stringContaining(told)]);

@@ -1,6 +1,6 @@
-// Goal: a run that is told to end by either signal ends with its code, its children with it, and
-// leaves nothing behind.
-// Method: the real command line in an empty directory, amid a job that would never end.
+// Goal: on SIGINT or SIGTERM, a run exits with that signal's code, stops its children and leaves
+// nothing behind.
+// Method: run the real command line in an empty directory, and signal it during an endless job.
 import { test } from 'vitest';
 import { newPlace } from '../support/anwansi-process.ts';
 import { expectLeavesNothing } from '../support/interrupted-run.ts';
@@ -9,7 +9,7 @@ test.each([
   ['SIGINT', 130],
   ['SIGTERM', 143],
 ] as const)(
-  'on %s ends with %i, its children with it, and leaves nothing',
+  'on %s, exits with %i, stops its children and leaves nothing behind',
   async (signal, code) => {
     const place = newPlace();
     try {

@@ -1,7 +1,7 @@
-// Goal: `run` and `verify` keep the contract of their output: one document or the bare result,
-// files where the caller means them, codes for every verdict, and nothing left behind.
-// Method: the real command line in processes of their own, in empty directories. The bare result
-// is looked at in programs.whole.test.ts, SIGTERM in command-line.long.test.ts.
+// Goal: `run` and `verify` keep their output contract. They print one document or the bare result,
+// write files where the caller expects, have a code for every verdict and leave nothing behind.
+// Method: run the real command line in separate processes and empty directories. The bare result is
+// tested in programs.whole.test.ts, and SIGTERM in command-line.long.test.ts.
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -37,19 +37,19 @@ function place(): Place {
   places.push(made);
   return made;
 }
-/** Where the receipts of the first two jobs are. */
+/** The directories that hold the receipts of the first two jobs. */
 const [counted, texts] = [place(), place()];
 let primesJob: Promise<Ended>;
 let wordsJob: Promise<Ended>;
 
 beforeAll(() => {
   writeFileSync(join(texts.directory, 'hamlet.txt'), text);
-  // Two networks at once, of one seed: they must not meet.
+  // Two concurrent networks with the same seed must not interfere with each other.
   primesJob = anwansi(['run', ...primes, '--json', '--seed', 'one'], { place: counted });
   const files = ['--input', 'hamlet.txt', '--out', 'words.json', '--receipt', 'words.receipt'];
   wordsJob = anwansi(['run', 'wordcount', ...files, '--seed', 'one'], {
     place: texts,
-    // As npm does it: the process stands in the package, the caller somewhere else.
+    // As under npm, the process runs in the package directory while the caller is somewhere else.
     directory: packageRoot,
     environment: { INIT_CWD: texts.directory },
   });
@@ -130,7 +130,7 @@ describe('run', () => {
   );
 
   test(
-    'resolves paths against its caller, also one who came by npm',
+    'resolves paths against the directory of the caller, even when run through npm',
     async () => {
       const ended = await wordsJob;
       expect(ended.exitCode, ended.err).toBe(0);
@@ -149,7 +149,7 @@ describe('run', () => {
   );
 
   test(
-    'to somebody who does not read ends all the same, and cleans up',
+    'finishes and cleans up even if standard output is closed',
     async () => {
       const here = place();
       const started = startAnwansi(['run', ...primes, '--nodes', '4'], { place: here });
@@ -163,7 +163,7 @@ describe('run', () => {
   );
 
   test(
-    'on SIGINT ends with 130, its children with it, and leaves nothing',
+    'on SIGINT, exits with 130, stops its children and leaves nothing behind',
     () => expectLeavesNothing(place(), 'SIGINT', 130),
     patienceMs,
   );
@@ -174,7 +174,7 @@ describe('verify', () => {
   const verify = (given: string[], nodeOptions: string[] = [], wrapper: string[] = []) =>
     anwansi(['verify', ...given], { place: counted, nodeOptions, wrapper });
 
-  /** Makes all of Node that opens a socket throw, and says so on standard error. */
+  /** Makes every Node API that opens a socket throw and report the attempt on standard error. */
   const deaf = `
     import dgram from 'node:dgram';
     import dns from 'node:dns';
@@ -198,7 +198,7 @@ describe('verify', () => {
   const preload = ['--import', `data:text/javascript,${encodeURIComponent(deaf)}`];
 
   test(
-    'opens no socket, where `run` does',
+    'opens no socket, unlike `run`',
     async () => {
       const receipt = await receiptFile();
       const [ended, twin] = await Promise.all([
@@ -215,7 +215,7 @@ describe('verify', () => {
   );
 
   test(
-    'verifies where there is no network at all',
+    'verifies with no network access at all',
     async (context) => {
       const wrapper = ['unshare', '--map-root-user', '--net'];
       const allowed = await anwansi(['--version'], { place: place(), wrapper }).catch(() => null);
@@ -228,13 +228,13 @@ describe('verify', () => {
   );
 
   test(
-    'runs subtasks again on the reader’s own input, and not without it',
+    're-executes subtasks only if the matching input is supplied',
     async () => {
       await wordsJob;
       const given = [join(texts.directory, 'words.receipt'), '--trust', 'dev', '--reexecute', '1'];
       const other = join(texts.directory, 'other.txt');
       writeFileSync(other, `${text}?`);
-      // The same text, saved by Windows.
+      // The same text, as Windows would save it.
       const saved = join(texts.directory, 'saved.txt');
       writeFileSync(saved, `\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le');
       const packed = join(texts.directory, 'packed.gz');
@@ -264,7 +264,7 @@ describe('verify', () => {
   );
 
   test(
-    'tells a changed receipt, a strange one and none apart by their codes',
+    'has distinct codes for tampered, untrusted, invalid and missing files',
     async () => {
       const receipt = readFileSync(await receiptFile());
       const file = (name: string, bytes: Uint8Array | string): string => {
@@ -305,7 +305,7 @@ describe('verify', () => {
   );
 
   test(
-    'with --json gives the verdict, the findings and the result; with --out a file of it',
+    'prints verdict, findings and result with --json, and saves the result with --out',
     async () => {
       const ended = await verify([await receiptFile(), '--trust', 'dev', '--json']);
       const { success, data } = documentOf(ended);
@@ -325,7 +325,7 @@ describe('verify', () => {
       expect(textOf(told)).toContain(`SHA-256 ${sha256}, in ${out}`);
       expect(told.err).toMatch(/the job has .* again, though --reexecute asks for 65536/);
       expect(textOf(told)).not.toContain('not executed');
-      // Of a receipt that nobody vouches for there is no result.
+      // An untrusted receipt yields no result.
       const untrusted = await verify([await receiptFile(), '--out', `${out}2`]);
       expect([untrusted.exitCode, existsSync(`${out}2`)]).toEqual([5, false]);
       expect(textOf(untrusted)).not.toContain(sha256);
@@ -334,13 +334,13 @@ describe('verify', () => {
   );
 });
 
-/** The trust file of a network of the same seats, begun at another time. */
+/** The trust file of a network with the same seats but a different genesis time. */
 function strangersTrust(receipt: Uint8Array): string {
   const genesis = genesisCodec.decode(parseReceipt(receipt).genesis);
   return formatTrust(checkpointOf({ ...genesis, timeMs: genesis.timeMs + 1 }, devPolicy));
 }
 
-test('explain knows every code of the catalogue, in words and as a document', async () => {
+test('explain describes every error code, as text and as JSON', async () => {
   for (const { code, meaning, cause, remedy, exitCode } of codeCatalogue) {
     const shown = await runWords([explain], ['explain', code]);
     expect(shown).toMatchObject({ exitCode: 0, err: '' });
@@ -350,7 +350,7 @@ test('explain knows every code of the catalogue, in words and as a document', as
   }
 });
 
-test('standard error closed is no reason to stop either', async () => {
+test('a command succeeds even if standard error is closed', async () => {
   const started = startAnwansi(['explain', 'USAGE'], { place: counted });
   started.child.stderr!.destroy();
   const [exitCode] = await once(started.child, 'close');

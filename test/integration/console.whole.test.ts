@@ -1,7 +1,7 @@
-// Goal: whoever opens the address of a node sees the network live, and runs a job with a file whose
-// result is checked before it is shown; by keys alone; and no text of a stranger becomes markup.
-// Method: Chromium on the page of a real node in a network of four; made-up answers where a real job
-// would be too large or too honest. Each check also runs where it must fail.
+// Goal: a node's web page shows the network live, and runs a job on a file and verifies the result
+// before showing it. It works with the keyboard alone and never renders untrusted text as markup.
+// Method: Chromium opens the page of a real node in a network of four. Responses are mocked when a test
+// needs a very large or dishonest job. Each check also runs on a case that must fail.
 
 import { randomBytes } from 'node:crypto';
 import type { Page, Route } from 'playwright-core';
@@ -53,7 +53,7 @@ afterAll(async () => {
 });
 
 describe('the route', () => {
-  test('gives the page to browsers, and to programs what it always gave', async () => {
+  test('serves the page to browsers, and API errors to other clients', async () => {
     const answer = await ask(guarded, '/', { headers: html });
     expect([answer.status, answer.headers.get('vary')]).toEqual([200, 'accept']);
     const policy = answer.headers.get('content-security-policy')!;
@@ -85,11 +85,11 @@ function browse(name: string, run: (context: TestContext) => Promise<void>): voi
   );
 }
 
-/** What the browser complained about. */
+/** The errors that the browser reported. */
 const complaints: string[] = [];
 afterEach(() => expect(complaints.splice(0)).toEqual([]));
 
-/** The console in a new tab. */
+/** Opens the console in a new tab. */
 async function openPage(
   at = 0,
   prepare: (page: Page) => Promise<unknown> = async () => undefined,
@@ -108,7 +108,7 @@ async function openPage(
 const heights = async (page: Page): Promise<number[]> =>
   (await page.locator('#blocks strong').allInnerTexts()).map(Number);
 
-/** Nothing is wider than a narrow screen, and dark mode is dark. */
+/** Asserts that the page fits a narrow screen and that dark mode changes the background. */
 async function fitsPhone(page: Page): Promise<void> {
   await page.setViewportSize({ width: 360, height: 640 });
   const overhang = 'document.documentElement.scrollWidth - innerWidth';
@@ -141,7 +141,7 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('shows blocks as they come, and who takes part', async () => {
+  browse('shows new blocks live, and which seats are participating', async () => {
     const page = await openPage();
     await page.locator('#blocks li').first().waitFor();
     const [first = 0] = await heights(page);
@@ -157,14 +157,14 @@ describe('the page', () => {
     await page.locator('text=Missing: seat 2.').waitFor();
     expect(await page.locator('#seats .silent').innerText()).toContain('Seat 2 is missing');
     await fitsPhone(page);
-    // With no answers, nothing new comes, and the page says so.
+    // When requests fail, the page stops updating and shows a notice.
     await page.route('**/v1/**', (route) => route.abort());
     await page.locator('#notice:not(:empty)').waitFor();
     await page.close();
     expect(complaints.splice(0).join('\n')).toMatch(/^(.*ERR_FAILED\n?)+$/);
   });
 
-  browse('runs a program with a file by keys alone, and shows what it verified', async () => {
+  browse('runs a program on a file with the keyboard alone, and shows the verified result', async () => {
     const page = await openPage();
     await page.locator('#program').waitFor();
     await page.bringToFront();
@@ -178,7 +178,7 @@ describe('the page', () => {
     await page.keyboard.press('ArrowDown');
     await page.keyboard.press('Tab');
     const chooser = page.waitForEvent('filechooser');
-    // The browser hears of the line above before it gets the key.
+    // Make sure that the browser has registered the listener above before the key press.
     await page.evaluate('0');
     await page.keyboard.press('Enter');
     const buffer = Buffer.from('to be or not to be');
@@ -193,7 +193,7 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('does not show the result of a receipt that is wrong', async () => {
+  browse('hides the result of a refuted receipt', async () => {
     const wrong = async (route: Route): Promise<void> => {
       const answer = await route.fetch();
       const body = Buffer.from(flipped(await answer.body(), 8 * 5_411));
@@ -207,7 +207,7 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('runs a query over files, and shows its rows as texts in a table', async () => {
+  browse('runs a query over files, and shows its rows as plain text in a table', async () => {
     const page = await openPage();
     const file = (name: string, text: string) => ({
       name,
@@ -238,7 +238,7 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse("runs a program of the reader's own", async () => {
+  browse('runs a program that the user uploads', async () => {
     const page = await openPage();
     await page.selectOption('#program', 'your own program');
     await page.setInputFiles('#module', bundledProgram('nqueens-as'));
@@ -249,7 +249,7 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('takes no name of a job for markup', async () => {
+  browse('does not render a job name as markup', async () => {
     const name = '<img src=x onerror="document.title=2">';
     const signed = await primesJob({ executor: network.executor } as never, network.nodes[0]!);
     const headers = { 'content-type': 'application/vnd.ipld.dag-cbor' };
@@ -268,7 +268,7 @@ describe('the page', () => {
     expect(complaints.splice(0).join('\n')).toMatch(/^(.*TrustedHTML.*\n?)+$/);
   });
 
-  browse('asks for the token of a node that wants one, and keeps it in the tab', async () => {
+  browse('asks for the token if the node requires one, and keeps it only in the tab', async () => {
     const page = await openPage(1);
     await page.locator('#token').waitFor();
     expect(await page.locator('#columns').isVisible()).toBe(false);
@@ -287,7 +287,7 @@ describe('the page', () => {
     for (const one of [page, other]) await one.close();
   });
 
-  browse('only watches where reading is open, until it has the token', async () => {
+  browse('is read-only on a publicly readable node until the token is entered', async () => {
     const page = await openPage(2);
     await page.locator('#blocks li').first().waitFor();
     expect(await page.locator('#start').isVisible()).toBe(false);
@@ -313,7 +313,7 @@ describe('the page', () => {
       const { data } = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height);
       new Set(new Uint32Array(data.buffer)).size;
     }`);
-    // Accepted, being executed, and nothing behind the last one.
+    // Three colors: accepted, executing, and the empty area after the last subtask.
     expect(colours).toBe(3);
     expect(await page.locator('.lane-list li').count()).toBe(12);
     await page.close();

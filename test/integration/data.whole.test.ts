@@ -1,4 +1,5 @@
-// Goal: docs/data.md is true, `--data` gives what `--input` gives, and `--since` loses and repeats nothing.
+// Goal: docs/data.md is accurate, `--data` gives the same result as `--input`, and `--since` neither
+// skips nor repeats work.
 // Method: the real command line against `rclone serve s3`, on embedded networks and on four processes.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,7 +17,7 @@ import { type Fleet, startFleet } from '../support/fleet.ts';
 import { lacksS3, type S3Server, startS3 } from '../support/s3.ts';
 import { catGuest } from '../support/wasi-guests.ts';
 
-// It needs rclone.
+// These tests need rclone.
 describe.skipIf(lacksS3)('data sets in S3', { timeout: 300_000 }, () => {
   const place = newPlace();
   const at = (name: string): string => join(place.directory, name);
@@ -83,7 +84,7 @@ describe.skipIf(lacksS3)('data sets in S3', { timeout: 300_000 }, () => {
       `${word} and some more words\n`.repeat(bytes / 25);
     const folder = (path: string): string => join(s3.folder, 'lake', path);
 
-    test('ranges, uploads and a prefix that the node may not read give the result of --input', async () => {
+    test('ranges, uploads and a prefix that nodes may not read all give the same result as --input', async () => {
       for (const prefix of ['open/mixed', 'closed']) {
         s3.write(`lake/${prefix}/a.txt`, text('alpha', 2_500_000));
         s3.write(`lake/${prefix}/sub/100% b.txt`, text('beta', 1_000));
@@ -115,7 +116,7 @@ describe.skipIf(lacksS3)('data sets in S3', { timeout: 300_000 }, () => {
       expect([data.result.text, warnings]).toEqual(['one\r\ntwo', '']);
     });
 
-    test('a changed or missing object stops a job before it is paid, and a damaged copy is found', async () => {
+    test('a changed or missing object stops a job before payment, and a damaged copy is detected', async () => {
       s3.write('lake/open/t/a.csv', 'x\n1\n');
       s3.write('lake/open/t/b.csv', 'x\n2\n');
       await run('data add t s3://lake/open/t/ --to s3://lake/open/t/items');
@@ -140,7 +141,7 @@ describe.skipIf(lacksS3)('data sets in S3', { timeout: 300_000 }, () => {
       expect((await run('data add T s3://lake/open/t/')).code).toBe('DATA_SET_EXISTS');
     });
 
-    test('--since goes on after a break, runs what has grown, and keeps a file that is not its own', async () => {
+    test('--since resumes after an interruption, runs only new data and refuses unrelated files', async () => {
       const first = text('old', 3_000_000);
       s3.write('lake/open/grows/log', first);
       await run('data add grows s3://lake/open/grows/');
@@ -188,7 +189,7 @@ describe.skipIf(lacksS3)('data sets in S3', { timeout: 300_000 }, () => {
       expect([statusOf('g.receipts'), statusOf('old.receipts')]).toEqual([0, 5]);
     });
 
-    // It needs Chromium.
+    // This test needs Chromium.
     test.skipIf(lacksChromium)('the audit page reads a bundle', async () => {
       const input = folder('open/grows/log');
       const [own, old] = await pageReports([at('g.receipts'), input], [at('old.receipts'), input]);

@@ -1,6 +1,6 @@
-// Goal: `dev` keeps a network running that others can use and join, and that goes on after a kill.
-// Method: the real command line; a process for each validator, killed; then all in one process.
-// What no process of its own is needed for is run in this one.
+// Goal: `dev` runs a network that others can use and join, and that resumes after being killed.
+// Method: run the real command line with one process per validator, kill it, and restart it as a single
+// process. Commands that need no process of their own run in this one.
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { dev } from '../../node/cli/commands/dev.ts';
@@ -59,26 +59,26 @@ async function runPrimes({ api, trust }: Ready) {
 }
 
 test(
-  'processes are used, joined, killed with their parent, and go on in one process',
+  'a multi-process network runs jobs, is joined, dies with its parent and resumes as one process',
   async () => {
     const first = await startDev(['--nodes', '4', '--processes']);
     const children = descendants(first.child.pid!);
     expect(children.length).toBeGreaterThanOrEqual(4);
     const job = await runPrimes(first.ready);
 
-    // The line that is printed is all that a newcomer needs.
+    // The printed command is all that a new node needs.
     const [init, start] = first.ready.join.split(' && ').map((line) => line.split(' ').slice(1));
     expect((await anwansi(init!, { place })).exitCode).toBe(0);
     const newcomer = startAnwansi(start!, { place });
     started.push(newcomer);
     await newcomer.says('"seatsHeard":4');
 
-    // The parent dies without a word: its validators end with it, and the locks are free.
+    // When the parent is killed, its validators exit too and release their locks.
     first.child.kill('SIGKILL');
     await first.ended;
     await until('all validators have ended', () => !children.some(isRunning));
 
-    // It goes on as it began: nobody has to remember with how many.
+    // The network resumes with its original size, so `--nodes` need not be repeated.
     const second = await startDev([]);
     expect(second.ready.seats).toBe(4);
     const shown = await anwansi(
@@ -102,7 +102,7 @@ test(
 );
 
 test(
-  'a folder with another kind of network is refused by name',
+  'refuses a folder that holds a network with other seats or rules',
   async () => {
     const wish = ['dev', '--nodes', '5', '--data-dir', 'net', '--api-port', '0'];
     const ended = await runWords([dev], wish, { directory: place.directory });

@@ -1,6 +1,6 @@
-// Goal: real nodes prove what a later epoch holds to a reader who knows only the genesis, whether they
-// were there when the seats changed or have caught up since.
-// Method: five nodes with real disks, of which one is away while its seat leaves; then it comes back.
+// Goal: real nodes prove the state of a later epoch to a verifier that knows only the genesis, whether
+// they were online when the seats changed or caught up later.
+// Method: run five nodes with real disks. One is offline while its seat leaves, and then returns.
 import { rename, rm } from 'node:fs/promises';
 import { afterAll, expect, test } from 'vitest';
 import { nativeKeys, nativeSuite } from '../../node/crypto.ts';
@@ -31,7 +31,7 @@ async function prove(node: AnwansiNode): Promise<void> {
 }
 
 test(
-  'a seat leaves, and the nodes prove who came after',
+  'after a seat leaves, nodes prove the handover to the new set of seats',
   async () => {
     const leaver = nativeKeys(devSeatSeed(4));
     machines = await createMachines(5, {
@@ -67,7 +67,7 @@ test(
     await until('it has caught up', () => epochOf(again!) > epoch);
     await prove(again!);
 
-    // The data of one seat with the key of another is refused, and both keys are named.
+    // Starting one seat's data with another seat's key is refused, and the error names both keys.
     await machines.stop();
     await rm(machines.directoryOf(1), { recursive: true });
     await rename(machines.directoryOf(0), machines.directoryOf(1));

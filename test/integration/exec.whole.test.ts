@@ -1,6 +1,7 @@
-// Goal: `exec` does what docs/commands.md says, real commands give the bytes of their native builds,
-// and a program with a `map` alone turns files into files.
-// Method: the real command line on embedded networks; the page's blocks by a shell; Debian's compilers.
+// Goal: `exec` behaves as docs/commands.md says, real commands output the same bytes as their native
+// builds, and a program with only a `map` converts files to files.
+// Method: run the real command line on embedded networks, and the page's code blocks in a shell. Build
+// the commands with Debian's compilers.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -29,7 +30,7 @@ function put(files: Readonly<Record<string, string | Uint8Array>>): void {
 }
 put({ 'cat.wasm': catGuest });
 
-// It needs a compiler of C for WASI.
+// This test needs a C compiler for WASI.
 test.runIf(hasWasiC())('docs/commands.md', { timeout: msMax }, () => {
   const own = `anwansi() { c=$1 p=$2; shift 2; [ $c = verify ] || set -- --nodes 4 "$@"; "${process.execPath}" "${script}" $c $p "$@"; }`;
   let [said, checked] = ['', 0];
@@ -49,7 +50,7 @@ test.runIf(hasWasiC())('docs/commands.md', { timeout: msMax }, () => {
   expect(checked).toBe(5);
 });
 
-test('files go to a folder, and verify gives them again', { timeout: msMax }, async () => {
+test('writes output files to a folder, and verify reproduces them', { timeout: msMax }, async () => {
   const files = { 'in/a b.txt': 'one\r\n', 'in/d/empty': '', 'in/d/bin': Uint8Array.of(0, 255) };
   put({ ...files, 'other.wasm': Buffer.concat([catGuest, Uint8Array.of(0, 1, 0)]) });
   const ended = await run('exec --each in cat.wasm --out out --receipt r --nodes 4 --json -- -x');
@@ -78,7 +79,7 @@ test('files go to a folder, and verify gives them again', { timeout: msMax }, as
   expect([other.exitCode, existsSync(at('not'))]).toEqual([5, false]);
 });
 
-test('an item that was not tried fails with its standard error', { timeout: msMax }, async () => {
+test('reports the standard error of a failing item that the preflight did not sample', { timeout: msMax }, async () => {
   for (let index = 10; index < 50; index++)
     put({ [`many/${index}`]: index === 11 ? '!no' : 'fine' });
   const { exitCode, err } = await run('exec cat.wasm --each many --nodes 4');
@@ -108,7 +109,7 @@ test.each([
   expect(exitCode).not.toBe(0);
 });
 
-test('a map alone turns files into files', { timeout: msMax }, async () => {
+test('a program with only a map converts files to files', { timeout: msMax }, async () => {
   const shown = [...blocksOf('reference/javascript.md')].find(([, , , text]) => /path/.test(text!));
   expect((await run('program new shout --lang js')).exitCode).toBe(0);
   const wide = Buffer.from('\ufeffgrün', 'utf16le');
@@ -129,8 +130,8 @@ const text = markdown(500_000);
 const nativeOutput = (path: string, args: readonly string[] = []) =>
   execFileSync(path, args, { input: text, maxBuffer: 2 ** 24 });
 
-// It needs a compiler of C for WASI.
-test.runIf(hasWasiC())('a command in C gives its native bytes', { timeout: msMax }, async () => {
+// This test needs a C compiler for WASI.
+test.runIf(hasWasiC())('a C command outputs the same bytes as its native build', { timeout: msMax }, async () => {
   const { module, native } = buildTally(place.temporary);
   const output = nativeOutput(native);
   expect(resultOn(await linked(readFileSync(module)), [text]).equals(output)).toBe(true);
@@ -139,17 +140,17 @@ test.runIf(hasWasiC())('a command in C gives its native bytes', { timeout: msMax
   expect(JSON.parse(`${twice}`)).toEqual(JSON.parse(`${output}`, doubled));
 });
 
-// It needs Debian's Rust, and the source and the binary of the command.
-test.runIf(hasCmark())('pulldown-cmark gives its native bytes', { timeout: msMax }, async () => {
+// This test needs Debian's Rust, and the command's source and binary.
+test.runIf(hasCmark())('pulldown-cmark outputs the same bytes as its native build', { timeout: msMax }, async () => {
   const { module, native } = buildCmark(place.temporary);
   const made = resultOn(await linked(readFileSync(module)), [text], { args: ['cmark', '-T'] });
   expect(made.equals(nativeOutput(native, ['-T']))).toBe(true);
 });
 
 const clang = spawnSync('/usr/bin/clang', ['--version'], { encoding: 'utf8' }).stdout ?? '';
-// Another compiler gives other bytes.
+// A different compiler version produces different bytes.
 test.runIf(hasWasiC() && clang.includes('version 14.0.6'))(
-  'the shim is what its source builds',
+  'the committed shim matches a build from its source',
   { timeout: msMax },
   async () => {
     const kept = readFileSync(join(packageRoot, 'programs/wasi/shim-1.wasm'));

@@ -1,6 +1,7 @@
-// Goal: what three liars of seven bring about is an end all the same, and never goes unseen: a wrong
-// result stands only where all three of them were counted. Two silent or equivocating ones change no result.
-// Method: the real command line, several times; who was counted is read from its output.
+// Goal: with three liars among seven validators, a job still ends and the risk is reported. A wrong
+// result settles only if all three were counted. Two silent or equivocating validators change no
+// result.
+// Method: run the real command line several times, and read the counted seats from its output.
 import { expect, test } from 'vitest';
 import { anwansi, documentOf, newPlace } from '../support/anwansi-process.ts';
 import { expectNamed, startFaulty } from '../support/faults.ts';
@@ -9,7 +10,7 @@ type Seat = { readonly lane: number; readonly seat: number; readonly verdict: st
 
 const words = ['run', 'primes', '--params', '{"from":0,"to":1000000}', '--json'];
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])('three liars, network %i', async () => {
+test.each([1, 2, 3, 4, 5, 6, 7, 8])('a wrong result needs all three liars, network %i', async () => {
   const place = newPlace();
   try {
     const wish = ['--faulty', '3', '--fault', 'wrong-result'];
@@ -31,7 +32,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])('three liars, network %i', async () => {
 });
 
 test.each(['silent', 'equivocate'] as const)(
-  'two of fault %s: the result is exact, and the output and the receipt name them',
+  'two validators with fault %s: the result is correct, and output and receipt name them',
   async (fault) => {
     const place = newPlace();
     try {

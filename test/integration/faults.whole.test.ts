@@ -1,13 +1,12 @@
-// Goal: two lying validators of seven change no result and are named; with three of them the
-// command line warns before anything else that the result may be wrong, and says when nothing can
-// go on.
-// Method: the real command line with real networks; each receipt is audited here once more. Two
-// silent or equivocating ones, and what three liars cause, are in faults.long.test.ts.
+// Goal: two liars among seven validators change no result and are named. With three faulty validators,
+// the command line first warns that the result may be wrong, and reports if the network stalls.
+// Method: run the real command line with real networks, and audit each receipt again here. Two silent
+// or equivocating validators, and three liars, are tested in faults.long.test.ts.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { documentOf, type Ended, newPlace, type Started } from '../support/anwansi-process.ts';
 import { expectNamed, startFaulty } from '../support/faults.ts';
 
-/** Waves are drawn at chain times: a machine under load may need several. */
+/** Waves are drawn by chain time, so a busy computer may need several. */
 const patienceMs = 300_000;
 
 const place = newPlace();
@@ -17,10 +16,10 @@ let three: Started;
 const stall = { from: 0, to: Number.POSITIVE_INFINITY };
 
 beforeAll(() => {
-  // Both networks mostly wait: they run at the same time.
+  // Both networks mostly wait, so they run concurrently.
   two = startFaulty(place, 'wrong-result', 2).ended;
   three = startFaulty(place, 'silent', 3);
-  // From here on it is the network that does not go on, not this machine that is slow to start it.
+  // Time the stall from submission, so that a slow startup does not count.
   three.says('submitted').then(
     () => (stall.from = Date.now()),
     () => undefined,
@@ -33,14 +32,14 @@ afterAll(async () => {
 }, patienceMs);
 
 test(
-  'two liars of seven: the result is exact, and the output and the receipt name them',
+  'two liars of seven: the result is correct, and the output and the receipt name them',
   async () => expectNamed(await two, 'wrong-result'),
   patienceMs,
 );
 
-describe('three of seven', () => {
+describe('three faulty validators of seven', () => {
   test(
-    'silent: warned at once, stalled within 40 s, and it names who is missing',
+    'silent: warns immediately, reports the stall within 40 s and names the missing seats',
     async () => {
       const ended = await three.ended;
       expect(ended.exitCode, ended.err).toBe(6);

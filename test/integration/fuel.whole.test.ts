@@ -1,7 +1,7 @@
-// Goal: the fuel that was quoted is what a receipt states and what is paid; a limit that is one
-// unit short fails the job, by name, with a receipt that verifies and the option that raises it.
-// Method: the real command line on one embedded network of four hosts; a program whose items are
-// all alike, run with no limit of its own, with exactly what an item uses, and with one unit less.
+// Goal: the quoted fuel equals the fuel on the receipt and the fuel paid for. A limit that is one unit
+// too low fails the job with a specific error, a valid receipt and the option that raises the limit.
+// Method: run the real command line on one embedded network of four hosts. Run a program with uniform
+// items with the default limit, with exactly an item's fuel, and with one unit less.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -18,7 +18,7 @@ import { newPlace } from '../support/anwansi-process.ts';
 import { testApi } from '../support/api.ts';
 import { runWords } from '../support/command-line.ts';
 
-/** Nobody waits for windows that all seats fill; a loaded machine must not need a second wave. */
+/** Long windows avoid a second wave on a busy computer, and close early once all seats respond. */
 const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
 const plain = { seats: 4, faulty: 0, fault: null, readable: [], parameters };
 const patienceMs = 240_000;
@@ -48,7 +48,7 @@ afterAll(async () => {
 }, patienceMs);
 
 test(
-  'what was quoted is what the receipt states and what is paid',
+  'the quoted fuel matches the receipt and the payment',
   async () => {
     const quoted = (await here(['quote', ...alike, '--seats', '4', '--json'])).document.data;
     const { document, err } = await run(...alike);
@@ -57,7 +57,7 @@ test(
     expect(BigInt(fuel.mapFuel)).toBe(BigInt(quoted.job.fuel) + BigInt(quoted.job.combines));
     expect(fuel.limits).toEqual(quoted.job.limits);
     expect(fuel.escrow).toBe(quoted.quotes[0].escrow);
-    // Two seats a lane, both paid; each lane rounds down.
+    // Each lane has two seats, both of which are paid. Each lane rounds down.
     expect(work.lanes).toBe(2);
     const lane = BigInt(quoted.job.fuel) / 2n / 1_000_000n;
     expect(fuel.paid).toBe(String(2n * 2n * lane));
@@ -98,7 +98,7 @@ test(
     expect(refused!.document.data).toMatchObject({ job: null, state: 'refused' });
     expect(refused!.document.errors).toMatchObject([{ code: 'ITEM_FAILED' }]);
     expect(refused!.document.errors[0].hint).toMatch(/--fuel 436M/);
-    // Both lanes fail at their first item, each of which counts all that it had.
+    // Both lanes fail at their first item, and each of those items counts its full fuel limit.
     expect(BigInt(data.fuel.mapFuel)).toBeGreaterThanOrEqual(2n * (most - 1n));
     const { exitCode, out } = await here(['verify', data.receipt.file, '--trust', 'dev']);
     expect(exitCode).toBe(0);
@@ -142,11 +142,11 @@ test(
 );
 
 test(
-  'under rules 2, a combine that never ends fails its job as such, wherever it is met, and soon',
+  'under rules 2, an endless combine is reported promptly in a subtask, lane or final fold',
   async () => {
     const old = await startEmbedded({ ...plain, nonce: sha256(utf8('rules 2')), rules: 2 });
     onTestFinished(() => old.stop());
-    // The fold may use what takes minutes: what ends it is the limit of a combine.
+    // The fold's limit would last for minutes, so it is the combine limit that stops the job.
     const most = ['--fuel', '1M', '--fuel-combine', '1M', '--fuel-fold', '1.09T', '--unchecked'];
     const ended = async (longest: number, ...words: string[]) => {
       const file = join(place.directory, `above-${longest}.wasm`);
@@ -154,7 +154,8 @@ test(
       const line = ['run', file, ...most, ...words, '--json'];
       return runWords([runOn(async () => old)], line, { directory: place.directory });
     };
-    // Two lanes of two items each: a subtask's own, a lane's and the submitter's fold meet it.
+    // With two lanes of two items, the endless combine can occur in a subtask, in a lane or in the
+    // submitter's fold.
     const [inSubtask, inLane, inResult, never] = await Promise.all([
       ended(2, '--subtasks', '1'),
       ended(1),
@@ -168,7 +169,7 @@ test(
     ] as const) {
       expect(exitCode, err).toBe(8);
       expect(document.data).toMatchObject({ state: 'failed', result: null, failure: where });
-      // It is a result: all drawn seats say the same, none has to be asked again.
+      // The failure counts as a result: all drawn seats agree, so no second wave is needed.
       const verdicts = document.data.work.seats.map((seat: SeatWord) => [seat.wave, seat.verdict]);
       expect(new Set(verdicts.map(String))).toEqual(new Set(['0,agreed']));
       expect(document.errors[0]).toMatchObject({ code: 'COMBINE_FAILED' });
@@ -185,7 +186,7 @@ test(
     expect(error.message).toContain('a combine used up the limit of 1M units');
     expect(error.hint).toContain('--fuel-combine (now 1M)');
     expect(error.hint).not.toContain('--fuel-fold');
-    // The same program where no sum is too long: it has a result.
+    // The same program returns a result if no sum is too long.
     expect(never.exitCode, never.err).toBe(0);
     expect(never.document.data).toMatchObject({ state: 'settled', result: { bytes: 4 } });
   },

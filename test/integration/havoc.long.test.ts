@@ -1,6 +1,6 @@
-// Goal: 7 processes, 2 of them killed and started again 100 times under a stream of jobs: nothing
-// acknowledged is lost, every receipt verifies, no seat signs twice, one chain.
-// Method: as in havoc.whole.test.ts, at length. ROUNDS and SEED change the plan.
+// Goal: when 2 of 7 processes are killed and restarted 100 times under a stream of jobs, nothing
+// acknowledged is lost, every receipt verifies, no seat signs twice and the chain does not fork.
+// Method: a longer version of havoc.whole.test.ts. ROUNDS and SEED change the schedule.
 import { expect, test } from 'vitest';
 import { inspect, startFleet } from '../support/fleet.ts';
 import { endsOf, wreakHavoc } from '../support/havoc.ts';
@@ -8,12 +8,12 @@ import { endsOf, wreakHavoc } from '../support/havoc.ts';
 const rounds = Number(process.env.ROUNDS ?? 100);
 const seed = Number(process.env.SEED ?? 1);
 
-test.each([1, 2, 4])('two of seven, killed and started again, by rules %i', async (rules) => {
+test.each([1, 2, 4])('survives repeatedly killing and restarting two of seven nodes under rules %i', async (rules) => {
   const fleet = await startFleet(7, { rules });
   try {
     const report = await wreakHavoc(fleet, { seed, rounds, victims: 2, everyMs: 1_000 });
     const ends = await endsOf(fleet, report, 600_000);
-    // And all seven at once, in the middle of jobs.
+    // Then kill all seven at once while jobs are running.
     const last = await Promise.all([0, 2, 4].map((seat) => fleet.submit(seat, seat)));
     const all = [...fleet.layout.seats.keys()];
     await Promise.all(all.map((seat) => fleet.kill(seat)));
@@ -36,7 +36,7 @@ test.each([1, 2, 4])('two of seven, killed and started again, by rules %i', asyn
     expect(report.acknowledged.size).toBeGreaterThan(rounds / 2);
     expect(doubles).toEqual([]);
     expect(forks).toEqual([]);
-    // Whoever was up at the end has caught up with the others, but for what came last.
+    // Every node that was up at the end has caught up, except for the latest blocks.
     expect(Math.max(...heights) - Math.min(...heights)).toBeLessThan(50);
   } finally {
     await fleet.remove();

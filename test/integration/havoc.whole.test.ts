@@ -1,7 +1,7 @@
-// Goal: any process may be killed at any time: what was acknowledged is known and ends, receipts
-// verify, no seat signs two votes, all machines have one chain. Four machines here; seven, 200
-// times, under test:long.
-// Method: real processes (`node start`), kill -9, jobs over HTTP meanwhile; then all logs are read.
+// Goal: any process can be killed at any time. Acknowledged jobs are kept and end, receipts verify, no
+// seat signs two votes and all nodes share one chain. This file uses four nodes; test:long uses seven
+// and 200 kills.
+// Method: kill -9 real processes (`node start`) while submitting jobs over HTTP, then read all logs.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Fleet, inspect, startFleet } from '../support/fleet.ts';
 import { endsOf, wreakHavoc } from '../support/havoc.ts';
@@ -14,7 +14,7 @@ beforeAll(async () => {
 afterAll(() => fleet?.remove(), msMax);
 
 test(
-  'one of four killed, twice, and all four at once in the middle of a job',
+  'survives killing one of four nodes twice, then all four during a job',
   async () => {
     const report = await wreakHavoc(fleet, { seed: 7, rounds: 2, victims: 1, everyMs: 400 });
     expect(report.kills).toBe(2);

@@ -1,7 +1,7 @@
-// Goal: no identifier that is pasted in place of another kind loses tokens, a capability or a right.
-// A failed message identifies its program.
-// Method: a matrix of kinds of identifiers against the commands, library calls and routes that take
-// one, on a real network. Each hash is chosen so that it is also a valid public key, if it can be.
+// Goal: pasting the wrong kind of identifier never loses tokens, a capability or a permission. A failed
+// message identifies its program.
+// Method: on a real network, try every kind of identifier with every command, library call and route
+// that takes one. Where possible, each hash is chosen to be a valid public key as well.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -53,7 +53,7 @@ const commands = [
 const { directory, remove } = newPlace();
 const own = devAccount(0);
 
-/** Kinds that are 64 hexadecimal digits and never a recipient, as `IdentifierError` calls them. */
+/** The kinds that are 64 hex digits but never a recipient, named as in `IdentifierError`. */
 const hashKinds = [
   'address',
   'table',
@@ -88,7 +88,7 @@ const run = (line: string) =>
 const tokensOf = async (key: Uint8Array): Promise<bigint> =>
   BigInt((await node.account(key)).tokens);
 
-/** The first number whose bytes are a valid public key. */
+/** The first `n` for which `bytesAt(n)` is a valid public key. */
 function passingForKey(bytesAt: (n: number) => Uint8Array): number {
   for (let n = 0; ; n++) if (validPublicKey(bytesAt(n))) return n;
 }
@@ -112,7 +112,7 @@ beforeAll(async () => {
   ids.address = hex(addressOfKey(own.publicKey, { service: `${service}` }));
   const name = `t${passingForKey((n) => tableAddress(id, own.publicKey, `t${n}`))}`;
   ids.table = (await tables.create(name, { program: null })).address;
-  // This account has the other one's public key as its secret, which must not block that key.
+  // This account's secret is the other account's public key, which must not block that key.
   const to = portableKeys(bytesOf('new account')).publicKey;
   ids.transaction = (await transact({ node, actions: [{ kind: 'transfer', to, tokens: 9n }] })).id;
 
@@ -131,7 +131,7 @@ afterAll(async () => {
   remove();
 });
 
-/** Runs work that must not get as far as a transaction of the account. */
+/** Runs `work` and asserts that the account's balance is unchanged. */
 async function withoutCost(work: () => Promise<void>): Promise<void> {
   const before = await tokensOf(own.publicKey);
   await work();
@@ -145,7 +145,7 @@ describe('commands that give something to an account', () => {
     'table configure': (id: string) => `table configure ${ids.table} --writers ${id}`,
     'node entrust': (id: string) => `node entrust --seat 0 --key-file seat.key --to ${id}`,
   };
-  test.each([...hashKinds, ...textKinds])('refuse: %s', (kind) =>
+  test.each([...hashKinds, ...textKinds])('refuse an identifier of kind: %s', (kind) =>
     withoutCost(async () => {
       for (const [name, line] of Object.entries(uses)) {
         const { exitCode, document } = await run(`${line(ids[kind])} --json`);
@@ -157,7 +157,7 @@ describe('commands that give something to an account', () => {
     }),
   );
 
-  test('refuse the secret key that signs, without repeating it', async () => {
+  test('refuse the signing secret key as a recipient, without printing it', async () => {
     const secret = hex(sha256(uint64(passingForKey((n) => sha256(uint64(n))))));
     writeFileSync(join(directory, 'own.key'), secret, { mode: 0o600 });
     const { exitCode, err } = await run(`${uses['account send'](secret)} --key-file own.key`);
@@ -188,7 +188,7 @@ describe('the library', () => {
     send: (to: Uint8Array) => account.send(hex(to), 'add', 1, { tokens: 500n }),
   };
 
-  test.each([...hashKinds, 'machine'] as const)('names the kind: %s', (kind) =>
+  test.each([...hashKinds, 'machine'] as const)('refuses a wrong identifier and names its kind: %s', (kind) =>
     withoutCost(async () => {
       const uses = kind === 'machine' ? forAccounts : { ...forAccounts, ...forMachinesToo };
       for (const [name, use] of Object.entries(uses))
@@ -199,7 +199,7 @@ describe('the library', () => {
     }),
   );
 
-  test('leaves a message to a deleted machine to the ledger, which returns its tokens', async () => {
+  test('sends a message to a deleted machine, and the ledger returns its tokens', async () => {
     await expect(forMachinesToo.send(bytesOf('deleted-machine'))).rejects.toMatchObject({
       code: 'MACHINE_DELETED',
     });
@@ -218,7 +218,7 @@ describe('the library', () => {
       [transfer, entrust].map((action) => [kind, action.name, action] as const),
     ),
     ['machine', 'entrust', entrust] as const,
-  ])('is not needed for the API to refuse a %s in %s', async (kind, _name, action) => {
+  ])('can be bypassed, and the API still refuses a %s in %s', async (kind, _name, action) => {
     const transaction = {
       network: bytesOf('network'),
       account: own.publicKey,
@@ -260,7 +260,7 @@ describe('commands that look something up', () => {
   );
 });
 
-test('collections take the key of a peer, but no id of a collection and no invalid key', async () => {
+test('collections accept a peer key, but not a collection id or an invalid key', async () => {
   let id = '';
   for (let n = 0; !validPublicKey(unhex(id) ?? new Uint8Array(32)) || id === ''; n++)
     id = (await run(`collection new c${n} --writers me --json`)).document.data.id;
@@ -298,7 +298,7 @@ describe('a failed message names its program and who passed the capability on', 
     expect(err).toContain(`passed on by ${hex(own.publicKey).slice(0, 12)}\n`);
   });
 
-  test('but not if a machine has made up a malformed notice', () => {
+  test('ignores the blame fields of a malformed notice', () => {
     const blameOf = (fields: object) => noticeOf(jsonValue({ code: 'X', ...fields })).blame;
     expect(blameOf({ program: null, links: [] })).toEqual({ program: null, links: [] });
     for (const fields of [{}, { program: 'x', links: [] }, { program: null, links: [null] }])

@@ -1,5 +1,6 @@
-// Goal: nodes and clients cope with a job that a bug has voided, also before it had a plan.
-// Method: an embedded network of rules 4, in which every draw, or every end of a job, fails an assertion.
+// Goal: nodes and clients handle a job that was voided by a bug, even before it had a plan.
+// Method: run an embedded network under rules 4 in which every draw, or every job end, fails an
+// assertion.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import { jobResult, jobShow, jobWatch } from '../../node/cli/commands/job.ts';
@@ -12,7 +13,7 @@ import { newPlace } from '../support/anwansi-process.ts';
 import { testApi } from '../support/api.ts';
 import { runWords } from '../support/command-line.ts';
 
-/** A loaded machine must not need a second wave. */
+/** Long windows avoid a second wave on a busy computer. */
 const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
 const place = newPlace();
 let shared: Embedded;
@@ -45,7 +46,7 @@ afterAll(async () => {
 test.each([
   ['its draw', 'L43', 0],
   ['its end', 'L46', 2],
-])('a job is voided in %s', async (_, planted, dutyCount) => {
+])('a job is voided by a bug in %s', async (_, planted, dutyCount) => {
   observeMarks((line) => {
     if (line === planted) throw new AssertionError('planted');
   });
@@ -66,7 +67,7 @@ test.each([
   expect((await nodes[0]!.dutySummary()).laterSlots).toBeGreaterThanOrEqual(0);
 });
 
-test('the network goes on', async () => {
+test('the network keeps running jobs afterward', async () => {
   observeMarks(null);
   expect((await run()).exitCode).toBe(0);
   expect(shared.nodes.map((node) => node.failure())).toEqual([null, null, null, null]);

@@ -1,6 +1,6 @@
-// Goal: a query over 5 GB in S3, through four seats with fleets, equals DuckDB's answer while a worker
-// and then a NATS server are killed.
-// Method: real processes of everything; the seats run no subtask themselves.
+// Goal: a query over 5 GB in S3, run by four seats with worker fleets, matches DuckDB's answer even
+// though a worker and then a NATS server are killed.
+// Method: everything runs as real processes, and the seats run no subtasks themselves.
 import { spawnSync } from 'node:child_process';
 import { appendFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,8 +17,8 @@ const fileCount = 10;
 const fileBytes = 500_000_000;
 const lacksDuckDb = spawnSync('duckdb', ['-version']).status !== 0;
 
-// It needs rclone, nats-server and duckdb.
-test.skipIf(lacksS3 || lacksNats || lacksDuckDb)('a query over 5 GB', async () => {
+// This test needs rclone, nats-server and duckdb.
+test.skipIf(lacksS3 || lacksNats || lacksDuckDb)('a query over 5 GB matches DuckDB although a worker and a NATS server are killed', async () => {
   const place = newPlace();
   onTestFinished(place.remove);
   const s3 = await startS3({ hasEtags: false, seesChanges: false });

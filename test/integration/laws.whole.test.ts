@@ -1,7 +1,7 @@
-// Goal: a lawless program is refused before it costs anything; one that is submitted all the same
-// is refused by its seats, by name; a fault that no look finds harms nobody.
-// Method: `run` as a user types it, on one network of four real hosts; the remembered reports spoiled
-// in between.
+// Goal: a program that breaks the laws is refused before it costs anything. If it is submitted anyway,
+// its seats refuse it with a specific error. A fault that no check finds does no harm.
+// Method: call `run` as a user would, on one network of four real hosts. Corrupt the cached law reports
+// between runs.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -16,7 +16,8 @@ import { eightByteProgram } from '../fixtures/programs/lawless.ts';
 import { newPlace } from '../support/anwansi-process.ts';
 import { runWords } from '../support/command-line.ts';
 
-// A wave that lacks a seat lasts its whole time. Later ones are longer, where a machine is slow.
+// A wave with a missing seat lasts its full window, so keep the windows short. Later waves are longer,
+// which helps on a slow computer.
 const parameters = { commitWindowMs: 1_000, revealWindowMs: 500, openingWindowMs: 500 };
 const patienceMs = 240_000;
 const place = newPlace();
@@ -33,7 +34,7 @@ beforeAll(async () => {
   shared = await startEmbedded({ seats: 4, nonce, ...common, parameters });
   for (const [name, bytes] of Object.entries(files))
     writeFileSync(join(place.directory, `${name}.wasm`), bytes);
-  // Subtasks of one item each: there every seat folds alike, so that the job itself shows nothing.
+  // Each subtask has one item, so all seats fold identically and the job itself reveals no fault.
   writeFileSync(
     join(place.directory, 'numbers'),
     new Uint8Array(Float64Array.of(1, 2, 3, 4).buffer),
@@ -55,8 +56,8 @@ function run(name: keyof typeof files, ...rest: string[]) {
 const cidOf = (name: keyof typeof files) => nameBlob(files[name]).cid;
 const jobCount = async (): Promise<number> => (await shared.nodes[0]!.jobs(null, 100)).ids.length;
 
-describe('a lawless program', () => {
-  test('is refused before it is submitted, each time, with an example', {
+describe('a program that breaks the laws', () => {
+  test('is refused before submission every time, with a counterexample', {
     timeout: patienceMs,
   }, async () => {
     const first = await run('averages');
@@ -65,7 +66,7 @@ describe('a lawless program', () => {
     expect(error.code).toBe('LAW_ASSOCIATIVE');
     expect(error.message).toMatch(/ {2}a = .*\n.*\n {2}b = /);
     expect(error.hint).toContain('--unchecked');
-    // Remembered: the same seed is told again. Without the memory another one is drawn.
+    // The cached report repeats the same seed. Without the cache, a new seed is drawn.
     const again = await run('averages');
     expect(again.document.errors).toEqual(first.document.errors);
     const folder = join(data, 'cache', 'laws');
@@ -80,7 +81,7 @@ describe('a lawless program', () => {
   });
 
   test(
-    'that is submitted all the same is refused by its seats, by name',
+    'is refused by its seats with PROGRAM_LAWLESS if submitted anyway',
     async () => {
       const before = await jobCount();
       const { exitCode, document } = await run('averages', '--unchecked');
@@ -99,7 +100,7 @@ describe('a lawless program', () => {
   );
 
   test(
-    'whose fault no look finds settles like an honest one',
+    'settles normally if no check finds its fault',
     async () => {
       const { exitCode, err } = await run('rare-fault');
       expect(exitCode, err).toBe(0);
@@ -110,7 +111,7 @@ describe('a lawless program', () => {
   );
 
   test(
-    'settles on what shows no fault, where nobody is to look',
+    'settles on single-item subtasks if both the submitter and the seats skip the checks',
     async () => {
       const nonce = sha256(utf8('laws.test, unchecked'));
       const common = { faulty: 0, fault: null, readable: [] };

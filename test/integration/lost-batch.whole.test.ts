@@ -1,5 +1,5 @@
-// Goal: after one lost request for many items, a seat does not fetch all the others one by one.
-// Method: a network of four in this process, in which the first such request to each peer fails.
+// Goal: after one batch request is lost, a seat does not fall back to fetching all items one by one.
+// Method: run a network of four in this process, and fail the first batch request to each peer.
 import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { runJob } from '../../node/client/run.ts';
@@ -9,7 +9,7 @@ import type { Network } from '../../node/ports.ts';
 import { startEmbedded } from '../../node/runtime/embedded.ts';
 import { eightByteProgram } from '../fixtures/programs/lawless.ts';
 
-test('items come together again after a lost request', async ({ onTestFinished }) => {
+test('items are fetched in batches again after a lost request', async ({ onTestFinished }) => {
   let [lost, single] = [0, 0];
   const wrap = (inner: Network): Network => {
     const failed = new Set<string>();

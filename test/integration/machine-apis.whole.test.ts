@@ -1,7 +1,8 @@
-// Goal: a machine's step and an account through HTTP have the same operations, with the same results;
-// and `send` with `mayAsk` gives no turn to reads, one to all else, and no answer from before a write.
-// Method: a network of four in this process, with its API on loopback. One suite runs for an account,
-// and for a machine that does as it is told. Turns are counted by the machine's revision.
+// Goal: a machine's step and an account over HTTP support the same operations with the same results.
+// `send` with `mayAsk` answers reads without a turn, uses one turn for everything else, and never
+// returns an answer from before a write.
+// Method: run a network of four in this process, with its API on loopback. The same suite runs for an
+// account and for a machine that executes commands. The machine's revision counts its turns.
 import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -51,7 +52,7 @@ afterAll(async () => {
   await network?.stop();
 });
 
-/** What both APIs offer. */
+/** The operations that both APIs offer. */
 type Holder = Pick<MachineAccount, 'address' | 'send' | 'give' | 'revoke'> & {
   readonly write: (key: string, value: number | null) => Promise<unknown>;
   readonly endpoint: (name: string) => Promise<unknown>;
@@ -77,7 +78,7 @@ async function machineHolder(): Promise<Holder> {
   const address = await owner.create('deputy', deputy);
   const tell = (method: string, value: object) =>
     owner.send('deputy', method, value, { capabilities: 'any', budget: 100_000n });
-  // The one difference: an account holds the built-in machines and all addresses from the start.
+  // The only difference: an account holds the built-in machines and all addresses from the start.
   await Promise.all(
     ['create', 'compute', 'clock', 'random', 'null'].map((name) =>
       tell('set', { name, value: { $capability: name } }),
@@ -158,7 +159,7 @@ describe.each([
     expect(JSON.stringify(primes)).toMatch(/\b25\b/);
   });
 
-  test('gives a narrower copy, and revokes it', async () => {
+  test('gives a restricted copy of a capability, and revokes it', async () => {
     await give('counter', ['tell']);
     const fate = (method: string) => guest.send('counter', method).catch(({ code }) => code);
     expect(await Promise.all(['tell', 'reset'].map(fate))).toEqual([
@@ -169,7 +170,7 @@ describe.each([
     expect(await fate('tell')).toBe('CAPABILITY_REVOKED');
   });
 
-  test('makes a capability to itself, and answers what comes by it', async () => {
+  test('creates a capability to itself, and answers messages sent through it', async () => {
     await holder.endpoint('door');
     await give('door');
     const [answer] = await Promise.all([guest.send('door', 'knock', 3), holder.echo('door')]);
@@ -180,10 +181,10 @@ describe.each([
 describe('send with mayAsk', () => {
   let account: MachineAccount;
   let address: Uint8Array;
-  /** What the node says, unless a test has put something else in its place. */
+  /** Overrides for the node's responses, set by individual tests. */
   let instead: Partial<Client> = {};
   const turns = async (): Promise<number> => (await node.machine(address)).revision;
-  /** The answer or the code of a failure, and whether it came without a turn. */
+  /** Returns the answer or the error code, and whether it came without a turn. */
   const send = async (...[name, method, value, options]: Parameters<MachineAccount['send']>) => {
     let wasAsked = false;
     const asked = (): void => {
@@ -202,7 +203,7 @@ describe('send with mayAsk', () => {
     address = unhex((await Promise.all(made))[0]!)!;
   }, 240_000);
 
-  test('at least 90 % of the reads of a mix get no turn, and each sees all writes before it', async () => {
+  test('at least 90% of reads in a mixed load need no turn, and each sees all earlier writes', async () => {
     const chance = stream(hash('dev', 'mix'));
     const before = await turns();
     let [count, reads, writes] = [0, 0, 0];
@@ -220,7 +221,7 @@ describe('send with mayAsk', () => {
     expect(await turns()).toBe(plain + 1);
   });
 
-  test('reads beside a writer never go back, and have proofs', async () => {
+  test('reads concurrent with a writer are monotonic and have proofs', async () => {
     const proofs: Uint8Array[] = [];
     const counts: number[] = [];
     let isWriting = true;
@@ -241,7 +242,7 @@ describe('send with mayAsk', () => {
     expect(await verify(proofs[0]!, parts)).toMatchObject({ verdict: 'verified' });
   });
 
-  test('what does more than read is sent', async () => {
+  test('sends any message that does more than read', async () => {
     const [counter, to] = [{ $capability: 'counter' }, { $capability: hex(account.address) }];
     const any = { capabilities: 'any' } as const;
     await account.send('deputy', 'set', { name: 'c', value: counter }, any);
@@ -264,7 +265,7 @@ describe('send with mayAsk', () => {
     expect(await send(name, 'enter', 1), 'it is used up').toEqual(['MACHINE_NAME', false]);
   });
 
-  test('of a method that writes, not every message is tried', async () => {
+  test('backs off from trying a method as a read once it is known to write', async () => {
     let tries = 0;
     instead = {
       stateProof: (key) => {
@@ -282,7 +283,7 @@ describe('send with mayAsk', () => {
     expect(tried).toEqual([true, true, true, false, true]);
   });
 
-  test('a node that has fallen behind a write gives no answer from before it', async () => {
+  test('does not return a stale answer from a node that lags behind a write', async () => {
     const kept = new Map<string, Promise<unknown>>();
     const frozen = <T>(name: string, ask: (key: Uint8Array) => Promise<T>) => {
       return (key: Uint8Array): Promise<T> => {
@@ -302,7 +303,7 @@ describe('send with mayAsk', () => {
     expect(await send('counter', 'tell')).toEqual([Number(count) + 1, true]);
   });
 
-  test('a false proof is an error, and nothing is sent', async () => {
+  test('an invalid proof is an error, and nothing is sent', async () => {
     const before = await turns();
     instead = {
       stateProof: async (key) => {

@@ -1,6 +1,8 @@
-// Goal: messages to an endpoint are answered once and in order, whoever crashes or competes; no false
-// answer has a proof; concurrent additions are all counted; the console shows a machine.
-// Method: the client library over HTTP, a network of four in this process, real programs, Chromium.
+// Goal: messages to an endpoint are answered once and in order, despite crashes and competing
+// listeners. No false answer has a proof, concurrent additions are all counted, and the console shows a
+// machine.
+// Method: use the client library over HTTP against a network of four in this process, with real
+// programs and Chromium.
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
@@ -60,7 +62,7 @@ afterAll(async () => {
 });
 
 test(
-  'additions of four accounts at once are all counted, each on the count before',
+  'concurrent additions from four accounts are all counted, one after another',
   slow,
   async () => {
     await owner.send('counter.admin', 'publish', { methods: ['add'] });
@@ -73,7 +75,7 @@ test(
 );
 
 test(
-  'of messages that share a transaction, each fails by itself and counts once',
+  'messages that share a transaction fail independently and are each counted once',
   slow,
   async () => {
     const before = (await owner.send('counter', 'tell')) as number;
@@ -87,7 +89,7 @@ test(
 );
 
 test(
-  'a proof shows the answer of one state, of the right program, by a live capability',
+  'an answer proof must use a single state, the right program and a valid capability',
   slow,
   async () => {
     const old = answerProofCodec.decode((await owner.ask('counter', 'tell')).proof);
@@ -128,7 +130,7 @@ test(
 );
 
 test(
-  'an endpoint is served in order, by its capability only, and past what cannot be taken',
+  'an endpoint needs its capability, is served in order and skips messages it cannot take',
   slow,
   async () => {
     const account = await accountOf(5);
@@ -154,7 +156,7 @@ test(
   },
 );
 
-test('an error of an adapter reaches the sender, and its text stays private', slow, async () => {
+test('an adapter error reaches the sender without revealing its text', slow, async () => {
   const account = await accountOf(6);
   await account.endpoint('in');
   const listening = account.listen(
@@ -176,7 +178,7 @@ test('an error of an adapter reaches the sender, and its text stays private', sl
 });
 
 test(
-  'a machine gets one answer from an adapter that crashed, and then runs twice',
+  'a machine gets one answer even if its adapter crashes and then runs twice',
   slow,
   async () => {
     const account = await accountOf(7);
@@ -204,7 +206,7 @@ test(
       crash.abort(ids.push(id)),
     );
     await expect(dying).rejects.toBeDefined();
-    // The second has the message in hand while the third answers it.
+    // The second listener is still handling the message when the third answers it.
     await account.listen(
       'disk',
       async ({ id }) => {
@@ -219,7 +221,7 @@ test(
   },
 );
 
-test('a request for messages waits until one comes', slow, async () => {
+test('an inbox request waits until a message arrives', slow, async () => {
   const { address } = await accountOf(8);
   expect((await node.inbox(address, { waitMs: 10 })).data).toEqual([]);
   const waiting = node.inbox(address, { waitMs: 20_000 });
@@ -227,9 +229,9 @@ test('a request for messages waits until one comes', slow, async () => {
   expect((await waiting).data).toMatchObject([{ text: '"counter"' }]);
 });
 
-test('the routes answer as their document says, also during a turn', slow, async () => {
+test('the routes match their OpenAPI document, even during a turn', slow, async () => {
   const address = await owner.locate('counter');
-  // A program that nobody has keeps a turn running.
+  // A program that no node has keeps the turn running.
   const lost = formatCid(blobCid(randomBytes(8)));
   await owner.send('create', 'create', { program: lost }, { keep: ['lost', 'lost.admin'] });
   const draft = draftUpdate(owner.entry);
@@ -261,7 +263,7 @@ test(
     const browser = await startChromium(chromiumPath);
     context.onTestFinished(() => browser.close());
     const page = await browser.context.newPage();
-    // No batch waits long enough to be seen for sure.
+    // Mock a batch, because a real one may not wait long enough to be seen.
     const batch = { from: hex(owner.address), methods: ['<b>add'], budget: '1', running: true };
     await page.route('**/inbox?*', (route) =>
       route.fulfill({ json: { data: [batch], next: null } }),
@@ -286,7 +288,7 @@ test(
   },
 );
 
-test('a creation whose answer was missed leads to its machine, not to another', slow, async () => {
+test('retrying a creation whose answer was lost returns the same machine', slow, async () => {
   const program = await buildMachine('programs/template-machine/source');
   const keys = nativeKeys(devAccountSeed(8));
   const lost = new Error('the connection is lost');
@@ -302,7 +304,7 @@ test('a creation whose answer was missed leads to its machine, not to another', 
   await expect(account.create('missed', program)).rejects.toMatchObject({ code: 'MACHINE_NAME' });
 });
 
-test('a result of compute that is too large is told so', slow, async () => {
+test('reports a compute result that is too large', slow, async () => {
   const account = await accountOf(7);
   const run = async (bytes: Uint8Array) => {
     const program = formatCid(await node.putBlob(bytes));

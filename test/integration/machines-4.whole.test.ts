@@ -1,5 +1,5 @@
-// Goal: on a real network of rules 4, turns share lanes in real sandboxes, a transaction that fails
-// in its block is told as such, and a machine is deleted with all that it holds.
+// Goal: on a real network under rules 4, turns share lanes in real sandboxes, a transaction that fails
+// in its block is reported as failed, and deleting a machine removes everything it holds.
 // Method: the client library on an embedded network, with the example programs.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type MachineAccount, openAccount } from '../../node/client/machines.ts';
@@ -47,7 +47,7 @@ test('machines of two programs share a lane, and each lists it among its turns',
   expect((await account.ask('a', 'tell')).answer).toBe(2);
 });
 
-test('of two transfers that exclude each other, one is ordered and the other fails and pays', async () => {
+test('of two conflicting transfers, one is ordered and the other fails but pays its fee', async () => {
   const [keys, to] = [devAccount(5), devAccount(6).publicKey];
   const before = await tokensOf(keys.publicKey);
   const actions = [{ kind: 'transfer', to, tokens: before - 100n } as const];
@@ -65,7 +65,7 @@ test('of two transfers that exclude each other, one is ordered and the other fai
   );
 });
 
-test('a deleted machine has no entries and no tokens, and takes no message', async () => {
+test('a deleted machine has no entries or tokens, and accepts no messages', async () => {
   const address = unhex(
     await account.create('doomed', await buildMachine('programs/template-machine/source')),
   )!;

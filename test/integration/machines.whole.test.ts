@@ -1,5 +1,7 @@
-// Goal: docs/machines.md works as it is written; notes, jobs of machines and kill -9 lose nothing.
-// Method: four real processes of version 3, real programs in TypeScript, the command line and the client.
+// Goal: docs/machines.md works as written, and nothing is lost in notes, in jobs started by machines,
+// or after kill -9.
+// Method: use the command line and the client against four real processes under rules 3, with real
+// TypeScript programs.
 import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -32,7 +34,7 @@ async function run(words: readonly string[], seat: number | string = 0) {
   return { exitCode, out: new TextDecoder().decode(out), err };
 }
 
-/** An example of `programs/`, built and tested. */
+/** Builds and tests an example from `programs/`, and returns its module. */
 async function example(name: string): Promise<Uint8Array> {
   cpSync(join(packageRoot, 'programs', name), join(place.directory, name), { recursive: true });
   for (const verb of ['build', 'test']) {
@@ -43,7 +45,7 @@ async function example(name: string): Promise<Uint8Array> {
 }
 
 test(
-  'each command of the page prints what its comment says',
+  'each command on the page prints what its comment says',
   async ({ onTestFinished }) => {
     const page = readFileSync(join(packageRoot, 'docs/machines.md'), 'utf8');
     const lines = [...page.matchAll(/^(anwansi .*?)(?: +# (.*))?$/gm)];
@@ -109,7 +111,7 @@ test(
 );
 
 test(
-  'a note changes hands, and a turn ends once after kill -9 of everybody',
+  'a note changes hands, and a turn completes exactly once after all nodes are killed',
   async () => {
     const node = fleet.client(1);
     const issuer = await openAccount({ node: fleet.client(0), keys: devAccount(3) });
@@ -133,7 +135,7 @@ test(
       })
       .toBe(true);
     await Promise.all([0, 1, 2, 3].map((seat) => fleet.kill(seat)));
-    // Without the node to which the program was uploaded.
+    // Restart without the node that the program was uploaded to.
     await Promise.all([1, 2, 3].map((seat) => fleet.start(seat)));
     await split;
     const held = (await node.holders(purse)).data.flatMap(({ key, capabilities: [one] }) =>
@@ -146,7 +148,7 @@ test(
 );
 
 test(
-  'a test lets time pass, and plain data is never taken for a reply',
+  'a program test can advance time, and plain data is never accepted as a reply capability',
   async () => {
     await run(['program', 'new', 'alarm', '--machine']);
     const write = (file: string, text: string) =>
@@ -171,7 +173,7 @@ test(
 );
 
 test(
-  'jobs of such a network have receipts, which the second implementation reads too',
+  'jobs under rules 3 have receipts that the second implementation also accepts',
   async () => {
     const job = ['primes', '--params', '{"from":0,"to":100}', '--receipt', 'a.receipt'];
     expect((await run(['run', ...job, '--api', fleet.client(1).url])).out).toBe('25');
@@ -194,7 +196,7 @@ test(
 );
 
 test(
-  'data hands over no capability unasked, and copies given at once are all revoked',
+  'data cannot pass a capability implicitly, and concurrently given copies are all revoked',
   async () => {
     const node = fleet.client(1);
     const account = await openAccount({ node, keys: devAccount(5) });
@@ -221,6 +223,6 @@ test.each(['auction', 'archivist'])(
   msMax,
 );
 
-test('the long keys of entries have proofs', async () => {
+test('a state proof is available for a 128-byte key', async () => {
   await expect(fleet.client(1).stateProof(new Uint8Array(128))).resolves.toBeDefined();
 });

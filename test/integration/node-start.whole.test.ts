@@ -1,7 +1,7 @@
-// Goal: operators who know one address make a network, keep it through deaths, and are told why
-// a node does not start.
-// Method: the real command line on four data directories, as processes that are killed and started
-// again; what they say on their two streams is all that is looked at.
+// Goal: operators who share one address can form a network and keep it running through crashes, and a
+// node that cannot start says why.
+// Method: run the real command line on four data directories, killing and restarting the processes.
+// Observe only their standard output and standard error.
 import type { ChildProcess } from 'node:child_process';
 import { chmodSync, cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -20,7 +20,7 @@ import {
 import { runWords } from '../support/command-line.ts';
 
 const waitMsMax = 60_000;
-// A busy machine is no fault of the node.
+// Generous timeouts, so that a busy computer does not fail the tests.
 vi.setConfig({ testTimeout: 3 * waitMsMax, hookTimeout: 3 * waitMsMax });
 const place = newPlace();
 const running = new Set<ChildProcess>();
@@ -29,17 +29,17 @@ afterAll(() => {
   place.remove();
 });
 
-/** Ports of its own on the loopback, so that tests never meet. */
+/** Ephemeral loopback ports, so that tests never collide. */
 const ownPorts = ['--listen', '127.0.0.1:0', '--api-port', '0', '--metrics-port', '0'];
 
 type NodeProcess = Started & {
-  /** Lines of its log so far. */
+  /** The log lines so far. */
   readonly lines: () => readonly Record<string, unknown>[];
-  /** The first line that fits, now or later. */
+  /** Waits for the first matching log line, including lines already logged. */
   readonly line: (
     fits: (line: Record<string, unknown>) => boolean,
   ) => Promise<Record<string, unknown>>;
-  /** Its ready line. */
+  /** The node's ready line. */
   readonly ready: Promise<string>;
 };
 
@@ -60,7 +60,7 @@ function start(directory: string, ...words: string[]): NodeProcess {
     child.once('close', () => reject(new Error(`it ended before it was ready:\n${err}`)));
   });
   ready.catch(() => undefined);
-  // Half a line may be all that is here yet.
+  // The last line may still be incomplete.
   const lines = () =>
     err
       .slice(0, err.lastIndexOf('\n') + 1)
@@ -93,7 +93,7 @@ const kill = async (node: NodeProcess, signal: NodeJS.Signals): Promise<Ended> =
   return node.ended;
 };
 
-/** Runs a command in this process: quicker, where its being a process is of no matter. */
+/** Runs a command in this process, which is faster when it does not need its own. */
 async function here(words: string[]) {
   const { directory } = place;
   const { exitCode, err, document } = await runWords([nodeInit, genesisNew], words, { directory });
@@ -111,7 +111,7 @@ let address0 = '';
 
 beforeAll(async () => {
   for (const name of directories) await here(['node', 'init', '--data-dir', name]);
-  // Quick slots: what is waited for here is blocks.
+  // Short timeouts, because these tests wait for blocks.
   writeFileSync(
     join(place.directory, 'quick.toml'),
     'heartbeatMs = 500\nviewTimeoutMs = 1000\nviewTimeoutMaxMs = 8000\n',
@@ -121,7 +121,7 @@ beforeAll(async () => {
   network = (await here(words)).data.network;
 });
 
-test('four nodes that know one address make blocks final; the join line is a command', async () => {
+test('four nodes that know one address finalize blocks, using the printed join command', async () => {
   const first = start('n0', '--genesis', 'genesis.cbor', '--validator', ...ownPorts);
   const line = await first.ready;
   expect(line).toMatch(
@@ -130,13 +130,13 @@ test('four nodes that know one address make blocks final; the join line is a com
   join0 = /join: anwansi (.*)$/.exec(line)![1]!;
   address0 = join0.split(' ').at(-1)!;
   expect(address0).toMatch(/^\/ip4\/127\.0\.0\.1\/tcp\/\d+\/p2p\/12D3Koo\w+$/);
-  // What is printed is run as it is, but for what is this machine's own.
+  // Run the printed command unchanged, adding only the local directory and ports.
   const [, , ...joinWords] = join0.split(' ');
   nodes = [first, ...directories.slice(1).map((name) => start(name, ...joinWords, ...ownPorts))];
   const ready = await Promise.all(nodes.map((node) => node.ready));
   expect(ready.map((text) => /seat (\d) of 4/.exec(text)?.[1])).toEqual(['0', '1', '2', '3']);
   for (const node of nodes) expect(await heightOf(node, 2)).toBeGreaterThan(2);
-  // Two of them were told of no more than the first: they have found each other through it.
+  // The joining nodes were given only the first node's address, and found each other through it.
   for (const node of nodes) await node.line(({ msg, peers }) => msg === 'final' && peers === 3);
   for (const name of directories) {
     expect(existsSync(join(place.directory, name, 'genesis.cbor'))).toBe(true);
@@ -150,7 +150,7 @@ test('four nodes that know one address make blocks final; the join line is a com
   expect(pid).toBe(first.child.pid);
 });
 
-test('one key signs in one process, one directory has one process: exit 7', async () => {
+test('a second process with the same key or data directory exits with 7', async () => {
   const keys = join(place.directory, 'copy', 'keys');
   cpSync(join(place.directory, 'n1', 'keys'), keys, { recursive: true });
   chmodSync(keys, 0o700);
@@ -163,11 +163,11 @@ test('one key signs in one process, one directory has one process: exit 7', asyn
   expect(copy.err).toContain(`error KEY_LOCKED process ${nodes[1]!.child.pid}, on `);
   expect(documentOf(same).errors).toMatchObject([{ code: 'KEY_LOCKED', retryable: false }]);
   expect(observer.err).toContain(`error STORE_LOCKED process ${nodes[1]!.child.pid} `);
-  // The one that runs has noticed nothing.
+  // The running node is unaffected.
   expect(await heightOf(nodes[1]!, lastHeight(nodes[1]!))).toBeGreaterThan(2);
 });
 
-test('a node of another network, or without its peers, runs on and says why', async () => {
+test('a node that cannot connect to its peers keeps running and logs why', async () => {
   const own = ['--out', 'other.cbor', '--trust', 'other.json'];
   const words = ['genesis', 'new', '--validator', ...validators, ...own];
   await here([...words, '--trust', 'other.json']);
@@ -182,7 +182,7 @@ test('a node of another network, or without its peers, runs on and says why', as
   const stranger = start('stranger', '--genesis', 'other.cbor', ...peers, ...ownPorts);
   expect(await stranger.ready).toContain(' observer at ');
   expect(stranger.lines().some(({ msg }) => /holds no seat/.test(String(msg)))).toBe(true);
-  // A busy machine says first that a peer is slow to tell who it is.
+  // On a busy computer, the first reason logged may be that a peer is slow to identify itself.
   const missing = (at: string, why: RegExp) =>
     stranger.line(
       ({ msg, address, reason }) =>
@@ -196,16 +196,16 @@ test('a node of another network, or without its peers, runs on and says why', as
   expect(ended.err).not.toMatch(/error|Error/);
 });
 
-test('a killed node comes back, catches up and takes part; the others never waited', async () => {
+test('a killed node restarts, catches up and votes again, while the others keep going', async () => {
   const before = lastHeight(nodes[3]!);
   await kill(nodes[3]!, 'SIGKILL');
   expect(await heightOf(nodes[2]!, before + 1)).toBeGreaterThan(before + 1);
-  // What it was started with is remembered but for its peers.
+  // The node remembers its start options, except for its peers.
   const again = start('n3', '--peer', address0, '--validator', ...ownPorts);
   nodes[3] = again;
   expect(await again.ready).toContain('seat 3 of 4');
   const height = await heightOf(again, before + 1);
-  // With a second one gone, nothing is final without the one that came back.
+  // With a second node stopped, blocks become final only if the restarted node votes.
   const stopped = await kill(nodes[1]!, 'SIGTERM');
   expect(stopped.exitCode).toBe(0);
   expect(existsSync(join(place.directory, 'n1', 'pid'))).toBe(false);

@@ -1,8 +1,8 @@
-// Goal: docs/operating.md does what it says, command by command, and a newcomer joins the network
-// of it from the printed line alone.
-// Method: two machines (network namespaces where we may make them, loopback addresses elsewhere),
-// each with a folder; every shell block of the page is run as it stands there. Commands that only
-// read and write files are run in this process, the others by the real command line.
+// Goal: every command in docs/operating.md works as described, and a new node joins that network using
+// only the printed command.
+// Method: simulate two computers, each with its own folder, using network namespaces if permitted and
+// loopback addresses otherwise. Run every shell block of the page unchanged. Commands that only read
+// and write files run in this process, and the others through the real command line.
 
 import { randomBytes } from 'node:crypto';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -48,14 +48,14 @@ function options(machine: string) {
   return { place, directory, environment, wrapper: cable.wrapper(machine) };
 }
 
-/** The words of a line, with the addresses that the machines have here. */
+/** Splits a line into arguments, substituting the addresses of the test's computers. */
 function wordsOf({ line, machine }: Pick<Step, 'line' | 'machine'>): string[] {
   const words = [...line.matchAll(/'([^']*)'|(\S+)/g)].map(([, quoted, plain]) => quoted ?? plain!);
   expect(words.shift()).toBe('anwansi');
   const here = words.map((word) =>
     word.replace('192.0.2.1', cable.address('a')).replace('192.0.2.2', cable.address('b')),
   );
-  // Without namespaces both machines have one loopback: their APIs need ports of their own.
+  // Without namespaces both computers share one loopback, so their APIs need separate ports.
   return cable.real || machine === 'a' ? here : [...here, ...apart(here)];
 }
 
@@ -66,17 +66,17 @@ function apart(words: readonly string[]): readonly string[] {
   return words[0] === 'state' || words[0] === 'data' ? ['--api', 'http://127.0.0.1:26942'] : [];
 }
 
-/** Carries files between machines, as the page asks its reader to. */
+/** Copies a file between computers, as the page tells the reader to. */
 function carry(from: string, to: string): void {
   copyFileSync(join(place.directory, from), join(place.directory, to));
 }
 
 type Shown = Pick<Ended, 'exitCode' | 'err'> & { readonly out: string };
 
-/** Files are the same on any network. */
+/** Matches the commands that use only files, not the network. */
 const offline = /^(node init|genesis new|verify) /;
 
-/** Runs a command on a machine; in this process where its network is of no matter. */
+/** Runs a command on a computer, or in this process if the command does not use the network. */
 async function runOn(machine: string, words: readonly string[]): Promise<Shown> {
   const { directory, environment } = options(machine);
   if (offline.test(words.join(' ')))
@@ -89,7 +89,7 @@ async function runStep(step: Step): Promise<Shown | null> {
   const words = wordsOf(step);
   if (words[0] === 'genesis') {
     for (const name of ['b0', 'b1']) carry(`b/${name}/validator.json`, `a/${name}.json`);
-    words.push('--epoch', '8s', '--least-bond', '1000'); // As on the page on joining, but quicker.
+    words.push('--epoch', '8s', '--least-bond', '1000'); // As on the joining page, but faster.
   }
   if (!step.running) return runOn(step.machine, words);
   const started = startAnwansi(words, options(step.machine));
@@ -133,7 +133,7 @@ describe('the walk-through', () => {
 });
 
 test(
-  'what was put on one machine is got from another',
+  'a blob uploaded on one computer can be downloaded on another',
   async () => {
     const step = steps.find(({ line }) => line.includes('data put'))!;
     const cid = /\b(b[a-z2-7]{58})\b/.exec(outcomes.get(step)!.out)?.[1];
@@ -149,7 +149,7 @@ test(
 );
 
 test(
-  'a newcomer joins from the printed line alone',
+  'a new node joins using only the printed command',
   async () => {
     const { child } = nodes[0]!;
     expect(child.exitCode).toBeNull();
@@ -167,7 +167,7 @@ test(
     );
     nodes.push(joined);
     await joined.says('"msg":"final"');
-    // It has heard of all four seats, though one line named one peer.
+    // The node hears from all four seats, although the command named only one peer.
     await joined.says('"seatsHeard":4');
     joined.child.kill('SIGTERM');
     await joined.ended;
@@ -225,7 +225,7 @@ test(
     const epoch: EpochView = (await on('d', ofPage('status'))).epoch;
     expect(epoch.seats.map((seat) => seat.owner === owner)).toEqual([true, false, false, false]);
     expect([...unused]).toEqual([]);
-    // The first receipt, with the trust file that a node has renewed since.
+    // Verify the first receipt with the trust file that a node has since renewed.
     const { renewed } = JSON.parse(readFileSync(join(place.directory, 'a/a0/trust.json'), 'utf8'));
     expect(renewed.changes.length).toBeGreaterThanOrEqual(2);
     await on('a', 'anwansi verify primes.receipt --trust a0/trust.json');

@@ -1,7 +1,7 @@
-// Goal: what operators copy works: the printed start line, the service unit, the container file and
-// the alert rules.
-// Method: a node is started by each of their command lines as it stands, with other folders and
-// ports; its metrics are compared with the rules.
+// Goal: everything that operators copy works: the printed start command, the service unit, the
+// container file and the alert rules.
+// Method: start a node with each of these command lines, changing only folders and ports. Compare its
+// metrics with the alert rules.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -47,7 +47,7 @@ beforeAll(async () => {
   await run('genesis', 'new', '--validator', ...validators);
 });
 
-/** Starts a node by a line of a shell; returns its ready line and its metrics. */
+/** Starts a node with a shell command, checks its ready line and returns its metrics. */
 async function startBy(line: string, environment: Readonly<Record<string, string>> = {}) {
   const path = `${programs}:${process.env.PATH}`;
   const child = spawn('sh', ['-c', `exec ${line}`], {
@@ -74,7 +74,7 @@ async function startBy(line: string, environment: Readonly<Record<string, string
   }
 }
 
-/** Metrics and labels of alert rules that no exported series has. */
+/** The metrics and labels that the alert rules use but no exported series has. */
 function unknownIn(rules: string, exported: string): string[] {
   const series = [...exported.matchAll(/^(\w+)(?:\{(.*)\})? /gm)];
   const expressions = [...rules.matchAll(/^ +expr: (.*)$/gm)].map(([, text]) => text!);
@@ -92,7 +92,7 @@ function unknownIn(rules: string, exported: string): string[] {
   });
 }
 
-test('the start line of `node init` works as printed, and exports what the alerts use', async () => {
+test('the command printed by `node init` starts a node that exports every metric the alerts use', async () => {
   // Prometheus itself adds `up` for each node.
   const exported = `up{job="anwansi"} 1\n${await startBy(startLine)}`;
   expect(alerts!.match(/expr:/g)!.length).toBeGreaterThan(4);
@@ -117,11 +117,11 @@ test('the command of the container starts a validator', async () => {
   await startBy(words.join(' '), { [name!]: data });
 });
 
-test('systemd knows every key of the unit', ({ skip }) => {
+test('systemd recognizes every key in the unit file', ({ skip }) => {
   const unknown = (text: string): boolean => {
     const file = join(directory, 'anwansi.service');
     writeFileSync(file, text);
-    // Its exit code also tells whether the program is installed.
+    // Ignore the exit code, which also depends on whether the program is installed.
     const check = `systemd-analyze verify '${file}' 2>&1 || true`;
     return /unknown|failed to parse/i.test(execFileSync('sh', ['-c', check], { encoding: 'utf8' }));
   };
@@ -129,7 +129,7 @@ test('systemd knows every key of the unit', ({ skip }) => {
   expect(unknown(unit!)).toBe(false);
 });
 
-test('on a terminal, a node says in short lines that it is ready', async () => {
+test('on a terminal, the ready message fits in 80 columns', async () => {
   let interrupt: (what: Interruption) => void = () => {};
   const words = ['node', 'start', '--data-dir', 'my node', '--log-level', 'silent'];
   const { out, err } = await runWords([nodeStart], words, {

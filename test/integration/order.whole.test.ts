@@ -1,8 +1,8 @@
-// Goal: the documents are right about order: a program that keeps the first of two values settles
-// where each item is a subtask, with the result of that cut, and its receipt verifies; where many
-// items are one subtask, its seats come to different bytes.
-// Method: the job as a user types it, on a network of four real hosts that do not look at laws; the
-// plans of four seats in the sandbox.
+// Goal: the docs are right about order. A program that keeps the first of two values settles if each
+// item is its own subtask, with the result for that split, and its receipt verifies. If many items
+// share a subtask, the seats get different results.
+// Method: submit the job as a user would, on a network of four real hosts that skip the law checks. Run
+// the fold plans of four seats in the sandbox.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -45,7 +45,7 @@ function run(...rest: string[]) {
   return runWords([runOn(async () => shared), verify], words, world);
 }
 
-test('where an item is a subtask, no seat minds: the job settles and verifies', {
+test('an order-dependent job settles and verifies if each item is its own subtask', {
   timeout: patienceMs,
 }, async () => {
   const { exitCode, err } = await run('--unchecked', '--out', 'result');
@@ -58,12 +58,12 @@ test('where an item is a subtask, no seat minds: the job settles and verifies', 
   const verified = await runWords([verify], words, { directory: place.directory });
   expect(verified.exitCode, verified.err).toBe(0);
   expect(verified.document.success).toBe(true);
-  // Who does not say --unchecked is not let through.
+  // Without --unchecked, the job is refused.
   const looked = await run();
   expect([looked.exitCode, looked.err]).toEqual([4, expect.stringContaining('LAW_COMMUTATIVE')]);
 });
 
-test('where items share a subtask, seats come to different bytes; where they do not, to the same', async () => {
+test('seats get different results only if several items share a subtask', async () => {
   const items = Array.from({ length: itemCount }, (_, index) => `item ${index}`.padEnd(8));
   const beacon = sha256(utf8('a beacon'));
   const values = async (some: readonly string[]): Promise<number> => {

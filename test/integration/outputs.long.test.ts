@@ -1,4 +1,5 @@
-// Goal: over 100 MB of HTML from pulldown-cmark equal its native bytes, after a detach, a restart and a kill.
+// Goal: over 100 MB of HTML from pulldown-cmark matches the native build's output, after a detach, a
+// restart and a kill.
 // Method: a development network of processes, and the real command line.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -34,8 +35,8 @@ async function start(): Promise<string> {
   return api()!;
 }
 
-// It needs Debian's Rust, and the source and the binary of the command.
-test.runIf(hasCmark())('a fetch goes on where it was killed', { timeout }, async () => {
+// This test needs Debian's Rust, and the command's source and binary.
+test.runIf(hasCmark())('a killed download of output files resumes where it stopped', { timeout }, async () => {
   const { module, native } = buildCmark(place.temporary);
   const text = markdown(700_000);
   const names = Array.from({ length: 150 }, (_, index) => `${index}`);

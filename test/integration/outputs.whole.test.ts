@@ -1,5 +1,7 @@
-// Goal: outputs beyond 16 MiB reach a folder or a store, whatever seats do, and docs/outputs.md is true.
-// Method: the real commands; one kept network whose seats' answers the test spoils; rclone as the store.
+// Goal: outputs larger than 16 MiB reach a folder or a store even if seats misbehave, and
+// docs/outputs.md is accurate.
+// Method: run the real commands on one persistent network, and tamper with the seats' responses. rclone
+// provides the store.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -38,7 +40,7 @@ function put(files: Readonly<Record<string, string | Uint8Array>>): void {
   }
 }
 
-// It needs a compiler of C for WASI.
+// This test needs a C compiler for WASI.
 test.runIf(hasWasiC())('docs/outputs.md', { timeout }, () => {
   const own = `anwansi() { c=$1 p=$2; shift 2; [ $c = verify ] || set -- --nodes 4 "$@"; "${process.execPath}" "${script}" $c $p "$@"; }`;
   const page = readFileSync(join(packageRoot, 'docs/outputs.md'), 'utf8');
@@ -55,9 +57,9 @@ test.runIf(hasWasiC())('docs/outputs.md', { timeout }, () => {
 });
 
 const clang = spawnSync('/usr/bin/clang', ['--version'], { encoding: 'utf8' }).stdout ?? '';
-// Another compiler gives other bytes.
+// A different compiler version produces different bytes.
 test.runIf(hasWasiC() && clang.includes('version 14.0.6'))(
-  'the keeper is its source',
+  'the committed keeper matches a build from its source',
   { timeout },
   () => {
     const kept = readFileSync(join(packageRoot, 'programs/outputs/keeper-1.wasm'));
@@ -65,10 +67,10 @@ test.runIf(hasWasiC() && clang.includes('version 14.0.6'))(
   },
 );
 
-/** What the requests of a node for blobs meet with. */
+/** Intercepts a node's blob requests. */
 type Spoil = (asked: {
   readonly peer: number;
-  /** Whether it asks who has a value. */
+  /** Whether the request asks who has a value. */
   readonly isForKey: boolean;
   readonly answer: () => Promise<Uint8Array>;
 }) => Promise<Uint8Array>;
@@ -112,13 +114,13 @@ const run = (line: string, environment = {}) =>
   runWords(commands, line.split(' '), { directory: place.directory, environment });
 const keptBy = (seat: number): string => join(seatDirectory(at('net'), seat), 'outputs');
 
-describe('on a network that goes on', { timeout }, () => {
+describe('on a persistent network', { timeout }, () => {
   const large = (word: string) => Buffer.alloc(9 * 2 ** 20, word);
   put({ 'cat.wasm': catGuest, 'in/a': large('a'), 'in/b': large('b'), 'in/c/equal': large('a') });
   put({ 'in/d e': large('d'), 'in/empty': '', 'in/z': 'small' });
   const receipt = () => receiptCodec.decode(new Uint8Array(readFileSync(at('one'))));
   let job: Uint8Array;
-  /** The value of the first subtask of a lane, as each node gets it. */
+  /** The length of the value of a lane's first subtask, as each node fetches it. */
   const lengths = (lane = 0) => {
     const { result } = receipt().lanes[lane]!.leaves[0]!;
     const hash = result.ok ? result.valueHash : job;
@@ -128,7 +130,7 @@ describe('on a network that goes on', { timeout }, () => {
   };
   const whole = 1 + 44 + 1 + 9 * 2 ** 20;
 
-  test('an old peer is told of before anything is paid, unless the files fit', async () => {
+  test('an outdated peer is reported before payment, unless the files fit in the result', async () => {
     await start();
     spoil = async ({ peer, isForKey, answer }) =>
       peer === 2 && isForKey ? encodeBlobAnswer({ kind: 'absent' }) : answer();
@@ -142,7 +144,7 @@ describe('on a network that goes on', { timeout }, () => {
     spoil = honest;
   });
 
-  test('the files arrive, and no seat gives one before the job is settled', async () => {
+  test('the files arrive, and no seat serves them before the job has settled', async () => {
     const ended = await run('exec cat.wasm --each in --out out --receipt one --json');
     expect(ended.document.data.result, ended.err).toMatchObject({ files: 6, file: at('out') });
     expect(differ(at('in'), at('out'))).toBe('');
@@ -150,7 +152,7 @@ describe('on a network that goes on', { timeout }, () => {
     job = unhex(ended.document.data.job)!;
     expect(await lengths()).toEqual(Array(4).fill(whole));
 
-    // The same job again has the same values. Only the first node can get its new item.
+    // Repeating the job gives the same values. Only the first node can fetch the new items.
     put({ 'more/late': 'l'.repeat(100_000) });
     const { promise: released, resolve } = Promise.withResolvers<void>();
     spoil = async ({ isForKey, answer }) => (isForKey ? answer() : released.then(answer));
@@ -171,7 +173,7 @@ describe('on a network that goes on', { timeout }, () => {
     job = first;
   });
 
-  test('one honest seat is enough, among wrong bytes, false names and silence', async () => {
+  test('one honest seat is enough when the others send wrong bytes, wrong ids or nothing', async () => {
     const holders = [0, 1, 2, 3].filter((seat) => existsSync(keptBy(seat)));
     const flipped: Spoil = async ({ isForKey, answer }) => {
       const bytes = Uint8Array.from(await answer());
@@ -193,13 +195,13 @@ describe('on a network that goes on', { timeout }, () => {
     spoil = honest;
   });
 
-  test('seats still have them after a restart', async () => {
+  test('seats still have the outputs after a restart', async () => {
     await network.stop();
     await start();
     expect(await lengths()).toEqual(Array(4).fill(whole));
   });
 
-  test('anwansi-verify says what the receipt has, and writes listings as folders', async () => {
+  test('anwansi-verify reports what the receipt contains, and writes listings as folders', async () => {
     put({ 'verifier.mjs': verifierText() });
     const alone = (line: string) =>
       spawnSync(process.execPath, `verifier.mjs --trust dev ${line}`.split(' '), {
@@ -217,8 +219,8 @@ describe('on a network that goes on', { timeout }, () => {
     ]);
   });
 
-  // It needs Chromium.
-  test.skipIf(lacksChromium)('the audit page links a command again to compare it', async () => {
+  // This test needs Chromium.
+  test.skipIf(lacksChromium)('the audit page relinks a command to compare it', async () => {
     const [own, other] = await pageReports(
       [at('one'), at('cat.wasm')],
       [at('one'), join(packageRoot, 'programs/wordcount/wordcount.wasm')],
@@ -227,7 +229,7 @@ describe('on a network that goes on', { timeout }, () => {
     expect(other).toMatch(/CANNOT TELL.*NOT the same as wordcount/s);
   });
 
-  test('a chain of three goes through a program in JavaScript, which makes several files', async () => {
+  test('verifies a chain of three jobs that includes a JavaScript program with several outputs', async () => {
     const source = `export function map(text, _, bytes, path) {
       if (bytes.length === 0) return null;
       return { [path + '/head']: text.slice(0, 3) + ' é', [path]: Uint8Array.of(0, 255, 7, 62), [path + '!']: '' };
@@ -256,8 +258,8 @@ describe('on a network that goes on', { timeout }, () => {
     expect(spoiled.outputs).toMatchObject([{ proved: 4, changed: ['z'], missing: ['empty'] }]);
   });
 
-  // It needs rclone.
-  test.skipIf(lacksS3)('the files go to a store, and are proved there', async () => {
+  // This test needs rclone.
+  test.skipIf(lacksS3)('the files are written to a store and verified there', async () => {
     const { environment, folder, write, stop } = await startS3();
     try {
       const line = 'exec cat.wasm --each in --out s3://lake/out --receipt stored';

@@ -1,5 +1,5 @@
-// Goal: on a network of rules 4 a job pays what was quoted, with its combines; a newcomer joins once a
-// quorum has admitted it; and a forged proof convicts its signers, a true one nobody.
+// Goal: under rules 4, a job pays what was quoted, including its combines. A new validator joins once a
+// quorum has admitted it. A forged proof gets its signers slashed, and a genuine proof does not.
 // Method: the real commands on one embedded network of four seats, over its API.
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -52,7 +52,8 @@ beforeAll(async () => {
     kept: {
       genesis: {
         ...{ ...dev, epochMs: 3_600_000, leastBond: 100n, admits: true, tableBytes: 2 ** 30 },
-        // A loaded machine must not draw a further seat, which would be paid too.
+        // A busy computer must not cause an extra seat to be drawn, because that seat would be paid
+        // too.
         parameters: { ...dev.parameters, commitWindowMs: 30_000 },
       },
       directory: mkdtempSync(join(folder, 'network-')),
@@ -73,7 +74,7 @@ afterAll(async () => {
 
 const queens = 'nqueens --params {"size":11}';
 
-test('a job pays for its combines what was quoted, and its receipt says so', async () => {
+test('a job pays the quoted price, including its combines', async () => {
   const tokens = async () => BigInt((await done('account show')).tokens);
   const quoted = await done(`quote ${queens} --seats 4 --rules 4`, here);
   const before = await tokens();
@@ -89,7 +90,7 @@ test('a job pays for its combines what was quoted, and its receipt says so', asy
   expect((await there(`job show ${job}`)).out).toMatch(/items and folds, and \d+ combines paid at/);
 }, 60_000);
 
-test('a combine that lacks fuel fails a subtask, and not a fold', async () => {
+test('too little combine fuel fails a subtask, but not a fold', async () => {
   const words = `run ${queens} --fuel-combine 1000 --unchecked`;
   const failed = await there(`${words} --subtasks 4`);
   expect(failed.err).toMatch(/COMBINE_FAILED/);
@@ -100,7 +101,7 @@ test('a combine that lacks fuel fails a subtask, and not a fold', async () => {
   expect(fuel.paidFuel).toBe(fuel.mapFuel);
 }, 60_000);
 
-test('genesis new --admit needs rules 4 and epochs, --table-bytes rules 4', async () => {
+test('genesis new --admit needs rules 4 and epochs, and --table-bytes needs rules 4', async () => {
   for (const name of 'abcd') await done(`node init --data-dir ${name}`, here);
   const words = `genesis new --admit --validator ${[...'abcd'].map((name) => `${name}/validator.json`).join(' ')}`;
   expect((await here(`${words} --rules 3`)).err).toContain('not possible with rules 3');
@@ -134,7 +135,7 @@ test('a newcomer joins once three of four seats have admitted it', async () => {
   expect((await done('node status')).epoch.admissions).toEqual({ needed: 3, keys: [] });
 }, 60_000);
 
-test('a proof for a later epoch convicts its signers, and a true one nobody', async () => {
+test('a forged proof for a future epoch slashes its signers, and a genuine proof does not', async () => {
   const accuse = (file: string) => there(`node accuse ${file} --key-file 3.key`);
   await done(`state get seat/0 --proof true.proof`);
   for (const file of ['true.proof', 'q.receipt'])

@@ -1,6 +1,6 @@
-// Goal: while a stranger keeps every pool full of heavy transactions above the minimum price, a plain
+// Goal: while an attacker keeps every pool full of heavy transactions above the minimum price, a plain
 // `account send` gets through and pays once, and a table is created and completes a transition.
-// Method: four real nodes in one process, and a peer without a seat that replaces what leaves the pools.
+// Method: run four real nodes in one process, and a peer without a seat that keeps refilling the pools.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import { accountSend } from '../../node/cli/commands/account.ts';
@@ -86,7 +86,8 @@ beforeAll(async () => {
         price: 32n * floodPrice,
         priceMax: 10n ** 4n,
         latestMs: node.state().final.header.timeMs + 55_000,
-        // 32 parts: one fits into a block and two do not, so the minimum price hardly rises.
+        // This makes 32 parts. Only one such transaction fits in a block, so the minimum price barely
+        // rises.
         actions: Array(13).fill(nothing),
       });
       peer.publish('jobs', signedTransactionCodec.encode(signed));
@@ -143,7 +144,7 @@ const editOf = (table: Uint8Array, batch: Uint8Array): Action => ({
 });
 
 test(
-  'a table completes a transition, and a batch that nobody has enters no pool',
+  'a table completes a transition, and no pool accepts a batch that no node has',
   async () => {
     const node = nodes[0]!;
     const client = createClient({ url: api.address });
@@ -160,7 +161,7 @@ test(
     await expect(client.submitTransaction(bogus)).rejects.toMatchObject({
       code: 'TABLE_BATCH_MISSING',
     });
-    // The node that takes the transaction fetches the batch from the one that has it.
+    // The node that receives the transaction fetches the batch from the node that has it.
     const batch = accountsBatch(10);
     await nodes[2]!.blobs.put(batch);
     expect(await order(editOf(table, batch))).toMatchObject({ state: 'ordered' });

@@ -1,7 +1,7 @@
-// Goal: docs/programming.md and its reference pages do what they say: from an empty folder to a
-// program of one's own whose receipt verifies, in JavaScript, in AssemblyScript, in C and in Rust.
-// Method: every file block of the pages is written and every shell block is run, in their order, by
-// the real command line in an empty directory.
+// Goal: docs/programming.md and its reference pages work as written. They lead from an empty folder to
+// a custom program with a valid receipt, in JavaScript, AssemblyScript, C and Rust.
+// Method: in an empty directory, write every file block and run every shell block in order, using the
+// real command line.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -25,14 +25,14 @@ const blocks: readonly Block[] = [...page.matchAll(/^```(\S*)(?: (.*))?\n([\s\S]
   ([, language, rest, text]) => ({ language: language!, rest: rest ?? '', text: text! }),
 );
 
-/** Languages whose compilers may be missing: their blocks are marked. */
+/** The languages whose compilers may be missing. Their blocks are tagged on the page. */
 const compilers = { c: hasClang(), rust: await hasRust() };
 
 type Step = { readonly name: string; readonly line: string; readonly exitCode: number };
-/** What the page says that a step prints, among other things. */
+/** Text that each step's output must contain, according to the page. */
 const says: { readonly step: Step; readonly text: string }[] = [];
 const steps: Step[] = [];
-/** What happens in the order of the page: a step, a file that is written, some that are removed. */
+/** The actions in page order: run a step, write a file or remove files. */
 const events: (
   | Step
   | { readonly file: string; readonly text: string }
@@ -82,18 +82,18 @@ beforeAll(async () => {
 }, msMax);
 afterAll(() => place.remove());
 
-/** What a command printed; it names commands as they are called in a clone, the page as `anwansi`. */
+/** A command's output, with the way to call the command in a clone replaced by `anwansi`. */
 const shown = ({ err, out }: Ended): string =>
   `${err}\n${Buffer.from(out)}`.replaceAll(/npm --prefix \S+ run -s anwansi --/g, 'anwansi');
 
 describe('the page', () => {
-  test('has its commands and files', () => {
+  test('has the expected number of commands and files', () => {
     expect(steps.length).toBe(36 + (compilers.c ? 6 : 0) + (compilers.rust ? 5 : 0));
     expect(steps.filter(({ exitCode }) => exitCode === 4)).toHaveLength(2);
     expect(events.filter((event) => 'file' in event).length).toBeGreaterThanOrEqual(10);
   });
 
-  test('names each file in the paragraph above it, for whoever reads it rendered', () => {
+  test('names each file in the text above it, so that the name shows when rendered', () => {
     for (const { language, rest } of blocks) {
       if (language === 'sh' || rest === '') continue;
       const above = page.slice(0, page.indexOf(`\`\`\`${language} ${rest}\n`));
@@ -107,7 +107,7 @@ describe('the page', () => {
     expect(ended!.exitCode, shown(ended!)).toBe(step.exitCode);
   });
 
-  test('says what the commands say', () => {
+  test('shows the output that the commands really print', () => {
     const of = (part: string): string =>
       shown(outcomes.get(steps.find(({ line }) => line.includes(part))!)!);
     expect(of('anwansi run longest')).toMatch(/^ten eleven twelve$/m);
@@ -131,9 +131,9 @@ describe('the page', () => {
   });
 });
 
-describe('what surprises whoever knows TypeScript', () => {
+describe('differences between AssemblyScript and TypeScript', () => {
   const { compiler } = findAssemblyScript(packageRoot);
-  /** Compiles it as the kit does; what the compiler says against it. */
+  /** Compiles a source as the authoring tools do, and returns the compiler's errors. */
   const compile = (name: string, source: string): string => {
     const file = join(place.directory, `${name}.ts`);
     writeFileSync(file, source);
@@ -153,7 +153,7 @@ describe('what surprises whoever knows TypeScript', () => {
   };
   const list = 'const a: i32[] = [1, 2]; let s = n;';
   const body = (code: string): string => `export function f(n: i32): i32 { ${code} }`;
-  /** Beside what the compiler refuses, what the page says to write instead. */
+  /** The constructs that the compiler rejects. The next test covers the page's alternatives. */
   test.each([
     ['of', body(`${list} for (const x of a) s += x; return s;`), 'Iterators'],
     ['spread', body(`${list} const b = [...a]; return b[0];`), 'Spread'],
@@ -180,7 +180,7 @@ describe('what surprises whoever knows TypeScript', () => {
     expect(compile(name, source)).toContain(said);
   });
 
-  test('what the page says instead is taken, and does what it says', () => {
+  test('the alternatives on the page compile and behave as described', () => {
     const source = `class A { x: i32 = 1; constructor(y: i32) { if (y <= 1) this.x = y; } }
       export function index(n: i32): i32 {
         ${list}

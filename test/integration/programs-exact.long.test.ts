@@ -1,7 +1,7 @@
-// Goal: the example programs give the exact result on a real network, on inputs of several items,
-// and `run` prints the bytes of the result and nothing else.
-// Method: the real command line; the known number of primes, and a count of words by ten other
-// lines; 10^8, and 200 MB of words, are in programs.long.test.ts.
+// Goal: on a real network, the example programs give the exact result for inputs of several items, and
+// `run` prints only the bytes of the result.
+// Method: compare the real command line with a known prime count and with an independent ten-line word
+// counter. Primes up to 10^8 and 200 MB of words are tested in programs.long.test.ts.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -20,7 +20,7 @@ beforeAll(async () => {
   primesJob = anwansi(['run', 'primes', '--params', '{"from":0,"to":2000000}', '--quiet'], {
     place,
   });
-  // One after the other: each has all cores, and windows that were measured for them.
+  // Run the jobs sequentially, because their time windows assume that each has all cores.
   wordsJob = primesJob.then(() =>
     anwansi(['run', 'wordcount', '--input', 'text', ...out], { place }),
   );
@@ -31,7 +31,7 @@ afterAll(async () => {
 }, patienceMs);
 
 test(
-  'primes below 2 * 10^6 are 148933, and with --quiet nothing else is said',
+  'counts 148933 primes below 2 * 10^6, and prints nothing else with --quiet',
   async () => {
     const { exitCode, out, err } = await primesJob;
     expect({ exitCode, out: new TextDecoder().decode(out), err }).toEqual({
@@ -44,7 +44,7 @@ test(
 );
 
 test(
-  'words of 1.1 MB with bytes of every kind are counted as ten other lines count them',
+  'word counts of 1.1 MB of arbitrary bytes match an independent implementation',
   async () => {
     const { exitCode, err } = await wordsJob;
     expect(exitCode, err).toBe(0);
@@ -52,7 +52,7 @@ test(
     const counted = await countFile(file('text'));
     expect(found.size).toBe(counted.size);
     expect([...counted].filter(([word, count]) => found.get(word) !== count)).toEqual([]);
-    // The text is what it is meant to be: many words, upper case, and bytes that are no UTF-8.
+    // Sanity check: the text has many words, uppercase letters and invalid UTF-8.
     expect(counted.size).toBeGreaterThan(10_000);
     expect(readFileSync(file('text'), 'utf8')).toContain('\ufffd');
   },

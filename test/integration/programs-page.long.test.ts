@@ -1,5 +1,5 @@
-// Goal: the commands of docs/programs.md, copied as they stand, print what the page says.
-// Method: each block by a real shell and the real command line, on an embedded network.
+// Goal: the commands in docs/programs.md, copied unchanged, print what the page says.
+// Method: run each block with a real shell and the real command line, on an embedded network.
 import { afterAll, expect, test } from 'vitest';
 import { anwansi, newPlace } from '../support/anwansi-process.ts';
 import { pageCommands, wordsOf } from '../support/page-commands.ts';

@@ -1,16 +1,15 @@
-// Goal: an input far larger than the memory that is allowed is counted exactly, in bounded memory;
-// primes below 10^8 are counted exactly.
-// Method: 200 MB through the real command line; the process tells its own high-water mark.
+// Goal: a very large input is counted exactly in bounded memory, and so are the primes below 10^8.
+// Method: run 200 MB through the real command line, which reports its own memory high-water mark.
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { countFile, writeWords } from '../fixtures/programs/words.ts';
 import { anwansi, newPlace } from '../support/anwansi-process.ts';
 
-/** Megabytes that the process with all seven nodes may ever hold. */
+/** The peak memory limit for the process, which runs all seven nodes. */
 const residentMegabytesMax = 800;
 
-test('words of 200 MB, below 800 MB of memory', async () => {
+test('counts the words of 200 MB in less than 800 MB of memory', async () => {
   const place = newPlace();
   const file = (name: string): string => join(place.directory, name);
   const tell = `
@@ -34,7 +33,7 @@ test('words of 200 MB, below 800 MB of memory', async () => {
   }
 });
 
-test('primes below 10^8 are 5761455', async () => {
+test('counts 5761455 primes below 10^8', async () => {
   const place = newPlace();
   try {
     const words = ['run', 'primes', '--params', '{"from":0,"to":100000000}'];

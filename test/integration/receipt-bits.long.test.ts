@@ -1,9 +1,9 @@
-// Goal: no bit of a receipt is free.
-// Method: the receipt of a real network; every bit of it, one after the other.
+// Goal: no bit of a receipt can be changed without detection.
+// Method: flip every bit of a real network's receipt, one at a time.
 import { expect, test } from 'vitest';
 import { smallReceipt, turnBits } from '../support/receipt-bits.ts';
 
-test('every bit', async () => {
+test('flipping any bit of a receipt makes it fail verification', async () => {
   const receipt = await smallReceipt();
   expect(turnBits(receipt, 1)).toEqual({ turned: receipt.length * 8, free: [] });
 });

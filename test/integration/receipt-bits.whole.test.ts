@@ -1,6 +1,6 @@
-// Goal: no bit of a receipt is free: one that was turned, cut or prolonged is never verified.
-// Method: the receipt of a real network; every 64th bit, as far as 20 s go; all of them are
-// turned in receipt-bits.long.test.ts.
+// Goal: a receipt that has a flipped bit, is truncated or is extended never verifies.
+// Method: flip every 64th bit of a real network's receipt, for up to 20 s. receipt-bits.long.test.ts
+// flips every bit.
 import { beforeAll, expect, test } from 'vitest';
 import { smallReceipt, turnBits, verdictOf } from '../support/receipt-bits.ts';
 
@@ -11,7 +11,7 @@ beforeAll(async () => {
 }, patienceMs);
 
 test(
-  'no bit is free',
+  'flipping any sampled bit makes the receipt fail verification',
   () => {
     expect(verdictOf(receipt)).toBe('verified');
     const { turned, free } = turnBits(receipt, 64, Date.now() + 20_000);
@@ -23,7 +23,7 @@ test(
 );
 
 test(
-  'nothing may be missing, and nothing may follow',
+  'a truncated or extended receipt does not verify',
   () => {
     for (let length = 0; length < receipt.length; length += 121)
       expect(verdictOf(receipt.subarray(0, length)), `${length} bytes`).not.toBe('verified');

@@ -1,7 +1,7 @@
-// Goal: each of seven validators is replaced by a new machine with new keys while jobs run: no
-// acknowledged job is lost, and receipts of all epochs verify from the first checkpoint.
-// Method: real processes with epochs of ten seconds. Every other machine is killed and its seat gets
-// other keys; the rest leave after a newcomer has joined. Each job's receipt is taken as it settles.
+// Goal: when each of seven validators is replaced by a new computer with new keys while jobs run, no
+// acknowledged job is lost, and receipts from all epochs verify against the first checkpoint.
+// Method: run real processes with ten-second epochs. Every second validator is killed and its seat gets
+// new keys. The rest leave after a new one has joined. Fetch each job's receipt as it settles.
 import { readFile } from 'node:fs/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { wait } from '../../node/async.ts';
@@ -30,7 +30,7 @@ async function votingKeys(fleet: Fleet, machine: number): Promise<readonly strin
   return epoch.seats.flatMap(({ seat, key }) => (seat === null ? [] : [key]));
 }
 
-/** Replaces a machine of the genesis. Returns the key that votes in its place. */
+/** Replaces a validator from the genesis, and returns the key that votes in its place. */
 async function replace(fleet: Fleet, old: number, peer: number): Promise<string> {
   const { genesis, genesisFile } = fleet.layout;
   const oldKey = hex(genesis.seats[old]!.publicKey);
@@ -51,14 +51,14 @@ async function replace(fleet: Fleet, old: number, peer: number): Promise<string>
   return key;
 }
 
-/** Submits jobs at a machine until some work is done. Returns a receipt for each. */
+/** Submits jobs to a node until `work` completes, and returns their receipts. */
 async function jobsDuring(
   fleet: Fleet,
   machine: number,
   work: Promise<unknown>,
 ): Promise<Uint8Array[]> {
   const client = fleet.client(machine);
-  // A node issues few receipts at once.
+  // A node issues only a few receipts at a time.
   let issuing: Promise<unknown> = Promise.resolve();
   const receiptOf = async (id: string): Promise<Uint8Array> => {
     await expect.poll(async () => (await client.job(id)).state, patience).toBe('settled');
@@ -70,7 +70,7 @@ async function jobsDuring(
   const done = work.then(() => true);
   do {
     const receipt = fleet.submit(machine, 1 + (receipts.length % 9)).then(receiptOf);
-    receipt.catch(() => undefined); // Thrown below.
+    receipt.catch(() => undefined); // The error is rethrown below.
     receipts.push(receipt);
   } while (!(await Promise.race([done, wait(1_500)])));
   return Promise.all(receipts);

@@ -1,6 +1,7 @@
-// Goal: under rules 4 a WASI module of 20 MB runs as a job, and its receipt verifies with the program
-// and not without; programs with noise settle and are executed again; earlier rules say what they lack.
-// Method: the real command line on embedded networks, the verifier in one file, and the audit page.
+// Goal: under rules 4, a 20 MB WASI module runs as a job, and its receipt verifies only with the
+// program. Programs with noise settle and can be re-executed. Under earlier rules, the error names what
+// is missing.
+// Method: use the real command line on embedded networks, the single-file verifier and the audit page.
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -57,7 +58,7 @@ function largeCat(): Uint8Array {
     const [old, content] = [sectionOf(cat, id), new Writer()];
     const more = id === 3 || id === 10 ? 5 : Number(id === 11);
     content.unsigned(old.u32() + more);
-    // Its memory begins with 256 pages.
+    // Set the initial memory to 256 pages.
     if (id === 5) content.op(0, 0x80, 2);
     else content.copy(old.bytes, old.at, old.end);
     for (let added = 0; added < more; added++) {
@@ -71,7 +72,7 @@ function largeCat(): Uint8Array {
   return out.written;
 }
 
-test('a command of 20 MB', slow, async () => {
+test('a 20 MB command runs under rules 4, and its receipt verifies only with the program', slow, async () => {
   put({ 'big.wasm': largeCat(), 'cat.wasm': catGuest, 'in.txt': 'one\ntwo\n' });
   expect(statSync(at('big.wasm')).size).toBeGreaterThan(20e6);
   const exec = 'exec big.wasm --input in.txt --nodes 4 --receipt r';
@@ -94,7 +95,7 @@ test('a command of 20 MB', slow, async () => {
   const [bytes, program] = [readFileSync(at('r')), readFileSync(at('r.wasm'))];
   const receipt = receiptCodec.decode(new Uint8Array(bytes));
   expect(receipt.job.job).toMatchObject({ version: 2, rewriter: 2, programBytes: program.length });
-  // The deadlines of seats allow for fetching and compiling it.
+  // The seats' deadlines allow time to fetch and compile the program.
   expect(receipt.job.job.slowItemMs).toBeGreaterThan(9_000);
   const finding = (file: Uint8Array, options = {}) =>
     auditReceipt(new Uint8Array(file), devTrust, options).findings.find(
@@ -117,7 +118,7 @@ test('a command of 20 MB', slow, async () => {
   ]);
 });
 
-test('matmul-masked settles with the product, and a reader with other noise agrees', slow, () => {
+test('matmul-masked settles with the product, and re-execution with other noise agrees', slow, () => {
   put({ 'ab.csv': '1,3,5,6\n2,4,7,8\n' });
   const job = 'run matmul-masked --input ab.csv --params {"rows":2,"columns":2} --nodes 4';
   expect(run(job.concat(' --rules 3'))).toEqual(
@@ -131,7 +132,7 @@ test('matmul-masked settles with the product, and a reader with other noise agre
   );
 });
 
-test('the JavaScript of the manual obeys the third law, and its twin is refuted', slow, () => {
+test('the JavaScript example obeys the third law, and a broken variant is refuted', slow, () => {
   const page = readFileSync(join(packageRoot, 'docs/reference/javascript.md'), 'utf8');
   const source = /```js\n(const maskOf[^`]*`[^`]*`[^`]*)```/.exec(page)![1]!;
   put({ 'n.txt': '1\n2\n39\n' });
@@ -146,8 +147,8 @@ test('the JavaScript of the manual obeys the third law, and its twin is refuted'
   expect(checked(source.replace('sum - maskOf', 'sum + maskOf'))).toEqual(ended(4, /LAW_ENCODING/));
 });
 
-// It needs clang.
-test.runIf(hasClang())('matmul-masked is built from its source', slow, async () => {
+// This test needs clang.
+test.runIf(hasClang())('the committed matmul-masked matches a build from its source', slow, async () => {
   expect(
     Buffer.from(await buildProgram('matmul-masked')).equals(
       readFileSync(programPath('matmul-masked')),
@@ -155,9 +156,9 @@ test.runIf(hasClang())('matmul-masked is built from its source', slow, async () 
   ).toBe(true);
 });
 
-// It compiles the fault in.
+// This test needs clang to compile the fault into the program.
 test.runIf(hasClang())(
-  'seats with masks rarely agree on a fault that they share',
+  'seats that mask their input rarely agree on a shared fault',
   slow,
   async () => {
     const [one, , three] = await countAgreed(160, 3);

@@ -1,7 +1,7 @@
-// Goal: validators behind routers take part fully, whether a port is forwarded to them or they only
-// dial out, also where no two of them can reach each other.
-// Method: real processes in network namespaces, behind address translation. The only public node is
-// an observer, which executes nothing: whatever a seat needs of another one has to cross it.
+// Goal: validators behind routers participate fully, whether they have a forwarded port or only dial
+// out, even if no two of them can reach each other.
+// Method: run real processes in network namespaces behind NAT. The only public node is an observer that
+// executes nothing, so all traffic between seats has to pass through it.
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -26,7 +26,7 @@ const timeout = 300_000;
 /** Seats 0 to 2 only dial out, and seat 3 has a forwarded port. */
 const [forwarded, observer] = [3, 4];
 
-// It needs iproute2, nftables and the right to make network namespaces.
+// These tests need iproute2, nftables and permission to create network namespaces.
 describe.skipIf(lacksRouters)('behind routers', { timeout }, () => {
   const place = newPlace();
   const machines: Wrapper[] = [];
@@ -88,7 +88,7 @@ describe.skipIf(lacksRouters)('behind routers', { timeout }, () => {
     place.remove();
   });
 
-  test('three seats that cannot reach each other are a quorum, and each leads', async () => {
+  test('three seats that cannot reach each other form a quorum, and each leads a block', async () => {
     for (const seat of [0, 1, 2])
       await soon(async () => expect(await peersOf(seat)).toEqual({ connected: 1, relayed: 2 }));
     await soon(async () => {
@@ -97,7 +97,7 @@ describe.skipIf(lacksRouters)('behind routers', { timeout }, () => {
     });
   });
 
-  test('a job of one is executed by others, and a third makes its receipt', async () => {
+  test('a job submitted at one seat runs on others, and another seat issues its receipt', async () => {
     const params = '--params {"from":0,"to":100000}';
     await command(0, `run primes ${params} ${api} --trust dev`);
     const [{ id }] = (await get(0, 'jobs')).data;
@@ -106,7 +106,7 @@ describe.skipIf(lacksRouters)('behind routers', { timeout }, () => {
     expect(await get(observer, `blobs/${program}`)).toMatchObject({ code: 'API_BLOB_UNKNOWN' });
   });
 
-  test('output files that other seats keep reach the one that submitted', async () => {
+  test('output files stored by other seats reach the submitter', async () => {
     const at = (...path: string[]): string => join(place.directory, ...path);
     writeFileSync(at('cat.wasm'), catGuest);
     mkdirSync(at('in'));
@@ -119,7 +119,7 @@ describe.skipIf(lacksRouters)('behind routers', { timeout }, () => {
       expect(readFileSync(at('out', name)).equals(bytes)).toBe(true);
   });
 
-  test('a seat that announces its forwarded port is dialled there, and catches up', async () => {
+  test('a seat that announces its forwarded port is dialed there, and catches up', async () => {
     const { height } = (await get(0, 'status')).final;
     start(forwarded, '--announce', '192.0.2.13:4000');
     await soon(async () => expect(await peersOf(0)).toEqual({ connected: 2, relayed: 2 }));
@@ -129,7 +129,7 @@ describe.skipIf(lacksRouters)('behind routers', { timeout }, () => {
     expect(running.get(forwarded)!.out()).toContain('--peer /ip4/192.0.2.13/tcp/4000/p2p/');
   });
 
-  test('twin: only the forwarded port can be dialled from outside', async () => {
+  test('control: only the forwarded port can be dialed from outside', async () => {
     const dial = (host: string, port: number): Promise<string> =>
       script(
         observer,
@@ -142,7 +142,7 @@ describe.skipIf(lacksRouters)('behind routers', { timeout }, () => {
     expect(await dial('192.168.1.2', 26_920)).toBe('ENETUNREACH');
   });
 
-  test('doctor tells the two apart, and finds no fault with their ports', async () => {
+  test('doctor distinguishes dial-out from forwarded seats, and accepts the ports of both', async () => {
     const said = async (at: number): Promise<readonly string[]> => {
       const { findings }: { findings: readonly Finding[] } = await command(
         at,

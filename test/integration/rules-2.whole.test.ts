@@ -1,6 +1,6 @@
-// Goal: networks of version 2 serve the same commands: run, verify, show; a job without checks says
-// so, and a reader does not take it for verified.
-// Method: the commands as a user types them, on one network of four real nodes.
+// Goal: run, verify and show also work under rules 2. A job without checks says so, and its receipt is
+// not reported as verified.
+// Method: run the commands as a user would, on one network of four real nodes.
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { jobView } from '../../node/api/job-view.ts';
@@ -34,7 +34,7 @@ const words = (...more: string[]) =>
 const primes = ['run', 'primes', '--params', '{"from":0,"to":100}', '--json'];
 
 test(
-  'a job settles, its receipt is verified, and the node tells of it',
+  'a job settles, its receipt verifies, and the node reports it',
   async () => {
     const ran = await words(...primes, '--receipt', 'a.receipt');
     expect(ran.exitCode, ran.err).toBe(0);
@@ -54,7 +54,7 @@ test(
 );
 
 test(
-  'without checks the command says so, and no reader verifies its receipt',
+  'with --loss none, the command warns and the receipt does not verify',
   async () => {
     const ran = await words(...primes, '--receipt', 'b.receipt', '--loss', 'none');
     expect(ran.exitCode, ran.err).toBe(0);

@@ -1,8 +1,7 @@
-// Goal: a network of real processes changes its validators while it works: a newcomer joins and votes,
-// one of the first leaves, a lost machine is replaced, and every acknowledged job settles.
-// Method: four processes with epochs of ten seconds; jobs are submitted all the time, and each command
-// of docs/reference/joining-and-leaving.md is run as it stands there.
-// Then the stores are read side by side.
+// Goal: a network of real processes changes its validators while running. A new validator joins and
+// votes, an original one leaves, a lost computer is replaced, and every acknowledged job settles.
+// Method: run four processes with ten-second epochs and submit jobs continuously. Run each command of
+// docs/reference/joining-and-leaving.md unchanged, then compare the nodes' stores.
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
@@ -37,7 +36,7 @@ const lines = [...page.matchAll(/^```sh seats\n([\s\S]*?)^```$/gm)].flatMap(([, 
   block!.trim().split('\n'),
 );
 const used = new Set<string>();
-/** The line of the page that begins with a command. */
+/** The line on the page that starts with `command`. */
 function lineOf(command: string): string {
   const found = lines.filter((line) => `${line} `.startsWith(`anwansi ${command} `));
   expect(found, command).toHaveLength(1);
@@ -51,7 +50,7 @@ beforeAll(async () => {
 }, msMax);
 afterAll(() => fleet?.remove(), msMax);
 
-/** Runs a command beside the node of a machine. Those about seats find its API in its settings. */
+/** Runs a command on a node's computer. The seat commands find the API in the node's settings. */
 async function on(machine: number, words: string, folder = 'one') {
   const { directory } = fleet.machines[machine]!;
   const api = /^(account|node status)/.test(words) ? ['--api', fleet.client(machine).url] : [];
@@ -63,7 +62,7 @@ async function on(machine: number, words: string, folder = 'one') {
   return ended.document.data;
 }
 
-/** Sets up another machine as the page says. */
+/** Sets up another node as the page describes. */
 function another(): Promise<number> {
   const [, address] = /^\/ip4\/([\d.]+)\/tcp\/\d+/.exec(fleet.layout.seats[0]!.address)!;
   const peer = `${address}:${fleet.layout.seats[0]!.ports.network}`;
@@ -75,7 +74,7 @@ function another(): Promise<number> {
   }, start.split(' '));
 }
 
-/** A key that can get a seat is locked before it has one. */
+/** Asserts that a key that could get a seat is locked even before it has one. */
 async function refuseCopy(machine: number): Promise<void> {
   const copy = join(fleet.layout.root, 'copy');
   await cp(join(fleet.machines[machine]!.directory, 'keys'), join(copy, 'keys'), {
@@ -119,7 +118,7 @@ test(
     }
     const jobs: string[] = [];
     let isOver = false;
-    // Each at another of the machines that stay.
+    // Alternate between the two nodes that stay.
     const submitting = (async () => {
       for (let turn = 0; !isOver && turn < 60; turn++) {
         jobs.push(await fleet.submit(turn % 2 === 0 ? 0 : 3, turn % 10));
@@ -134,7 +133,7 @@ test(
     for (const { key } of [one, other]) await on(0, `account send --to ${key} --tokens 1100`);
     const keys = fleet.layout.genesis.seats.map(({ publicKey }) => hex(publicKey));
     for (const seat of [1, 2]) await on(0, `account send --to ${keys[seat]} --tokens 100`);
-    // A seat whose owner is kept elsewhere can be saved after a loss.
+    // A seat can be recovered after a loss if its owner key is kept elsewhere.
     await on(2, lineOf('node entrust').replace('2f…', other.key));
 
     const fifth = await another();
@@ -147,8 +146,8 @@ test(
     const log = () => fleet.log(fifth);
     await expect.poll(log, { timeout: epochMs }).toContain('this node votes with its seat');
 
-    // It is ready before the loss: a seat that is silent for a whole epoch, here ten seconds, gives way
-    // to the newcomer.
+    // Start the spare before the loss, because a seat that is silent for a whole epoch (here ten
+    // seconds) gives way to the new validator.
     const spare = await another();
     await until(spare, ({ number }) => number >= seated.number);
     await fleet.kill(2);
@@ -166,7 +165,7 @@ test(
     expect(voting.sort()).toEqual(now);
     await expect.poll(() => signers(0), { timeout: epochMs }).toContain(renewed.key);
 
-    // Four are left, so that nobody can go before another comes.
+    // Only four seats are left, so none can leave until another joins.
     const { leaves } = await on(fifth, lineOf('node leave'));
     expect(leaves).toEqual({ epoch: null, time: null });
     const { epoch } = await on(fifth, lineOf('node status'));
@@ -183,7 +182,7 @@ test(
       .toEqual(jobs.map(() => 'settled'));
 
     await fleet.stop();
-    // No key was taken for that of another seat when the numbers changed.
+    // No key was mistaken for another seat's key when the seats were renumbered.
     for (const { seat } of fleet.machines)
       expect(fleet.log(seat)).not.toContain('KEY_SIGNS_ELSEWHERE');
     const machines = fleet.machines.filter(({ seat }) => seat !== 2);

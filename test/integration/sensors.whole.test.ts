@@ -1,5 +1,7 @@
-// Goal: a machine pays the writers of a cut once, and of no other list; a client names a node that lies.
-// Method: four nodes of which one computes wrongly; docs/sensors.md in a shell; a stub before a real API.
+// Goal: a machine pays the writers of a cut exactly once and pays for no other list. A client
+// identifies a node that lies.
+// Method: run four nodes, one of which computes wrong results. Run docs/sensors.md in a shell, and put
+// a stub in front of a real API.
 import { execFile } from 'node:child_process';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -58,7 +60,7 @@ afterAll(async () => {
 const built = (name: string) => readFileSync(join(place.directory, name, `${name}.wasm`));
 
 test(
-  'the commands of the page pay a sensor',
+  'the commands on the page pay a sensor',
   async () => {
     const page = readFileSync(join(packageRoot, 'docs/sensors.md'), 'utf8');
     const blocks = [...page.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, text]) => text).join('');
@@ -86,7 +88,7 @@ test(
     const copies = peers.map((peer) => peer.collection('readings', latest, { order: keys[0]! }));
     const [first, second, idle, stranger] = copies;
     await Promise.all([first!.put('a', 20), first!.put('b', 22), second!.put('c', 27)]);
-    // Enough for several items, and the longest line that there can be.
+    // Enough data for several items, including the longest possible line.
     await Promise.all([idle!.put('d', '"'.repeat(16_000)), idle!.put('e', 'warm')]);
     await stranger!.put('f', 1_000);
     for (const peer of peers.slice(1))
@@ -146,7 +148,8 @@ test(
     expect(await owner.send('w1', 'cut', next)).toMatchObject({ cut: 2, mean: 30, paid: 1 });
     expect(await balances()).toEqual(['7', '14', '0', '0']);
 
-    // A majority is believed, as the page says; here of as many sensors as there can be.
+    // As the page says, a majority of witnesses is trusted. This list has the maximum number of
+    // sensors.
     const more = Array.from({ length: 29 }, (_, at) => `${at + 10}`.repeat(32));
     await enrol(more);
     const all = [...keys.slice(0, 3), ...more];
@@ -161,7 +164,7 @@ test(
 );
 
 test(
-  'two nodes and the client have one result and root; a node that lies or lags is named',
+  'two nodes and the client agree on result and root, and a lying or lagging node is named',
   async () => {
     const [a, b] = clients as [Client, Client];
     await expect.poll(async () => (await a.status()).final.height, patient).toBeGreaterThan(1);
@@ -201,7 +204,7 @@ test(
 );
 
 test(
-  'each node has counted the dissent of the faulty seat alone, also after a restart',
+  'each node records dissent only for the faulty seat, and keeps it across a restart',
   async () => {
     const dissent = await clients[0]!.dissent();
     expect(dissent.seats.map(({ dissents }) => dissents > 0)).toEqual([false, false, false, true]);

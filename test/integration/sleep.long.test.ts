@@ -1,5 +1,5 @@
-// Goal: a machine that sleeps while a job fetches its items wakes up and ends the job with its result.
-// Method: the real command line with a network of its own; all its processes are halted at once.
+// Goal: if the computer sleeps while a job fetches its items, the job still finishes with its result.
+// Method: run the real command line with an embedded network, and suspend all its processes at once.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -7,13 +7,13 @@ import { expect, test } from 'vitest';
 import { eightByteProgram } from '../fixtures/programs/lawless.ts';
 import { descendants, newPlace, startAnwansi } from '../support/anwansi-process.ts';
 
-// Other systems do not list which processes belong together.
+// Only Linux lists the descendants of a process.
 test.runIf(process.platform === 'linux').each([0, 300, 1_500])(
-  'a job that ran for %i ms outlives a sleep of 28 s',
+  'a job that ran for %i ms survives a 28 s sleep',
   async (ranMs) => {
     const place = newPlace();
     try {
-      // Many small items, so that some are on their way at any time.
+      // Use many small items, so that some are always in flight.
       const numbers = BigUint64Array.from({ length: 30_000 }, (_, index) => BigInt(index));
       writeFileSync(join(place.directory, 'input'), numbers);
       writeFileSync(join(place.directory, 'sum.wasm'), eightByteProgram('sum'));

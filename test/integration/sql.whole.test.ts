@@ -1,6 +1,7 @@
-// Goal: a query over real files, in any form that people save, gives what SQLite gives, and a receipt
-// that shows the question; what is wrong with a query or a file is told before anything is paid.
-// Method: the commands on a network of four, against node:sqlite over the same files parsed by others.
+// Goal: a query over real files in any common format gives the same rows as SQLite, and a receipt that
+// shows the query. Problems with a query or a file are reported before anything is paid.
+// Method: run the commands on a network of four, and compare with node:sqlite over the same files read
+// by third-party parsers.
 
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -68,7 +69,7 @@ async function rowsOf(query: string, ...more: string[]): Promise<unknown[][]> {
 
 type Row = Record<string, string | number | null>;
 
-/** The rows of a file by other parsers; the test says which columns are numbers. */
+/** Reads a file's rows with third-party parsers. `numbers` names the numeric columns. */
 function parsed(name: string, numbers: readonly string[]): Row[] {
   const text = readFileSync(vega(name), 'utf8');
   if (name.endsWith('.json')) return JSON.parse(text);
@@ -90,7 +91,7 @@ function bySqlite(query: string, tables: Readonly<Record<string, readonly Row[]>
   return statement.all() as unknown as unknown[][];
 }
 
-/** SQLite rounds its sums on the way, and we do once. */
+/** Compares to 12 digits, because SQLite rounds a sum at each step and we round only once. */
 const near = (rows: readonly unknown[][]) =>
   rows.map((row) =>
     row.map((cell) => (typeof cell === 'number' ? Number(cell.toPrecision(12)) : cell)),
@@ -185,13 +186,13 @@ describe('real files', () => {
         return dirname(put('parts/b.jsonl', lines(weather.slice(900))));
       },
     ],
-  ])('the weather as %s', async (_, save) => {
+  ])('reads the weather data as %s', async (_, save) => {
     const rows = await rowsOf(query.replace('from t', `from '${save()}'`));
     expect(near(rows)).toEqual(near(bySqlite(query, { t: weather })));
     expect(near(rows)).not.toEqual(near(bySqlite(query, { t: weather.slice(1) })));
   });
 
-  test('a join names its small table, and a reader compares both', async () => {
+  test('the receipt of a join names its small table, and verify compares both tables', async () => {
     const query =
       'select state, count(*), avg(delay) from f join a on origin = iata group by 1 order by 2 desc, 1 limit 5';
     const [flights, airports] = [vega('flights-20k.json'), vega('airports.csv')];
@@ -229,7 +230,7 @@ describe('a receipt', () => {
   const query = 'select k, sum(a) as "=total" from \'pay.csv\' group by 1 order by 1';
   const told = (...more: string[]) => anwansi(['verify', 'pay.receipt', '--trust', 'dev', ...more]);
 
-  test('has texts as texts, in each format', async () => {
+  test('prints strings safely in every output format', async () => {
     put('pay.csv', 'k,a,b\n"=cmd|x",1,10\n"\x1b[2J\nVERIFIED",2,20\n');
     const csv = await anwansi(['sql', query, '--receipt', 'pay.receipt']);
     expect(csv.out).toBe('k,\'=total\n"\x1b[2J\nVERIFIED",2\n\'=cmd|x,1\n');
@@ -243,7 +244,7 @@ describe('a receipt', () => {
     expect(out.match(/^VERIFIED/gm)).toHaveLength(1);
   });
 
-  test('is compared with the rows, the titles and the types of a file', async () => {
+  test('is compared with the rows, column names and types of a file', async () => {
     const rows = '\n"=cmd|x";1;10\n"\x1b[2J\nVERIFIED";2;20\n';
     const exitCodeFor = async (text: string) =>
       (await told('--input', put('copy.csv', text))).exitCode;
@@ -258,7 +259,7 @@ describe('a receipt', () => {
     expect((await told('--input', 'pay.csv', '--reexecute', '1')).out).toMatch(/^run again /m);
   });
 
-  test('is not compared with tables that are swapped, forged or hidden', async () => {
+  test('does not match tables that are swapped, forged or hidden', async () => {
     const [a, b] = [put('y/a.csv', 'k,x\n1,10\n2,20\n'), put('y/b.csv', 'k,x\n1,7\n')];
     const forged = put('forged.csv', 'k,x\n1,8\n');
     const exitCodeOf = async (query: string, tables: readonly string[], ...copies: string[]) => {
@@ -276,7 +277,7 @@ describe('a receipt', () => {
     expect(await exitCodeOf(twice, [], 'y')).toBe(0);
   });
 
-  test('shows what is invisible in a query', async () => {
+  test('escapes invisible characters in a query', async () => {
     await rowsOf(
       "select count(*) -- it's all\n\tfrom 'pay.csv' where k <> 'a\u034f\u00a0\t\n'",
       '--receipt',
@@ -288,7 +289,7 @@ describe('a receipt', () => {
     );
   });
 
-  test('does not show a query whose statements did not run', async () => {
+  test('does not show a query that differs from the statements that ran', async () => {
     const files = [memoryFile('t', Buffer.from('x\n1\n5\n'))];
     const job = await sqlJob(
       await sqlEngine(),
@@ -341,7 +342,7 @@ test.each([
   expect(ended.err).not.toContain('anwansi program');
 });
 
-test('a failure that the trial items do not show is told in the words of SQLite', async () => {
+test('a failure that the sampled items miss is reported with the SQLite error message', async () => {
   const rows = Array.from(
     { length: 40_000 },
     (_, at) => `${at === 31_000 ? '{' : at},${2n ** 48n},${'x'.repeat(999)}\n`,
@@ -360,7 +361,7 @@ test('a failure that the trial items do not show is told in the words of SQLite'
   }
 }, 240_000);
 
-test('a table without rows, one from standard input, and one that --out would overwrite', async () => {
+test('handles an empty table and standard input, and refuses an --out that overwrites a table', async () => {
   expect(await rowsOf(`select count(*), max(a) from '${put('bare.csv', 'a,b\n')}'`)).toEqual([
     [0, null],
   ]);
@@ -382,7 +383,7 @@ test('a table without rows, one from standard input, and one that --out would ov
 });
 
 test.each(['README.md', 'docs/sql.md'])(
-  '%s prints what it says',
+  'the examples in %s print the output shown',
   async (page) => {
     const text = readFileSync(join(packageRoot, page), 'utf8');
     const folder = mkdtempSync(join(directory, 'page-'));
@@ -413,7 +414,8 @@ test.each(['README.md', 'docs/sql.md'])(
         directory: folder,
       });
       expect(exitCode, err).toBe(0);
-      // A line with … stands for what differs from run to run, and this network has four seats.
+      // Skip lines with …, which vary between runs, and lines about 7 seats, since this network has
+      // four.
       for (const part of (expected ?? 'VERIFIED').split(/^.*(?:…| of 7 seats).*\n/m))
         expect(out).toContain(part);
     }

@@ -1,6 +1,6 @@
-// Goal: networks that the second release left behind change to rules 4 while they work and while
-// validators are killed; nothing is lost, old receipts hold, and software without the rules says so.
-// Method: one process for each validator; clients run in this one.
+// Goal: networks created by the second release switch to rules 4 while running and while validators are
+// killed. Nothing is lost, old receipts stay valid, and software that lacks the new rules says so.
+// Method: run one process per validator, and the clients in this process.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ import { until } from '../support/until.ts';
 
 const { place, directory, bytesOf, command, start, startDev } = releasedPlace();
 
-/** Does something again and again until the returned function is called. That gives the count. */
+/** Repeats `act` until the returned function is called, which resolves to the number of runs. */
 function repeat(act: () => Promise<unknown>): () => Promise<number> {
   let [count, isOver] = [0, false];
   const loop = (async () => {
@@ -36,7 +36,7 @@ function repeat(act: () => Promise<unknown>): () => Promise<number> {
   };
 }
 
-test.each([2, 3])('the released network of rules %i', { timeout: 400_000 }, async (rules) => {
+test.each([2, 3])('a released network with rules %i switches to rules 4 under load', { timeout: 400_000 }, async (rules) => {
   const net = `net-${rules}`;
   const genesis = genesisCodec.decode(bytesOf(net, 'genesis.cbor'));
   writeFileSync(join(directory, 'first.json'), formatTrust(checkpointOf(genesis, devPolicy)));
@@ -50,7 +50,7 @@ test.each([2, 3])('the released network of rules %i', { timeout: 400_000 }, asyn
     return Date.parse(ends!) - final.timeMs;
   };
   let nonce = 1n;
-  /** A job of the release again, whose lanes wait long for a seat. */
+  /** Resubmits a job from the release, with lanes that wait a long time for a seat. */
   const submit = async (): Promise<string> => {
     const { height, hash, timeMs } = (await client.status()).final;
     const job = {
@@ -78,7 +78,7 @@ test.each([2, 3])('the released network of rules %i', { timeout: 400_000 }, asyn
       '3 of 4 seats are ready for rules 4 (0, 1, 2); 4 are',
     ),
   );
-  // The chain is far behind the clock, and races unless jobs are open.
+  // Chain time is far behind the clock, and catches up quickly unless jobs are open.
   await until('an epoch is half over', async () => (await leftMs()) < 22_000);
   const submitted: string[] = [];
   const endWork = repeat(async () => {
@@ -105,7 +105,7 @@ test.each([2, 3])('the released network of rules %i', { timeout: 400_000 }, asyn
   });
   await until('the rules change', isSwitched);
   process.kill(pidOf(2), 'SIGKILL');
-  // Which of them is open at the change depends on their draws.
+  // Which jobs are open during the switch depends on their draws.
   const spanning: string[] = [];
   for (const id of submitted) {
     await until('the job ends', async () => (await client.job(id)).endedHeight !== null);
@@ -137,7 +137,7 @@ test.each([2, 3])('the released network of rules %i', { timeout: 400_000 }, asyn
   expect((await client.machines()).data).toHaveLength(1);
   if (rules === 3) return;
 
-  // Of a release that lacks rules 4, the auditor cannot tell and the node stops.
+  // In a release without rules 4, the verifier cannot tell and the node stops.
   const earlier = { place, script: join(import.meta.dirname, '../support/earlier-release.ts') };
   expect((await anwansi(words('verify across.receipt --trust first.json'), earlier)).exitCode).toBe(
     5,

@@ -1,5 +1,6 @@
-// Goal: operators change the rules by `dev --upgrade` and `node rules`, and are told their mistakes.
-// Method: the command line, as processes.
+// Goal: operators can change the rules with `dev --upgrade` and `node rules`, and mistakes are
+// reported.
+// Method: run the command line as separate processes.
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +16,7 @@ import { until } from '../support/until.ts';
 
 const { place, directory, bytesOf, command, startDev } = releasedPlace();
 
-test('dev --upgrade, and what node rules says of a stopped node and of mistakes', {
+test('dev --upgrade switches the rules, and node rules handles a stopped node and bad arguments', {
   timeout: 200_000,
 }, async () => {
   const first = await startDev('--nodes 4 --rules 2 --epoch 3s --data-dir small --upgrade');
@@ -52,7 +53,7 @@ test('dev --upgrade, and what node rules says of a stopped node and of mistakes'
   expect(await rules('--ready 4')).toBe('NETWORK_RULES_FIXED');
 });
 
-test('the command, the library and a genesis file refuse rules that are not known', {
+test('unknown rules are refused in commands, in the library and in a genesis file', {
   timeout: 120_000,
 }, async () => {
   const real = async (line: string) => {

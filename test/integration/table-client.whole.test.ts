@@ -1,6 +1,8 @@
-// Goal: the client library loads, changes and reads tables; a batch counts once, whatever is
-// interrupted or hidden; nothing false from a node is returned; the console shows a transition.
-// Method: the library over HTTP, a network of four in this process, the example bank, Chromium.
+// Goal: the client library loads, changes and reads tables. A batch is applied once despite
+// interruptions or hidden records, false data from a node is never returned, and the console shows a
+// transition.
+// Method: use the library over HTTP against a network of four in this process, with the bank example
+// and Chromium.
 
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
@@ -71,13 +73,13 @@ const tokens = async () => BigInt((await node.account(tables.account)).tokens);
 const cents = async (key: string) =>
   ((await tables.get('bank', key)).value as { cents: number }).cents;
 const byKey = (a: { key: string }, b: { key: string }) => (a.key < b.key ? -1 : 1);
-/** With a node whose answers a test can replace. */
+/** Opens the tables through a client whose responses the test can replace. */
 const through = (answer: (url: string) => Promise<Response> | null) =>
   openTables({
     node: createClient({ url: api.address, fetch: (url, init) => answer(url) ?? fetch(url, init) }),
   });
 
-test('a load in several edits has all rows, under any key', slow, async () => {
+test('a load split into several edits stores all rows, including unusual keys', slow, async () => {
   const all = await tables.rows('bank');
   expect(all).toMatchObject({ version: 2, count: rows.length });
   expect((await allOf(all)).sort(byKey)).toEqual(rows.toSorted(byKey));
@@ -90,7 +92,7 @@ test('a load in several edits has all rows, under any key', slow, async () => {
   await expect(tables.get('none', 'k1')).rejects.toMatchObject({ code: 'TABLE_UNKNOWN' });
 });
 
-test('fuel and budget are chosen so that a batch of two rounds ends', slow, async () => {
+test('the default fuel and budget are enough for a batch of two rounds', slow, async () => {
   const messages = rows
     .slice(-2_000)
     .map(({ key }, at) => pay(key, `new${at}`, at === 7 ? 1e6 : 1));
@@ -115,7 +117,7 @@ test('fuel and budget are chosen so that a batch of two rounds ends', slow, asyn
   });
 });
 
-test('what cannot succeed is refused before anything is paid', slow, async () => {
+test('a request that cannot succeed is refused before anything is paid', slow, async () => {
   const before = await tokens();
   const good = pay('k1', 'k2', 1);
   const wrong = [
@@ -153,7 +155,7 @@ test(
     );
     expect((await hiding.outcome(late))?.number).toBe(applied.number);
     expect(await hiding.outcome({ ...late, tag: '1' })).toBe(null);
-    // The ticket of a batch that never arrived holds nothing back.
+    // The ticket of a batch that never arrived does not block a new attempt.
     for (const name of tickets.keys()) tickets.set(name, { ...late, tag: '1' });
     const anew = await tables.apply('bank', { messages, tickets });
     expect([anew.resumed, await cents('k1')]).toEqual([false, 800]);
@@ -161,7 +163,7 @@ test(
 );
 
 test(
-  'a true proof of something else, a changed page and weak terms are refused',
+  'refuses a valid proof of something else, a wrong page and too weak an assurance',
   slow,
   async () => {
     const wrong = { code: 'TABLE_ANSWER_WRONG' };
@@ -187,10 +189,10 @@ test(
   },
 );
 
-test('the owner names writers, cancels their batches, and deletes', slow, async () => {
+test('the owner can set writers, cancel their batches and delete the table', slow, async () => {
   const { address } = await tables.create('shared', { program });
   const keys = devAccount(1);
-  // Its batch reaches no seat, and so stays under way.
+  // The guest's batch reaches no seat, so its transition cannot finish.
   const putBlob: Client['putBlob'] = async (bytes) => blobCid(bytes as Uint8Array);
   const guest = await openTables({ node: { ...node, putBlob }, keys });
   const messages = [pay('x', 'y', 1)];
@@ -202,7 +204,7 @@ test('the owner names writers, cancels their batches, and deletes', slow, async 
   await expect(guest.apply(address, { messages })).rejects.toMatchObject({
     code: 'TABLE_BATCH_MISSING',
   });
-  // A faulty leader orders it all the same.
+  // A faulty leader orders the batch anyway.
   const faulty = vi.spyOn(network.nodes[0]!.blobs, 'storedBytes').mockReturnValue(0);
   onTestFinished(() => faulty.mockRestore());
   const stuck = guest.apply(address, { messages }).catch(({ code }) => code);
@@ -215,7 +217,7 @@ test('the owner names writers, cancels their batches, and deletes', slow, async 
   expect((await tables.list(keys.publicKey)).data).toEqual([]);
 });
 
-test('a load that fails says how far it came', slow, async () => {
+test('a failed load reports how many rows it loaded', slow, async () => {
   let reads = 0;
   const changing = () => (reads++ === 0 ? rows.slice(0, 2) : [rows[0]!, { key: '', value: 1 }]);
   await expect(tables.create('half', { rows: changing, batchBytes: 1 })).rejects.toMatchObject({
@@ -224,7 +226,7 @@ test('a load that fails says how far it came', slow, async () => {
   });
 });
 
-test('the routes answer as their document says', slow, async () => {
+test('the routes match their OpenAPI document', slow, async () => {
   const document = (await (await fetch(`${api.address}/openapi.json`)).json()) as Document;
   const statuses = {
     200: ['', '/holdings', '/row?key=..', '/row?key=a&proof=true', '/transitions?limit=1'].concat(
@@ -253,7 +255,7 @@ test('the console shows the rounds and the pages of a transition', slow, async (
   context.onTestFinished(() => browser.close());
   const page = await browser.context.newPage();
   const view = await tables.status('bank');
-  // No stage lasts long enough to be seen for sure.
+  // Mock a running stage, because a real one may not last long enough to be seen.
   const { data } = await tables.log('bank', { limit: 1 });
   const run = { ...data[0], expected: null, budget: '1', stage: 'step', parts: 5, stored: null };
   await page.route(`**/tables/${view.address}`, (route) =>

@@ -1,6 +1,7 @@
-// Goal: a job over a table computes on the version that its reader is told, and a transition can be run again.
-// Method: `dev` under rules 4 and the commands; each comparison also with another version, a changed
-// file or a changed record; in the end without the network.
+// Goal: a job over a table runs on the version that the verifier reports, and a transition can be
+// re-executed.
+// Method: run the commands against `dev` under rules 4. Repeat each comparison with another version, a
+// changed file or a changed record. The last test runs without the network.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -75,7 +76,7 @@ afterAll(async () => {
   place.remove();
 });
 
-test('a query reads a version, and its reader learns which', async () => {
+test('a query reads one version of a table, and verify reports which', async () => {
   const query = 'select count(*) n, sum(cents) s, min(cents) m from bank';
   const now = await done('sql --table bank --receipt now', query);
   expect(now.out).toBe(`n,s,m\n${rowCount + 1},${10 * rowCount},5\n`);
@@ -94,7 +95,7 @@ test('a query reads a version, and its reader learns which', async () => {
   await done('table export bank --out now.jsonl');
 });
 
-test('tables and files are joined, and no field hides the key', async () => {
+test('tables and files can be joined, and no field shadows the key', async () => {
   writeFileSync(path('names.csv'), 'id,name\na1,Ann\na2,Bo\n');
   const query = `select o.key, o.value_key, o.value, b.cents, n.name from odd o
     left join bank b using (key) left join 'names.csv' n on n.id = o.key order by 1`;
@@ -121,13 +122,13 @@ test.each([
   ['sql select(1)from(t) --table bank', 'reads no such table'],
   ['verify now --trust dev --table now', 'TABLE_INPUT_FOREIGN'],
   ['verify now --trust dev --rows now.jsonl', '--rows needs --table'],
-])('%s says: %s', async (line, said) => {
+])('%s fails with: %s', async (line, said) => {
   const { exitCode, err } = await anwansi(line);
   expect([exitCode > 1, err]).toEqual([true, expect.stringContaining(said)]);
 });
 
-test('a transition is run again, and a record with another end is refuted', async () => {
-  // Interest on what is no account throws.
+test('a transition can be re-executed, and a record with a different outcome is refuted', async () => {
+  // Applying interest to a row that is not an account throws.
   await tables.apply('bank', { isEdit: true, messages: [{ key: 'a2', message: 'closed' }] });
   await expect(
     tables.apply('bank', { each: { kind: 'interest' }, fuel: 2n ** 20n, budget: 10n ** 7n }),
@@ -168,7 +169,7 @@ test('a transition is run again, and a record with another end is refuted', asyn
   }
 });
 
-test('the batch of a transition is compared with a file, however that is written', async () => {
+test('the batch of a transition is compared with a file, regardless of its formatting', async () => {
   writeFileSync(path('paid'), (await tables.receipt('bank', 1)).receipt);
   const withBatch = (...amounts: number[]) => {
     const lines = amounts.map(
@@ -187,7 +188,7 @@ test('the batch of a transition is compared with a file, however that is written
   });
 });
 
-test('without a node, a run is checked by the list, and a query by an export', async () => {
+test('offline, a job is checked against the page list, and a query against an export', async () => {
   await stop();
   expect((await done('verify words --trust dev --table words.table')).out).toContain('version 2');
   const needy = await anwansi('verify now --trust dev --table now.table');

@@ -1,6 +1,6 @@
 // Goal: no version of a table is lost or wrong when seats are killed at any moment of a transition.
-// Method: four real processes; during each of several batches three or all of them get kill -9 after a
-// delay that differs each time. Afterwards every row has had exactly the batches that were done.
+// Method: run four real processes. During each of several batches, kill -9 three or all of them after a
+// varying delay. Afterward, every row must reflect exactly the completed batches.
 import { afterAll, expect, test } from 'vitest';
 import { wait } from '../../node/async.ts';
 import { loadProgram } from '../../node/authoring/load-program.ts';
@@ -13,7 +13,7 @@ const delaysMs = [100, 400, 700, 1_000, 1_400];
 let fleet: Fleet;
 afterAll(() => fleet?.remove());
 
-test('transitions outlast kill -9, and so do their pages', {
+test('transitions and their pages survive kill -9', {
   timeout: 600_000,
 }, async () => {
   fleet = await startFleet(4, { rules: 4 });
@@ -33,7 +33,7 @@ test('transitions outlast kill -9, and so do their pages', {
     });
     await Promise.race([sent.promise, applying]);
     await wait(delayMs);
-    // The client's own node stays in some turns only.
+    // The client's own node is killed only in every second round.
     const seats = turn % 2 === 0 ? [1, 2, 3] : [0, 1, 2, 3];
     await Promise.all(seats.map(fleet.kill));
     await Promise.all(seats.map(fleet.start));

@@ -1,6 +1,7 @@
-// Goal: real seats compute the transitions of a table rightly and keep its pages, whatever K of them do.
-// Method: nodes with real disks and sandboxes, of which some lie, stop, are cut off, lose their disks or leave; each root
-// is compared with that of the same transitions in memory, and each twin goes one seat beyond what holds.
+// Goal: real seats compute a table's transitions correctly and keep its pages, whatever K of them do.
+// Method: run nodes with real disks and sandboxes, some of which lie, stop, are partitioned, lose their
+// disks or leave. Compare each root with that of the same transitions run in memory. Each control case
+// exceeds the number of faulty seats that is tolerated.
 
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -47,7 +48,7 @@ const transfers = concatBytes(transfersBatch(500, rows), utf8('["a1",{"to":"a2",
 let remove = async (): Promise<void> => {};
 afterEach(() => remove());
 
-/** Seats that start and stop one by one. */
+/** Creates seats that can be started and stopped individually. */
 async function seatsOf(count: number, changes: Partial<Genesis> = {}) {
   const {
     parameters,
@@ -61,7 +62,7 @@ async function seatsOf(count: number, changes: Partial<Genesis> = {}) {
     changes: { ...dev, parameters: quick, ...changes },
   });
   const { genesis, executor, directoryOf } = machines;
-  /** Seats that reach only one another. */
+  /** The seats that are partitioned off, and can reach only each other. */
   const apart = new Set<number>();
   const isApart = (name: string): boolean => apart.has(Number.parseInt(name, 10));
   const networks = createMemoryNetworks({ linked: (a, b) => isApart(a) === isApart(b) });
@@ -92,7 +93,7 @@ async function seatsOf(count: number, changes: Partial<Genesis> = {}) {
   const programPath = join(machines.scratch, 'bank.wasm');
   await writeFile(programPath, bank);
   const blobs = new TableBlobs();
-  /** The root that the transition of a record has in memory, after those before it. */
+  /** Runs a record's transition in memory and returns its root. Run the earlier transitions first. */
   const rootInMemory = async (table: Uint8Array, record: TransitionRecord, batch: Uint8Array) => {
     blobs.put(batch);
     const sandbox = { executor, programPath, signal: AbortSignal.timeout(patienceMs) };
@@ -111,7 +112,7 @@ const rootOf = ({ outcome }: TransitionRecord): string =>
   outcome.kind === 'done' ? hex(outcome.root) : outcome.failure.code;
 const lying = (options: NodeOptions): NodeOptions => ({ ...options, fault: 'wrong-result' });
 
-/** The prefixes of the pages of a version that a node cannot read. */
+/** The prefixes of a version's pages that a node cannot read. */
 async function lostPages(
   node: AnwansiNode,
   table: Uint8Array,
@@ -126,7 +127,7 @@ async function lostPages(
 }
 
 test(
-  'a liar, then a seat that is down, change no root; the seat catches up; a deleted table goes',
+  'a lying or stopped seat changes no root and catches up, and deletion removes the pages',
   async () => {
     const { nodes, start, stop, rootInMemory } = await seatsOf(4);
     await Promise.all([start([0, 1, 2]), start([3], lying)]);
@@ -162,7 +163,7 @@ test(
 );
 
 test(
-  'among seven with two liars, a partition in each stage of a transition changes no root',
+  'with two liars among seven, a partition in each stage of a transition changes no root',
   async () => {
     const { nodes, start, rootInMemory, apart } = await seatsOf(7);
     await Promise.all([start(range(5)), start([5, 6], lying)]);
@@ -176,7 +177,8 @@ test(
       const run = tablesAt(node).run(table).get();
       const stage = `${run?.stage.kind} ${run?.round}`;
       if (kind !== 'final' || run === null || cuts.includes(stage)) return;
-      // In turns no side has a quorum, and one goes on without two honest seats.
+      // Alternate between a split where neither side has a quorum and one that cuts off two honest
+      // seats.
       apart.clear();
       for (const seat of cuts.push(stage) % 2 === 0 ? [1, 3, 5] : [2, 4]) apart.add(seat);
       const count = cuts.length;
@@ -193,7 +195,7 @@ test(
 );
 
 test(
-  'twin: where all seats lie, the transition fails and the head stays',
+  'control: if all seats lie, the transition fails and the head does not move',
   async () => {
     const { nodes, start } = await seatsOf(4);
     await start(range(4), lying);
@@ -206,7 +208,7 @@ test(
 );
 
 test(
-  'seats that are late for several waves go on with their work, and do none twice',
+  'seats that are several waves late continue their work and do not repeat it',
   async () => {
     const { nodes, start } = await seatsOf(4);
     const calls = [0, 0, 0, 0];
@@ -231,13 +233,14 @@ test(
 );
 
 test(
-  'no page is lost with the disks of any K seats; twin: some are with those of all their holders',
+  'no page is lost with any K disks, but a page is lost with the disks of all its holders',
   async () => {
     const { nodes, start, stop, losePages } = await seatsOf(4);
     await start(range(4));
     const table = await createTableAt(nodes[0]!, 'bank', null);
     await applyAt(nodes[0]!, table, { batch: accounts, isEdit: true });
-    // The first loses its pages as soon as the head has moved; each finds them again before the next.
+    // The first seat loses its pages right after the head moves. Each seat recovers before the next
+    // loss.
     for (const seat of range(4)) {
       await stop(seat);
       await losePages(seat);
@@ -296,7 +299,7 @@ test.each([
 );
 
 test(
-  'the share of a seat that leaves goes to others, and it keeps its pages for two epochs',
+  'when a seat leaves, others take over its pages and it keeps them for two epochs',
   async () => {
     const leaver = nativeKeys(devSeatSeed(4));
     const { accounts: funded } = devGenesis({
@@ -319,7 +322,7 @@ test(
       seats.reduce((all, seat) => all + nodes[seat]!.tables.bytes(table).held, 0);
     const { bytes } = tablesAt(node).head(table).get()!;
     const share = heldBy([4]);
-    // The twin: as long as it has its seat, the others do not have its share.
+    // Control: while the seat is still active, the others do not hold its share.
     expect(share).toBeGreaterThan(0);
     expect(heldBy(range(4))).toBe(3 * bytes - share);
 

@@ -1,4 +1,4 @@
-// Goal: docs/tables.md works as it is written; an apply that is killed counts once when it is repeated.
+// Goal: docs/tables.md works as written, and a killed apply takes effect only once when it is repeated.
 // Method: the command line in real processes, against a development network.
 import {
   cpSync,
@@ -43,7 +43,7 @@ afterAll(async () => {
 const table = (line: string) =>
   runWords(tableCommands, ['table', ...line.split(' '), '--api', api], { directory, environment });
 
-/** Each command of a text has to print what its comment says. */
+/** Runs each command in `section` and asserts that it prints what its comment says. */
 async function follow(section: string, count: number, ...more: readonly string[]): Promise<void> {
   const lines = [...section.matchAll(/^(anwansi .*?) +# (.*)$/gm)];
   expect(lines.length).toBeGreaterThanOrEqual(count);
@@ -57,16 +57,16 @@ async function follow(section: string, count: number, ...more: readonly string[]
   }
 }
 
-test('the commands of the first section', slow, () => follow(page.split('\n## ')[1]!, 13));
+test('the commands of the first section print what their comments say', slow, () => follow(page.split('\n## ')[1]!, 13));
 
-test('the transition of the README', slow, async () => {
+test('the table example in the README works as written', slow, async () => {
   symlinkSync(join(packageRoot, 'programs'), join(directory, 'programs'));
   const [top = ''] = readFileSync(join(packageRoot, 'README.md'), 'utf8').split('\n## ');
-  // For the first account, the versions would go on from those of its deleted table.
+  // Use another account, because the first account's versions would continue from its deleted table.
   await follow(top, 4, '--account', 'dev2');
 });
 
-test('the script', slow, async () => {
+test('the script prints what its comment says', slow, async () => {
   mkdirSync(join(directory, 'node_modules'));
   symlinkSync(packageRoot, join(directory, 'node_modules/anwansi'));
   const [, code = '', told] = /^```js\n([^`]*\/\/ (.*))\n```/m.exec(page)!;
@@ -76,7 +76,7 @@ test('the script', slow, async () => {
   expect(new TextDecoder().decode(out) + err).toBe(`${told}\n`);
 });
 
-test('an apply that was killed is not applied again by the same command', slow, async () => {
+test('repeating a killed apply does not apply the batch twice', slow, async () => {
   await table('create killed --program bank --from accounts.csv --key id');
   const line = 'apply killed transfers.jsonl --json';
   const first = start(['table', ...line.split(' '), '--api', api]);
@@ -99,7 +99,7 @@ test('an apply that was killed is not applied again by the same command', slow, 
   expect((await table(line)).document.data).toMatchObject({ version: 3, resumed: false });
 });
 
-test('escapes stay text, an export loads again, and a failure names its line', slow, async () => {
+test('control characters are escaped, an export can be reloaded, and a failure names its line', slow, async () => {
   const row = { key: 'a\u001b[2J\u009b\u202e', value: 'b\u001b]0;\u0007\u009b' };
   writeFileSync(join(directory, 'odd.jsonl'), JSON.stringify(row));
   await table('create odd --program bank --from odd.jsonl');

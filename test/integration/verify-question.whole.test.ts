@@ -1,6 +1,6 @@
-// Goal: both verifiers say what was asked before the result, believe no name, and compare the
-// reader's input and program.
-// Method: real processes, on the receipt of a program that poses as the example `mean`.
+// Goal: both verifiers show what was computed before the result, do not trust a program's name, and
+// compare the user's input and program with the receipt.
+// Method: run real processes on the receipt of a program that impersonates the `mean` example.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -43,7 +43,7 @@ describe.each([
 ])('%s', patience, (_, start) => {
   const verify = (line = '') => runWith(start, `a.receipt --trust dev ${line}`.trim());
 
-  test('warns, then tells the question, the result and how sure it is; figures only with -v', () => {
+  test('prints a warning, the question, the result and its assurance, with figures only under -v', () => {
     const { code, out, err } = verify();
     expect([code, err]).toEqual([0, '']);
     expect(out.trimEnd().split('\n')).toEqual(
@@ -76,7 +76,7 @@ describe.each([
       expect(verify(`--input ${both}`).out).toMatch(/not confirmed by .*same\.csv, .*other\.csv/);
   });
 
-  test('compares the program, and writes the source inside it', () => {
+  test('compares the program, and saves its embedded source', () => {
     expect(verify('--program built/mean.wasm --source inside.js').code).toBe(0);
     expect(readFileSync(join(directory, 'inside.js'), 'utf8')).toContain('map=()=>"13.25"');
     const { code, out } = verify(`--program ${bundledProgram('mean')} --json`);
@@ -86,7 +86,7 @@ describe.each([
     ]);
   });
 
-  test('reads a trust file in UTF-16, with capitals and 0x', () => {
+  test('reads a trust file in UTF-16 with uppercase hex and 0x prefixes', () => {
     const trust = readFileSync(join(fixtures, 'trust.json'), 'utf8')
       .replace(/"([0-9a-f]{64,})"/g, (_, digits) => `"0x${digits.toUpperCase()}"`)
       .replaceAll('\n', '\r\n');
@@ -94,14 +94,14 @@ describe.each([
     expect(runWith(start, `${join(fixtures, 'job.proof')} --trust saved.json`).code).toBe(0);
   });
 
-  test('knows the examples of an earlier release', () => {
+  test('recognizes the example programs of an earlier release', () => {
     const { out } = runWith(start, `${join(fixtures, 'mean.receipt')} --trust dev`);
     expect(out).toMatch(/^program +mean 1\.0\.1, an example program of Anwansi$/m);
   });
 });
 
 test(
-  'a folder is built anew, whatever module lies in it; an example is any release of it',
+  '--program rebuilds a folder from source, and matches any release of an example',
   patience,
   () => {
     const verify = (line: string) => runWith([script, 'verify'], `${line} --trust dev`);
