@@ -1,6 +1,6 @@
-// Goal: blobs in memory and on disk keep the same laws; those on disk survive a restart, never
-// show a torn or damaged file as a blob, and report a bad or full disk by name.
-// Method: one suite for both; files damaged by hand behind the store's back.
+// Goal: the in-memory and on-disk blob stores obey the same laws. Blobs on disk survive a restart, a
+// torn or damaged file is never returned as a blob, and a bad or full disk gets a specific error.
+// Method: run one suite against both stores, and damage files directly on disk.
 import { mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -46,7 +46,7 @@ async function files(directory: string): Promise<string[]> {
     .map(({ parentPath, name }) => join(parentPath, name));
 }
 
-test('a blob is one file by its name, and is there after a restart, within the new quota', async () => {
+test('a blob is one file named by its content id, and survives a restart within the new quota', async () => {
   const directory = join(await folder(), 'made', 'here');
   const first = await openBlobStore({ directory, quotaBytes });
   const [old, young] = [await first.put(pattern(500, 1)), await first.put(pattern(500, 2))];
@@ -67,7 +67,7 @@ test('a blob is one file by its name, and is there after a restart, within the n
   await second.close();
 });
 
-test('a damaged file is removed and reported, whichever way it is read, and can be put again', async () => {
+test('a damaged file is removed and reported by every read method, and can be stored again', async () => {
   const directory = await folder();
   const blobs = await openBlobStore({ directory, quotaBytes });
   for (const size of [500, 2 * blobBlockBytes + 9]) {
@@ -95,7 +95,7 @@ test('a damaged file is removed and reported, whichever way it is read, and can 
   await blobs.close();
 });
 
-test('a damaged list is found out, and so is a blob in memory', async () => {
+test('detects a damaged list on disk and a damaged blob in memory', async () => {
   const directory = await folder();
   const blobs = await openBlobStore({ directory, quotaBytes });
   const cid = await blobs.putList([pattern(36), pattern(36, 2)]);
@@ -114,7 +114,7 @@ test('a damaged list is found out, and so is a blob in memory', async () => {
   expect(memory.bytes()).toBe(0);
 });
 
-test('a file that somebody took away is simply not here', async () => {
+test('a file that was deleted externally is treated as absent', async () => {
   const directory = await folder();
   const blobs = await openBlobStore({ directory, quotaBytes });
   const cid = await blobs.put(pattern(500));
@@ -127,7 +127,7 @@ test('a file that somebody took away is simply not here', async () => {
   await blobs.close();
 });
 
-test('the same blob put many times at once is written once', async () => {
+test('a blob stored many times concurrently is written once', async () => {
   const directory = await folder();
   const blobs = await openBlobStore({ directory, quotaBytes });
   await Promise.all(Array.from({ length: 20 }, () => blobs.put(pattern(5_000))));
@@ -136,7 +136,7 @@ test('the same blob put many times at once is written once', async () => {
   await blobs.close();
 });
 
-test('what is being written makes no room for others, and what made room can come back', async () => {
+test('a blob being written is not evicted, and concurrent writes succeed after an eviction', async () => {
   const directory = await folder();
   const blobs = await openBlobStore({ directory, quotaBytes: 400 });
   const writing = blobs.put(pattern(300, 1));
@@ -167,7 +167,7 @@ test('a disk that cannot be written is reported, and leaves nothing behind', asy
   });
 });
 
-test('a full disk is told from a broken one', () => {
+test('distinguishes a full disk from a broken one', () => {
   expect(isFull(Object.assign(new Error('write'), { code: 'ENOSPC' }))).toBe(true);
   expect(isFull(Object.assign(new Error('write'), { code: 'EDQUOT' }))).toBe(true);
   expect(isFull(new Error('IO error: /x/000005.log: No space left on device'))).toBe(true);
@@ -177,7 +177,7 @@ test('a full disk is told from a broken one', () => {
   expect(isFull(told(new Error('IO error: /x/000005.ldb: Permission denied')))).toBe(false);
 });
 
-test('changes of one file take turns, also after one that failed; other files do not wait', async () => {
+test('changes to one file are serialized, even after a failure, and other files do not wait', async () => {
   const { exclusive, settled } = turns();
   const told: string[] = [];
   const later =

@@ -1,4 +1,4 @@
-/** Say what every blob store must do, whatever it is made of. */
+/** The conformance tests that every blob store must pass. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Blobs } from '../../node/storage/blobs.ts';
@@ -12,18 +12,18 @@ import {
 } from '../../protocol/merkle/blob.ts';
 import { blobBlockBytes } from '../../protocol/params.ts';
 
-/** Makes an empty blob store with a quota, and says how to take it away. */
+/** Creates an empty blob store with a quota, and a function that removes it. */
 export type BlobsMaker = (
   quotaBytes: number,
   now: () => number,
 ) => Promise<{ blobs: Blobs; remove: () => Promise<void> }>;
 
-/** Bytes of which no two sizes look alike. */
+/** Deterministic test bytes for a length and a seed. */
 export function pattern(length: number, seed = 1): Uint8Array {
   return Uint8Array.from({ length }, (_, i) => (i * 31 + seed * 17 + (i >> 8)) & 255);
 }
 
-/** The port's laws, as tests of one implementation. */
+/** Registers the port's conformance tests for one implementation. */
 export function blobLaws(name: string, make: BlobsMaker): void {
   const using = async (
     quotaBytes: number,
@@ -42,7 +42,7 @@ export function blobLaws(name: string, make: BlobsMaker): void {
   };
 
   describe(name, () => {
-    test('a stream is the blob of its bytes, however they come', () =>
+    test('stores a stream as the blob of its bytes, regardless of chunk size', () =>
       using(1 << 26, async (blobs) => {
         async function* cut(bytes: Uint8Array, step: number) {
           for (let at = 0; at < bytes.length; at += step) yield bytes.subarray(at, at + step);
@@ -58,14 +58,14 @@ export function blobLaws(name: string, make: BlobsMaker): void {
           const stored = await blobs.putStream(cut(bytes, step));
           expect(stored).toEqual({ cid: blobCid(bytes), bytes: size });
           expect(await blobs.read(stored.cid)).toEqual(bytes);
-          // A second time it is known, and counted once.
+          // Storing the blob again adds no bytes.
           const before = blobs.bytes();
           expect(await blobs.putStream(cut(bytes, step))).toEqual(stored);
           expect(blobs.bytes()).toBe(before);
         }
       }));
 
-    test('a stream that breaks off, or does not fit, leaves nothing behind', () =>
+    test('a stream that fails or does not fit leaves nothing behind', () =>
       using(3 * blobBlockBytes, async (blobs) => {
         async function* broken() {
           yield pattern(blobBlockBytes + 3);
@@ -83,7 +83,7 @@ export function blobLaws(name: string, make: BlobsMaker): void {
         expect(await blobs.read(held)).toEqual(pattern(10));
       }));
 
-    test('gives back what was put, under the name that the protocol gives it', () =>
+    test('returns what was stored, under its content id', () =>
       using(1 << 26, async (blobs) => {
         const sizes = [0, 1, blobBlockBytes - 1, blobBlockBytes, blobBlockBytes + 1, 700_000];
         for (const size of sizes) {
@@ -106,7 +106,7 @@ export function blobLaws(name: string, make: BlobsMaker): void {
         expect(await blobs.read(utf8('no content id'))).toBeNull();
       }));
 
-    test('hands out a manifest and blocks that check against it, one by one', () =>
+    test('serves a manifest, and individual blocks that verify against it', () =>
       using(1 << 26, async (blobs) => {
         const bytes = pattern(2 * blobBlockBytes + 5);
         const cid = await blobs.put(bytes);
@@ -121,7 +121,7 @@ export function blobLaws(name: string, make: BlobsMaker): void {
         expect(await blobs.readBlock(empty, 1)).toBeNull();
       }));
 
-    test('keeps lists, and takes under a given name only what it names', () =>
+    test('stores lists, and refuses bytes that do not match the given content id', () =>
       using(1 << 26, async (blobs) => {
         const entries = Array.from({ length: 40 }, (_, i) => blobCid(pattern(3, i)));
         const { cid, bytes } = listBlob(entries);
@@ -147,7 +147,7 @@ export function blobLaws(name: string, make: BlobsMaker): void {
         });
       }));
 
-    test('evicts the one that was used longest ago, and never a pinned one', () =>
+    test('evicts the least recently used blob, but never a pinned one', () =>
       using(300, async (blobs) => {
         const [a, b, c] = [pattern(100, 1), pattern(100, 2), pattern(100, 3)];
         const cids = [await blobs.put(a), await blobs.put(b), await blobs.put(c)] as const;
@@ -179,12 +179,12 @@ export function blobLaws(name: string, make: BlobsMaker): void {
         })(),
       );
 
-    test('gives uploads that no job names half of what is not pinned, and refuses the rest', () =>
+    test('limits unclaimed uploads to half of the unpinned space', () =>
       using(1_000, async (blobs) => {
         const pinned = await blobs.put(pattern(200, 1));
         blobs.pin(pinned);
         const cached = await blobs.put(pattern(300, 2));
-        // Half of the 800 that are not pinned.
+        // The limit is half of the 800 unpinned bytes.
         const first = await upload(blobs, pattern(250, 3));
         const second = await upload(blobs, pattern(150, 4));
         expect(await blobs.has(cached)).toBe(true);
@@ -192,7 +192,7 @@ export function blobLaws(name: string, make: BlobsMaker): void {
         await expect(upload(blobs, pattern(1, 5))).rejects.toMatchObject({ detail: refusal });
         await expect(blobs.putList([pattern(36)])).rejects.toMatchObject({ detail: refusal });
         for (const { cid } of [first, second]) expect(await blobs.has(cid)).toBe(true);
-        // A job names one: what it pins is an upload no more, and half of the rest is less.
+        // A job claims one upload. It is now pinned and no longer an upload, so the limit shrinks.
         blobs.claim(first.cid);
         await upload(blobs, pattern(120, 6));
         await expect(upload(blobs, pattern(6, 7))).rejects.toMatchObject({
@@ -200,13 +200,13 @@ export function blobLaws(name: string, make: BlobsMaker): void {
         });
         blobs.release(first.cid);
         blobs.release(pinned);
-        // Half of all is 500: it was named once, and is no upload any more.
+        // The limit is now 500, half of the quota. A blob that was claimed once stays a normal blob.
         await upload(blobs, pattern(230, 8));
         await expect(upload(blobs, pattern(1, 5))).rejects.toMatchObject({ code: 'BLOB_QUOTA' });
         expect(blobs.bytes()).toBeLessThanOrEqual(1_000);
       }));
 
-    test('what is here becomes an upload when it is uploaded, within the same share', () =>
+    test('an existing blob counts toward the upload limit once it is uploaded', () =>
       using(1_000, async (blobs) => {
         const entries = Array.from({ length: 8 }, (_, seed) => pattern(36, seed));
         const { cid, bytes } = listBlob(entries);
@@ -222,7 +222,7 @@ export function blobLaws(name: string, make: BlobsMaker): void {
         expect(await blobs.has(cid)).toBe(true);
       }));
 
-    test('no upload sends away what is pinned or another upload; the node itself may', () =>
+    test('uploads evict no pinned blob or other upload, but the node may evict uploads', () =>
       using(1_000, async (blobs) => {
         const [cached, other] = [
           await blobs.put(pattern(300, 1)),
@@ -232,7 +232,7 @@ export function blobLaws(name: string, make: BlobsMaker): void {
         blobs.claim(other);
         const second = await upload(blobs, pattern(150, 4));
         await blobs.read(cached);
-        // What is not pinned makes room for it.
+        // An unpinned blob is evicted to make room.
         await blobs.put(pattern(300, 5));
         expect(await blobs.has(cached)).toBe(false);
         for (const kept of [other, first.cid, second.cid]) expect(await blobs.has(kept)).toBe(true);
@@ -242,7 +242,7 @@ export function blobLaws(name: string, make: BlobsMaker): void {
         await expect(blobs.put(pattern(701, 7))).rejects.toMatchObject({ code: 'BLOB_QUOTA' });
       }));
 
-    test('an upload counts for an hour; then it is like all others', () =>
+    test('an upload becomes an ordinary blob after an hour', () =>
       using(1_000, async (blobs, pass) => {
         const first = await upload(blobs, pattern(500, 1));
         pass(3_599_999);
@@ -258,7 +258,7 @@ export function blobLaws(name: string, make: BlobsMaker): void {
         for (const { cid } of [second, third]) expect(await blobs.has(cid)).toBe(true);
       }));
 
-    test('an upload that breaks off counts no more', () =>
+    test('an interrupted upload does not count toward the limit', () =>
       using(10 * blobBlockBytes, async (blobs) => {
         const broken = blobs.putStream(
           (async function* () {
@@ -272,7 +272,7 @@ export function blobLaws(name: string, make: BlobsMaker): void {
         await expect(upload(blobs, pattern(1, 2))).rejects.toMatchObject({ code: 'BLOB_QUOTA' });
       }));
 
-    test('stays within its quota whatever is put, read and pinned at the same time', () =>
+    test('stays within its quota under concurrent writes, uploads and reads', () =>
       using(1_000, async (blobs) => {
         const pieces = Array.from({ length: 12 }, (_, i) => pattern(90 + i * 7, i));
         const moves = fc.array(
@@ -304,7 +304,10 @@ export function blobLaws(name: string, make: BlobsMaker): void {
   });
 }
 
-/** Many at once may be too much: what is being written cannot be evicted. */
+/**
+ * Accepts only a quota error. Concurrent writes can cause one, because blobs being written cannot be
+ * evicted.
+ */
 function quotaOnly(error: unknown): void {
   expect(error).toMatchObject({ code: 'BLOB_QUOTA' });
 }

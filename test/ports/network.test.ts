@@ -1,5 +1,5 @@
-// Goal: the network in memory and the one on libp2p keep the same promises.
-// Method: one suite for both; libp2p with real sockets on the loopback.
+// Goal: the in-memory network and the libp2p network give the same guarantees.
+// Method: run one suite against both. libp2p uses real sockets on loopback.
 import { hash } from 'node:crypto';
 import { topics } from '../../node/network/limits.ts';
 import { createLibp2pNetwork, type Libp2pNetwork } from '../../node/network/network.ts';

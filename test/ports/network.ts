@@ -1,4 +1,4 @@
-/** Say what every network must do, whatever carries it. */
+/** The conformance tests that every network must pass. */
 import { afterEach, describe, expect, test } from 'vitest';
 import { wait } from '../../node/async.ts';
 import { requestBytesMax, responseBytesMax } from '../../node/network/limits.ts';
@@ -7,16 +7,16 @@ import { sameBytes, utf8 } from '../../protocol/brand.ts';
 import { accept, ignore, reject, type Verdict } from '../../protocol/errors.ts';
 import { gossipBytesMax } from '../../protocol/params.ts';
 
-/** Makes networks that can reach one another once they are connected. */
+/** Creates networks that can reach one another once they are connected. */
 export type NetworkWorld = {
-  /** A network that is stopped and knows nobody. */
+  /** Creates a stopped network with no peers. */
   readonly create: (name: string) => Promise<Network>;
-  /** Makes two running networks know each other, and waits until both can gossip. */
+  /** Connects two running networks, and waits until both can gossip. */
   readonly connect: (a: Network, b: Network) => Promise<void>;
   readonly close: () => Promise<void>;
 };
 
-/** What one network was told. */
+/** A record of the messages that one network received. */
 export type Ear = {
   readonly network: Network;
   readonly heard: { topic: Topic; bytes: Uint8Array; from: string; sentMs: number | undefined }[];
@@ -24,7 +24,7 @@ export type Ear = {
   readonly handlers: NetworkHandlers;
 };
 
-/** Handlers that write down what they are told, with parts replaced. */
+/** Creates handlers that record what they receive. `parts` customizes individual handlers. */
 export function listen(network: Network, parts: Partial<NetworkHandlers> = {}): Ear {
   const ear: Ear = {
     network,
@@ -45,7 +45,7 @@ export function listen(network: Network, parts: Partial<NetworkHandlers> = {}): 
   return ear;
 }
 
-/** Resolves once `holds`; fails after ten seconds, and says what was awaited. */
+/** Resolves once `holds` returns true. Fails after ten seconds with an error that names `what`. */
 export async function eventually(what: string, holds: () => boolean): Promise<void> {
   const end = performance.now() + 10_000;
   while (!holds()) {
@@ -54,14 +54,14 @@ export async function eventually(what: string, holds: () => boolean): Promise<vo
   }
 }
 
-/** Whether an ear has heard these bytes on a topic. */
+/** Whether a listener has received these bytes on a topic. */
 export function hears(ear: Ear, topic: Topic, bytes: Uint8Array): boolean {
   return ear.heard.some((one) => one.topic === topic && sameBytes(one.bytes, bytes));
 }
 
 const soon = (ms = 20_000): AbortSignal => AbortSignal.timeout(ms);
 
-/** The port's laws, as tests of one implementation. */
+/** Registers the port's conformance tests for one implementation. */
 export function networkLaws(name: string, make: () => Promise<NetworkWorld>): void {
   let world: NetworkWorld;
   const laws = (title: string, tests: () => void): void => {
@@ -71,7 +71,7 @@ export function networkLaws(name: string, make: () => Promise<NetworkWorld>): vo
     });
   };
 
-  /** Running networks with these handlers, not connected. */
+  /** Starts networks with these handlers, without connecting them. */
   const running = async (...parts: Partial<NetworkHandlers>[]): Promise<Ear[]> => {
     world = await make();
     const ears: Ear[] = [];
@@ -80,7 +80,7 @@ export function networkLaws(name: string, make: () => Promise<NetworkWorld>): vo
     await Promise.all(ears.map(({ network, handlers }) => network.start(handlers)));
     return ears;
   };
-  /** The same in a line: each is connected to the next alone. */
+  /** Starts networks in a line, so that each is connected only to its neighbors. */
   const inLine = async (...parts: Partial<NetworkHandlers>[]): Promise<Ear[]> => {
     const ears = await running(...parts);
     for (let i = 1; i < ears.length; i++)
@@ -89,7 +89,7 @@ export function networkLaws(name: string, make: () => Promise<NetworkWorld>): vo
   };
 
   laws('gossip', () => {
-    test('reaches everybody on every topic, with the bytes that were published', async () => {
+    test('reaches every peer on every topic with the published bytes', async () => {
       const ears = await running({}, {}, {}, {});
       for (const [i, a] of ears.entries())
         for (const b of ears.slice(0, i)) await world.connect(a.network, b.network);
@@ -116,7 +116,7 @@ export function networkLaws(name: string, make: () => Promise<NetworkWorld>): vo
         }
     });
 
-    test('is passed on by who accepts, never by who ignores or rejects', async () => {
+    test('is forwarded only if accepted, never if ignored or rejected', async () => {
       const verdicts: Record<string, Verdict> = { r: reject('TEST_BAD'), i: ignore('TEST_EARLY') };
       const judge = (_topic: Topic, bytes: Uint8Array): Verdict =>
         verdicts[String.fromCharCode(bytes[0]!)] ?? accept;
@@ -134,7 +134,7 @@ export function networkLaws(name: string, make: () => Promise<NetworkWorld>): vo
       expect(c.heard[0]!.from).toBe(b.network.self);
     });
 
-    test('announced again reaches who came too late for the first time', async () => {
+    test('that is published again reaches a peer that connected later', async () => {
       const [a, b, c] = (await running({}, {}, {})) as [Ear, Ear, Ear];
       await world.connect(a.network, b.network);
       const job = utf8('a job that nobody has ordered yet');
@@ -150,7 +150,7 @@ export function networkLaws(name: string, make: () => Promise<NetworkWorld>): vo
       expect(c.heard[0]!.from, 'it was passed on').toBe(b.network.self);
     });
 
-    test('that is too large or empty is not sent, and harms nothing', async () => {
+    test('that is too large or empty is dropped without affecting later messages', async () => {
       const [a, b] = (await inLine({}, {})) as [Ear, Ear];
       a.network.publish('jobs', new Uint8Array(gossipBytesMax + 1));
       a.network.publish('jobs', new Uint8Array(0));
@@ -161,7 +161,7 @@ export function networkLaws(name: string, make: () => Promise<NetworkWorld>): vo
   });
 
   laws('requests', () => {
-    test('are answered, each with its own answer, on both protocols', async () => {
+    test('each get their own response, on both protocols', async () => {
       const answer = async (protocol: StreamProtocol, body: Uint8Array, from: string) =>
         utf8(`${protocol} ${body.length} ${from}`);
       const [a, b] = (await inLine({}, { answer })) as [Ear, Ear];
@@ -182,7 +182,7 @@ export function networkLaws(name: string, make: () => Promise<NetworkWorld>): vo
       );
     });
 
-    test('carry the largest answer, and no answer at all', async () => {
+    test('can return the largest response and an empty one', async () => {
       const large = new Uint8Array(responseBytesMax).fill(5);
       const answer = async (_: StreamProtocol, body: Uint8Array) =>
         body[0] === 1 ? large : new Uint8Array(0);
@@ -193,7 +193,7 @@ export function networkLaws(name: string, make: () => Promise<NetworkWorld>): vo
       expect(await ask(0)).toEqual(new Uint8Array(0));
     });
 
-    test('are refused by name, and the next one is answered', async () => {
+    test('fail with a specific error code, and the next one is still answered', async () => {
       const answer = async (_: StreamProtocol, body: Uint8Array): Promise<Uint8Array> => {
         if (body[0] === 1) throw new Error('a secret of this machine');
         return body[0] === 2 ? new Uint8Array(responseBytesMax + 1) : utf8('well');
@@ -210,7 +210,7 @@ export function networkLaws(name: string, make: () => Promise<NetworkWorld>): vo
       expect(await ask(Uint8Array.of(0))).toEqual(utf8('well'));
     });
 
-    test('end at their deadline, and do not hold up others', async () => {
+    test('time out at their deadline without blocking others', async () => {
       const answer = async (_: StreamProtocol, body: Uint8Array): Promise<Uint8Array> =>
         body[0] === 1 ? new Promise(() => undefined) : body;
       const [a, b] = (await inLine({}, { answer })) as [Ear, Ear];
@@ -225,7 +225,7 @@ export function networkLaws(name: string, make: () => Promise<NetworkWorld>): vo
       expect(await ask(Uint8Array.of(4), soon())).toEqual(Uint8Array.of(4));
     });
 
-    test('to a stranger fail at once', async () => {
+    test('to an unknown peer fail immediately', async () => {
       const [a, b] = (await running({}, {})) as [Ear, Ear];
       const stranger = await world.create('stranger');
       await world.connect(a.network, b.network);
@@ -236,7 +236,7 @@ export function networkLaws(name: string, make: () => Promise<NetworkWorld>): vo
   });
 
   laws('coming and going', () => {
-    test('a stopped network has no peers, asks nobody, and may be started again', async () => {
+    test('a stopped network has no peers, sends no requests and can be restarted', async () => {
       const answer = async (_: StreamProtocol, body: Uint8Array): Promise<Uint8Array> =>
         body[0] === 1 ? new Promise(() => undefined) : body;
       const [a, b] = (await inLine({}, { answer })) as [Ear, Ear];
@@ -258,7 +258,7 @@ export function networkLaws(name: string, make: () => Promise<NetworkWorld>): vo
       expect(hears(b, 'votes', utf8('into the void'))).toBe(false);
     });
 
-    test('a peer that was gone is found again, and hears and is heard', async () => {
+    test('a restarted peer is found again, and gossip flows in both directions', async () => {
       const [a, b] = (await inLine({}, {})) as [Ear, Ear];
       for (const round of [1, 2]) {
         await b.network.stop();

@@ -1,5 +1,5 @@
-// Goal: blobs that share a file are read, kept and evicted like those that have one of their own.
-// Method: laws over random blobs; restarts, damage and eviction on a real disk.
+// Goal: small blobs that share a file are read, kept and evicted like blobs with a file of their own.
+// Method: check properties over random blobs, and test restarts, damage and eviction on a real disk.
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -35,7 +35,7 @@ const quotaBytes = 1 << 26;
 const many = (count: number, seed = 0) =>
   Array.from({ length: count }, (_, at) => pattern(at % 50, seed + at));
 
-/** The bytes at a place that the sandbox is told. */
+/** Reads a blob from the file location that the sandbox would be given. */
 async function atPlace(blobs: Blobs, cid: Uint8Array): Promise<Uint8Array | null> {
   const [place] = await blobs.places([cid]);
   if (place === null || place === undefined) return null;
@@ -44,7 +44,7 @@ async function atPlace(blobs: Blobs, cid: Uint8Array): Promise<Uint8Array | null
   return whole.slice(start, start + bytes);
 }
 
-test('small blobs are there by every way to read them, also after a restart', async () => {
+test('small blobs are available through every read method, even after a restart', async () => {
   const directory = await folder();
   const first = await openBlobStore({ directory, quotaBytes });
   const own = await first.put(pattern(30, 7));
@@ -74,13 +74,13 @@ test('small blobs are there by every way to read them, also after a restart', as
   const missing = blobCid(pattern(51, 9));
   expect(await blobs.readAll([missing, cids[5]!])).toEqual([null, all[5]]);
   expect(await blobs.places([missing])).toEqual([null]);
-  // A program needs a file that has nothing else.
+  // A program needs a file of its own.
   const path = (await blobs.path(cids[9]!))!;
   expect(new Uint8Array(await readFile(path))).toEqual(all[9]);
   await blobs.close();
 });
 
-test('reading many stops early, and goes on where it stopped', async () => {
+test('readAll returns a partial list for many blobs, and can continue from there', async () => {
   const blobs = await openBlobStore({ directory: await folder(), quotaBytes });
   const all = Array.from({ length: 150 }, (_, at) => pattern(smallBlobBytesMax, at));
   const cids = await blobs.putAll(all);
@@ -98,7 +98,7 @@ test('reading many stops early, and goes on where it stopped', async () => {
 test('a shared file stays as long as one of its blobs is pinned', async () => {
   const blobs = await openBlobStore({ directory: await folder(), quotaBytes: 9_000 });
   const early = blobCid(pattern(49, 149));
-  blobs.pin(early); // Before it is here.
+  blobs.pin(early); // Pinned before it is stored.
   const [first, second] = [await blobs.putAll(many(50, 100)), await blobs.putAll(many(50, 200))];
   expect(first).toContainEqual(early);
   blobs.pin(second[7]!);
@@ -116,10 +116,10 @@ test('a shared file stays as long as one of its blobs is pinned', async () => {
   await blobs.close();
 });
 
-test('uploads together have their share, until a job names one', async () => {
+test('a batch of uploads counts toward the upload limit until a job claims one of them', async () => {
   const blobs = await openBlobStore({ directory: await folder(), quotaBytes: 8_000 });
   const [cid] = await blobs.putAll(many(50, 1), { isUpload: true });
-  // Without the empty blob, which is known.
+  // Leave out the empty blob, which is already stored.
   const more = () => blobs.putAll(many(50, 90).slice(1), { isUpload: true });
   await expect(more()).rejects.toMatchObject({ code: 'BLOB_QUOTA' });
   blobs.claim(cid!);
@@ -129,7 +129,7 @@ test('uploads together have their share, until a job names one', async () => {
   await blobs.close();
 });
 
-test('a damaged shared file is removed and reported, and its blobs can be put again', async () => {
+test('a damaged shared file is removed and reported, and its blobs can be stored again', async () => {
   const directory = await folder();
   const blobs = await openBlobStore({ directory, quotaBytes });
   const all = many(20);
@@ -151,7 +151,7 @@ test('a damaged shared file is removed and reported, and its blobs can be put ag
   expect(await blobs.readAll(cids)).toEqual(all.map(() => null));
   await blobs.putAll(all);
   await blobs.close();
-  // One that cannot even be read as such is no file of ours.
+  // A shared file that cannot be parsed is removed when the store opens.
   const [path] = await files(directory);
   await writeFile(path!, 'torn');
   const again = await openBlobStore({ directory, quotaBytes });
@@ -159,7 +159,7 @@ test('a damaged shared file is removed and reported, and its blobs can be put ag
   await again.close();
 });
 
-test('the file says what it has, and nothing else is read as one', () => {
+test('a pack file round-trips its blobs, and a malformed one is not misread', () => {
   const blob = fc.uint8Array({ maxLength: 40 }).map((bytes) => ({ digest: sha256(bytes), bytes }));
   fc.assert(
     fc.property(fc.array(blob, { maxLength: 9 }), fc.nat(), fc.nat(), (blobs, cut, bit) => {

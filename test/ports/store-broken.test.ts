@@ -1,6 +1,6 @@
-// Goal: after a write that failed nothing is written any more: LevelDB's log may end inside a record
-// then, and drops what lies behind it at the next start, flushed or not.
-// Method: a real database whose next write fails as a full disk's does, once.
+// Goal: after a failed write, nothing more is written. LevelDB's log may then end inside a record, and
+// the next start drops everything after that record, flushed or not.
+// Method: use a real database, and make one write fail as it would on a full disk.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,13 +13,13 @@ const network = new Uint8Array(32).fill(7);
 const one = Uint8Array.of(1);
 afterEach(() => vi.restoreAllMocks());
 
-test('a disk that is full for a moment is written to again only after a start', async () => {
+test('after a write fails on a full disk, the store refuses writes until it is reopened', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-broken-'));
   const first = await openLevelStore({ directory, network });
   await first.batch([put('vote', 'before', one)], { durable: true });
   const full = Object.assign(new Error('No space left on device'), { code: 'ENOSPC' });
   const batch = vi.spyOn(ClassicLevel.prototype, 'batch').mockRejectedValueOnce(full);
-  // A client's job, not a step of the replica: nothing else would stop the node.
+  // This write is a client's job, not a replica step, so nothing else would stop the node.
   const told = { code: 'STORE_NO_SPACE' };
   const submitted = first.batch([put('submission', 'lost', one)], { durable: true });
   const waiting = first.batch([put('vote', 'waiting', one)], { durable: true });

@@ -1,7 +1,7 @@
-// Goal: what a damaged log leaves is a beginning of what was written, or it is refused by name; a
-// damaged table is never read as what was written.
-// Method: a hundred flushed batches, one bit of the database's log turned, many times over; one bit
-// of a table, under values with a checksum and, as the twin, under one of the schema before.
+// Goal: a damaged log either leaves a prefix of what was written or is refused with a specific error. A
+// damaged table is never read as valid data.
+// Method: write a hundred batches and flip one bit of the database log, for many seeds. Then flip one
+// bit of a table in a value with a checksum and, as a control, in a value of the previous schema.
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ import { chance } from '../simulation/random.ts';
 const network = new Uint8Array(32).fill(7);
 const count = 100;
 
-/** Entries that are there after one bit was turned; null if the store refused to open. */
+/** The entries that remain after one bit is flipped, or null if the store refuses to open. */
 async function afterFlip(seed: number): Promise<readonly number[] | null> {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-flips-'));
   try {
@@ -43,7 +43,7 @@ async function afterFlip(seed: number): Promise<readonly number[] | null> {
   }
 }
 
-test('one bit of the log never leaves a hole', async () => {
+test('a flipped bit in the log never leaves a gap in the data', async () => {
   const outcomes = { whole: 0, beginning: 0, refused: 0 };
   for (let seed = 0; seed < 60; seed++) {
     const found = await afterFlip(seed);
@@ -53,11 +53,11 @@ test('one bit of the log never leaves a hole', async () => {
       outcomes[found.length === count ? 'whole' : 'beginning'] += 1;
     }
   }
-  // Holes are what most flips make: they are told.
+  // Most flips create a gap, which is reported.
   expect(outcomes.refused).toBeGreaterThan(10);
 });
 
-test('batches beyond those whose numbers are kept come back all the same', async () => {
+test('the store reopens after more batches than it keeps numbers for', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-flips-'));
   const key = uint64(1);
   for (const batches of [4_200, 3]) {
@@ -72,10 +72,10 @@ test('batches beyond those whose numbers are kept come back all the same', async
   await rm(directory, { recursive: true, force: true });
 });
 
-test('one bit of a table is told when it is read, and the rest is read on', async () => {
+test('a flipped bit in a table is reported on read, and other values stay readable', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-flips-'));
   const open = () => openLevelStore({ directory, network });
-  // As the schema before left it: an identity of 36 bytes, and values without checksums.
+  // The previous schema has a 36-byte identity and values without checksums.
   const raw = new ClassicLevel<Uint8Array, Uint8Array>(directory, {
     keyEncoding: 'view',
     valueEncoding: 'view',
@@ -90,7 +90,7 @@ test('one bit of a table is told when it is read, and the rest is read on', asyn
   for (const [at, bytes] of [damaged, whole].entries())
     await store.batch([{ bucket: 'job', key: Uint8Array.of(at), value: bytes }], { durable: true });
   await store.close();
-  // An opening makes a table of the log.
+  // Opening the store converts the log into a table.
   await (await open()).close();
   for (const name of await readdir(directory)) {
     if (!name.endsWith('.ldb')) continue;

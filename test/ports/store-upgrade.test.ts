@@ -1,7 +1,7 @@
-// Goal: a store of the schema before is taken over with every value as it was, whatever strangers
-// wrote into it, and whenever the power goes.
-// Method: the stores that the first released version left; one made by hand, whose values end in
-// the marks that close values with a checksum.
+// Goal: a store with the previous schema is upgraded with every value intact, whatever untrusted data
+// it holds and whenever the power fails.
+// Method: open the stores left by the first release, and a constructed store whose values end in the
+// mark that identifies a checksummed value.
 import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -23,7 +23,7 @@ afterAll(() => rm(root, { recursive: true, force: true }));
 
 type Entry = readonly [key: Uint8Array, value: Uint8Array];
 
-/** Does something with a database as it lies on the disk, below the store. */
+/** Runs `work` on the raw database, bypassing the store. */
 async function raw<T>(
   directory: string,
   work: (database: ClassicLevel<Uint8Array, Uint8Array>) => Promise<T>,
@@ -45,7 +45,7 @@ const text = (entries: readonly Entry[]): readonly string[] =>
 const entriesOf = (directory: string) =>
   raw(directory, async (database) => text(await database.iterator({ gt: identityKey }).all()));
 
-/** What the store gives of all buckets, as it would lie below a store without checksums. */
+/** Reads all buckets through the store, in the raw layout of a store without checksums. */
 async function readAll(directory: string, network: Uint8Array): Promise<readonly string[]> {
   const store = await openLevelStore({ directory, network });
   const found: Entry[] = [];
@@ -69,7 +69,7 @@ test('the stores of the first released version are read as they were written', a
   }
 });
 
-/** Makes a store of schema 2. */
+/** Creates a store with schema 2. */
 async function old(name: string, entries: readonly Entry[]) {
   const [directory, network] = [join(root, name), new Uint8Array(32).fill(7)];
   await raw(directory, async (database) => {
@@ -79,8 +79,8 @@ async function old(name: string, entries: readonly Entry[]) {
   return { directory, network };
 }
 
-test('no value of the schema before is taken for one with a checksum', async () => {
-  // A job's nonce ends the entry that lets the state forget it, and its submitter chooses it.
+test('no value of the previous schema is mistaken for one with a checksum', async () => {
+  // A job's expiry entry ends with the job's nonce, which the submitter chooses.
   const nonce = unhex('017365616c656402')!;
   expect(nonce).toEqual(commonMark);
   const key = concatBytes(Uint8Array.of(buckets.state), utf8('expiry/'), uint64(9), uint64(0));
@@ -106,11 +106,11 @@ test('no value of the schema before is taken for one with a checksum', async () 
   await again.close();
 });
 
-test('a store that lost the record of its upgrade is refused, not read with another mark', async () => {
+test('a store that lost its upgrade record is refused rather than read with another mark', async () => {
   const { directory, network } = await old('lost', []);
   const before = await raw(directory, (database) => database.get(identityKey));
   const loseUpgrade = () => raw(directory, (database) => database.put(identityKey, before!));
-  // Nothing was written yet: it is what a power cut leaves, and is taken over again.
+  // Nothing has been written yet, as after a power cut, so the upgrade simply runs again.
   await (await openLevelStore({ directory, network })).close();
   await loseUpgrade();
   const store = await openLevelStore({ directory, network });

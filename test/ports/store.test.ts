@@ -1,6 +1,6 @@
-// Goal: the store in memory and the store on disk keep the same laws; the one on disk survives
-// kill -9, belongs to one network, one schema and one process, and reports a bad disk by name.
-// Method: one suite for both; real child processes for the lock and for the kill.
+// Goal: the in-memory and on-disk stores obey the same laws. The on-disk store survives kill -9,
+// belongs to one network, one schema and one process, and reports a bad disk with a specific error.
+// Method: run one suite against both stores. Use real child processes for the lock and the kill.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
@@ -45,7 +45,7 @@ storeLaws('the store on disk', async () => {
   return { store, remove: () => rm(directory, { recursive: true, force: true }) };
 });
 
-test('on disk, what was written is there after a restart', async () => {
+test('on disk, written data survives a restart', async () => {
   const directory = join(await folder(), 'made', 'on', 'the', 'way');
   const first = await opened(directory);
   await first.batch([put('vote', 'key', Uint8Array.of(1))], { durable: true });
@@ -56,7 +56,7 @@ test('on disk, what was written is there after a restart', async () => {
   expect(await second.range('meta', {}), 'what the store knows of itself is hidden').toEqual([]);
 });
 
-test('a database of another network or schema is refused, and says which', async () => {
+test('a database of another network or schema is refused, and the error says which', async () => {
   const directory = await folder();
   await (await opened(directory)).close();
   await expect(opened(directory, new Uint8Array(32).fill(8))).rejects.toMatchObject({
@@ -73,7 +73,7 @@ test('a database of another network or schema is refused, and says which', async
   });
 });
 
-test('a database that is not ours, or is damaged, is refused and left alone', async () => {
+test('a foreign or damaged database is refused', async () => {
   const foreign = await folder();
   const raw = new ClassicLevel(foreign);
   await raw.put('somebody', 'else');
@@ -88,12 +88,12 @@ test('a database that is not ours, or is damaged, is refused and left alone', as
 
   const file = join(await folder(), 'file');
   await writeFile(file, 'not a directory');
-  // The reason stands in the message: nobody has to ask for more.
+  // The message itself contains the reason.
   const reason = expect.stringContaining('is a file, not a folder');
   await expect(opened(file)).rejects.toMatchObject({ code: 'STORE_FAILED', message: reason });
 });
 
-/** A process that opens the store, says so, and writes numbered batches until it is killed. */
+/** Starts a process that opens the store, reports that, and writes numbered batches until killed. */
 async function writer(directory: string) {
   const script = `
     import { openLevelStore } from './node/storage/level.ts';
@@ -125,7 +125,7 @@ async function writer(directory: string) {
   return { processId: child.pid!, kill };
 }
 
-test('a second process is refused with the first one named; kill -9 loses no batch', async () => {
+test('a locked store names the process that holds it, and kill -9 loses no batch', async () => {
   const directory = await folder();
   const { processId, kill } = await writer(directory);
   await expect(opened(directory)).rejects.toMatchObject({
@@ -143,7 +143,7 @@ test('a second process is refused with the first one named; kill -9 loses no bat
     expect(value).toEqual(new Uint8Array(200).fill((key[0]! * 256 + key[1]!) % 251));
 });
 
-test('in memory, a failed write changes nothing, and a power cut takes what was not durable', async () => {
+test('in memory, a failed write changes nothing, and a power cut loses non-durable writes', async () => {
   const store = openMemoryStore();
   await store.batch([put('job', 'kept', Uint8Array.of(1))], { durable: true });
   store.failNextWrite(new Error('the disk is on fire'));

@@ -1,10 +1,10 @@
-/** Say what every store must do, whatever it is made of. */
+/** The conformance tests that every store must pass. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type Bucket, buckets, type Store, type StoreChange } from '../../node/ports.ts';
 import { compareBytes, hex, utf8 } from '../../protocol/brand.ts';
 
-/** Makes an empty store, and says how to take it away. */
+/** Creates an empty store, and a function that removes it. */
 export type StoreMaker = () => Promise<{ store: Store; remove: () => Promise<void> }>;
 
 const bucketNames = Object.keys(buckets) as Bucket[];
@@ -27,7 +27,7 @@ const queries = fc.record({
 });
 type Query = (typeof queries extends fc.Arbitrary<infer Q> ? Q : never) & { bucket: Bucket };
 
-/** The port's laws, as tests of one implementation. */
+/** Registers the port's conformance tests for one implementation. */
 export function storeLaws(name: string, make: StoreMaker): void {
   const using = async (work: (store: Store) => Promise<void>): Promise<void> => {
     const { store, remove } = await make();
@@ -40,7 +40,7 @@ export function storeLaws(name: string, make: StoreMaker): void {
   };
 
   describe(name, () => {
-    test('answers like a sorted map, after any batches', () =>
+    test('behaves like a sorted map after any sequence of batches', () =>
       using(async (store) => {
         const model: Model = new Map();
         await fc.assert(
@@ -57,7 +57,7 @@ export function storeLaws(name: string, make: StoreMaker): void {
         );
       }));
 
-    test('keeps buckets apart, the last one and empty values too', () =>
+    test('keeps all buckets separate, and stores empty values', () =>
       using(async (store) => {
         for (const [place, bucket] of bucketNames.entries())
           await store.batch([put(bucket, 'key', Uint8Array.of(place))], { durable: false });
@@ -69,7 +69,7 @@ export function storeLaws(name: string, make: StoreMaker): void {
         expect(await store.get('blob', utf8('other'))).toBeNull();
       }));
 
-    test('applies the batches of one caller in the order of the calls', () =>
+    test('applies batches in call order', () =>
       using(async (store) => {
         const writes = Array.from({ length: 200 }, (_, i) =>
           store.batch([put('job', 'key', Uint8Array.of(i % 256))], { durable: i % 7 === 0 }),
@@ -78,7 +78,7 @@ export function storeLaws(name: string, make: StoreMaker): void {
         expect(await store.get('job', utf8('key'))).toEqual(Uint8Array.of(199));
       }));
 
-    test('keeps its own copy of what goes in and what comes out', () =>
+    test('copies values on write and on read', () =>
       using(async (store) => {
         const value = Uint8Array.of(1, 2, 3);
         const before = store.batch([put('job', 'other', value)], { durable: true });
@@ -94,7 +94,7 @@ export function storeLaws(name: string, make: StoreMaker): void {
         expect(Buffer.isBuffer(first)).toBe(false);
       }));
 
-    test('refuses a key without bytes, one that is too long, and any use after its end', () =>
+    test('refuses an empty key, an overlong key and any use after close', () =>
       using(async (store) => {
         const durable = { durable: false };
         await expect(store.batch([put('job', '', new Uint8Array())], durable)).rejects.toThrow(
@@ -128,7 +128,7 @@ function expected(model: Model, { bucket, from, to, limit, reverse }: Query) {
   return (reverse ? all.reverse() : all).slice(0, limit);
 }
 
-/** Leaves out what was not asked, which is not the same as `undefined` to the compiler. */
+/** Omits unset options, because the compiler distinguishes an absent field from `undefined`. */
 function given({ from, to, limit, reverse }: Query) {
   return {
     reverse,
