@@ -1,5 +1,6 @@
-// Goal: every program that comes along, and its twin, is built from its source, byte for byte.
-// Method: the committed bytes against a build here.
+// Goal: every bundled program, and its port to another language, matches a build from its source byte
+// for byte.
+// Method: compare the committed bytes with a local build.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { buildProgram, hasClang, programPath, programs, twins } from '../../programs/build.ts';

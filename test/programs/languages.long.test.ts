@@ -1,9 +1,9 @@
-// Goal: programs written in C and in AssemblyScript give the same bytes, or fail, alike.
-// What AssemblyScript's own library offers works in a program, its start function included.
-// Method: both builds of two programs side by side, on random and extreme parameters, items,
-// values, damaged values and seeds; a comparison that tells different programs apart. A program of
-// the library, built by the kit, against a count in JavaScript, by many plans; and the same with an
-// allocator that hands out what is the library's.
+// Goal: the C and AssemblyScript versions of a program return the same bytes or both fail. The
+// AssemblyScript standard library works in a program, including its start function.
+// Method: run both builds of two programs side by side on random and extreme parameters, items, values,
+// damaged values and seeds, and check that the comparison detects different programs. Build a program
+// that uses the standard library and compare it with a count in JavaScript under many plans. Repeat
+// that with an allocator that hands out the library's memory.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ const pairOf = (twin: keyof typeof twins): Pair => [
   openProgram(programPath(twin)),
 ];
 
-/** What a call comes to in both programs of a pair, if that is the same; else throws. */
+/** Returns the outcome of a call in both programs of a pair, and throws if they differ. */
 function alike<T>(pair: Pair, call: (program: OpenProgram) => T): T | 'failed' {
   const [one, other] = pair.map((program) => outcomeOf(() => call(program))) as [T, T];
   expect(other).toEqual(one);
@@ -40,7 +40,7 @@ const seed = fc.oneof(
   fc.constantFrom(0, 1, 127, 128, 255).map((byte) => new Uint8Array(32).fill(byte)),
 );
 
-/** Values of a pair and such as are none: cut short, longer, with other bytes. */
+/** Generates valid values and damaged ones: truncated, extended or with a changed byte. */
 function damaged(values: readonly Uint8Array[]): fc.Arbitrary<Uint8Array> {
   return fc
     .record({ value: fc.constantFrom(...values), at: fc.nat(), byte: fc.nat(255), way: fc.nat(5) })
@@ -102,7 +102,7 @@ describe('mean', () => {
     },
   );
 
-  test('values and results of any text are the same bytes', () => {
+  test('both builds give identical values and results for any text', () => {
     const seen = { values: 0, refused: 0 };
     fc.assert(
       fc.property(parameters, text, text, (given, first, second) => {
@@ -120,7 +120,7 @@ describe('mean', () => {
     expect(Math.min(seen.values, seen.refused)).toBeGreaterThan(10);
   });
 
-  test('samples are the same bytes, and so is what they and damaged ones come to', () => {
+  test('both builds agree on samples, and on combining and rendering valid and damaged values', () => {
     const values = fc.sample(seed, { numRuns: 40, seed: 1 }).map((one) => {
       return alike(pair, (program) => program.sample(one)) as Uint8Array;
     });
@@ -150,7 +150,7 @@ describe('nqueens', () => {
     ),
   );
 
-  test('counts, items, values and results are the same bytes', () => {
+  test('both builds give identical counts, items and values', () => {
     fc.assert(
       fc.property(parameters, fc.nat(), (given, which) => {
         const count = alike(pair, (program) => program.count(given));
@@ -163,7 +163,7 @@ describe('nqueens', () => {
     );
   });
 
-  test('every item of a board of 10, and the sum of all, is the same', () => {
+  test('both builds agree on every item of a board of size 10, and on the total', () => {
     const given = '{"size":10}';
     const values = Array.from({ length: Number(pair[0].count(given)) }, (_, index) =>
       alike(pair, (program) => program.map(given, program.item(given, BigInt(index)))),
@@ -174,7 +174,7 @@ describe('nqueens', () => {
     expect(alike(pair, (program) => program.render('', all))).toBe('724');
   });
 
-  test('items that are none, samples and damaged values come to the same', () => {
+  test('both builds agree on invalid items, samples and damaged values', () => {
     const values = fc.sample(seed, { numRuns: 20, seed: 2 }).map((one) => {
       return alike(pair, (program) => program.sample(one)) as Uint8Array;
     });
@@ -200,7 +200,7 @@ describe('nqueens', () => {
   });
 });
 
-describe('the library of AssemblyScript', () => {
+describe('the AssemblyScript standard library', () => {
   const directory = mkdtempSync(join(tmpdir(), 'anwansi-library-'));
   afterAll(() => rmSync(directory, { recursive: true }));
   const source = new URL('../fixtures/programs/words-library.as.txt', import.meta.url);
@@ -218,7 +218,7 @@ describe('the library of AssemblyScript', () => {
       combine: (a, b) => sandbox.combine(program, a, b, fuel.combine),
       sha256,
     });
-  /** The same count, in JavaScript. */
+  /** A reference word count in JavaScript. */
   const counted = (items: readonly string[]): string => {
     const counts = new Map<string, number>();
     for (const word of items.flatMap((item) => item.toLowerCase().split(/[ \t\r\n.,;:!?()"]/)))
@@ -235,7 +235,7 @@ describe('the library of AssemblyScript', () => {
     .array(fc.tuple(word, gap), { maxLength: 60 })
     .map((parts) => parts.flat().join(''));
 
-  test('maps, sets, arrays, strings and objects give the right bytes, whatever the plan', async () => {
+  test('maps, sets, arrays, strings and objects give the right bytes under any plan', async () => {
     const program = sandbox.openProgram(await built('words'));
     fc.assert(
       fc.property(fc.array(item, { minLength: 1, maxLength: 5 }), fc.nat(), (items, seed) => {
@@ -252,7 +252,7 @@ describe('the library of AssemblyScript', () => {
     expect(new TextDecoder().decode(whole.value!)).toBe(counted([long]));
   });
 
-  test('an allocator of its own would hand out the library’s memory', async () => {
+  test('a custom allocator that overlaps the memory of the library breaks the program', async () => {
     const memory = `
       let top: usize = 0;
       export function allocate(size: u64): usize {
@@ -271,7 +271,7 @@ describe('the library of AssemblyScript', () => {
   });
 });
 
-test('programs that differ are told apart', () => {
+test('the comparison detects programs that differ', () => {
   const [mean] = pairOf('mean-c');
   const [queens] = pairOf('nqueens-as');
   expect(() => alike([mean, queens], (program) => program.sample(new Uint8Array(32)))).toThrow();
@@ -280,8 +280,8 @@ test('programs that differ are told apart', () => {
   expect(other).toThrow();
 });
 
-test('the twin in C is built from its source, byte for byte', async (context) => {
-  // That in AssemblyScript is in built.long.test.ts.
+test('the committed C version matches a build from its source', async (context) => {
+  // The AssemblyScript version is checked in built.long.test.ts.
   if (!hasClang()) context.skip('clang is missing');
   const { bytes: committed } = openProgram(programPath('mean-c'));
   expect(Buffer.compare(await buildProgram('mean-c'), committed)).toBe(0);

@@ -1,6 +1,7 @@
-// Goal: `matmul` multiplies matrices of anybody's own modulo 2^61 - 1, its check refutes wrong ones.
-// Method: values byte for byte against the product on bigints, for lines of any kind cut anywhere;
-// values made to deceive a known seed; a whole job in the real sandbox.
+// Goal: `matmul` multiplies user-supplied matrices modulo 2^61 - 1, and its check refutes wrong
+// products.
+// Method: compare values byte for byte with a bigint product, for arbitrary lines split anywhere. Also
+// use values crafted to fool a known seed, and run a whole job in the real sandbox.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,7 +21,7 @@ const parametersOf = (rows: number, columns: number): string =>
 type Product = { lines: bigint; skipped: bigint; magnitude: bigint; cells: bigint[] };
 type Shape = { readonly rows: number; readonly columns: number };
 
-/** The product once more: on bigints, line by line as it is written. */
+/** A reference implementation of the product, line by line with bigints. */
 function productAgain(text: string, { rows, columns }: Shape): Product {
   const cells = Array.from({ length: rows * columns }, () => 0n);
   const product = { lines: 0n, skipped: 0n, magnitude: 0n, cells };
@@ -96,7 +97,7 @@ const scene = shape.chain((one) => {
 const seed = fc.uint8Array({ minLength: 32, maxLength: 32 });
 
 describe('the product', () => {
-  test('is that on bigints, byte for byte, and as text', () => {
+  test('matches the bigint reference, as bytes and as text', () => {
     fc.assert(
       fc.property(scene, fc.boolean(), ({ shape, lines }, ends) => {
         const text = lines.join('\n') + (ends && lines.length > 0 ? '\n' : '');
@@ -110,7 +111,7 @@ describe('the product', () => {
     );
   });
 
-  test('of lines in any parts and order is that of the whole; lines that are twice count twice', () => {
+  test('is the same for any split and order of the lines, and counts repeated lines twice', () => {
     fc.assert(
       fc.property(scene, fc.array(fc.nat(12), { maxLength: 4 }), ({ shape, lines }, cuts) => {
         const parameters = parametersOf(shape.rows, shape.columns);
@@ -135,10 +136,10 @@ describe('the product', () => {
     [3, 2, 130],
     [1, 20_000, 60],
     [40, 30, 65],
-  ])('of %i by %i numbers over %i lines, gathered in parts', (rows, columns, count) => {
+  ])('is correct for %i by %i numbers over %i lines, accumulated in parts', (rows, columns, count) => {
     let state = 1n;
     const drawn = (): bigint => {
-      // Many numbers take their time: those of a wide matrix are a few in turn.
+      // Generating many numbers is slow, so a wide matrix cycles through a few.
       if (columns > 1_000) return (state += 1n) % 89n;
       state = (state * 6_364_136_223_846_793_005n + 1_442_695_040_888_963_407n) % 2n ** 64n;
       return (state >> 3n) - 2n ** 60n;
@@ -152,7 +153,7 @@ describe('the product', () => {
     ).toBe(0);
   });
 
-  test('is known: powers of the matrix of Fibonacci, and where residues begin to differ', () => {
+  test('matches a known Fibonacci matrix power, and reports when it is no longer exact', () => {
     const parameters = parametersOf(2, 2);
     // A's columns beside B's rows, for [[1,1],[1,0]] times [[F(n+1),F(n)],[F(n),F(n-1)]].
     const [a, b, c] = [75_025n, 46_368n, 28_657n];
@@ -176,7 +177,7 @@ describe('the product', () => {
   });
 });
 
-/** The vector that a seed stands for, once more: powers of r, times s, in the field of p^2. */
+/** A reference for the vector derived from a seed: powers of r, times s, in the field of size p^2. */
 function vectorAgain(chance: Uint8Array, count: number): bigint[] {
   const words = new BigUint64Array(chance.slice().buffer);
   const [r0, r1, s0, s1] = [...words].map(modulo) as [bigint, bigint, bigint, bigint];
@@ -189,7 +190,7 @@ function vectorAgain(chance: Uint8Array, count: number): bigint[] {
 }
 
 describe('the check', () => {
-  test('holds for the right value and any seed, and refutes whatever is changed', () => {
+  test('accepts the correct value with any seed, and refutes any changed value', () => {
     const change = fc.record({ at: fc.nat(), by: fc.bigInt({ min: 1n, max: prime - 1n }) });
     fc.assert(
       fc.property(
@@ -201,7 +202,7 @@ describe('the check', () => {
           const item = bytes(lines.join('\n'));
           const value = matmul.map(parameters, item);
           expect(matmul.check(parameters, item, value, chance)).toBe(1);
-          // Seeds of a few bits are no chance: equal words make a vector of nothing but zeros.
+          // Skip degenerate seeds, because equal words give an all-zero vector.
           if (new Set(new BigUint64Array(chance.slice().buffer)).size < 4) return;
           const wrong = value.slice();
           const words = new BigUint64Array(wrong.buffer);
@@ -218,7 +219,7 @@ describe('the check', () => {
     );
   });
 
-  test('a value made for a known seed passes it, and no other: the seed comes after the value', () => {
+  test('a value crafted for a known seed passes with that seed only', () => {
     const parameters = parametersOf(3, 4);
     const item = bytes('1\t2\t3\t4\t5\t6\t7\n-1\t5\t9\t8\t7\t6\t5\n');
     const value = matmul.map(parameters, item);
@@ -235,7 +236,7 @@ describe('the check', () => {
     for (const other of others) expect(matmul.check(parameters, item, wrong, other)).toBe(0);
   });
 
-  test('holds where the vector is orthogonal to the right value', () => {
+  test('accepts a correct value that is orthogonal to the vector', () => {
     for (const chance of fc.sample(seed, { numRuns: 40, seed: 8 })) {
       const [x, y] = vectorAgain(chance, 2) as [bigint, bigint];
       const item = bytes(`1\t${y}\t${-x}\n`);
@@ -244,7 +245,7 @@ describe('the check', () => {
     }
   });
 
-  test('refutes what is no value of this shape', () => {
+  test('refutes bytes that are not a valid value of this shape', () => {
     const parameters = parametersOf(2, 2);
     const item = bytes('1\t2\t3\t4\n');
     const value = matmul.map(parameters, item);
@@ -254,7 +255,7 @@ describe('the check', () => {
       change(new BigUint64Array(copy.buffer));
       return copy;
     };
-    // The same residue, written otherwise.
+    // The same residue in a non-canonical form.
     const same = words((all) => void (all[3] = all[3]! + prime));
     const loud = words((all) => void (all[2] = 2n ** 60n + 1n));
     const wide = matmul.map(parametersOf(4, 1), bytes('1\t1\t2\t2\t3\n'));
@@ -269,7 +270,7 @@ describe('the check', () => {
   });
 });
 
-test('samples add up, in any order and bracket', () => {
+test('samples combine commutatively and associatively', () => {
   fc.assert(
     fc.property(seed, seed, seed, (...seeds) => {
       const [a, b, c] = seeds.map(matmul.sample) as [Uint8Array, Uint8Array, Uint8Array];
@@ -281,7 +282,7 @@ test('samples add up, in any order and bracket', () => {
   );
 });
 
-test('refuses parameters that are no shape, and shapes that are too large', () => {
+test('refuses parameters that are not a valid shape, and shapes that are too large', () => {
   const item = bytes('1,1\n');
   for (const parameters of [
     '',
@@ -303,7 +304,7 @@ test('refuses parameters that are no shape, and shapes that are too large', () =
   expect(matmul.render('{"columns":524288,"rows":1}', most)).toContain('"skipped":1');
 });
 
-test('a whole job of several items is the product, in any order', async () => {
+test('a whole job of several items gives the correct product', async () => {
   const ground = await groundOf('matmul');
   const directory = mkdtempSync(join(tmpdir(), 'anwansi-matmul-'));
   try {
@@ -328,7 +329,7 @@ test('a whole job of several items is the product, in any order', async () => {
   }
 });
 
-test('the check runs in the real sandbox, for a small part of what the product uses', async () => {
+test('the check runs in the real sandbox, with under a quarter of the fuel of the product', async () => {
   const ground = await groundOf('matmul');
   try {
     const [rows, columns] = [200, 210];

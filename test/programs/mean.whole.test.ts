@@ -1,6 +1,6 @@
-// Goal: `mean` adds up readings however they are parted, and counts each cell that is no number.
-// Method: cells of any kind against a pattern and bigints; readings merged in every grouping. How
-// cells are found in a file is the matter of input.whole.test.ts.
+// Goal: `mean` adds up readings however they are split, and counts each cell that is not a number.
+// Method: compare arbitrary cells with a reference that uses a regular expression and bigints, and
+// merge readings in random groupings. Finding the cells in a file is tested in input.whole.test.ts.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { programPath } from '../../programs/build.ts';
@@ -13,7 +13,7 @@ describe.each(['mean', 'mean-c'] as const)('%s', (name) => {
   const read = (parameters: string, text: string): string =>
     mean.render(parameters, mean.map(parameters, bytes(text)));
 
-  /** The number in a cell, once more, in units of 10^-digits; null where there is none. */
+  /** A reference parser: the number in a cell in units of 10^-digits, or null if it has none. */
   function numberAgain(cell: string, digits: number): bigint | null {
     const [all, sign, whole = '', part = ''] = /^(-?)(\d*)(?:\.(\d*))?$/.exec(cell) ?? [];
     const shown = part.slice(0, digits).padEnd(digits, '0');
@@ -34,7 +34,7 @@ describe.each(['mean', 'mean-c'] as const)('%s', (name) => {
     fc.constantFrom('"1"', '1,5', 'NaN', '0x1', '\uff11', '1 2', '--1', '1\\t'),
   );
 
-  test('each cell is its number, or is skipped and counted', () => {
+  test('each cell is parsed as its number, or is skipped and counted', () => {
     fc.assert(
       fc.property(cell, fc.nat(4), fc.boolean(), (text, behind, isLast) => {
         const number = numberAgain(text, behind);
@@ -50,7 +50,7 @@ describe.each(['mean', 'mean-c'] as const)('%s', (name) => {
     );
   });
 
-  test('10000000000000000000 is more than 61 bits: no number, and not wrapped to another', () => {
+  test('10000000000000000000 exceeds 61 bits and is skipped, not wrapped', () => {
     expect(JSON.parse(read('{"column":1}', '10000000000000000000\n7\n'))).toMatchObject({
       count: 1,
       skipped: 1,
@@ -66,7 +66,7 @@ describe.each(['mean', 'mean-c'] as const)('%s', (name) => {
     );
   });
 
-  test('readings of sensors: any partition of the cluster comes to one sum and number', () => {
+  test('sensor readings give the same sum and count in any merge order', () => {
     const given = '{"column":2,"digits":1,"bucket":50}';
     const readings = [21.5, 19, -3.2, 22.1, 20.4, 21.5, 18.9, 23.3].map((one, at) => {
       return mean.map(given, bytes(`sensor ${at}\t${one}\n`));
@@ -76,7 +76,7 @@ describe.each(['mean', 'mean-c'] as const)('%s', (name) => {
       '"histogram":[[-5.0,1],[15.0,2],[20.0,5]]}';
     fc.assert(
       fc.property(fc.infiniteStream(fc.nat()), (choices) => {
-        // What a partition knows is a value: at each step, any two of them meet.
+        // Each partition holds one value. At each step, merge two of them at random.
         const clusters = readings.slice();
         const any = (): Uint8Array => {
           return clusters.splice(choices.next().value % clusters.length, 1)[0]!;

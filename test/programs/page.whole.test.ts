@@ -1,7 +1,8 @@
-// Goal: docs/programs.md is true: its program compiles, is admitted and counts lines; its commands,
-// as the shell takes them, come to what it says.
-// Method: the page's own source and compiler options, against splitting, cut anywhere; its blocks
-// of commands by a real shell, their jobs in the own sandbox (a network runs them in the long test).
+// Goal: docs/programs.md is accurate. Its program compiles, is admitted and counts lines, and its
+// commands, as parsed by the shell, give the results shown.
+// Method: compile the page's source with its options and compare with String.split, for text split
+// anywhere. Parse its command blocks with a real shell, and run their jobs in a local sandbox (the long
+// test runs them on a network).
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -39,7 +40,7 @@ function compile(text: string): Uint8Array {
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const none = new Uint8Array(0);
 
-test('the program of the page counts lines, however the text is cut', () => {
+test('the program on the page counts lines, however the text is split', () => {
   const program = compile(source);
   expect(admitProgram(program, { validate: validateModule })).toMatchObject({ kind: 'ok' });
   const opened = openProgram(program);
@@ -78,7 +79,7 @@ function starts(module: Uint8Array): boolean {
   return false;
 }
 
-test('what the page calls dearer runs: a global whose initial value is computed', () => {
+test('a global with a computed initial value adds a start function, and still works', () => {
   const computed = source.replace('let free: usize = 0;', 'let free: usize = __heap_base;');
   const [plain, started] = [compile(source), compile(computed)];
   expect([starts(plain), starts(started)]).toEqual([false, true]);
@@ -90,7 +91,7 @@ test('what the page calls dearer runs: a global whose initial value is computed'
   expect(counts[1]).toMatchObject({ ok: true, value: (counts[0] as { value: Uint8Array }).value });
 });
 
-test('the page has a row for each program that comes along, and no other', () => {
+test('the page has a row for each bundled program, and no other rows', () => {
   const rows = [...page.matchAll(/^\| `(\w+)` \|/gm)].map(([, name]) => name!);
   expect(rows.sort()).toEqual(Object.keys(programs).sort());
 });
@@ -100,14 +101,14 @@ const commands = pageCommands('programs.md').map((command) => {
   return { name, command };
 });
 
-test('the page has a whole command for each program that comes along, but for primes', () => {
+test('the page has a complete command for each bundled program except primes', () => {
   expect([...commands.map(({ name }) => name), 'primes'].sort()).toEqual(
     Object.keys(programs).sort(),
   );
 });
 
 test.each(commands)(
-  'the command of $name comes to what the page says',
+  'the command for $name gives the result shown on the page',
   async ({ command, name }) => {
     const words = wordsOf(command, directory);
     const optionOf = (option: string): string | null =>

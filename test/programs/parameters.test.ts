@@ -1,7 +1,7 @@
-// Goal: the programs that take an input fail on parameters that they do not know or cannot hold,
-// early, before they look at the item, and in both languages alike; on good ones they do not.
-// Method: the committed bytes, metered, on an item of 1 MiB: with a tenth of the fuel that a good
-// call uses, a bad one still ends by its trap, and a good one by its fuel.
+// Goal: programs that take an input reject unknown or out-of-range parameters before reading the item,
+// in both languages, and accept valid parameters.
+// Method: run the committed modules, metered, on a 1 MiB item. With a tenth of the fuel of a valid
+// call, an invalid call still traps, while a valid one runs out of fuel.
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { callProgram } from '../../node/executor/instance.ts';
@@ -12,7 +12,7 @@ import { valueBytesMax } from '../../protocol/params.ts';
 const item = new Uint8Array(1_048_576).fill(49).map((digit, at) => (at % 8 === 7 ? 10 : digit));
 const limit = 1n << 33n;
 
-/** No JSON object of whole numbers, whatever the names. */
+/** Parameters that are invalid for every program, whatever fields it takes. */
 const malformed = ['{', '[]', '{}x', '1', '{"":1}', '{,}', 'null'];
 const mean = {
   good: ['{"column":1}', '{"bucket":4611686018427387903,"digits":9,"column":4611686018427387903}'],
@@ -68,14 +68,14 @@ describe.each(rows)('%s', (name, { good, bad }) => {
   };
   const tenth = uses(good[0]!) / 10n;
 
-  test('takes what its page says, and needs its fuel for the item', () => {
+  test('accepts the documented parameters, and needs its fuel to process the item', () => {
     for (const parameters of good) {
       expect(uses(parameters), parameters).toBeGreaterThan(tenth);
       expect(map(parameters, tenth), parameters).toMatchObject({ class: 'out-of-fuel' });
     }
   });
 
-  test.each([...new Set([...bad, ...malformed])])('traps on %j at once', (parameters) => {
+  test.each([...new Set([...bad, ...malformed])])('traps on %j immediately', (parameters) => {
     expect(map(parameters, tenth)).toMatchObject({ ok: false, class: 'trap' });
   });
 });

@@ -1,6 +1,6 @@
-// Goal: the example programs compute what they say, for any input, order and bracket.
-// Method: against ten-line definitions of the same thing; laws by property; real children for
-// plans; the committed bytes against a build from source.
+// Goal: the example programs compute what they claim, for any input, order and bracketing.
+// Method: compare with short reference implementations, check the laws as properties, run plans in real
+// child processes, and compare the committed bytes with a build from source.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -93,13 +93,13 @@ describe.each(['wordcount', 'primes'] as const)('%s', (name) => {
     );
   });
 
-  test('is built from its source, byte for byte', async (context) => {
+  test('matches a build from its source, byte for byte', async (context) => {
     if (name === 'primes' && !hasClang()) context.skip('clang or wasm-ld is missing');
     expect(Buffer.compare(await buildProgram(name), program)).toBe(0);
   });
 });
 
-/** The JSON of counts, once more: words ascend by their bytes. */
+/** A reference rendering of counts as JSON, with the words sorted by their bytes. */
 function renderAgain(counts: Map<string, number>): string {
   const entries = [...counts].map(([word, count]) => [Buffer.from(word), count] as const);
   entries.sort(([a], [b]) => Buffer.compare(a, b));
@@ -136,11 +136,11 @@ describe('wordcount', () => {
     expect(render(map(bytes('The cat, the CAT & the cafés: 3')))).toBe(
       '{"3":1,"cafés":1,"cat":2,"the":3}',
     );
-    // Bytes of another encoding are no letters.
+    // Bytes in another encoding are not letters.
     expect(render(map(Uint8Array.of(0xe9, 0x20, 0x63, 0xe9, 0x63)))).toBe('{"c":2}');
   });
 
-  test('a text cut between words counts as its parts together', () => {
+  test('splitting a text between words and combining the counts gives the same value', () => {
     fc.assert(
       fc.property(texts, texts, (a, b) => {
         const whole = Uint8Array.from([...a, 0x20, ...b]);
@@ -155,7 +155,7 @@ describe('wordcount', () => {
     expect(render(map(input))).toBe(renderAgain(countWords(input)));
   });
 
-  test('a value that is none traps instead of reading elsewhere', () => {
+  test('an invalid value traps instead of reading out of bounds', () => {
     for (const value of [
       [1],
       [0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0],
@@ -167,7 +167,7 @@ describe('wordcount', () => {
   });
 });
 
-/** Primality once more: Miller and Rabin with twelve bases, on bigints. */
+/** A reference primality test: Miller-Rabin with twelve bases, on bigints. */
 function isPrimeAgain(number: bigint): boolean {
   const bases = [2n, 3n, 5n, 7n, 11n, 13n, 17n, 19n, 23n, 29n, 31n, 37n];
   if (number < 2n) return false;
@@ -211,7 +211,7 @@ describe('primes', () => {
   const end = 2n ** 63n;
   const middle = 2n ** 40n;
 
-  test('below the sieve’s end: as a plain sieve has it', () => {
+  test('matches a plain sieve below the sieve limit', () => {
     const last = 3_000_000;
     const below = new Uint32Array(last + 2);
     const composite = new Uint8Array(last + 1);
@@ -230,7 +230,7 @@ describe('primes', () => {
     );
   });
 
-  test('near and above it: as an exact test has it', () => {
+  test('matches an exact primality test near and above the sieve limit', () => {
     const starts = fc.oneof(
       fc.bigInt({ min: middle - 700n, max: middle + 10n }),
       fc.bigInt({ min: middle, max: end - 700n }),
@@ -252,7 +252,7 @@ describe('primes', () => {
     expect(all(range(end - 25n, end - 24n))).toBe(1n);
   });
 
-  test('its items are the range, in order and without gaps', () => {
+  test('its items cover the range, in order and without gaps', () => {
     const width = fc.bigInt({ min: 0n, max: 30_000_000n });
     const start = fc.oneof(
       fc.constantFrom(0n, middle - 10_000_000n, middle),
@@ -279,7 +279,7 @@ describe('primes', () => {
     );
   });
 
-  test('refuses parameters that are not exactly two such numbers', () => {
+  test('refuses parameters that are not exactly a valid from and to', () => {
     const wrong = ['', '{}', '[]', '{"from":0}', '{"from":2,"to":1}', '{"from":-1,"to":1}'];
     wrong.push('{"from":0,"to":1.5}', '{"from":0,"to":1e3}', '{"from":00,"to":1}');
     wrong.push('{"from":0,"to":9223372036854775809}', '{"from":0,"to":99999999999999999999}');
@@ -298,7 +298,7 @@ describe('primes', () => {
   });
 });
 
-describe('in real children', () => {
+describe('in real child processes', () => {
   const left = (count: number): readonly number[] => leftPlan(count);
   const fuel = { item: fuelCallMax, combine: fuelCallMax };
 
@@ -320,7 +320,7 @@ describe('in real children', () => {
     return first.value;
   }
 
-  test('words: any order and bracket gives the count of the whole', async () => {
+  test('wordcount: any order and bracketing gives the same total counts', async () => {
     const lines = Array.from({ length: 9_000 }, (_, at) => `line ${at} Of ${at % 97} words é`);
     const input = bytes(lines.join('\n'));
     const items = cutInput({ kind: 'fixed', bytes: 8_192 }, input).map((piece, at) => {
@@ -338,7 +338,7 @@ describe('in real children', () => {
     expect(rendered.kind === 'ok' && text(rendered.value)).toBe(renderAgain(total));
   });
 
-  test('primes: any order and bracket gives 1 270 607 below 20 000 000', async () => {
+  test('primes: any order and bracketing gives 1,270,607 below 20,000,000', async () => {
     const parameters = bytes('{"from":0,"to":20000000}');
     const items = Array.from({ length: 39 }, (_, index) => ({ kind: 'generated', index }) as const);
     const value = await expectOneResult('primes', parameters, items);

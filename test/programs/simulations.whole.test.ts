@@ -1,5 +1,6 @@
-// Goal: the machines that come with a simulation keep its invariants, and these can fail.
-// Method: some seeds of each; then the same with one line of the machine's source changed.
+// Goal: the example machines keep the invariants of their simulations, and these invariants can fail.
+// Method: run a few seeds of each simulation, then repeat with one line of the machine's source
+// changed.
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -33,7 +34,7 @@ const examples = [
   },
 ];
 
-test.each(examples)('$name holds, and its twin does not', async (example) => {
+test.each(examples)('$name keeps its invariants, and a broken variant does not', async (example) => {
   const { name, scenario, text, by, fails } = example;
   const folder = join(directory, name);
   cpSync(join(packageRoot, 'programs', name), folder, { recursive: true });
@@ -46,7 +47,7 @@ test.each(examples)('$name holds, and its twin does not', async (example) => {
   expect(found?.violation?.name).toBe(fails);
 });
 
-/** Twenty reads in two seconds, while each turn of one machine takes three. */
+/** Runs twenty reads in two seconds, while each turn of one machine takes three seconds. */
 async function readsPassASlowCounter(scenario: Parameters<typeof simulate>[0]): Promise<void> {
   const slowed = (machine: string) => {
     const steps = Array.from({ length: 20 }, (_, at): TraceStep[] => [

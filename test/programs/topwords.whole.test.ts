@@ -1,6 +1,7 @@
-// Goal: `topwords` finds what is frequent, between bounds that hold for any text; adds up exactly.
-// Method: values byte for byte against the same counters on bigints; bounds against exact counts,
-// for texts of many kinds, one of them made to hide a word; misses over many hash functions.
+// Goal: `topwords` finds the frequent words, with bounds that hold for any text, and its values combine
+// exactly.
+// Method: compare values byte for byte with a bigint reference. Compare bounds with exact counts for
+// many kinds of text, including one crafted to hide a word. Count misses over many hash functions.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { programPath } from '../../programs/build.ts';
@@ -15,7 +16,7 @@ const rows = 4;
 const buckets = 1_024;
 const planes = 257;
 
-/** How often each word occurs, by the bytes that count: those of whole characters within 32. */
+/** How often each word occurs, with words truncated to the whole characters within 32 bytes. */
 function wordsOf(text: Uint8Array): Map<string, number> {
   const counts = new Map<string, number>();
   for (const [word, count] of countWords(text)) {
@@ -28,7 +29,7 @@ function wordsOf(text: Uint8Array): Map<string, number> {
   return counts;
 }
 
-/** The bucket of a word in each row, once more. */
+/** A reference for the bucket of a word in each row. */
 function hashAgain(seed: bigint): (word: string) => number[] {
   let state = seed;
   const drawn = (): bigint => {
@@ -59,7 +60,7 @@ function encodeNumber(number: bigint): number[] {
   return [...groups, Number(number)];
 }
 
-/** The value of words, once more: counters by their place, then written. */
+/** A reference for the value of some words: fills the counters by index, then encodes them. */
 function sketchAgain(words: ReadonlyMap<string, number | bigint>, seed: bigint): Uint8Array {
   const hash = hashAgain(seed);
   const counters = new Map<number, bigint>();
@@ -99,7 +100,7 @@ type Shown = {
 const shown = (parameters: string, value: Uint8Array): Shown =>
   JSON.parse(topwords.render(parameters, value));
 
-/** Expects all that is said of a text to be true of it. */
+/** Asserts that the reported total, estimates and bounds are consistent with the exact counts. */
 function expectTrue({ words, top }: Shown, counts: ReadonlyMap<string, number>): void {
   expect(words).toBe([...counts.values()].reduce((a, b) => a + b, 0));
   for (const { word, estimate, bound } of top) {
@@ -129,12 +130,12 @@ const texts = fc.oneof(
 );
 
 describe('the value', () => {
-  test('is that of the same counters on bigints, for any bytes and seed', () => {
+  test('matches the bigint reference for any bytes and seed', () => {
     fc.assert(
       fc.property(texts, fc.bigInt({ min: 0n, max: 2n ** 62n - 1n }), (text, seed) => {
         const value = topwords.map(`{"seed":${seed}}`, text);
         expect(Buffer.compare(value, sketchAgain(wordsOf(text), seed))).toBe(0);
-        // Few words have buckets of their own: then all is exact.
+        // With few words, each has its own bucket, so the counts are exact.
         const { top } = shown(`{"seed":${seed},"top":1000}`, value);
         const counts = wordsOf(text);
         if (counts.size <= 4)
@@ -163,7 +164,7 @@ describe('the value', () => {
     );
   });
 
-  test('of samples adds up too, also where counters wrap to zero', () => {
+  test('of samples obeys the laws too, even when counters wrap to zero', () => {
     const seed = fc.uint8Array({ minLength: 32, maxLength: 32 });
     fc.assert(
       fc.property(seed, seed, seed, (...seeds) => {
@@ -179,7 +180,7 @@ describe('the value', () => {
     expect(topwords.combine(half, half)).toEqual(sketchAgain(new Map(), 0n));
   });
 
-  test('has one form: bytes that say the same otherwise, or nothing, are refused', () => {
+  test('has one canonical encoding, and other or invalid encodings are refused', () => {
     const value = topwords.map('', bytes('one two two'));
     const end = encodeNumber(BigInt(rows * buckets * planes));
     const empty = Uint8Array.from([0, ...end]);
@@ -188,12 +189,12 @@ describe('the value', () => {
       [],
       [...value, 0],
       [...value.slice(0, -1)],
-      // Zeros one by one, zeros in two runs, a run of none, one that is too long.
+      // Zeros split into two runs, an empty run, and runs that are too long.
       [0, 1, 0, ...encodeNumber(BigInt(rows * buckets * planes - 1))],
       [0, 0, ...empty],
       [0, ...encodeNumber(BigInt(rows * buckets * planes + 1))],
       [0, ...encodeNumber(2n ** 32n + BigInt(rows * buckets * planes))],
-      // Numbers with groups to spare, and beyond 64 bits.
+      // Numbers with redundant groups, and numbers wider than 64 bits.
       [0, ...end.slice(0, -1), end.at(-1)! | 128, 0],
       [129, 0, 0, ...encodeNumber(BigInt(rows * buckets * planes - 1))],
       [...Array(9).fill(255), 2, 0, ...encodeNumber(BigInt(rows * buckets * planes - 1))],
@@ -224,13 +225,13 @@ describe('the value', () => {
   });
 });
 
-/** Words in turn, so that each occurs as often as it shall. */
+/** A text in which each word occurs the given number of times. */
 function textOf(counts: ReadonlyMap<string, number>): Uint8Array {
   return bytes([...counts].map(([word, count]) => `${word} `.repeat(count)).join(''));
 }
 
-describe('what is shown', () => {
-  test('is known for a small text, the more frequent word first, then by bytes', () => {
+describe('the rendered result', () => {
+  test('is exact for a small text, sorted by frequency and then by bytes', () => {
     const text = bytes('The cat, the CAT & the cafés: 3');
     expect(topwords.render('{"top":3}', topwords.map('', text))).toBe(
       '{"words":7,"top":[{"word":"the","estimate":3,"bound":0},' +
@@ -239,7 +240,7 @@ describe('what is shown', () => {
     expect(topwords.render('', topwords.map('', bytes('')))).toBe('{"words":0,"top":[]}');
   });
 
-  test('is true of texts whose words are many, however they are parted', () => {
+  test('has valid bounds for texts with many words, however they are split', () => {
     const zipf = fc
       .record({
         size: fc.integer({ min: 200, max: 4_000 }),
@@ -267,8 +268,8 @@ describe('what is shown', () => {
     );
   });
 
-  test('has each word of a hundredth, with an excess below a hundredth, for 10 seeds', () => {
-    // Half of the text is 50 words of a hundredth each; the rest is 5000 others, alike.
+  test('includes every word with a 1% share, overestimated by less than 1%, for 10 seeds', () => {
+    // Half of the text is 50 words with a 1% share each. The rest is 5000 words that occur once.
     const heavy = Array.from({ length: 50 }, (_, at) => `heavy${at}`);
     const light = Array.from({ length: 5_000 }, (_, at) => `light${(at * 7_919) % 100_003}`);
     const counts = new Map([
@@ -292,12 +293,12 @@ describe('what is shown', () => {
     expect(missing).toBe(0);
   });
 
-  test('a text made for a known seed can hide a word, but not from another seed, nor lie', () => {
+  test('a crafted text hides a word from one known seed only, and the bounds still hold', () => {
     const victim = 'victim';
     const hash = hashAgain(0n);
     const target = hash(victim);
     const counts = new Map([[victim, 200]]);
-    // In each row, enough of other words in the bucket of the word that shall not be seen.
+    // In each row, put enough other words into the victim's bucket to hide it.
     const weights = [0, 0, 0, 0];
     for (let at = 0; weights.some((weight) => weight < 600); at++) {
       const word = `j${at.toString(36)}`;
@@ -319,12 +320,12 @@ describe('what is shown', () => {
     }
   });
 
-  test('bounds a word from both sides where others share all of its buckets', () => {
+  test('bounds a count from both sides when other words share all its buckets', () => {
     const hash = hashAgain(0n);
     const target = hash('victim');
     const counts = new Map([['victim', 2_000]]);
     const shared = [0, 0, 0, 0];
-    // Words as long, of which each differs elsewhere: no counter tells the victim alone.
+    // Words of the same length that differ in various bits, so no counter isolates the victim.
     for (let at = 1; shared.some((count) => count < 20); at++) {
       const word = ((at * 2_654_435_761) % 36 ** 6).toString(36).padStart(6, '0');
       const row = hash(word).findIndex((bucket, here) => bucket === target[here]);
@@ -340,7 +341,7 @@ describe('what is shown', () => {
     expect(first!.estimate).toBeLessThan(2_000 + 20 * 30);
   });
 
-  test('names nobody where nobody stands out', () => {
+  test('lists almost no words if none is frequent', () => {
     const many = Array.from(
       { length: 60_000 },
       (_, at) => `u${((at * 2_654_435_761) % 2 ** 32).toString(36)}`,

@@ -1,5 +1,5 @@
 // Goal: a step runs only for values of the kind that its method declares.
-// Method: the kit as it is bundled, evaluated here, with every kind against every sample.
+// Method: evaluate the bundled JavaScript kit in this process, and try every kind against every sample.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 
@@ -11,7 +11,7 @@ const kit = ['machine', 'kinds']
   .replace(/^export /gm, '');
 const checkedRenderOf = new Function(`${kit}; return checkedRenderOf;`)();
 
-/** Why the step was not run; null if it was. */
+/** The reason why the step was not run, or null if it ran. */
 function refusal(kind: unknown, text: string, uses: readonly string[] = [], method = 'take') {
   let steps = 0;
   const render = checkedRenderOf({ valueKinds: { take: kind }, step: () => void steps++ });
@@ -45,7 +45,7 @@ test.each([
   expect(all.filter((kind) => refusal(kind, text, uses) === null).join(' ')).toBe(kinds);
 });
 
-test('lists and objects are checked in each part, which a refusal names', () => {
+test('lists and objects are checked recursively, and a refusal names the invalid part', () => {
   const kind = { rows: [{ id: 'integer' }], constructor: 'string|null' };
   expect(refusal(kind, '{"rows":[{"id":1}]}')).toBeNull();
   expect(refusal(kind, '{"rows":[],"constructor":"x"}')).toBeNull();
@@ -56,7 +56,7 @@ test('lists and objects are checked in each part, which a refusal names', () => 
   expect(refusal(kind, '7', ['linear'], 'toString')).toBeNull();
 });
 
-test('a wrong declaration throws before any message', () => {
+test('an invalid declaration throws before any message arrives', () => {
   for (const take of ['nubmer', 'string|', [], ['null', 'null'], { a: 7 }, null])
     expect(() => checkedRenderOf({ valueKinds: { take } })).toThrow('is no kind');
 });

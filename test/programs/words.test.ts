@@ -1,6 +1,7 @@
-// Goal: `wordcount` and `topwords` find the words of texts as people write and print them.
-// Method: texts with known words; every character against the classes of Unicode; lines longer than
-// an item, cut by the real cutter.
+// Goal: `wordcount` and `topwords` find the words in real-world text, whatever its script and
+// typography.
+// Method: use texts with known words, check every character against its Unicode class, and split lines
+// longer than an item with the real input splitter.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -47,14 +48,14 @@ test.each([
 
 const known = readFileSync(letterTablePath, 'utf8').match(/Unicode ([\d.]+)/)![1];
 
-// Another Node may know another Unicode version, and the programs keep theirs.
+// Another Node may have a different Unicode version, while the programs keep theirs.
 describe.runIf(process.versions.unicode === known)(`with Unicode ${known}`, () => {
-  test('the tables of letters are those that are generated', () => {
+  test('the committed letter tables match freshly generated ones', () => {
     expect(readFileSync(letterTablePath, 'utf8')).toBe(letterTable());
   });
 
-  test('each character between letters is what Unicode says', () => {
-    // Planes 0 and 1, and the borders of what is beyond.
+  test('each character between two letters is classified as Unicode specifies', () => {
+    // Planes 0 and 1, and the boundaries of the higher ranges.
     const starts = [0, 0x1_0000, 0x2_f000, 0x3_3000, 0xe_0000, 0x10_f000];
     const text = starts.flatMap((start) =>
       Array.from(
@@ -70,7 +71,7 @@ describe.runIf(process.versions.unicode === known)(`with Unicode ${known}`, () =
   });
 });
 
-test('a line longer than an item is cut between words', () => {
+test('a line longer than an item is split between words', () => {
   const phrase = 'Über—“naïve” cafés… Ⱥb\u00adc, ';
   const input = bytes(phrase.repeat(80_000));
   const items = cutInput({ kind: 'lines' }, input);
@@ -79,7 +80,7 @@ test('a line longer than an item is cut between words', () => {
   expect(counted(value)).toEqual({ über: 80_000, naïve: 80_000, cafés: 80_000, ⱥbc: 80_000 });
 });
 
-test('the demonstration counts the words of the specification as the program does', async () => {
+test('the demo and the program count the same number of words in the specification', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'anwansi-words-'));
   const file = join(folder, 'spec.md');
   const words = await writeSpecification(file);
