@@ -1,6 +1,7 @@
-// Goal: the grid of a job shows each subtask in its state, with as little work for many as for few.
-// Method: random jobs are painted on a canvas that only remembers cells, and compared with a painter
-// that takes one subtask after the other; a shifted one must differ.
+// Goal: a job's grid shows the state of each subtask, and painting costs no more for many subtasks than
+// for few.
+// Method: paint random jobs on a mock canvas that records cells, and compare with a naive painter that
+// handles one subtask at a time. A shifted grid must differ.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
@@ -21,7 +22,7 @@ const states: readonly CellState[] = [
 ];
 const colours = { ...Object.fromEntries(states.map((state) => [state, state])), ground: 'ground' };
 
-/** The cells that were painted, row by row, and in how many rectangles. */
+/** The painted cells, row by row, and the number of rectangles drawn. */
 function painted(runs: readonly CellRun[], shape: GridShape) {
   const { side, columns } = shape;
   const cells: string[] = [];
@@ -52,7 +53,7 @@ const someRuns = fc.array(
   { minLength: 1, maxLength: 30 },
 );
 
-test('law: each cell has the state of its subtasks, and each run is at most three rectangles', () => {
+test('each cell has the state of its subtasks, and each run takes at most three rectangles', () => {
   fc.assert(
     fc.property(someRuns, fc.integer({ min: 100, max: 900 }), (runs, width) => {
       const subtasks = runs.reduce((sum, { count }) => sum + count, 0);
@@ -67,7 +68,7 @@ test('law: each cell has the state of its subtasks, and each run is at most thre
   );
 });
 
-test('a grid that is one subtask off is another', () => {
+test('detects a grid that is off by one subtask', () => {
   const runs = [
     { count: 40, state: 'accepted' },
     { count: 61, state: 'waiting' },
