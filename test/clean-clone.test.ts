@@ -1,6 +1,5 @@
-// Goal: whoever types the commands of the pages below in the clone, where they are
-// meant, changes nothing that git would show.
-// Method: every file or folder that a command of these pages writes, against .gitignore.
+// Goal: running the commands of the pages below inside a clone leaves `git status` clean.
+// Method: check every file or folder that these commands write against .gitignore.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -13,7 +12,7 @@ const isIgnored = (name: string): boolean =>
     ignored.includes(line),
   );
 
-/** What the commands of a page write by name. */
+/** The paths that the commands on a page explicitly write to. */
 function written(page: string): string[] {
   const blocks = page.matchAll(/^```sh\n([\s\S]*?)^```$/gm);
   const names = [...blocks].flatMap(([, text]) => [
@@ -34,7 +33,7 @@ test.each([
   expect(names.filter((name) => !isIgnored(name))).toEqual([]);
 });
 
-test('a file that nobody ignores is told', () => {
+test('detects an output file that .gitignore does not cover', () => {
   const names = written(
     '```sh\nanwansi run a --out b.json --receipt c.receipt\ncat d > e.txt\n```\n',
   );

@@ -1,6 +1,7 @@
-// Goal: who looks for consistency, finality or liveness finds a page whose every claim can be run.
-// Method: read the pages of spec/desiderata/ and look up each test, benchmark and link that they
-// name; a sound page that is changed in one place shows that each fault is told.
+// Goal: consistency, finality, liveness and the other properties each have a page on which every claim
+// is backed by something that can be run.
+// Method: read the pages of spec/desiderata/ and look up each test, benchmark and link that they name.
+// Then plant one fault at a time in a valid page to show that each is reported.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,24 +16,24 @@ const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 const headings = ['Definition', 'What holds here', 'Compared with', 'What does not hold'];
 const namedTest = /`(test\/[\w./-]+)` ((?:"[^"]+"(?:, )?)+)/g;
 const namedBenchmark = /`npm run bench -- (\w+)`/g;
-/** A measured number: one with a unit, or a decimal one. */
+/** Matches a measured figure: a number with a unit, or a decimal number. */
 const figure =
   /(?<![\w.])\d[\d ,.]*(?:%|(?:ms|s|seconds|minutes|hops|[kKMG]i?B|bytes)\b)|(?<![\w.])\d+\.\d/;
 const benchmarks = [...read('bench/main.ts').matchAll(/^ {2}(\w+): async \(\) =>/gm)].map(
   ([, name]) => name!,
 );
 
-/** Titles of tests and of groups as a source spells them, those of a table by their `name`. */
+/** The test and group titles in a source file, including the `name` fields of table rows. */
 function titlesOf(source: string): ReadonlySet<string> {
   const found = source.matchAll(/(?:\(\s*|\bname: )(['`])(.+?)\1,/g);
   return new Set([...found].map(([, , title]) => title!));
 }
 
-/** Tests and benchmarks that a text names and that are not there, or are not run. */
+/** Reports the tests, benchmarks and links in `text` that do not exist or are not run. */
 function missing(text: string): string[] {
   const faults: string[] = [];
   for (const [, path = '', titles = ''] of text.matchAll(namedTest)) {
-    // vitest.config.ts gives every file of this name to `npm test` or `npm run test:long`.
+    // vitest.config.ts runs every file with this suffix in `npm test` or `npm run test:long`.
     const source = path.endsWith('.test.ts') && existsSync(join(root, path)) ? read(path) : null;
     if (source === null) faults.push(`no test file ${path}`);
     else if (/\b(?:test|describe)\.(?:skip|todo|only|runIf)/.test(source))
@@ -51,7 +52,7 @@ function missing(text: string): string[] {
 const isShown = (text: string): boolean =>
   [namedTest, namedBenchmark].some((pattern) => text.search(pattern) >= 0);
 
-/** What is wrong with a page. */
+/** Lists the problems of a page. */
 function faultsOf(page: string): string[] {
   const faults = missing(page);
   const blocks = page.split(/\n\n|\n(?=[-|] )/);
@@ -75,11 +76,11 @@ function faultsOf(page: string): string[] {
 
 const pages = readdirSync(join(root, folder)).filter((file) => file.endsWith('.md'));
 
-test.each(pages)('%s names only what can be run, and all that shows it', (file) => {
+test.each(pages)('%s backs its claims and figures with existing tests and benchmarks', (file) => {
   expect(faultsOf(read(join(folder, file)))).toEqual([]);
 });
 
-test('there is a page for each of D1 to D15; D16 goes through them in three pages', () => {
+test('D1 to D15 each have a page, and D16 links to them all in under 1,500 words', () => {
   const numbers = pages.map((file) => /^# ([AD]\d+): \S/.exec(read(join(folder, file)))?.[1]);
   const wanted = Array.from({ length: 16 }, (_, i) => `D${i + 1}`);
   expect(numbers.toSorted()).toEqual(['A1', ...wanted].toSorted());
@@ -96,7 +97,7 @@ describe('a page with a fault is told', () => {
     .map((heading) => `## ${heading}\n\n${heading === headings[1] ? claim : 'Words.'}\n`)
     .join('\n')}`;
 
-  test('and a sound one is not', () => {
+  test('reports nothing for a valid page', () => {
     expect(faultsOf(sound)).toEqual([]);
   });
 
@@ -121,7 +122,7 @@ describe('a page with a fault is told', () => {
 describe('anwansi spec', () => {
   const run = (...words: string[]) => runWords([spec], ['spec', ...words]);
 
-  test('prints the page of a word or a number, and lists them all', async () => {
+  test('prints a page by name or number, and lists all pages', async () => {
     const page = read(`${folder}/consistency.md`);
     for (const word of ['consistency', 'Consistency', 'D1', 'd1.2', '1'])
       expect((await run(word)).out).toBe(page);
@@ -131,7 +132,7 @@ describe('anwansi spec', () => {
     expect(document.data.pages).toHaveLength(pages.length);
   });
 
-  test('knows what was meant', async () => {
+  test('suggests pages for a misspelled or related word', async () => {
     const { exitCode, err } = await run('finalty');
     expect(exitCode).toBe(3);
     expect(err).toContain('Did you mean finality?');

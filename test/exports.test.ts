@@ -1,5 +1,6 @@
-// Goal: what other programs import is a list that somebody decided on, not what happened to be there.
-// Method: the names, types included, are read from the two entries and compared with the list below.
+// Goal: the public API is a deliberate list, and nothing is exported by accident.
+// Method: read the exported names, including types, from both entry points and compare them with the
+// lists below.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
@@ -9,7 +10,7 @@ import * as verify from '../protocol/verify.ts';
 const read = (path: string): string =>
   readFileSync(fileURLToPath(new URL(`../${path}`, import.meta.url)), 'utf8');
 
-/** Names that a file exports from others: values, and types. */
+/** The values and types that a file re-exports. */
 function exported(text: string): { readonly values: string[]; readonly types: string[] } {
   const values: string[] = [];
   const types: string[] = [];
@@ -102,19 +103,19 @@ const verifyValues = [
   ...['unhex', 'auditTableProof', 'isTableProof'],
 ].sort();
 
-test('the core exports the names that were decided on, and no other', () => {
+test('the core entry point exports exactly the listed names', () => {
   const { values, types } = exported(read('protocol/index.ts'));
   expect(values).toEqual(coreValues);
   expect(Object.keys(core).sort()).toEqual(coreValues);
   expect(types).toEqual(coreTypes);
 });
 
-test('the auditor exports the names that were decided on, and no other', () => {
+test('the verify entry point exports exactly the listed names', () => {
   expect(exported(read('protocol/verify.ts')).values).toEqual(verifyValues);
   expect(Object.keys(verify).sort()).toEqual(verifyValues);
 });
 
-test('the package names both entries, and a name that both have is one thing', () => {
+test('package.json lists both entry points, and their shared exports are identical', () => {
   const { exports } = JSON.parse(read('package.json'));
   expect(exports).toMatchObject({ '.': './protocol/index.ts', './verify': './protocol/verify.ts' });
   const all = new Map<string, unknown>(Object.entries(core));
@@ -123,7 +124,7 @@ test('the package names both entries, and a name that both have is one thing', (
   for (const [name, value] of both) expect(all.get(name), name).toBe(value);
 });
 
-test('a name more, a name less and a name turned into a type are told', () => {
+test('detects an added export, a removed export and a value that became a type', () => {
   const text = "export { a, type B } from './x.ts';\nexport type { C } from './y.ts';\n";
   expect(exported(text)).toEqual({ values: ['a'], types: ['B', 'C'] });
   expect(exported(text.replace('a,', 'a, d,')).values).toEqual(['a', 'd']);

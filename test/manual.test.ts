@@ -1,7 +1,7 @@
-// Goal: the manual and the help describe the commands as they are: flags exist, defaults are the real
-// ones, and releases have numbers.
-// Method: compare each flag on every page with the registered commands, and search the sources of
-// the help for defaults that are spelled out.
+// Goal: the manual and the help are accurate: flags exist, defaults are the real ones, and releases are
+// named by version number.
+// Method: compare each flag on every page with the registered commands, and search the help sources for
+// hard-coded defaults.
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -22,7 +22,7 @@ const pages = globSync(
   { cwd: root },
 );
 
-/** The faults of some files, each with the file's path. */
+/** The problems found in the given files, each prefixed with the file's path. */
 function faultsIn(paths: readonly string[], faultsOf: (text: string) => string[]): string[] {
   return paths.flatMap((path) => faultsOf(read(path)).map((fault) => `${path}: ${fault}`));
 }
@@ -39,7 +39,7 @@ describe('flags in the manual', async () => {
 
   const flagsIn = (text: string): string[] => text.match(/(?<![\w-])--[a-z][a-z\d-]*/g) ?? [];
 
-  /** The longest command that a text begins with; null if there is none. */
+  /** The longest command name that `text` starts with, or null if there is none. */
   function commandAt(text: string): string | null {
     const [first, second] = text.split(' ');
     return (
@@ -118,7 +118,7 @@ describe('defaults in the help', () => {
   });
 
   test.each([run, sql, exec, dev, genesisNew, quote])(
-    '$name names the rules of new networks',
+    'the help of $name states the default rules',
     async (command) => {
       const { out } = await runWords([command], [...command.name.split(' '), '--help']);
       const stated = /--rules <N> [^<]*?default: (\d+)/i.exec(out.replace(/\s+/g, ' '));
@@ -140,11 +140,11 @@ describe('releases', () => {
     );
     const declared = [lock, lock.packages[''], ...others].map((one) => one.version);
     expect(new Set([...declared, ...named])).toEqual(new Set([version]));
-    // Two earlier releases both have this one.
+    // Two earlier releases already share this version number.
     expect(version).not.toBe('0.2.0');
   });
 
-  test('are not named by their commits', () => {
+  test('are not referred to by commit hash', () => {
     const commits = (page: string): string[] =>
       page.match(/(?<![\w/-])(?!ed25519)(?=\d*[a-f])(?=[a-f]*\d)[\da-f]{7}(?![\w…])/g) ?? [];
     expect(faultsIn(pages, commits)).toEqual([]);

@@ -1,5 +1,6 @@
-// Goal: the package `anwansi-replicate` is small, and works by itself: in Node, with types, in a page.
-// Method: what `npm pack` makes is installed in a temporary project, where its README is run.
+// Goal: the `anwansi-replicate` package is small and works on its own: in Node, with types and in a
+// page.
+// Method: install the output of `npm pack` in a temporary project, and run its README there.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -25,7 +26,7 @@ beforeAll(async () => {
 }, 400_000);
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
-test('the script of its README runs, and all that is installed has less than 15 MB', async () => {
+test('the README script runs, and the installation is smaller than 15 MB', async () => {
   const installed = join(project, 'node_modules');
   const readme = readFileSync(join(installed, 'anwansi-replicate/README.md'), 'utf8');
   write('todos.js', /```js\n(.*?)```/s.exec(readme)![1]!);
@@ -36,7 +37,7 @@ test('the script of its README runs, and all that is installed has less than 15 
 });
 
 test.each(['index', 'gossip', 'merge', 'node', 'react'])(
-  '%s exports what the clone does',
+  '%s has the same exports as in the clone',
   async (name) => {
     const entry = name === 'index' ? 'anwansi-replicate' : `anwansi-replicate/${name}`;
     const script = `console.log(Object.keys(await import('${entry}')).join())`;
@@ -52,7 +53,7 @@ test.each(['index', 'gossip', 'merge', 'node', 'react'])(
   },
 );
 
-test('it has types, and only its entry for Node needs those of Node', async () => {
+test('ships types, and only the Node entry point needs the Node types', async () => {
   write(
     'page.ts',
     `import { openPeer, sum } from 'anwansi-replicate';

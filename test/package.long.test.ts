@@ -1,6 +1,6 @@
-// Goal: what `npm pack` makes installs and works far from the clone: the command, the libraries in
-// JavaScript, in TypeScript and in a page; and so does a repository that npm packs itself.
-// Method: npm, tsc and Vite in a project of a temporary folder, for somebody whose home is empty.
+// Goal: the output of `npm pack` installs and works outside the clone: the command, and the libraries
+// in JavaScript, TypeScript and a page. So does a git repository that npm packs itself.
+// Method: run npm, tsc and Vite in a temporary project, with an empty home directory.
 import { execFile } from 'node:child_process';
 import {
   appendFileSync,
@@ -26,7 +26,8 @@ import { countedWords, readmeScript, simulatorPage } from './support/readme.ts';
 const execute = promisify(execFile);
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-package-'));
 const project = join(directory, 'project');
-// What the npm and the runner that started these tests say of themselves would be taken for ours.
+// Drop the variables set by npm and the test runner, or the child processes would take them as their
+// own.
 const inherited = Object.entries(process.env).filter(
   ([name]) => !/^(npm_|INIT_CWD|NODE_ENV)/.test(name),
 );
@@ -37,12 +38,12 @@ const environment = {
 };
 const run = async (command: string, ...words: string[]) =>
   execute(command, words, { cwd: project, env: environment });
-/** Runs a script of a package that the clone has. */
+/** Runs a script from a package that is installed in the clone. */
 const runTool = (name: string, script: string, ...words: string[]) => {
   const found = dirname(createRequire(import.meta.url).resolve(`${name}/package.json`));
   return run(process.execPath, join(found, script), ...words);
 };
-/** What stands in the folder of the installed package. */
+/** The contents of the installed package's folder. */
 const packed = ['LICENSE', 'README.md', 'bench', 'dist', 'docs', 'node'].concat([
   'package.json',
   'packaging',
@@ -62,12 +63,12 @@ beforeAll(async () => {
 }, 600_000);
 afterAll(() => rmSync(directory, { recursive: true, force: true }), 60_000);
 
-test('the clone has its own manifest again', () => {
+test('packing restores the package.json of the clone', () => {
   const { exports } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8'));
   expect(exports['./verify']).toBe('./protocol/verify.ts');
 });
 
-test('pages to which the README leads come along', () => {
+test('includes the pages that the README links to', () => {
   const installed = join(project, 'node_modules', 'anwansi');
   const links = readFileSync(join(installed, 'README.md'), 'utf8').matchAll(/\]\(([\w./-]+)\)/g);
   const pages = [...links].map(([, page]) => page!);
@@ -75,7 +76,7 @@ test('pages to which the README leads come along', () => {
   expect(pages.filter((page) => !existsSync(join(installed, page)))).toEqual([]);
 });
 
-test('the project keeps its own node', () => {
+test('installing does not add a node binary to the project', () => {
   const bins = readdirSync(join(project, 'node_modules', '.bin'));
   expect(bins).toContain('anwansi');
   expect(bins).not.toContain('node');
@@ -85,7 +86,7 @@ describe('the command', () => {
   const params = ['--params', '{"from":0,"to":1000}'];
   const job = ['run', 'primes', ...params, '--nodes', '4', '--receipt', 'a.receipt'];
 
-  test('runs a job, and names itself as it can be called', async () => {
+  test('runs a job, and prints a verify command that works as shown', async () => {
     const { stdout, stderr } = await run('node_modules/.bin/anwansi', ...job);
     expect(stdout).toBe('168');
     const hint = /offline: (node_modules\/.bin\/anwansi verify .*)$/m.exec(stderr)?.[1];
@@ -101,7 +102,7 @@ describe('the command', () => {
     expect((await program('test')).stdout).toMatch(/^ok {4}few: /);
   });
 
-  test('has what it reads at run time', async () => {
+  test('includes the files that it reads at run time', async () => {
     const anwansi = (...words: string[]) => run('node_modules/.bin/anwansi', ...words);
     expect((await anwansi('explain', 'STORE_LOCKED')).stdout).toMatch(/^STORE_LOCKED$/m);
     expect((await anwansi('spec', 'consistency')).stdout).toMatch(/^# D1: Consistency$/m);
@@ -131,7 +132,7 @@ describe('the libraries', () => {
     expect((await run(process.execPath, 'visits.mjs')).stdout).toBe(printed);
   });
 
-  test('export to JavaScript what the clone exports', async () => {
+  test('have the same JavaScript exports as the clone', async () => {
     write(
       'a.js',
       `const names = ['anwansi', 'anwansi/verify', 'anwansi/client', 'anwansi/browser'];
@@ -183,7 +184,7 @@ describe('the libraries', () => {
        import { auditReceipt } from 'anwansi/verify';
        Object.assign(globalThis, { auditReceipt, createClient, foldAndRender, workerSource });`,
     );
-    // Where a module of Node is imported, Vite puts an empty one in its place, and only says so.
+    // Vite replaces an imported Node module with an empty one, and only prints a warning.
     const replaced = async (): Promise<boolean> => {
       const { stdout, stderr } = await runTool('vite', 'bin/vite.js', 'build');
       return `${stdout}${stderr}`.includes('externalized');
@@ -197,14 +198,14 @@ describe('the libraries', () => {
   });
 });
 
-test('a repository installs as the package does', async () => {
+test('installing from a git repository gives the same contents as the package', async () => {
   await run('npm', 'install', `git+file://${packageRoot}`);
   const installed = readdirSync(join(project, 'node_modules', 'anwansi'));
   expect(installed.sort()).toEqual(packed);
   expect((await run('node_modules/.bin/anwansi', 'quote')).stdout).toMatch(/^seats/);
 });
 
-test('a repository packs for all projects, which npm cannot do at once', async () => {
+test('a global install from a git repository needs npm pack first, and says so', async () => {
   const repository = `git+file://${packageRoot}`;
   const all = ['--global', '--prefix', join(directory, 'global')];
   const refused = run('npm', 'install', ...all, repository);
@@ -214,7 +215,7 @@ test('a repository packs for all projects, which npm cannot do at once', async (
   expect((await run('../global/bin/anwansi', 'quote')).stdout).toMatch(/^seats/);
 });
 
-test('a clone in which nothing is installed says so', async () => {
+test('packing a clone without dependencies suggests npm ci', async () => {
   const clone = join(directory, 'clone');
   await execute('git', ['clone', '-q', packageRoot, clone]);
   const { stderr } = await execute('npm', ['pack'], { cwd: clone, env: environment }).catch(

@@ -1,4 +1,4 @@
-// Goal: a peer of the second release, commit 4a8ff12, and one of today synchronize, without a warning.
+// Goal: a peer of the second release (commit 4a8ff12) and a current peer synchronize without warnings.
 // Method: the sources of that commit are taken from git, and both peers run in this process.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { symlinkSync } from 'node:fs';
@@ -12,8 +12,8 @@ import { meet, testFolder, testPeer } from './support/peers.ts';
 const git = { cwd: packageRoot, maxBuffer: 2 ** 26 };
 const hasCommit = spawnSync('git', ['cat-file', '-e', '4a8ff12'], git).status === 0;
 
-// needs the history of the repository
-test.skipIf(!hasCommit)('small and large collections become equal, both ways', async () => {
+// This test needs the repository's git history.
+test.skipIf(!hasCommit)('small and large collections sync in both directions', async () => {
   const folder = testFolder();
   const input = execFileSync(
     'git',

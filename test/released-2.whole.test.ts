@@ -1,6 +1,8 @@
-// Goal: what the second release, commit 4a8ff12, wrote and offered keeps working: networks of rules 2
-// and 3, receipts, proofs, collections, folders, and every export, flag, code, route and field.
-// Method: today's command line is asked what that commit was asked, of the files that it left.
+// Goal: everything that the second release (commit 4a8ff12) wrote and offered keeps working: networks
+// with rules 2 and 3, receipts, proofs, collections, folders, and every export, flag, code, route and
+// field.
+// Method: replay the commands recorded with that commit against the current command line, on the files
+// that the commit left.
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -32,12 +34,12 @@ async function faultsOf(asked: readonly Answer[], api?: string): Promise<readonl
 }
 
 test(
-  'receipts, proofs, collections and folders answer as they did',
+  'commands on receipts, proofs, collections and folders give the recorded answers',
   async () => expect(await faultsOf(answers.offline)).toEqual([]),
   patienceMs,
 );
 
-test('receipts are of their inputs and of no other, and their programs are known or not', {
+test('receipts match only their own inputs, and their programs are identified', {
   timeout: patienceMs,
 }, async () => {
   const verify = (line: string) => ask(words(`verify ${line} --trust dev`));
@@ -60,7 +62,7 @@ test('receipts are of their inputs and of no other, and their programs are known
   );
 });
 
-test('the build of that release is told apart from another program', {
+test('a build by that release is distinguished from a different program', {
   timeout: patienceMs,
 }, async () => {
   const verify = async (program: string) =>
@@ -78,7 +80,7 @@ test('the build of that release is told apart from another program', {
   expect((await verify('source-only')).data).toMatchObject({ code: 'AUDIT_OTHER_PROGRAM' });
 });
 
-test('the collections have their values, and the folders go on', {
+test('the collections keep their values, and the folders keep syncing', {
   timeout: patienceMs,
 }, async () => {
   const votes = await run(words('collection get votes yes --data-dir phone'));
@@ -99,7 +101,7 @@ test('the collections have their values, and the folders go on', {
 });
 
 test.each([2, 3] as const)(
-  'the network of rules %i goes on, ends its open job, and answers as it did',
+  'the network with rules %i resumes, finishes its open job and gives the recorded answers',
   async (rules) => {
     const { api, close } = await dev(`net-${rules}`);
     onTestFinished(close);
@@ -111,14 +113,14 @@ test.each([2, 3] as const)(
       result: { text: '1270607' },
     });
     if (rules === 2) return;
-    // 5 and 2 before the release, 1 since.
+    // 5 and 2 were added before the release, and 1 since.
     expect(await online('machine send counter tell')).toMatchObject({ answer: 8 });
     expect(surfaceFaults(recorded('surface.json'), await surfaceOf(packageRoot, api))).toEqual([]);
   },
   patienceMs,
 );
 
-test('a name that is gone or different is told; one more is not', () => {
+test('a removed or changed name is reported, but an added one is not', () => {
   const was = { 'flag run --input': 'a', 'code X': '2' };
   expect(surfaceFaults(was, { ...was, more: '' })).toEqual([]);
   expect(surfaceFaults(was, { 'code X': '3' })).toEqual([

@@ -1,7 +1,8 @@
-// Goal: what the third release, commit 6aac2c4, wrote and offered keeps working: a network of rules 4
-// with tables and a machine, a data set, collections, every kind of receipt and proof, and every
-// export, flag, code, route and field.
-// Method: today's command line is asked what that commit was asked, about the files that it left.
+// Goal: everything that the third release (commit 6aac2c4) wrote and offered keeps working: a network
+// with rules 4, tables and a machine, a data set, collections, every kind of receipt and proof, and
+// every export, flag, code, route and field.
+// Method: replay the commands recorded with that commit against the current command line, on the files
+// that the commit left.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -20,7 +21,7 @@ const { ask, run, dev } = commandLine(packageRoot, directory);
 
 beforeAll(async () => {
   unpackRelease(directory);
-  // A data set has the absolute paths of its files, and their times of change.
+  // A data set records the absolute paths and modification times of its files.
   const file = join(directory, 'home/anwansi/data-sets/orders/set.json');
   const text = readFileSync(file, 'utf8');
   writeFileSync(file, text.replaceAll(JSON.parse(text).source, join(directory, 'orders')));
@@ -28,7 +29,7 @@ beforeAll(async () => {
 });
 afterAll(remove);
 
-/** Asks each question again, and returns the data of the answers. */
+/** Replays each recorded command, checks its answer and returns the answers' data. */
 async function askAgain(asked: readonly Answer[], api?: string): Promise<unknown[]> {
   const data: unknown[] = [];
   for (const was of asked) {
@@ -39,7 +40,10 @@ async function askAgain(asked: readonly Answer[], api?: string): Promise<unknown
   return data;
 }
 
-/** A table's bound does not cover the time before a `delete`, and comparisons have their own field. */
+/**
+ * Sentences that have changed: a table's bound does not cover the time before a `delete`, and
+ * comparisons have their own field.
+ */
 const reworded = /in the table's life|^Your program ran|^Its batch has the messages/;
 const withoutReworded = (document: unknown): unknown =>
   JSON.parse(JSON.stringify(document), (name, value) =>
@@ -73,7 +77,7 @@ describe('verify reports the same values', () => {
 });
 
 test('the data set and the collections open, and keep working', slow, async () => {
-  // An unpacked store is a restored backup, which has to take over before it can forget.
+  // An unpacked store counts as a restored backup, which must take over before it can forget.
   const forget = ['collection', 'forget', 'plans', '--data-dir', 'peer'];
   expect((await ask(forget)).documents).toMatchObject([
     { errors: [{ code: 'COLLECTION_OTHER_STORE' }] },
@@ -88,7 +92,7 @@ test('the data set and the collections open, and keep working', slow, async () =
   );
 });
 
-test('the network continues, and offers all that it did', slow, async () => {
+test('the network resumes, and still offers everything that it did', slow, async () => {
   const { api, close } = await dev('net');
   onTestFinished(close);
   const data = await askAgain(answers.online, api);
@@ -96,7 +100,7 @@ test('the network continues, and offers all that it did', slow, async () => {
   const { root } = released[2] as { root: string };
   expect(data[2]).toMatchObject({ root });
   expect(data[6]).toEqual({ answer: 7 });
-  // The receipts of the bundle are used again, so no job runs.
+  // The bundle's receipts are reused, so no job runs.
   expect(data.at(-1)).toMatchObject({ jobs: [], rows: [[510]] });
   expect(surfaceFaults(releasedSurface(), await surfaceOf(packageRoot, api))).toEqual([]);
 });

@@ -1,6 +1,6 @@
-// Goal: each command answers as the first released version did, also those that take seconds.
-// Method: all that was asked at commit 5f2916b is asked again, in the same order, of the same
-// network. What ends soon is in released.whole.test.ts too, with the twins.
+// Goal: every command, including the slow ones, answers as it did in the first release.
+// Method: replay all commands recorded at commit 5f2916b, in order, on the same network. The fast
+// commands are also in released.whole.test.ts, together with the control cases.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { broken, type Reopened, released, reopen } from './support/released.ts';
 

@@ -1,7 +1,7 @@
-// Goal: what the first released version, commit 5f2916b, wrote and said keeps its meaning: a data
-// directory goes on, receipts and proofs are believed, commands answer in the same form.
-// Method: what that version left in fixtures/released is given to the commands of today. Commands
-// that take seconds are in released.long.test.ts. Each comparison has a twin that must fail.
+// Goal: everything that the first release (commit 5f2916b) wrote keeps its meaning: data directories
+// resume, receipts and proofs verify, and commands answer in the same format.
+// Method: run the current commands on the files in fixtures/released. Slow commands are in
+// released.long.test.ts. Each comparison has a control case that must fail.
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -34,7 +34,7 @@ afterAll(async () => {
 
 const lastOf = ({ documents }: Answer) => documents.at(-1)!;
 
-/** Commands that run a program, which takes seconds; what is tested below is not asked twice. */
+/** Commands that are slow because they run a program, or that are tested separately below. */
 const isDear = ([command, verb, ...more]: readonly string[]): boolean =>
   command === 'verify' ||
   command === 'program' ||
@@ -42,7 +42,7 @@ const isDear = ([command, verb, ...more]: readonly string[]): boolean =>
   (command === 'quote' && more.includes('--input')) ||
   ['result', 'receipt', 'doctor'].includes(verb!);
 
-test('jobs that were settled stay so, and the one that was open ends', async () => {
+test('settled jobs stay settled, and the open job finishes', async () => {
   const shown = await network.ask(['job', 'show', jobs.settled, '--api', '{api}']);
   expect(lastOf(shown).data).toMatchObject({ id: jobs.settled, state: 'settled' });
   const watched = await network.ask(['job', 'watch', jobs.open, '--api', '{api}']);
@@ -53,7 +53,7 @@ test('jobs that were settled stay so, and the one that was open ends', async () 
   expect(lastOf(await network.ask(words)).data).toMatchObject({ result: { text: '78498' } });
 });
 
-test('receipts and the state proof are verified as they were, and not with a flipped byte', async () => {
+test('receipts and the state proof still verify, but not with a flipped bit', async () => {
   for (const words of [
     ['verify', 'primes.receipt', '--trust', 'dev'],
     ['verify', 'wordcount.receipt', '--trust', 'dev', '--reexecute', '1', '--input', 'hamlet.txt'],
@@ -72,43 +72,43 @@ test('receipts and the state proof are verified as they were, and not with a fli
   }
 });
 
-test('commands answer in the released form', async () => {
+test('commands answer in the released format', async () => {
   const faults: string[] = [];
   for (const answer of answers.filter(({ words }) => !isDear(words)))
     faults.push(...broken(answer, await network.ask(answer.words)));
   expect(faults).toEqual([]);
 });
 
-test('a node answers over HTTP in the released form', async () => {
+test('the HTTP API answers in the released format', async () => {
   for (const { path, method, status, type, body } of exchanges) {
-    // The blobs of that day are not on this network.
+    // The blobs from the recording are not on this network.
     if (method !== 'GET' || path.startsWith('/v1/blobs')) continue;
     const answer = await fetch(network.api + path);
     expect([answer.status, answer.headers.get('content-type')], path).toEqual([status, type]);
     const today = Buffer.from(await answer.bytes());
     if (type === 'application/json')
       expect(lost(JSON.parse(body), JSON.parse(`${today}`))).toEqual([]);
-    // Receipts and proofs follow the last final block.
+    // Receipts and proofs depend on the latest final block, so their bytes are not compared.
     else if (/result|genesis/.test(path)) expect(today.toString('base64'), path).toBe(body);
   }
 });
 
-test('a program that calls every export gets what it got', async () => {
+test('a program that calls every export gets the recorded results', async () => {
   const program = join(fixtures, 'use', 'main.ts');
   const { stdout } = await promisify(execFile)(process.execPath, [program]);
   const today = JSON.parse(stdout);
-  // A field more may be there.
+  // Additional fields are allowed.
   expect(today).toMatchObject(use);
 });
 
-test('an export that is gone, or that the program does not call, is told', () => {
+test('an export that is removed or not called by the program is reported', () => {
   const [exported, called] = [{ hex: 1, unhex: 1 }, { hex: '00' }];
   expect(neglected(['hex'], exported, called)).toEqual([]);
   expect(neglected(['unhex'], exported, called)).toEqual(['unhex is not called']);
   expect(neglected(['hex'], { unhex: 1 }, called)).toEqual(['hex is not exported']);
 });
 
-test('a field that is gone, another type, code or exit code is told; a field more is not', () => {
+test('a removed field or a changed type, code or exit code is reported, an added field is not', () => {
   const was = answers.find(({ words }) => words.includes(jobs.settled))!;
   const [document] = was.documents;
   const changed = (change: object): Answer => ({

@@ -1,6 +1,6 @@
-// Goal: version 4 is sealed: what it has stored opens, goes on and verifies for ever.
-// Method: fixtures/rules-4 has a network after jobs, machines, tables and a change of seats, stopped
-// in the middle of a transition. A node without a disk applies all its blocks by the rules of today.
+// Goal: rules 4 are frozen. Data stored under them must always open, resume and verify.
+// Method: fixtures/rules-4 holds a network that ran jobs, machines, tables and a seat change, and was
+// stopped during a transition. A fresh node applies all its blocks with the current code.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ beforeAll(() => {
 afterAll(remove);
 
 test(
-  'receipts and proofs are verified, and not by the trust of another network',
+  'receipts and proofs verify, but not with the trust file of another network',
   slow,
   async () => {
     for (const was of answers.offline) expect(broken(was, await ask(was.words))).toEqual([]);
@@ -38,7 +38,7 @@ test(
   },
 );
 
-test('the transition ends once, and a newcomer applies all blocks', slow, async () => {
+test('the interrupted transition completes once, and a new node applies all blocks', slow, async () => {
   const { api, joining, close } = await dev('net');
   onTestFinished(close);
   const data: unknown[] = [];
@@ -61,7 +61,7 @@ test('the transition ends once, and a newcomer applies all blocks', slow, async 
   const heightAt = async (url: string) => (await createClient({ url }).status()).final.height;
   const [url, height] = [`http://127.0.0.1:${port}`, await heightAt(api)];
   await until('it has caught up', async () => (await heightAt(url).catch(() => 0)) >= height);
-  // Its one peer holds only some of the pages.
+  // The new node's only peer holds only some of the pages.
   const exported = (from: string) => run(words(`table export bank --out rows.jsonl --api ${from}`));
   expect(await exported(url)).toEqual(await exported(api));
 });

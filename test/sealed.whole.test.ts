@@ -1,6 +1,6 @@
-// Goal: version 2 is sealed: what it has stored opens, goes on and verifies for ever.
-// Method: fixtures/rules-2 has the disks of four validators after all kinds of transactions and several
-// epochs, with an open job. A node without a disk applies all their blocks by the rules of today.
+// Goal: rules 2 are frozen. Data stored under them must always open, resume and verify.
+// Method: fixtures/rules-2 holds the data of four validators after all kinds of transactions and
+// several epochs, with one open job. A fresh node applies all their blocks with the current code.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +20,7 @@ test.each(['early.receipt', 'late.receipt', 'members.proof'])('%s is verified', 
   expect(await exitWith('../released/trust.json')).toBe(5);
 });
 
-test('the validators go on and settle the open job, and a newcomer applies all their blocks', async () => {
+test('the validators resume and settle the open job, and a new node applies all their blocks', async () => {
   const changes = genesisCodec.decode(
     new Uint8Array(readFileSync(join(directory, 'genesis.cbor'))),
   );

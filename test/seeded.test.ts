@@ -1,5 +1,5 @@
-// Goal: a property that names no seed tries the same values in every run.
-// Method: draw twice without a seed; another seed must give other values.
+// Goal: a property test without an explicit seed tries the same values in every run.
+// Method: sample twice without a seed. A different seed must give different values.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 

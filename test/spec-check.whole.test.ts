@@ -1,7 +1,7 @@
-// Goal: the pages of spec/protocol say enough to verify a receipt: spec/check.py, which follows
-// them and shares no code with us, comes to the verdict of our auditor, whatever is wrong with a file.
-// Method: honest receipts, lies that a quorum signed, fields changed one at a time, and turned bits,
-// many files in one run of Python. Needs Python 3.11.
+// Goal: the pages of spec/protocol are enough to verify a receipt. spec/check.py follows them and
+// shares no code with our auditor, yet reaches the same verdict whatever is wrong with a file.
+// Method: check honest receipts, lies signed by a quorum, single changed fields and flipped bits, with
+// many files per Python run. Needs Python 3.11.
 
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -71,7 +71,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 type Case = readonly [name: string, bytes: Uint8Array];
 
-/** What check.py says of each case: its verdict, and the check that refuted. */
+/** The verdict of check.py for each case, with the name of the failed check if there is one. */
 function checked(cases: readonly Case[], trust: string | null): readonly string[] {
   const files = cases.map(([, bytes], at) => {
     const file = join(folder, `${at}`);
@@ -91,7 +91,7 @@ function checked(cases: readonly Case[], trust: string | null): readonly string[
   });
 }
 
-/** The same of our own auditor, with a sandbox that would render anything. */
+/** The verdict of our own auditor in the same format, with a stub for the fold and render. */
 function audited(bytes: Uint8Array, trust: Trust | null): string {
   const options = { suite: nativeSuite, nowMs: Date.now() };
   const proof = auditStateProof(bytes, trust, options);
@@ -115,7 +115,7 @@ function compare(cases: readonly Case[], file: string | null = 'dev'): readonly 
 
 const read = (name: string): Case => [name, new Uint8Array(readFileSync(join(released, name)))];
 
-/** The bytes with some bits turned, one at a time, and cut at some places. */
+/** Copies of a file, each with one bit flipped or truncated at some position. */
 function damaged([name, bytes]: Case, count: number): readonly Case[] {
   const chance = stream(hash('dev', 'damage', name));
   return Array.from({ length: count }, (_, at): Case => {
@@ -125,7 +125,7 @@ function damaged([name, bytes]: Case, count: number): readonly Case[] {
   });
 }
 
-// Whoever only uses the network has no need of Python.
+// Python is optional, because using the network does not need it.
 describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
   const files = [
     'primes.receipt',
@@ -167,7 +167,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     }
   });
 
-  test('released files with a bit turned, or cut short', () => {
+  test('released files with a flipped bit, or truncated', () => {
     const cases = ['primes.receipt', 'job.proof'].flatMap((name) => damaged(read(name), 24));
     expect(compare(cases, trust)).not.toContain('VERIFIED');
     expect(compare(cases, null)).not.toContain('VERIFIED');
@@ -182,7 +182,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(compare(cases, trust)).not.toContain('VERIFIED');
   });
 
-  test('jobs among seats of all kinds', () => {
+  test('jobs under rules 1 with all kinds of faulty seats', () => {
     const chance = stream(hash('dev', 'seats of all kinds'));
     const roles = [
       'lie',
@@ -211,7 +211,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       };
       return [JSON.stringify(setting), scene({ ...setting, network: firstRules }).bytes];
     });
-    // All but one are silent until each seat was drawn, and the lanes are opened again.
+    // All seats but one stay silent until each has been drawn and the lanes are reopened.
     const silent = (seats: number) => {
       const world = firstRules(seats);
       world.roles.get = (seat) => (world.tip.header.height < 30 && seat > 0 ? 'silent' : 'honest');
@@ -225,7 +225,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     );
   });
 
-  test('jobs of version 2, among seats of all kinds', () => {
+  test('jobs under rules 2 with all kinds of faulty seats', () => {
     const chance = stream(hash('dev', 'hidden claims'));
     const roles = ['lie', 'silent', 'abstain', 'equivocate', 'late', 'unproven', 'keeper'] as const;
     const jobs = [{}, { spare: 1 }, { tier: 'none' }, { lossExponent: 2 }, { spare: 16 }] as const;
@@ -247,7 +247,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(compare(changed)).not.toContain('VERIFIED');
   });
 
-  test('a lane that was drawn again, by policies just above and below its bound', () => {
+  test('a redrawn lane, under policies just above and just below its bound', () => {
     const world = devWorld(31, 2);
     const { bytes, audit } = redrawnScene({ silent: 1, world, adversary: 'max', lossExponent: 2 });
     const { bound, isRedrawn } = audit('1').assurance!;
@@ -256,14 +256,14 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     const verdicts = [thousandths, thousandths + 1].flatMap((limit) => {
       const file = join(folder, 'redrawn.json');
       const trust = checkpointOf(world.genesis, { ...devPolicy, loss: `${limit}e-3` });
-      // As an editor of Windows saves it.
+      // With a byte order mark, as a Windows editor would save it.
       writeFileSync(file, `\ufeff${formatTrust(trust)}`);
       return compare([['redrawn', bytes]], file);
     });
     expect(verdicts).toEqual(['CANNOT TELL', 'VERIFIED']);
   });
 
-  test('headers that no chain has reached', () => {
+  test('headers with an impossible epoch or a future time', () => {
     const world = devWorld(4, 2, changingGenesis(devWorld(4, 2)));
     const later = devWorld(4, 2, { timeMs: Date.now() + 3_600_000 });
     for (const one of [world, later]) one.block();
@@ -276,7 +276,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(compare(cases)).toEqual(['VERIFIED', refuted, refuted, 'CANNOT TELL']);
   });
 
-  test('a job and a state of later epochs, whose seats have changed', () => {
+  test('a receipt and a state proof from later epochs with different seats', () => {
     const world = devWorld(5, 2, changingGenesis(devWorld(5, 2)));
     for (const [comes, leaves] of [[7, 1] as const, [8, 2] as const]) {
       const leave = { kind: 'leave', key: keyOf(world, leaves) } as const;
@@ -303,7 +303,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(compare(changed.filter((_, at) => at % 5 === 0))).not.toContain('VERIFIED');
   });
 
-  test('a renewed trust file, with files from before it, after it, and of other histories', () => {
+  test('a renewed trust file, with proofs from before it, after it and from forged histories', () => {
     const { renewed, honest, forged } = renewalScene();
     const file = join(folder, 'renewed.json');
     const verdicts = (trust: typeof renewed, cases: Record<string, Uint8Array>) => {
@@ -320,7 +320,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(verdicts(spoilt, honest)).toEqual(['CANNOT TELL']);
   });
 
-  test('jobs of rules 4, of both versions, among seats of all kinds', () => {
+  test('jobs of both job versions under rules 4 with all kinds of faulty seats', () => {
     const chance = stream(hash('dev', 'rules 4'));
     const roles = ['lie', 'silent', 'abstain', 'equivocate', 'late', 'unproven', 'keeper'] as const;
     const large = { version: 2, rewriter: 2, programBytes: smallProgram.program.length } as const;
@@ -352,7 +352,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(new Set(compare(forged))).toEqual(new Set(['REFUTED job']));
   });
 
-  test('a lane of rules 4 that was drawn again, whose claim pays for a fold', () => {
+  test('a redrawn lane under rules 4, and a claim that includes the fuel of a fold', () => {
     const world = devWorld(31, 4);
     const { bytes, audit } = redrawnScene({ silent: 1, world, adversary: 'max', lossExponent: 2 });
     const { bound } = audit('1').assurance!;
@@ -373,7 +373,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(compare([['fold', receipt]])).toEqual(['VERIFIED']);
   });
 
-  test('files from both sides of a change of the rules, and a policy that names versions', () => {
+  test('files from before and after a rules change, and a policy that restricts the rules', () => {
     const world = switchable(2);
     const open = world.job(smallProgram);
     world.block([{ kind: 'job', signed: open }]);
@@ -402,7 +402,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(compare(changed)).not.toContain('VERIFIED');
   });
 
-  test('rows and transitions of a table: true, forged, damaged, and below a policy', () => {
+  test('table rows and transitions that are valid, forged, damaged or below the policy', () => {
     const { world, honest, forged } = tableScene();
     const files = Object.entries(honest);
     expect(new Set(compare(files))).toEqual(new Set(['VERIFIED']));
@@ -419,7 +419,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     }
   });
 
-  test('answers of a machine, as far as no step has to be run', async () => {
+  test('answers of a machine, except for checks that have to run a step', async () => {
     const program = await buildMachine('programs/template-machine/source');
     const { honest, forged, beyond } = answerScene(program);
     const { signal } = new AbortController();
@@ -444,7 +444,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(told()).not.toContain("'count'");
   });
 
-  test('the conservation rules, on updates that break several or none', () => {
+  test('the conservation rules, for updates that break none or several of them', () => {
     const [copy, made] = [join(folder, 'vectors'), machineVectors(furtherCases(400))];
     const codes = made.conservation!.cases.map(({ gives }) =>
       typeof gives === 'string' ? gives : '',
@@ -470,7 +470,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     for (const verdict of compare(cases)) expect(verdict).toMatch(/^REFUTED /);
   });
 
-  test('spec/vectors, and a changed vector is told by its name', () => {
+  test('spec/vectors, and check.py names a changed vector', () => {
     const run = (...words: readonly string[]) =>
       spawnSync('python3', [checker, '--vectors', ...words], { encoding: 'utf8' });
     const { status, stdout } = run();
@@ -488,7 +488,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     ];
     for (const name of names) {
       const text = readFileSync(join(vectors, `${name}.json`), 'utf8');
-      // The last digest of a file belongs to what its last function gives.
+      // The last digest in a file is part of the output of its last function.
       const at = text.search(/[0-9a-f]"[^0-9a-f"]*$/);
       const other = text[at] === '0' ? '1' : '0';
       writeFileSync(join(folder, `${name}.json`), text.slice(0, at) + other + text.slice(at + 1));

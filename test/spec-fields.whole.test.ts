@@ -1,6 +1,6 @@
-// Goal: the tables of fields in spec/protocol are the structs that are written and read.
-// Method: each table is compared with a value of its type, name by name; the limits that it gives
-// are tried in the codec, at both ends and one beyond.
+// Goal: the field tables in spec/protocol match the structs that are encoded and decoded.
+// Method: compare each table with a value of its type, field by field. Try its limits in the codec, at
+// both ends and one step beyond.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -18,7 +18,7 @@ import { fourTypes, wireTypes } from './support/wire-cases.ts';
 
 type Step = string | number;
 
-/** Where a type is found whose table names no codec: a codec, and the way to a value within. */
+/** For types without their own codec: an enclosing codec, and the path to a value inside it. */
 const within: Readonly<Record<string, readonly [string, ...Step[]]>> = {
   parameters: ['genesis', 'parameters'],
   plan: ['job record', 'plan'],
@@ -43,7 +43,7 @@ const within: Readonly<Record<string, readonly [string, ...Step[]]>> = {
   signer: ['block item in rules 4', 'signers', 0],
 };
 
-/** Tables of fields that later rules add, and how many stand before them. */
+/** Tables of fields added by later rules, and the number of fields that precede them. */
 const added: Readonly<Record<string, number>> = {
   'header in rules 4': 13,
   'job record in rules 4': 21,
@@ -52,7 +52,7 @@ const added: Readonly<Record<string, number>> = {
 type Row = { readonly name: string; readonly values: string };
 type Table = { readonly type: string; readonly rows: readonly Row[] };
 
-/** The tables of fields of a page: those with the heads `type | values |`. */
+/** The field tables on a page, recognized by the header row `type | values |`. */
 function tablesOf(page: string): readonly Table[] {
   const found = page.matchAll(/^\| ([a-z\d ]+) \| values \| \|\n\|[-|]+\|\n((?:\|.*\n)+)/gm);
   return [...found].map(([, type, body]) => {
@@ -62,7 +62,7 @@ function tablesOf(page: string): readonly Table[] {
   });
 }
 
-/** A struct of some value: its fields, and how to write the value with one of them replaced. */
+/** A struct inside a sample value: its fields, and a way to encode the value with one replaced. */
 type Found = {
   readonly codec: Codec<unknown>;
   readonly names: readonly string[];
@@ -80,12 +80,12 @@ function find(type: string): Found {
   )!;
   const read = (from: unknown): Fields | null =>
     way.reduce<Fields | null>((at, step) => (at?.[step] ?? null) as Fields | null, from as Fields);
-  // A table of one kind of a union is named after that kind.
+  // The table for one variant of a union is named after that variant.
   const kind = /^(\w+) outcome$/.exec(type)?.[1];
   const samples = Array.from({ length: 256 }, (_, index) => value(index)).filter(
     (one) => read(one) !== null && (kind === undefined || read(one)!.kind === kind),
   );
-  // The limits of a list can only be tried with one of its entries.
+  // A list's limits can be tested only if the sample has at least one entry.
   const isFull = (one: unknown): boolean =>
     Object.values(read(one)!).every((field) => field !== null && `${field}` !== '');
   const sample = codec.encode(samples.find(isFull) ?? samples[0]);
@@ -94,7 +94,7 @@ function find(type: string): Found {
   let [at, wire] = [codec.decode(sample) as Fields, whole as readonly Wire[]];
   for (const step of way) {
     const names = Object.keys(at);
-    // A union is written as its kind and a struct of the other fields.
+    // A union is encoded as its kind followed by a struct of the other fields.
     const isUnion = names[0] === 'kind';
     const place = names.indexOf(`${step}`) - (isUnion ? 1 : 0);
     path.push(...(isUnion ? [1] : []), place);
@@ -117,13 +117,13 @@ function replaced(wire: Wire, [at, ...path]: readonly number[], field: Wire): Wi
   return entries.with(at, replaced(entries[at]!, path, field));
 }
 
-/** `4,096`, `2^48` or `2^63-1`. */
+/** Parses a number such as `4,096`, `2^48` or `2^63-1`. */
 function integer(text: string): bigint {
   const [, base = '', power = '1', less = '0'] = /^([\d,]+)(?:\^(\d+))?(?:-(\d+))?$/.exec(text)!;
   return BigInt(base.replaceAll(',', '')) ** BigInt(power) - BigInt(less);
 }
 
-/** Values at the limits of a field, and others just beyond; null where a cell gives no limits. */
+/** Values at a field's limits and just beyond them, or null if the cell states no limits. */
 function limits(cell: string, field: Wire): { good: Wire[]; bad: Wire[] } | null {
   const isNullable = cell.endsWith(', or null');
   const nothing = isNullable ? { good: [null], bad: [] } : { good: [], bad: [null] };
@@ -152,7 +152,7 @@ function limits(cell: string, field: Wire): { good: Wire[]; bad: Wire[] } | null
   };
 }
 
-/** Where a table and its type differ. */
+/** Lists the differences between a table and its type. */
 function differences({ type, rows }: Table): readonly string[] {
   const { codec, names, fields, write, read } = find(type);
   const told = rows.map(({ name }) => name);
@@ -179,7 +179,7 @@ function differences({ type, rows }: Table): readonly string[] {
 const folder = fileURLToPath(new URL('../spec/protocol/', import.meta.url));
 const tables = readdirSync(folder).flatMap((page) => tablesOf(readFileSync(folder + page, 'utf8')));
 
-test('there is a table of every struct that a stranger has to read', () => {
+test('every struct that another implementation must read has a table', () => {
   const types = [
     'job',
     'header',
@@ -211,13 +211,13 @@ test.each(tables)('$type', (table) => {
 
 const machinePage = readFileSync(`${folder}machine.md`, 'utf8');
 
-test('the keys of machines in the state, and the bytes of their values', () => {
-  // Without a state behind it, each place of the store tells its codec and its key.
+test('the state keys of machines and their value size limits match the spec', () => {
+  // A stub in place of the state records the key and size limit of each store location.
   const places: { key: Uint8Array; bytesMax: number }[] = [];
   const place = ({ bytesMax }: Codec<unknown>, key: Uint8Array) => places.push({ key, bytesMax });
   const { cursor, counts, count, credit, ...named } = machineStore({ place } as never);
   const digest = hash('dev', 'a name');
-  /** For each name on the page: what the store is asked with, and the bytes that follow the text. */
+  /** For each name on the page: the store's arguments, and the key bytes that follow the prefix. */
   const names: Readonly<Record<string, readonly [unknown[], ...Uint8Array[]]>> = {
     '': [[]],
     address: [[digest], digest],
@@ -245,7 +245,7 @@ test.each([
   ['method', (text: string) => methodsShape.write([text])],
   ['key', keyShape.write],
   ['tag', tagShape.write],
-] as const)('the bytes of a %s', (name, write) => {
+] as const)('the length limits of a %s match the spec', (name, write) => {
   const said = new RegExp(`\\*${name}\\* (?:is )?(\\d+)\\.\\.(\\d+) bytes`).exec(machinePage)!;
   const [least, most] = [Number(said[1]), Number(said[2])];
   for (const size of [least, most]) expect(() => write('x'.repeat(size))).not.toThrow();
@@ -253,7 +253,7 @@ test.each([
     expect(() => write('x'.repeat(size))).toThrow();
 });
 
-test('each difference is told', () => {
+test('each kind of difference is reported', () => {
   const [plan] = tables.filter(({ type }) => type === 'plan');
   const [first, ...rest] = plan!.rows;
   const changed = (values: string): readonly string[] =>

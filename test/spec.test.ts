@@ -1,6 +1,6 @@
-// Goal: the specification and the code name the same rules: each numbered line of a page of
-// spec/protocol/ is marked somewhere in protocol/, and each mark has its line.
-// Method: compare the two sets; made-up pages and sources show that each difference is told.
+// Goal: the specification and the code name the same rules. Each numbered line in spec/protocol/ is
+// marked somewhere in protocol/ or node/, and each mark refers to an existing line.
+// Method: compare the two sets. Synthetic pages and sources show that each difference is reported.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-/** The letter of each page's lines. */
+/** The letter that prefixes the line names of each page. */
 const letters: Readonly<Record<string, string>> = {
   codec: 'E',
   crypto: 'K',
@@ -38,7 +38,7 @@ const letters: Readonly<Record<string, string>> = {
 
 type Texts = ReadonlyMap<string, string>;
 
-/** What is wrong between pages (by name, such as `codec`) and sources (by path). */
+/** Lists the mismatches between pages (keyed by name, such as `codec`) and sources (keyed by path). */
 function differences(pages: Texts, code: Texts): string[] {
   const faults: string[] = [];
   const defined = new Map<string, string>();
@@ -64,7 +64,7 @@ function differences(pages: Texts, code: Texts): string[] {
   return faults;
 }
 
-/** Names of lines in a source: in `mark('X1')`, or handed to what marks them. */
+/** The line names in a source file, whether in `mark('X1')` or passed to a function that marks them. */
 function marksIn(text: string): string[] {
   const code = text.replace(/\/\*[\s\S]*?\*\/|(?<=^|\s)\/\/.*/g, '');
   return [...code.matchAll(/'([A-Z]\d+)'/g)].map(([, line]) => line!);
@@ -82,7 +82,7 @@ const pages = new Map(
   [...read('spec/protocol', /^[a-z]+\.md$/)].map(([path, text]) => [path.slice(0, -3), text]),
 );
 
-test('every line of the specification is marked in the code, and every mark has its line', () => {
+test('every spec line is marked in the code, and every mark refers to a spec line', () => {
   expect(pages.size).toBeGreaterThan(0);
   const code = new Map([...read('protocol', /\.ts$/), ...read('node', /\.ts$/)]);
   expect(differences(pages, code)).toEqual([]);
@@ -97,12 +97,15 @@ test('the core is within the budget that spec/README.md states', () => {
   const outside = others.split(/, | and /);
   expect([...pages.keys()]).toEqual(expect.arrayContaining(outside));
   const core = [...pages].flatMap(([name, text]) => (outside.includes(name) ? [] : [text]));
-  // The bars of tables and the dashes of lists are no words.
+  // Table bars and list dashes do not count as words.
   const words = core.join('\n').match(/\S*\w\S*/g)!;
   expect(words.length / Number(pageWords)).toBeLessThanOrEqual(Number(pageCount));
 });
 
-/** Files that a page names, from the root, spec/, spec/vectors/ or its own folder, and that are not there. */
+/**
+ * The files that a page names but that do not exist relative to the root, spec/, spec/vectors/ or the
+ * page's folder.
+ */
 function strangers(folder: string, text: string): string[] {
   const named = text.matchAll(/(?<![\w*./-])[\w./-]*\w\.(?:md|m?[jt]s|json|py|txt)\b/g);
   return [...named]
@@ -113,7 +116,7 @@ function strangers(folder: string, text: string): string[] {
     );
 }
 
-test('the specification names no file that is not in the repository', () => {
+test('every file that the specification names exists in the repository', () => {
   for (const [path, text] of read('spec', /\.md$/))
     expect(strangers(join('spec', dirname(path)), text), path).toEqual([]);
   expect(strangers('spec/protocol', 'See codec.md, `test/spec.test.ts`, poetry.md.')).toEqual([
@@ -121,7 +124,7 @@ test('the specification names no file that is not in the repository', () => {
   ]);
 });
 
-test('each difference is told', () => {
+test('each kind of difference is reported', () => {
   const end = '\n## Choices\n\nNone.\n\n## Assumptions\n\nNone.\n';
   const page = (text: string) => new Map([['codec', `${text}${end}`]]);
   const code = (text: string) => new Map([['codec/codec.ts', text]]);

@@ -1,5 +1,5 @@
 // Goal: the source tree keeps its structure: layers, unique names, overviews, files of readable size.
-// Method: read every source as text, once; each rule also runs on made-up lines that break it.
+// Method: read every source file once as text. Each rule also runs on synthetic lines that break it.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path/posix';
 import { fileURLToPath } from 'node:url';
@@ -44,16 +44,16 @@ const nodeRows = [
   ['cli'],
 ];
 
-/** The entry of the command line lies at the root of node/ and imports from the top. */
+/** The command line's entry point is at the root of node/, but may import from the top layer. */
 const nodeEntry = 'node/main.ts';
 
-/** External packages that a room of protocol/ may import; the other rooms import none. */
+/** The external packages that each folder of protocol/ may import. Other folders may import none. */
 const roomPackages: Readonly<Record<string, RegExp>> = {
   codec: /^cborg$/,
   crypto: /^@noble\//,
 };
 
-/** Packages that only one place of node/ knows. */
+/** Packages that only one part of node/ may import. */
 const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^@chainsafe\/hashtree$/, 'node/runtime/hashes.ts'],
   [/^(libp2p|@libp2p\/.*|@chainsafe\/.*|@multiformats\/.*)$/, 'node/network/'],
@@ -69,7 +69,7 @@ const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^(smol-toml|env-paths|pino)$/, 'node/operator/'],
 ];
 
-/** Words that protocol/ does without, and what takes their place. */
+/** Constructs that are banned in protocol/, and what to use instead. */
 const bans: readonly (readonly [word: RegExp, instead: string])[] = [
   [/\b(async|await|Promise)\b/, 'an effect, and an input with its answer'],
   [/\b(Date|performance)\b/, 'a time that comes in an input'],
@@ -82,15 +82,15 @@ const bans: readonly (readonly [word: RegExp, instead: string])[] = [
   [/(?<![\w.])\d[\d_]*\.\d|(?<![\w.])\d[\d_]*[eE]-?\d|\bparseFloat\b|\btoFixed\b/, 'Ratio, bigint'],
 ];
 
-/** Words that say nothing, in names of files and of what is exported. */
+/** Vague words that are banned in file names and exported names. */
 const emptyWords = /^(manager|util|helper|service|agent|hub|utility|utilitie)s?$/i;
 
 const lineCountMax = 700;
 const sentenceLengthMax = 120;
-/** Lines of the overview at the head of a folder's main file. */
+/** The allowed length, in lines, of the overview at the top of a folder's main file. */
 const overviewLines = { min: 10, max: 40 };
 
-/** Source and specifier of each import, export from, dynamic import and `new URL('./…')`. */
+/** The specifier of each import, re-export, dynamic import and `new URL('./…')`. */
 function importsOf(text: string): string[] {
   const code = text.replace(comments, '');
   const found = code.matchAll(/(?:\bfrom\s+|\bimport\s+|\bimport\(\s*|\bnew URL\(\s*)'([^'\n]+)'/g);
@@ -99,7 +99,7 @@ function importsOf(text: string): string[] {
 
 const comments = /\/\*[\s\S]*?\*\/|(?<=^|[\s;{}(,])\/\/[^\n]*/g;
 
-/** The code without comments and texts; of a template, what stands in its holes. */
+/** The code without comments and strings. Expressions inside template literals are kept. */
 function codeOf(text: string): string {
   return text.replace(
     /\/\*[\s\S]*?\*\/|\/\/[^\n]*|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"|`(?:\\.|[^`\\])*`/g,
@@ -111,7 +111,7 @@ function codeOf(text: string): string {
   );
 }
 
-/** `codec` of `protocol/codec/codec.ts`, `assert` of `protocol/assert.ts`. */
+/** Returns `codec` for `protocol/codec/codec.ts`, and `assert` for `protocol/assert.ts`. */
 function roomOf(path: string): string {
   return path.split(/[/.]/)[1] ?? '';
 }
@@ -120,7 +120,7 @@ function rowOf(path: string): number {
   return protocolRows.findIndex((rooms) => rooms.includes(roomOf(path)));
 }
 
-/** `api` of `node/api/app.ts`, nothing of `node/text.ts`. */
+/** Returns `api` for `node/api/app.ts`, and an empty string for `node/text.ts`. */
 function nodeFolder(path: string): string {
   return path.split('/').slice(1, -1)[0] ?? '';
 }
@@ -239,7 +239,7 @@ const rules = {
   },
 } satisfies Record<string, Rule>;
 
-/** Paths of the sources under the root, with slashes. */
+/** The paths of all source files, relative to the root and with forward slashes. */
 function sources(): string[] {
   return ['protocol', 'node', 'contracts-sim', 'pages', 'test', 'bench', 'programs']
     .filter((room) => existsSync(join(root, room)))
@@ -263,7 +263,7 @@ test.each(Object.entries<Rule>(rules))('%s', (_name, rule) => {
   expect(faults.sort()).toEqual([]);
 });
 
-/** Names of types that several files declare, in order. */
+/** The sorted names of the types that more than one file declares. */
 function repeatedTypes(files: ReadonlyMap<string, string>): string[] {
   const names = [...files.values()].flatMap((text) => {
     const declared = text.matchAll(/^(?:export )?(?:abstract )?(?:type|interface|class) (\w+)/gm);
@@ -272,12 +272,12 @@ function repeatedTypes(files: ReadonlyMap<string, string>): string[] {
   return [...new Set(names.filter((name, index) => names.indexOf(name) !== index))].sort();
 }
 
-test.each(['protocol', 'node'])('a type name means one thing in %s/', (room) => {
+test.each(['protocol', 'node'])('type names are unique within %s/', (room) => {
   const files = new Map([...texts].filter(([path]) => path.startsWith(`${room}/`)));
   expect(repeatedTypes(files)).toEqual([]);
 });
 
-/** Files that import one another in a circle, and those between two circles. */
+/** The files that are in an import cycle, or on a path between two cycles. */
 function circular(files: ReadonlyMap<string, string>): string[] {
   const open = new Map(
     [...files].map(([path, text]) => [
@@ -297,7 +297,7 @@ function circular(files: ReadonlyMap<string, string>): string[] {
   return [...open.keys()].sort();
 }
 
-test('no imports go in a circle', () => {
+test('there are no import cycles', () => {
   expect(circular(texts)).toEqual([]);
 });
 
@@ -307,7 +307,7 @@ function mainFiles(map: string): string[] {
   return [...rows].map(([, folder, file]) => `${folder}${file}`);
 }
 
-/** Lines of the comment at the head of a file, between its marks. */
+/** The number of lines in a file's leading comment, excluding its delimiters. */
 function overviewLength(text: string): number {
   const comment = /^\/\*\*\n([\s\S]*?)\n \*\//.exec(text)?.[1];
   return comment === undefined ? 1 : comment.split('\n').length;
@@ -341,7 +341,7 @@ function unreached(files: ReadonlyMap<string, string>, entries: readonly string[
   return [...files.keys()].filter((path) => !seen.has(path));
 }
 
-test('no file is dead: each is reached from what people run', () => {
+test('every source file is reachable from an entry point', () => {
   const { bin, exports, scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const named = [...Object.values(bin), ...Object.values(exports), ...Object.values(scripts)];
   const entries = (named as string[]).flatMap((text) => text.match(/\w[\w/-]*\.m?[tj]s\b/g) ?? []);
@@ -458,7 +458,7 @@ const twins: readonly (readonly [keyof typeof rules, string, string, string])[] 
   ['nothing is left for later, and no machine is named', 'node/a.ts', `'/${'work'}/main'`, 'work'],
 ];
 
-test.each(twins)('%s: %s with %j is told', (name, path, text, part) => {
+test.each(twins)('%s: reports %s with %j', (name, path, text, part) => {
   expect((rules[name] as Rule)(path, text).join('\n')).toContain(part);
 });
 
@@ -475,13 +475,13 @@ test.each([
   'const x = 0.5;',
   'const x = 1e-9;',
   `const t = \`$\{await f()}\`;`,
-])('%s is told in protocol/, and nowhere else', (code) => {
+])('%s is reported in protocol/, but not in node/', (code) => {
   const rule: Rule = rules['protocol/ is pure, synchronous and whole-numbered'];
   expect(rule('protocol/job/a.ts', code)).toHaveLength(1);
   expect(rule('node/a.ts', code)).toEqual([]);
 });
 
-test('what is good passes every rule', () => {
+test('valid sample files pass every rule', () => {
   const good: Record<string, string> = {
     'protocol/merkle/a.ts': `${head}import { x } from '../crypto/hash.ts';\nimport { y } from './b.ts';\n`,
     'protocol/crypto/a.ts': `${head}import { sha256 } from '@noble/hashes/sha2.js';\n`,
@@ -498,7 +498,7 @@ test('what is good passes every rule', () => {
       expect(rule(path, text), `${name}: ${path}`).toEqual([]);
 });
 
-test('repeated type names, circles and missing overviews are found', () => {
+test('detects repeated type names, import cycles and missing overviews', () => {
   const files = new Map([
     ['node/a.ts', "import './b.ts';\ntype Same = 1;\nexport class Own {}"],
     ['node/b.ts', "import './c.ts';\nexport type Same = 2;"],
@@ -514,7 +514,7 @@ test('repeated type names, circles and missing overviews are found', () => {
   expect(overviewLength('/** One. */')).toBe(1);
 });
 
-test('a file that nothing reaches is told, one that is reached by any way is not', () => {
+test('reports an unreachable file, but not one that any kind of import reaches', () => {
   const files = new Map([
     ['node/main.ts', "import './a.ts'; const c = new URL('./child.ts', import.meta.url);"],
     ['node/a.ts', "export { b } from '../protocol/b.ts'; const l = () => import('./late.ts');"],

@@ -1,7 +1,7 @@
-// Goal: a semaphore never has more holders than places, loses no place, and serves in order; a wait
-// ends by its signal, and leaves no listener behind.
-// Method: random sequences of asking, leaving and giving up; a twin that serves also those who
-// have given up.
+// Goal: a semaphore never has more holders than permits, loses no permit, and serves in order. A wait
+// ends when its signal aborts, and leaves no listener behind.
+// Method: run random sequences of acquiring, releasing and giving up. A broken variant also serves
+// callers that have given up.
 import { getEventListeners } from 'node:events';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -15,11 +15,11 @@ import {
   withTimeout,
 } from '../../node/async.ts';
 
-/** What is done next: ask for a place, give one back, give up waiting, or let promises settle. */
+/** The next action: request a permit, release one, give up waiting, or let promises settle. */
 const step = fc.constantFrom('ask', 'leave', 'give up', 'settle');
 type Step = 'ask' | 'leave' | 'give up' | 'settle';
 
-/** @throws where a law is broken */
+/** @throws if an invariant is violated */
 async function follow(make: (countMax: number) => Semaphore, countMax: number, steps: Step[]) {
   const places = make(countMax);
   const asked: { id: number; control: AbortController }[] = [];
@@ -38,7 +38,7 @@ async function follow(make: (countMax: number) => Semaphore, countMax: number, s
   };
   for (const [id, next] of [...steps, 'settle' as const].entries()) {
     if (next === 'ask') {
-      // Whoever was just given a place hears of it first.
+      // Let a caller that was just granted a permit receive it first.
       await immediate();
       ask(id);
     }
@@ -58,7 +58,7 @@ async function follow(make: (countMax: number) => Semaphore, countMax: number, s
   expect(all).toHaveLength(countMax);
 }
 
-/** Lets whoever gives up keep his place in the queue: it is served, and nobody gives it back. */
+/** A broken semaphore: a caller that gives up stays in the queue, so its permit is never released. */
 function careless(countMax: number): Semaphore {
   const places = semaphore(countMax);
   return { ...places, take: (signal) => abortable(places.take(), signal!) };
@@ -67,14 +67,14 @@ function careless(countMax: number): Semaphore {
 describe('a semaphore', () => {
   const cases = fc.tuple(fc.integer({ min: 1, max: 3 }), fc.array(step, { maxLength: 40 }));
 
-  test('has so many holders at most, in order, and loses no place', async () => {
+  test('limits the number of holders, serves in order and loses no permit', async () => {
     await fc.assert(
       fc.asyncProperty(cases, ([countMax, steps]) => follow(semaphore, countMax, steps)),
       { numRuns: 300 },
     );
   });
 
-  test('is told from one that loses places', async () => {
+  test('the check detects a variant that loses permits', async () => {
     const steps: Step[] = ['ask', 'ask', 'settle', 'give up', 'settle'];
     await follow(semaphore, 1, steps);
     await expect(follow(careless, 1, steps)).rejects.toThrow('all places came back');
@@ -85,7 +85,7 @@ describe('a wait', () => {
   const reason = new Error('enough');
   const never = new Promise<never>(() => {});
 
-  test('ends by its signal, before and after it began', async () => {
+  test('ends when its signal aborts, before or after it starts', async () => {
     const control = new AbortController();
     const { signal } = control;
     const waits = [wait(1e6, signal), abortable(never, signal)];
@@ -96,7 +96,7 @@ describe('a wait', () => {
     await fired(signal);
   });
 
-  test('that ended listens to no signal any more', async () => {
+  test('removes its abort listener when it ends', async () => {
     const { signal } = new AbortController();
     await wait(1, signal);
     expect(await abortable(Promise.resolve(1), signal)).toBe(1);
@@ -105,7 +105,7 @@ describe('a wait', () => {
     expect(getEventListeners(signal, 'abort')).toEqual([]);
   });
 
-  test('with a timeout gives what comes first', async () => {
+  test('with a timeout returns whichever finishes first', async () => {
     expect(await withTimeout(Promise.resolve(1), 1e6, () => 2)).toBe(1);
     expect(await withTimeout(never, 1, () => 2)).toBe(2);
     const late = (): never => {

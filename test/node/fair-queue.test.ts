@@ -1,13 +1,13 @@
-// Goal: who wants a turn gets one soon, however much the others hold: counted in slices.
-// Method: random jobs on simulated places, against the rotation; the twin is first come, first
-// served, which must break the same law.
+// Goal: every turn gets a time slice soon, however much work the other turns have queued.
+// Method: run random jobs through the rotation on simulated workers. As a control, first come, first
+// served must violate the same bound.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type FairQueue, type QueueReadiness, rotation } from '../../node/fair-queue.ts';
 
 type Task = { readonly turn: string; left: number };
 
-/** First come, first served over whole tasks: what is begun is resumed before all else. */
+/** First come, first served over whole tasks: a started task resumes before any other. */
 function fifo(): FairQueue<Task> {
   const begun: Task[] = [];
   const waiting: Task[] = [];
@@ -31,8 +31,8 @@ function fifo(): FairQueue<Task> {
 const anybody: QueueReadiness = { begin: true, turn: () => true };
 
 /**
- * Runs tasks on `places` in slices. A slice takes one unit of a task and then gives way. Gives the
- * slices of others that passed while each turn had something that waited.
+ * Runs tasks in slices on `places` workers. Each slice does one unit of a task and then yields. Returns
+ * the largest number of other turns' slices that a turn with pending work had to wait for.
  */
 function worstWait(order: FairQueue<Task>, tasks: readonly Task[], places: number): number {
   for (const task of tasks) order.add(task.turn, task);
@@ -63,11 +63,11 @@ const jobs = fc.array(
 );
 const copies = (tasks: readonly Task[]): Task[] => tasks.map((task) => ({ ...task }));
 
-describe('the law of turns', () => {
-  test('between two slices of a turn, each other turn has at most one a place', () => {
+describe('fairness between turns', () => {
+  test('the wait between two slices of a turn is bounded by the number of turns and workers', () => {
     fc.assert(
       fc.property(jobs, fc.integer({ min: 1, max: 4 }), (tasks, places) => {
-        // What runs cannot run twice at once: a turn that is wholly under way waits for its place.
+        // A task cannot run twice at once, so a turn whose tasks are all running waits for its worker.
         const bound = new Set(tasks.map(({ turn }) => turn)).size - 1 + places;
         expect(worstWait(rotation(), copies(tasks), places)).toBeLessThanOrEqual(bound);
       }),
@@ -77,7 +77,7 @@ describe('the law of turns', () => {
   const long = Array.from({ length: 1_000 }, () => ({ turn: 'long', left: 1_000 }));
   const short = { turn: 'short', left: 1 };
 
-  test('one short task beside 1000 long ones', () => {
+  test('a short task does not wait for 1000 long ones', () => {
     const seen: string[] = [];
     const run = (order: FairQueue<Task>): number => {
       const mine = { ...short };
@@ -94,7 +94,7 @@ describe('the law of turns', () => {
     expect(run(fifo()), 'first come, first served').toBeGreaterThan(1_000);
   });
 
-  test('first come, first served breaks the law', () => {
+  test('first come, first served violates the bound', () => {
     const tasks = [...long.slice(0, 40), short, ...long.slice(0, 40)];
     const few = tasks.map((task) => ({ ...task, left: Math.min(task.left, 5) }));
     expect(worstWait(rotation(), copies(few), 1)).toBeLessThanOrEqual(2);
@@ -103,7 +103,7 @@ describe('the law of turns', () => {
 });
 
 describe('a rotation', () => {
-  test('resumes before it begins, and passes over who may not be served', () => {
+  test('resumes started tasks before new ones, and skips turns that are not ready', () => {
     const order = rotation<string>();
     order.add('a', 'a1');
     order.add('a', 'a2');
@@ -121,7 +121,7 @@ describe('a rotation', () => {
     expect(order.waitingCount()).toBe(0);
   });
 
-  test('gives things back that nobody wants any more', () => {
+  test('drops a single task, and returns all tasks when cleared', () => {
     const order = rotation<string>();
     order.add('a', 'a1');
     order.stop('b', 'b1');

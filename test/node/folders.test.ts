@@ -1,5 +1,6 @@
-// Goal: a folder is made with its parents, or the real cause is named; never an endless loop.
-// Method: real folders, files and links in a temporary folder, and /proc where there is one.
+// Goal: a folder is created with its parents, or the error names the real cause. It never loops
+// forever.
+// Method: use real folders, files and links in a temporary folder, and /proc if it exists.
 import { existsSync } from 'node:fs';
 import { stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,7 +14,7 @@ afterAll(() => removeTemporaryFolder(root));
 
 const refusal = (path: string): Promise<string> => makeFolder(path).then(() => '', systemReason);
 
-test('parents are made with the mode, also by several callers at once', async () => {
+test('creates parents with the given mode, even with concurrent callers', async () => {
   await Promise.all([1, 2, 3].map(() => makeFolder(join(root, 'a/b/c'), 0o700)));
   for (const made of ['a', 'a/b', 'a/b/c'])
     expect((await stat(join(root, made))).mode & 0o777).toBe(0o700);
@@ -22,7 +23,7 @@ test('parents are made with the mode, also by several callers at once', async ()
   expect(await refusal('/')).toBe('');
 });
 
-test('a file or a broken link in the way is named', async () => {
+test('reports a file or a broken link that is in the way', async () => {
   await writeFile(join(root, 'file'), '');
   await symlink(join(root, 'unmounted'), join(root, 'link'));
   for (const below of ['', 'x/y']) {
@@ -33,7 +34,7 @@ test('a file or a broken link in the way is named', async () => {
 
 // Only Linux has /proc.
 test.runIf(existsSync('/proc/self'))(
-  'a parent that exists but answers ENOENT ends it',
+  'fails instead of looping if an existing parent returns ENOENT',
   async () => {
     expect(await makeFolder('/proc/anwansi/keys').catch(systemRefusal)).toMatchObject({
       code: 'FILE_REFUSED',
@@ -42,7 +43,7 @@ test.runIf(existsSync('/proc/self'))(
   },
 );
 
-test('a folder is flushed, a missing one is an error', async () => {
+test('flushes a folder, and fails for a missing one', async () => {
   await flushFolder(root);
   await expect(flushFolder(join(root, 'missing'))).rejects.toMatchObject({ code: 'ENOENT' });
 });

@@ -1,6 +1,7 @@
-// Goal: `anwansi` runs on a Node that is too old, by one of its own, and ends as that does.
-// Method: the real launcher by a Node that pretends its version; then copies of it, with scripts in
-// place of the other Node and of npm.
+// Goal: on a Node that is too old, `anwansi` runs itself on its own Node and exits the same way as that
+// process.
+// Method: run the real launcher on a Node that fakes its version. Then run copies of the launcher with
+// scripts in place of the bundled Node and of npm.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -23,7 +24,7 @@ const copy = join(scratch, 'node', 'anwansi.mjs');
 mkdirSync(join(scratch, 'node'));
 copyFileSync(script, copy);
 
-/** Starts a launcher by a Node that says it is of this version. */
+/** Starts a launcher on a Node that claims to have this version. */
 function start(launcher: string, version: string, ...words: string[]) {
   const pretend = `Object.defineProperty(process.versions, 'node', { value: '${version}' })`;
   const musl = version.endsWith('musl')
@@ -39,20 +40,20 @@ function start(launcher: string, version: string, ...words: string[]) {
   return { child, ended };
 }
 
-/** Puts a script where the Node that comes along would be. */
+/** Writes a script in place of the bundled Node. */
 function bring(text: string): void {
   const folder = join(scratch, 'node_modules', `node-${process.platform}-${process.arch}`, 'bin');
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, 'node'), `#!${process.execPath}\n${text}\n`, { mode: 0o755 });
 }
 
-test('an old Node starts the one that came along, with the same words and code', async () => {
+test('an old Node starts the bundled one, passing on arguments and exit code', async () => {
   const { code, err } = await start(script, '20.20.2', 'explain', 'NO_SUCH_CODE').ended;
   expect(err).toMatch(/^error CODE_UNKNOWN /);
   expect(code).toBe(3);
 });
 
-/** An installed launcher of its own, and an npm that runs these lines of shell. */
+/** Installs a separate copy of the launcher, and a fake npm that runs the given shell script. */
 function install(name: string, npm: string): string {
   for (const folder of [`${name}/node`, 'bin'])
     mkdirSync(join(scratch, folder), { recursive: true });
@@ -64,11 +65,11 @@ function install(name: string, npm: string): string {
   return launcher;
 }
 
-/** Installs a Node that prints what npm was asked for. */
+/** A fake npm that installs a Node which prints the name of the requested package. */
 const workingNpm = `bin="$4/node_modules/\${2%@*}/bin"; mkdir -p "$bin"
   printf '#!/bin/sh\\necho %s' "$2" > "$bin/node"; chmod +x "$bin/node"`;
 
-test('an installed package has npm fetch the Node of a clone, once', async () => {
+test('an installed package fetches the same Node as a clone through npm, only once', async () => {
   const manifest = (path: string) => JSON.parse(readFileSync(join(packageRoot, path), 'utf8'));
   const name = `node-linux-${process.arch}`;
   const version = manifest('packaging/node/glibc/package.json').optionalDependencies[name];
@@ -78,14 +79,14 @@ test('an installed package has npm fetch the Node of a clone, once', async () =>
   expect(first.err).toMatch(/^Node 20.20.2 is too old for anwansi: npm fetches [^\n]*\n$/);
   expect(await start(launcher, '20.20.2').ended).toMatchObject({ out: first.out, err: '' });
   expect(readdirSync(join(scratch, 'fetching/.cache'))).toEqual([`${name}-${version}`]);
-  // Else npm would link it as the `node` of the user's project.
+  // Node must not be a dependency, or npm would link it as the `node` of the user's project.
   const { dependencies, optionalDependencies } = manifest('package.json');
   expect(Object.keys({ ...dependencies, ...optionalDependencies }).join()).not.toMatch(
     /node-linux|anwansi-node/,
   );
 });
 
-test('where it cannot fetch one it says why, exit 2, and leaves nothing', async () => {
+test('if Node cannot be fetched, explains why, exits with 2 and leaves nothing behind', async () => {
   const launcher = install('offline', 'exit 1');
   const [offline, musl] = await Promise.all(
     ['20.20.2', '20.20.2-musl'].map((version) => start(launcher, version).ended),
@@ -98,7 +99,7 @@ test('where it cannot fetch one it says why, exit 2, and leaves nothing', async 
   expect(readdirSync(join(scratch, 'offline/.cache'))).toEqual([]);
 });
 
-test('a package that cannot be written to uses the cache of the user', async () => {
+test('falls back to the user cache if the package folder is not writable', async () => {
   const launcher = install('shared', workingNpm);
   mkdirSync(join(scratch, 'home'));
   writeFileSync(join(scratch, 'shared/.cache'), '');
@@ -106,15 +107,15 @@ test('a package that cannot be written to uses the cache of the user', async () 
   expect(readdirSync(join(scratch, 'home/.cache/anwansi'))).toHaveLength(1);
 });
 
-test('a Node that suffices runs by itself', async () => {
+test('a recent enough Node does not start the bundled one', async () => {
   bring(`console.log('the other')`);
   const versions = ['22.17.1', '23.5.0', '22.18.0'];
   const all = await Promise.all(versions.map((version) => start(copy, version).ended));
-  // The copy has nothing that it could run itself.
+  // The copy has no program of its own to run, so it prints nothing.
   expect(all.map(({ out }) => out)).toEqual(['the other\n', 'the other\n', '']);
 });
 
-test('words, signals and the end are passed on', async () => {
+test('forwards arguments, signals and the exit status', async () => {
   bring('console.log(process.argv.slice(3).join()); process.exit(7)');
   const words = ['run', 'a b', '--json'];
   expect(await start(copy, '20.20.2', ...words).ended).toMatchObject({
@@ -135,7 +136,7 @@ test('words, signals and the end are passed on', async () => {
   expect(await start(copy, '20.20.2').ended).toMatchObject({ code: null, signal: 'SIGKILL' });
 });
 
-test('the Node that came along learns that a killed launcher is gone', async () => {
+test('the bundled Node notices when the launcher is killed', async () => {
   bring(`process.on('disconnect', () => { console.log('alone'); process.exit(0); });
     console.log('ready');`);
   const { child, ended } = start(copy, '20.20.2');
@@ -144,7 +145,7 @@ test('the Node that came along learns that a killed launcher is gone', async () 
   expect(await ended).toMatchObject({ signal: 'SIGKILL', out: 'ready\nalone\n' });
 });
 
-test('the end of the shell that npm puts between is a signal, and of another shell is none', async () => {
+test('the exit of the shell that npm starts becomes SIGTERM, but that of another shell does not', async () => {
   bring(`process.on('SIGTERM', () => { console.log('SIGTERM'); process.exit(0); });
     setTimeout(() => { console.log('goes on'); process.exit(0); }, 3_000);
     console.log('ready');`);
@@ -152,7 +153,7 @@ test('the end of the shell that npm puts between is a signal, and of another she
     const env = { ...process.env, npm_package_name: 'anwansi', npm_lifecycle_event: event };
     const pretend = `Object.defineProperty(process.versions, 'node', { value: '20.20.2' })`;
     const old = `data:text/javascript,${encodeURIComponent(pretend)}`;
-    // The second command keeps the shell from becoming the first.
+    // The second command stops the shell from replacing itself with the first.
     const line = '"$0" --import "$1" "$2"; true';
     const shell = spawn('sh', ['-c', line, process.execPath, old, copy], { env });
     let out = '';

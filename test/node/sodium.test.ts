@@ -1,6 +1,7 @@
-// Goal: with libsodium a node makes the same bytes and gives the same verdicts as without it.
-// Method: the examples of RFC 9381; a prover who knows his secret and bends each part of a proof;
-// addons that are missing or lenient. Signatures are in test/protocol/crypto-suites.test.ts.
+// Goal: a node produces the same bytes and verdicts with and without libsodium.
+// Method: use the RFC 9381 test vectors, a prover that knows its secret and tampers with each part of a
+// proof, and addons that are missing or too lenient. Signatures are tested in
+// test/protocol/crypto-suites.test.ts.
 import { readFileSync } from 'node:fs';
 import { ED25519_TORSION_SUBGROUP, ed25519 } from '@noble/curves/ed25519.js';
 import { numberToBytesLE } from '@noble/curves/utils.js';
@@ -22,7 +23,7 @@ import { candidateOf, challengeOf, vrfProve, vrfVerify } from '../../protocol/cr
 
 const sodium = openSodium()!;
 
-test('the addon is used on Linux, and a node does without a missing one', () => {
+test('the addon loads on Linux, and a missing addon is tolerated', () => {
   expect(sodium !== null || process.platform !== 'linux').toBe(true);
   const missing = (): SodiumAddon => {
     throw new Error("Cannot find module 'sodium-native'");
@@ -51,7 +52,7 @@ describe.skipIf(sodium === null)('libsodium', () => {
     }
   }
 
-  /** A proof that holds if the challenge times the torsion in the key and in Gamma is zero. */
+  /** A proof that is valid if the challenge times the torsion in the key and in Gamma is zero. */
   function bentProof(key: Uint8Array, inGamma: EdwardsPoint, nonce: bigint): Uint8Array {
     const point = pointOf(key);
     const gamma = point.multiplyUnsafe(scalar).add(inGamma).toBytes();
@@ -70,7 +71,7 @@ describe.skipIf(sodium === null)('libsodium', () => {
     expect(openSodium(() => lenient)).toBeNull();
   });
 
-  test('gives the examples of RFC 9381', () => {
+  test('matches the test vectors of RFC 9381', () => {
     const { vectors } = JSON.parse(
       readFileSync(new URL('../vectors/rfc9381-ecvrf-tai.json', import.meta.url), 'utf8'),
     ) as { vectors: Record<'sk' | 'pk' | 'alpha' | 'pi' | 'beta', string>[] };
@@ -98,7 +99,7 @@ describe.skipIf(sodium === null)('libsodium', () => {
     fc.assert(property, { numRuns: 6, seed: 1 });
   });
 
-  test('accepts torsion in Gamma just where the challenge forgives it', () => {
+  test('accepts torsion in Gamma exactly when the challenge cancels it', () => {
     const verdicts = torsion.flatMap((inGamma) =>
       // With the nonce 0, U and V are the identity.
       [0n, 1n, 2n, 3n].map((nonce) => {
@@ -112,7 +113,7 @@ describe.skipIf(sodium === null)('libsodium', () => {
     expect(verdicts).toContain(false);
   });
 
-  test('refuses keys with torsion, also where the equations hold', () => {
+  test('refuses keys with torsion, even if the equations hold', () => {
     for (const inKey of torsion.filter((point) => !point.is0())) {
       const key = decodePoint(publicKey)!.add(inKey).toBytes();
       expect(verdict(key, bentProof(key, Curve.ZERO, 1n))).toBeNull();
@@ -124,7 +125,7 @@ describe.skipIf(sodium === null)('libsodium', () => {
     expect(verdict(key, bentProof(key, Curve.ZERO, nonce))).toBeNull();
   });
 
-  test('refuses small and non-canonical points, scalars at their edges, and wrong lengths', () => {
+  test('refuses small-order and non-canonical points, boundary scalars and wrong lengths', () => {
     const { proof } = vrfProve(secretKey, alpha);
     const changed = (at: number, part: Uint8Array): Uint8Array =>
       concatBytes(proof.subarray(0, at), part, proof.subarray(at + part.length));

@@ -1,5 +1,5 @@
-// Goal: a sorted set has the members of a plain set, in rising order from any member on.
-// Method: seeded sequences of additions and deletions, long enough to split and empty its chunks.
+// Goal: a sorted set has the same members as a plain set, in ascending order from any starting point.
+// Method: apply seeded sequences of additions and deletions, long enough to split and empty its chunks.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SortedSet } from '../../node/sorted-set.ts';
