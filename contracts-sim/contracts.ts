@@ -3,11 +3,11 @@
  *
  * The ledger keeps the balances and moves the tokens; it asks a contract for the amounts.
  *
-  * - `fees.ts` and `none.ts` are the two contracts that a genesis can name. They differ in what a job
-  *   deposits, what seats earn, and who may submit.
-  * - Both use the load-dependent prices in `prices.ts` and the bonds in `stake.ts`.
+ * - `fees.ts` and `none.ts` are the two contracts that a genesis can name. They differ in what a job
+ *   deposits, what seats earn, and who may submit.
+ * - Both use the load-dependent prices in `prices.ts` and the bonds in `stake.ts`.
  *
-  * test/protocol/contracts.test.ts checks the laws that every contract must obey.
+ * test/protocol/contracts.test.ts checks the laws that every contract must obey.
  */
 
 /** The amount of fuel for which a job's fee is quoted. */

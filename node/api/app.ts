@@ -121,7 +121,10 @@ function isFor({ isForBrowsers }: Route, { headers }: Request): boolean {
 }
 
 /** The error for an unknown path, or an unsupported method. */
-function noRouteError({ path, method }: { path: string; method: string }, routes: readonly Route[]) {
+function noRouteError(
+  { path, method }: { path: string; method: string },
+  routes: readonly Route[],
+) {
   const here = routes.filter(
     (route) =>
       !route.isForBrowsers &&

@@ -156,7 +156,11 @@ function malformedList(): ApiServerError {
 }
 
 /** Fetches a blob from a peer; if none has it, it counts as unknown. */
-async function fetchFromPeers({ node, peers }: ApiParts, cid: Cid, gone: AbortSignal): Promise<void> {
+async function fetchFromPeers(
+  { node, peers }: ApiParts,
+  cid: Cid,
+  gone: AbortSignal,
+): Promise<void> {
   if (!peers().some(({ connected }) => connected)) return;
   const signal = AbortSignal.any([gone, AbortSignal.timeout(fetchMsMax)]);
   await node.fetch(cid, blobBytesMax, signal).catch(() => undefined);
@@ -167,7 +171,11 @@ function downloadRoute(parts: ApiParts): Route {
   const fetches = places(fetchCountMax, 'blobs that are fetched');
   const revealed = revealedValues(parts.node);
   /** The size of a blob, after fetching it from peers if necessary. */
-  const fetchedSize = async (cid: Cid, fetch: boolean, gone: AbortSignal): Promise<number | null> => {
+  const fetchedSize = async (
+    cid: Cid,
+    fetch: boolean,
+    gone: AbortSignal,
+  ): Promise<number | null> => {
     const value = await revealed(cid);
     if (value !== null) await blobs.put(value);
     else if (fetch) await fetches(() => fetchFromPeers(parts, cid, gone));

@@ -278,7 +278,8 @@ export function problemOf(error: unknown): Problem {
   const code = error instanceof ProtocolError ? error.code : 'UNEXPECTED';
   const entry = codeEntry(code);
   const meaning = entry?.meaning ?? 'Something is not as it should be.';
-  const showsMessage = error instanceof ProtocolError && (status < 500 || error instanceof RulingError);
+  const showsMessage =
+    error instanceof ProtocolError && (status < 500 || error instanceof RulingError);
   return {
     type: `urn:anwansi:code:${code}`,
     title: meaning,

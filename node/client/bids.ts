@@ -90,7 +90,9 @@ export function createBidder(terms: BidTerms, genesis: Genesis, status: Status):
       const minReplacement = replacementPrice(last.price);
       const spare = BigInt(tokens) - spentBy(actions, unit);
       const limit = lesser(priceLimit ?? limitFactor * parts * unit, spare);
-      return limit < minReplacement ? null : bid(lesser(quoted > minReplacement ? quoted : minReplacement, limit));
+      return limit < minReplacement
+        ? null
+        : bid(lesser(quoted > minReplacement ? quoted : minReplacement, limit));
     },
   };
 }

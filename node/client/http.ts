@@ -422,7 +422,8 @@ function blobQuestions(
   const { url } = transport;
   const named = (value: unknown, cid: Cid): Cid => {
     const reported = shaped(blobSchema, value, url).cid;
-    if (reported !== formatCid(cid)) throw mismatch(cid, `${plainText(reported, 80)}, as the node says`);
+    if (reported !== formatCid(cid))
+      throw mismatch(cid, `${plainText(reported, 80)}, as the node says`);
     return cid;
   };
   /** The content ids, in hexadecimal, of the blobs that have to be uploaded. */

@@ -260,7 +260,8 @@ async function createTable(
     throw new TableError('TABLE_TOO_LARGE', `a table has at most ${tableBytesMax} bytes`);
   const defaultDenominator = defaultAdversary((await node.status({ signal })).seats);
   const adversary =
-    requested.adversary ?? adversaryWords.find((word) => adversaryDenominator(word) === defaultDenominator)!;
+    requested.adversary ??
+    adversaryWords.find((word) => adversaryDenominator(word) === defaultDenominator)!;
   const settings = await settingsOf(session, requested, { program: null, writers: [] });
   await orderChange(session, { kind: 'create', name, ...settings, lossExponent, adversary });
   const table = tableAddress(network, account, name);

@@ -139,7 +139,9 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
   const addresses = (): readonly string[] => {
     if (running === null) return [];
     const advertised = running.host.getMultiaddrs().map((address) => address.toString());
-    return announce.length === 0 ? advertised : [...new Set([...advertised, ...listeningOf(running.host)])];
+    return announce.length === 0
+      ? advertised
+      : [...new Set([...advertised, ...listeningOf(running.host)])];
   };
   const start = async (handlers: NetworkHandlers): Promise<void> => {
     assert(running === null, 'a network is started once until it is stopped');

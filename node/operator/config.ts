@@ -389,7 +389,7 @@ export function parseToml(text: string, file: string): Tables {
 }
 
 /**
-  * The values in a file, keyed by dotted path (`api.port`). Every path must be in `known`.
+ * The values in a file, keyed by dotted path (`api.port`). Every path must be in `known`.
  * @throws OperatorError `CONFIG_UNKNOWN_KEY`
  */
 export function knownValues(

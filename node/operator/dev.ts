@@ -126,8 +126,8 @@ const script = fileURLToPath(new URL(`../main${extname(import.meta.url)}`, impor
 const readyMsMax = 60_000;
 const endMsMax = 25_000;
 /**
-  * The delay before a validator is restarted, in milliseconds. It doubles each time up to `most`, and
-  * is reset once the validator has run for `good`.
+ * The delay before a validator is restarted, in milliseconds. It doubles each time up to `most`, and
+ * is reset once the validator has run for `good`.
  */
 const restartDelayMs = { first: 500, most: 30_000, good: 60_000 };
 
@@ -135,9 +135,9 @@ const restartDelayMs = { first: 500, most: 30_000, good: 60_000 };
 type SeatProcess = { readonly ready: Promise<void>; readonly stop: () => Promise<void> };
 
 /**
-  * Starts a process for each seat (`node start`) and restarts any that exit. If the signal is aborted
-  * before all are ready, they are stopped.
-  * @throws the signal's reason; OperatorError DEV_SEAT_ENDED
+ * Starts a process for each seat (`node start`) and restarts any that exit. If the signal is aborted
+ * before all are ready, they are stopped.
+ * @throws the signal's reason; OperatorError DEV_SEAT_ENDED
  */
 export async function startDevProcesses(
   layout: DevLayout,
@@ -263,8 +263,8 @@ export type DevOptions = {
   /** Port of seat 0's API; 0 for free ports. */
   readonly apiPort: number;
   /**
-    * Overrides for the default parameters of development networks. An existing network keeps its own
-    * parameters.
+   * Overrides for the default parameters of development networks. An existing network keeps its own
+   * parameters.
    */
   readonly parameters?: Partial<NetworkParameters>;
   /** Version of the rules for a new network. Defaults to `usualRules`. */
@@ -278,7 +278,7 @@ export type DevOptions = {
 const portStep = 10;
 
 /**
-  * Creates any files that do not exist yet. An existing network is resumed.
+ * Creates any files that do not exist yet. An existing network is resumed.
  * @throws OperatorError `DEV_OTHER_NETWORK` if a different network exists there
  */
 export async function layDevNetwork(options: DevOptions): Promise<DevLayout> {
@@ -310,7 +310,7 @@ export async function layDevNetwork(options: DevOptions): Promise<DevLayout> {
 }
 
 /**
-  * Marks all seats as ready for the latest rules, unless the network started with them.
+ * Marks all seats as ready for the latest rules, unless the network started with them.
  * @throws OperatorError `NETWORK_RULES_FIXED`, `NETWORK_RULES_UNSUPPORTED`
  */
 export async function upgradeDevNetwork({ genesis, seats }: DevLayout): Promise<void> {
@@ -390,8 +390,8 @@ export async function freePort(): Promise<number> {
 }
 
 /**
-  * Writes a seat's keys, which are publicly known, and its settings with the addresses of all other
-  * seats.
+ * Writes a seat's keys, which are publicly known, and its settings with the addresses of all other
+ * seats.
  */
 async function writeSeat(
   { seat, paths, ports }: DevSeat,

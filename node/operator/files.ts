@@ -33,7 +33,7 @@ export async function writeWhole(path: string, content: string | Uint8Array): Pr
 
 /**
  * Writes a file unless it exists.
-  * @returns false if the file already existed, in which case it is left unchanged.
+ * @returns false if the file already existed, in which case it is left unchanged.
  * @throws OperatorError
  */
 export function writeOnce(path: string, content: string): Promise<boolean> {

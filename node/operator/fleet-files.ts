@@ -117,7 +117,7 @@ async function selfSigned(keyFile: string, host: string): Promise<string> {
 }
 
 /**
-  * Creates a NATS user and a settings file for a worker. Returns the path of the file.
+ * Creates a NATS user and a settings file for a worker. Returns the path of the file.
  * @throws FleetError `FLEET_NONE`, OperatorError `DIRECTORY_UNUSABLE`
  */
 export async function addWorker(directory: string, name: string): Promise<string> {

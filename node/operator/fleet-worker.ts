@@ -54,7 +54,7 @@ export async function readWorkerSettings(file: string): Promise<WorkerSettings> 
 }
 
 /**
-  * Runs a worker in a temporary folder until the signal is aborted. The sandbox tests its engine first.
+ * Runs a worker in a temporary folder until the signal is aborted. The sandbox tests its engine first.
  * @throws ExecutorError, FleetError
  */
 export async function startWorker(

@@ -55,8 +55,8 @@ export type GenesisOptions = {
   /** Version of the rules. Defaults to 1. */
   readonly version?: number;
   /**
-    * From version 2: the minimum fee, in tokens per million units of fuel, when no jobs are open.
-    * Defaults to 1, or to 0 if the contracts charge nothing.
+   * From version 2: the minimum fee, in tokens per million units of fuel, when no jobs are open.
+   * Defaults to 1, or to 0 if the contracts charge nothing.
    */
   readonly leastFee?: bigint;
   /** From version 2: the chain time after which validators can change. If 0 or omitted, they never do. */
@@ -234,9 +234,9 @@ export async function readGenesis(file: string): Promise<Omit<GenesisFile, 'adop
 }
 
 /**
-  * Returns the genesis from the given file, or else from the data directory.
-  * @param file - The given file; null to use the data directory's genesis.
-  * @throws OperatorError `GENESIS_OTHER_NETWORK`, and the errors of {@link readGenesis}
+ * Returns the genesis from the given file, or else from the data directory.
+ * @param file - The given file; null to use the data directory's genesis.
+ * @throws OperatorError `GENESIS_OTHER_NETWORK`, and the errors of {@link readGenesis}
  */
 export async function genesisOf(paths: OperatorPaths, file: string | null): Promise<GenesisFile> {
   const bytes = await readBounded(paths.genesis, genesisBytesMax);
@@ -357,7 +357,7 @@ export async function readValidator(file: string): Promise<PublicPart> {
 }
 
 /**
-  * Verifies a seat that came from another computer.
+ * Verifies a seat that came from another computer.
  * @throws OperatorError `VALIDATOR_POSSESSION`
  */
 export function checkSeat({ publicKey, vrfPublicKey, possession }: Seat, name: string): void {

@@ -38,12 +38,12 @@ export function defaultLockMethod(): LockMethod {
 }
 
 /**
-  * Locks a key for one process on this computer, regardless of its data directory.
+ * Locks a key for one process on this computer, regardless of its data directory.
  *
-  * Containers have separate kernel names and folders but may share the key folder, so a second lock is
-  * taken in that folder. If that is impossible, as on a read-only volume, only the first lock is used.
+ * Containers have separate kernel names and folders but may share the key folder, so a second lock is
+ * taken in that folder. If that is impossible, as on a read-only volume, only the first lock is used.
  *
-  * The lock's name is derived from the secret, so that nobody else can take the lock first.
+ * The lock's name is derived from the secret, so that nobody else can take the lock first.
  * @param seed - The key's secret bytes, and what it is locked for.
  * @param directory - Data directory of this process, shown to other processes that are refused.
  * @throws OperatorError `KEY_LOCKED`
@@ -101,7 +101,7 @@ async function lockFile(path: string): Promise<Hold> {
 }
 
 /**
-  * Loads SQLite without Node 22's experimental warning, because the log must contain only JSON lines.
+ * Loads SQLite without Node 22's experimental warning, because the log must contain only JSON lines.
  */
 function sqlite(): typeof import('node:sqlite') {
   const { emitWarning } = process;

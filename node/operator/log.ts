@@ -25,8 +25,8 @@ export type LogStream = {
 export type Log = Pick<pino.Logger, 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal'>;
 
 /**
-  * The interval in which a repeated message is logged only once, in milliseconds, and how many messages
-  * are remembered.
+ * The interval in which a repeated message is logged only once, in milliseconds, and how many messages
+ * are remembered.
  */
 const quietMs = 30_000;
 const rememberedMax = 1_024;
@@ -101,8 +101,8 @@ const stallRepeatMs = 60_000;
 /** Milliseconds after which warnings about clocks or the key are repeated. */
 const repeatMs = 600_000;
 /**
-  * Milliseconds after which a connected peer is no longer considered missing, and for which a clock
-  * difference must persist before it is logged.
+ * Milliseconds after which a connected peer is no longer considered missing, and for which a clock
+ * difference must persist before it is logged.
  */
 const settledMs = 5_000;
 /** Hexadecimal digits of a hash in a log line. */
@@ -181,7 +181,8 @@ export function missingLines(log: Log, now: () => number = () => performance.now
         log.info({ module: 'net', address, reason }, 'peer is not connected');
     }
     // Forget it only after a delay, because a peer of another network connects briefly on each dial.
-    for (const [address, { seenAt }] of logged) if (at - seenAt >= settledMs) logged.delete(address);
+    for (const [address, { seenAt }] of logged)
+      if (at - seenAt >= settledMs) logged.delete(address);
   };
 }
 
@@ -220,8 +221,8 @@ export type ReportParts = {
 };
 
 /**
-  * Logs the errors of a node: recoverable errors with a rate limit, and the fatal error once, with its
-  * code. `ended` is called for the fatal error, even if it occurred before this call.
+ * Logs the errors of a node: recoverable errors with a rate limit, and the fatal error once, with its
+ * code. `ended` is called for the fatal error, even if it occurred before this call.
  */
 export function failureLines(
   { log, node, ended }: Pick<ReportParts, 'log' | 'node' | 'ended'>,
@@ -294,7 +295,8 @@ export function report({ log, node, peers, unreachable, ended }: ReportParts): (
       const { code, meaning, remedy } = key;
       log.warn({ module: 'key', code, view: node.unknownVote()?.view, remedy }, meaning);
     }
-    if (at - lastFinalAt < stallMs || at - (stallWarnedAt ?? -stallRepeatMs) < stallRepeatMs) return;
+    if (at - lastFinalAt < stallMs || at - (stallWarnedAt ?? -stallRepeatMs) < stallRepeatMs)
+      return;
     stallWarnedAt = at;
     const here = heard();
     const { seats } = node.rules;

@@ -1,8 +1,8 @@
 /**
  * The file in which an operator declares that a validator is ready for new rules.
  *
-  * The file is in the data directory. Using a file needs no running node, survives a restart, and lets
-  * only the node's owner make the declaration.
+ * The file is in the data directory. Using a file needs no running node, survives a restart, and lets
+ * only the node's owner make the declaration.
  */
 import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
 import { isUpgrade } from '../../protocol/ledger/epochs/switch.ts';

@@ -1,24 +1,24 @@
 /**
  * Runs a node as a process: starts its parts in order, and stops them in reverse.
  *
-  * The *data directory* (`files.ts`) contains everything that a node stores: settings, keys, genesis
-  * and database. A node is started as follows:
+ * The *data directory* (`files.ts`) contains everything that a node stores: settings, keys, genesis
+ * and database. A node is started as follows:
  *
  * 1. `config.ts` resolves the settings: flags, environment, config.toml, defaults.
  * 2. `genesis.ts` finds the genesis, which identifies the network.
-  * 3. The key determines the *role*. A key that holds a seat makes the node a validator, and is locked
-  *    (`key-lock.ts`), because two processes with the same key could sign conflicting votes. Otherwise
-  *    the node is an observer, which follows the chain and signs nothing. If seats can change, any key
-  *    can get a seat while the node runs, so the key is locked too and the node votes as soon as it has
-  *    a seat.
+ * 3. The key determines the *role*. A key that holds a seat makes the node a validator, and is locked
+ *    (`key-lock.ts`), because two processes with the same key could sign conflicting votes. Otherwise
+ *    the node is an observer, which follows the chain and signs nothing. If seats can change, any key
+ *    can get a seat while the node runs, so the key is locked too and the node votes as soon as it has
+ *    a seat.
  * 4. The sandbox, the network and the node itself start (`runtime/node.ts`).
  * 5. The *servers* start: the HTTP API and the metrics (`servers.ts`).
  *
-  * Everything is closed in reverse order, each part within a time limit. The same happens if a later
-  * part fails to start.
+ * Everything is closed in reverse order, each part within a time limit. The same happens if a later
+ * part fails to start.
  *
  * - `log.ts` writes the log. `health-checks.ts` has the health checks.
-  * - `readiness.ts` notifies the node when its operator is ready for new rules.
+ * - `readiness.ts` notifies the node when its operator is ready for new rules.
  * - `dev.ts` runs a development network: in this process, or with one process per seat.
  * - `files.ts` writes files that survive a power failure, and protects keys from other users.
  */
@@ -55,9 +55,9 @@ import { keepTrustRenewed } from './trust-renewal.ts';
 export const stopMsMax = 20_000;
 
 /**
-  * `any`: a validator if the key holds a seat, otherwise an observer. `validator`: refuses to start
-  * with a key that neither has a seat nor is waiting for one. `observer`: needs no key, and gets no
-  * seat.
+ * `any`: a validator if the key holds a seat, otherwise an observer. `validator`: refuses to start
+ * with a key that neither has a seat nor is waiting for one. `observer`: needs no key, and gets no
+ * seat.
  */
 export type Role = 'any' | 'validator' | 'observer';
 

@@ -49,12 +49,24 @@ export function foreseenFailures(
   const measuredLimit = measured.limits;
   if (combine?.class != null && isCertain(combine.class, measuredLimit.combine, limits.combine)) {
     const { class: failure, said, index } = combine;
-    found.push({ what: 'combine', item: index!, class: failure, said, limit: measuredLimit.combine });
+    found.push({
+      what: 'combine',
+      item: index!,
+      class: failure,
+      said,
+      limit: measuredLimit.combine,
+    });
   }
   if (render?.class != null && isCertain(render.class, measuredLimit.render, limits.render)) {
     const folded = items.length - failing.length;
     const { class: failure, said } = render;
-    found.push({ what: 'render', items: folded, class: failure, said, limit: measuredLimit.render });
+    found.push({
+      what: 'render',
+      items: folded,
+      class: failure,
+      said,
+      limit: measuredLimit.render,
+    });
   }
   return found;
 }
@@ -68,13 +80,18 @@ function isCertain(failure: FailureClass, measuredLimit: bigint, limit: bigint):
  * Describes each step that ran out of fuel in the measurement but has a higher limit in the job. The
  * sentences have no final period.
  */
-export function openEnds({ items, combine, render, limits: measuredLimit }: Measured, limits: FuelLimits) {
+export function openEnds(
+  { items, combine, render, limits: measuredLimit }: Measured,
+  limits: FuelLimits,
+) {
   const longer = (what: string, name: keyof FuelLimits): string =>
     `${what} takes more than the ${formatFuel(measuredLimit[name])} units of fuel within which it is ` +
     `measured; the job gives it ${formatFuel(limits[name])}`;
   const ran = (failure: FailureClass | null | undefined, name: keyof FuelLimits): boolean =>
     failure === 'out-of-fuel' && measuredLimit[name] < limits[name];
-  const expensive = items.find((item) => ran(item.class, 'item') && item.fuel === measuredLimit.item);
+  const expensive = items.find(
+    (item) => ran(item.class, 'item') && item.fuel === measuredLimit.item,
+  );
   return [
     ...(expensive === undefined ? [] : [longer(`item ${expensive.index}`, 'item')]),
     ...(ran(combine?.class, 'combine') ? [longer('a combine', 'combine')] : []),

@@ -66,7 +66,8 @@ export async function cutInput(
   { cut: requested, node, sequencer, signal = new AbortController().signal }: CutInputOptions = {},
 ): Promise<NamedCut> {
   const cuts = await readCuts(collection, sequencer);
-  const cut = requested === undefined ? cuts.at(-1) : cuts.find(({ number }) => number === requested);
+  const cut =
+    requested === undefined ? cuts.at(-1) : cuts.find(({ number }) => number === requested);
   if (cut === undefined)
     throw new CollectionError(
       'COLLECTION_CUT_MISSING',

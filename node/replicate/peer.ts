@@ -206,7 +206,11 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
     );
   };
 
-  const handleMessage = async (link: PeerLink, id: Uint8Array, message: PeerMessage): Promise<void> => {
+  const handleMessage = async (
+    link: PeerLink,
+    id: Uint8Array,
+    message: PeerMessage,
+  ): Promise<void> => {
     const replicator = replicators.get(hex(id));
     if (message.kind === 'find') {
       const open = [...replicators.values()].find(

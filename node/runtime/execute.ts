@@ -123,7 +123,10 @@ async function execute(
   const rangeOf = (at: number) => subtaskItems(items, job.subtasks, subtasks[at]!);
   const { sources, executor }: ItemSupply =
     cids === null
-      ? { sources: (at) => runYielding(generatedSources(rangeOf(at)), signal), executor: parts.executor }
+      ? {
+          sources: (at) => runYielding(generatedSources(rangeOf(at)), signal),
+          executor: parts.executor,
+        }
       : supplyItems(duty, parts, supply, { cids, subtasks: subtasks.length, rangeOf }, signal);
   const { beacon, wave, seat } = duty;
   const seedOf = (at: number) =>

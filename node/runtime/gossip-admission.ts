@@ -108,7 +108,8 @@ export function judgeByChain(
       item.kind === 'job'
         ? paymentFault(state(), item.signed.job)
         : transactionFault(final, item.signed, rules.ledger);
-    if (fault === null) return item.kind === 'job' ? verdict : judgeByPool(item.signed, bytes, from);
+    if (fault === null)
+      return item.kind === 'job' ? verdict : judgeByPool(item.signed, bytes, from);
     mark('W52');
     wasted(from, item.kind === 'job' ? 1 : checksOf(item.signed.transaction));
     return ignore(fault);

@@ -169,8 +169,7 @@ function jobAnswers({ store, pending, pins }: Parts, driver: Driver): JobAnswers
       // This job can only still be paid for by a refund from another of the submitter's jobs.
       if (!hasJobs(signed.job.submitter)) return reject(code);
       if (unfunded.size >= unfundedCountMax)
-        for (const one of unfunded)
-          if (!pending.has(one) && !saving.has(one)) unfunded.delete(one);
+        for (const one of unfunded) if (!pending.has(one) && !saving.has(one)) unfunded.delete(one);
       if (unfunded.size >= unfundedCountMax) return ignore(code);
       unfunded.add(id);
     } else if (code !== null) {

@@ -96,14 +96,22 @@ function startConfirmations(parts: HolderParts): Confirmations {
     const stage = storingOf(final, table);
     const { seatSet } = final.rules;
     // Under a different seat set, the seat has different buckets.
-    if (stage === null || !sameBytes(stage.root, confirmation.root) || !sameBytes(seatSet, confirmation.seatSet)) {
+    if (
+      stage === null ||
+      !sameBytes(stage.root, confirmation.root) ||
+      !sameBytes(seatSet, confirmation.seatSet)
+    ) {
       confirmed.delete(name);
       return;
     }
     const signers = sameBytes(stage.seatSet, seatSet) ? stage.stored : [];
     if (signers.some((key) => sameBytes(key, keys!.publicKey))) return;
     const now = performance.now();
-    if (confirmation.id !== undefined && (parts.isWaiting(confirmation.id) || now < confirmation.atMs! + repeatMs)) return;
+    if (
+      confirmation.id !== undefined &&
+      (parts.isWaiting(confirmation.id) || now < confirmation.atMs! + repeatMs)
+    )
+      return;
     mark('B23');
     const transaction: Transaction = {
       network: final.rules.network,
@@ -111,7 +119,9 @@ function startConfirmations(parts: HolderParts): Confirmations {
       price: 0n,
       nonce: randomBytes(8).readBigUInt64BE(),
       latestMs: final.chain.header.timeMs + jobLifeMsMax / 2,
-      actions: [{ kind: 'table', change: { kind: 'stored', table, root: confirmation.root, seatSet } }],
+      actions: [
+        { kind: 'table', change: { kind: 'stored', table, root: confirmation.root, seatSet } },
+      ],
     };
     [confirmation.id, confirmation.atMs] = [hex(transactionId(transaction)), now];
     parts.submit({ transaction, signature: keys!.sign(transactionMessage(transaction)) });

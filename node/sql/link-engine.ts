@@ -120,7 +120,18 @@ function guardedBodies(sqlite: ParsedModule, overflow: number): Uint8Array[] {
   pointer.skip(4);
   const stackLimit = pointer.u32() - stackBytes + stackReserveBytes;
   expect(stackLimit > stackReserveBytes, 'a stack of 512 KiB');
-  const guard = [0x24, 0, 0x23, 0, ...constant(stackLimit), 0x49, 0x04, 0x40, ...call(overflow), 0x0b];
+  const guard = [
+    0x24,
+    0,
+    0x23,
+    0,
+    ...constant(stackLimit),
+    0x49,
+    0x04,
+    0x40,
+    ...call(overflow),
+    0x0b,
+  ];
   return sqlite.bodies.map(({ start: from, end }, at) => {
     const body = bytes.subarray(from, end);
     // Parsing dominates the linking time, so skip the many bodies without the two bytes of `global.set

@@ -120,7 +120,9 @@ export function jobPins(blobs: Blobs): JobPins {
           cursor.job(unhex(id)!) !== null;
         if (open.has(id) || !isOver()) continue;
         held.delete(id);
-        const released = done.then(() => release(job, roots)).finally(() => releasing.delete(released));
+        const released = done
+          .then(() => release(job, roots))
+          .finally(() => releasing.delete(released));
         releasing.add(released);
       }
     },

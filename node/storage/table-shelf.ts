@@ -226,7 +226,9 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
     },
     read: async (table, cids) => {
       const leases = cids.map((cid) => find(table, hex(cid))).filter((lease) => lease?.isPage);
-      const values = await database.read(leases.map((one) => keyOf(prefixes.page, table, one!.cid)));
+      const values = await database.read(
+        leases.map((one) => keyOf(prefixes.page, table, one!.cid)),
+      );
       const pages = new Map<Hex, Uint8Array>();
       for (const [at, lease] of leases.entries()) {
         const bytes = values[at];

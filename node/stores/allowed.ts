@@ -58,7 +58,10 @@ const storeSchema = z.strictObject({
   credentials_file: z.string().min(1).optional(),
   submitters: z
     .array(
-      z.preprocess((key) => bareDigits(`${key}`), z.string().regex(/^[\da-f]{64}$/, accountMessage)),
+      z.preprocess(
+        (key) => bareDigits(`${key}`),
+        z.string().regex(/^[\da-f]{64}$/, accountMessage),
+      ),
     )
     .optional(),
   bytes_per_job: z

@@ -116,7 +116,11 @@ async function refusal(
   const bucketRegion = headers['x-amz-bucket-region'] ?? field('Region');
   if (bucketRegion !== undefined && bucketRegion !== region && status !== 403 && status !== 404) {
     const remedy = 'set AWS_REGION, or `region` of the store on a node';
-    return new StoreError('OBJECT_REDIRECTED', url, `its bucket is in region ${bucketRegion}: ${remedy}`);
+    return new StoreError(
+      'OBJECT_REDIRECTED',
+      url,
+      `its bucket is in region ${bucketRegion}: ${remedy}`,
+    );
   }
   if (status >= 300 && status < 400) {
     const to = shownUrl(headers.location ?? 'another address');

@@ -193,7 +193,8 @@ async function reportOf(
 function showTrust(): void {
   const isDev = trust?.trust.kind === 'dev';
   byId('trust-dev').ariaPressed = String(isDev);
-  const description = trust === null ? 'None yet: nothing can be verified without it.' : trustWords(trust);
+  const description =
+    trust === null ? 'None yet: nothing can be verified without it.' : trustWords(trust);
   byId('trusted').replaceChildren(description);
 }
 

@@ -1,8 +1,8 @@
 /**
  * Address records: signed announcements, kept outside the ledger, of where a key's owner can be reached.
  *
-  * A *resource* is a public key with metadata, and its hash is an *address*. A *record* adds the parts
-  * that change: network locations (`places`), replicas, and when the owner was last seen.
+ * A *resource* is a public key with metadata, and its hash is an *address*. A *record* adds the parts
+ * that change: network locations (`places`), replicas, and when the owner was last seen.
  */
 import { mark } from '../assert.ts';
 import { compareBytes } from '../brand.ts';

@@ -1,16 +1,16 @@
 /**
  * Transactions: the requests that accounts sign, with their ids and their encoding.
  *
-  * An account is a key with a token balance. A transaction lists one or more *actions*, which a block
-  * applies in order and atomically. Transactions exist from version 2 of the rules.
+ * An account is a key with a token balance. A transaction lists one or more *actions*, which a block
+ * applies in order and atomically. Transactions exist from version 2 of the rules.
  *
-  * - An account's transactions and jobs share one set of *nonces*, and each nonce is used once. The
-  *   state entry for a nonce therefore shows whether the transaction was ordered.
-  * - After `latestMs` a transaction can no longer be ordered, and its signer may safely sign another.
+ * - An account's transactions and jobs share one set of *nonces*, and each nonce is used once. The
+ *   state entry for a nonce therefore shows whether the transaction was ordered.
+ * - After `latestMs` a transaction can no longer be ordered, and its signer may safely sign another.
  *
-  * This file has the checks that need only the transaction. Balance, time and replay depend on the
-  * chain (`../ledger/accounts/transactions.ts`). To add a kind of action, add a variant to
-  * `actionShape` here and an entry to `applied` there. The rules are in spec/protocol/account.md.
+ * This file has the checks that need only the transaction. Balance, time and replay depend on the
+ * chain (`../ledger/accounts/transactions.ts`). To add a kind of action, add a variant to
+ * `actionShape` here and an entry to `applied` there. The rules are in spec/protocol/account.md.
  */
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
@@ -137,7 +137,7 @@ export function knowsTransaction(features: RulesFeatures, transaction: Transacti
 }
 
 /**
-  * The id of a transaction: its digest, excluding the signature.
+ * The id of a transaction: its digest, excluding the signature.
  * @see spec/protocol/account.md Q1
  */
 export function transactionId(transaction: Transaction): Digest {
@@ -155,7 +155,7 @@ export function transactionMessage(transaction: Transaction): Uint8Array {
 }
 
 /**
-  * Runs the checks of a transaction that do not depend on the chain.
+ * Runs the checks of a transaction that do not depend on the chain.
  * @see spec/protocol/account.md Q3, Q4, Q21 to Q23
  */
 export function admitTransaction(

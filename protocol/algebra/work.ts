@@ -135,7 +135,10 @@ export function* subtaskWorkStretches(
 export function itemOf({ states, hashes }: SubtaskWork, position: number): ItemResult {
   const outcome = itemOutcomes[states[position]! - 1]!;
   if (outcome !== 'ok') return { ok: false, class: outcome };
-  return { ok: true, valueHash: hashes.slice(position * digestBytes, (position + 1) * digestBytes) };
+  return {
+    ok: true,
+    valueHash: hashes.slice(position * digestBytes, (position + 1) * digestBytes),
+  };
 }
 
 /** Computes the leaf hashes of tree A on demand. */

@@ -130,7 +130,9 @@ export class RecordFilter {
       if (description === null) return [];
       const more = count > lines.length ? ` and ${count - lines.length} more` : '';
       const which = count === 1 ? `line ${lines[0]}` : `lines ${lines.join(', ')}${more}`;
-      return [`${which}${first === '' ? '' : ` ("${first}"${count === 1 ? '' : ', …'})`} ${description}`];
+      return [
+        `${which}${first === '' ? '' : ` ("${first}"${count === 1 ? '' : ', …'})`} ${description}`,
+      ];
     });
   }
 

@@ -181,7 +181,8 @@ export function tableLayout(
     // A number further down is data that happens to equal the name.
     const isText = names.every((name) => kindOf(name) !== 'number');
     const header = [...found.rows.keys()].find(
-      (at) => at < leadRowsMax && (isText || at === first || at < inferred.dataFrom) && hasNames(at),
+      (at) =>
+        at < leadRowsMax && (isText || at === first || at < inferred.dataFrom) && hasNames(at),
     );
     if (header !== undefined) {
       mark('X122');

@@ -33,8 +33,8 @@ export type JobRules = {
 };
 
 /**
-  * Runs the checks of a job that do not depend on the chain, and rejects with a code any job that can
-  * never become valid. The ledger checks nonces, balances and time.
+ * Runs the checks of a job that do not depend on the chain, and rejects with a code any job that can
+ * never become valid. The ledger checks nonces, balances and time.
  * @see spec/protocol/job.md J3 to J14
  */
 export function admitJob(signed: SignedJob, rules: JobRules): Verdict {

@@ -1,18 +1,18 @@
 /**
  * Jobs: the requests that submitters sign, with their ids and their encoding.
  *
-  * A job specifies a program and an input by content id, the parameters, the requested assurance (loss
-  * and adversary), fuel limits, a fee, and a recent block as its anchor. It must be ordered within a
-  * minute of that block.
+ * A job specifies a program and an input by content id, the parameters, the requested assurance (loss
+ * and adversary), fuel limits, a fee, and a recent block as its anchor. It must be ordered within a
+ * minute of that block.
  *
  * - *Items* are the parts of the input; the program is called once for each.
-  * - *Subtasks* are runs of consecutive items that are executed together (`split.ts`).
-  * - The subtasks are divided among *lanes*; all seats of a lane execute the same subtasks.
+ * - *Subtasks* are runs of consecutive items that are executed together (`split.ts`).
+ * - The subtasks are divided among *lanes*; all seats of a lane execute the same subtasks.
  * - *Statements* (`statement.ts`) are what the drawn seats sign about their lane: commit, abstain,
  *   reveal, open.
  *
-  * `admit.ts` has the checks that need only the job. Balance, time and replay depend on the chain and
-  * are checked by the ledger. The rules are in spec/protocol/job.md.
+ * `admit.ts` has the checks that need only the job. Balance, time and replay depend on the chain and
+ * are checked by the ledger. The rules are in spec/protocol/job.md.
  */
 import { mark } from '../assert.ts';
 import { type Codec, codec } from '../codec/codec.ts';
@@ -51,7 +51,7 @@ export const tiers = ['none', 'exact', 'proved', 'rational'] as const;
 export type Tier = (typeof tiers)[number];
 
 /**
-  * How the input was split into items. This is only informational: the items themselves are signed.
+ * How the input was split into items. This is only informational: the items themselves are signed.
  */
 export const cutRules = ['lines', 'fixed', 'whole', 'generated'] as const;
 
@@ -122,7 +122,7 @@ export const signedJobCodec: Codec<SignedJob> = codec(
 );
 
 /**
-  * The id of a job: its digest, excluding the signature.
+ * The id of a job: its digest, excluding the signature.
  * @see spec/protocol/job.md J15
  */
 export function jobId(job: Job): Digest {

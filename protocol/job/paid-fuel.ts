@@ -27,8 +27,8 @@ export function paysCombines({ version }: Pick<Job, 'version'>): boolean {
 }
 
 /**
-  * The fuel limits of a job's folds. When `fuelCombine` is paid in full it is set tightly, so it is not
-  * a suitable limit for the larger values in a fold.
+ * The fuel limits of a job's folds. When `fuelCombine` is paid in full it is set tightly, so it is not
+ * a suitable limit for the larger values in a fold.
  * @see spec/protocol/four.md F17
  */
 export function foldFuelOf(job: Pick<Job, 'version' | 'fuelCombine' | 'fuelFold'>): FoldFuel {
@@ -49,7 +49,7 @@ export function foldCountMax(subtasks: number, seats: number): number {
 }
 
 /**
-  * The maximum fuel that one seat can be paid for if it is in every lane, averaged over the items.
+ * The maximum fuel that one seat can be paid for if it is in every lane, averaged over the items.
  * @see spec/protocol/four.md F16
  */
 export function escrowFuel(job: FuelTerms, seats: number): bigint {

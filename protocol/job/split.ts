@@ -5,7 +5,7 @@ import { assert, mark } from '../assert.ts';
 export type ItemRange = { readonly first: number; readonly end: number };
 
 /**
-  * The items of subtask t: from `floor(t m / M)` up to, but not including, `floor((t + 1) m / M)`.
+ * The items of subtask t: from `floor(t m / M)` up to, but not including, `floor((t + 1) m / M)`.
  * @see spec/protocol/job.md J1
  */
 export function subtaskItems(items: number, subtasks: number, subtask: number): ItemRange {
@@ -18,7 +18,7 @@ export function subtaskItems(items: number, subtasks: number, subtask: number): 
 }
 
 /**
-  * The subtasks of a lane in ascending order: every t with `t mod g = lane`.
+ * The subtasks of a lane in ascending order: every t with `t mod g = lane`.
  * @see spec/protocol/job.md J2
  */
 export function laneSubtasks(subtasks: number, lanes: number, lane: number): readonly number[] {

@@ -150,7 +150,7 @@ export function statementMessage(statement: Statement, network: Digest): Uint8Ar
 }
 
 /**
-  * The digest that identifies a message in a lane's log.
+ * The digest that identifies a message in a lane's log.
  * @see spec/protocol/job.md J19
  */
 export function messageHash(signed: SignedStatement): Digest {
@@ -177,7 +177,7 @@ export function commitDigest(opened: Omit<Reveal, 'value'>): Digest {
 }
 
 /**
-  * The name of a claim: a hash that reveals nothing about the claim unless the claim can be guessed.
+ * The name of a claim: a hash that reveals nothing about the claim unless the claim can be guessed.
  * @see spec/protocol/hidden.md H1
  */
 export function claimName(job: Uint8Array, lane: number, claim: LaneClaim): Digest {
@@ -186,7 +186,7 @@ export function claimName(job: Uint8Array, lane: number, claim: LaneClaim): Dige
 }
 
 /**
-  * A proof that only a seat that knows the claim can compute. It is different for every seat.
+ * A proof that only a seat that knows the claim can compute. It is different for every seat.
  * @see spec/protocol/hidden.md H2
  */
 export function claimProof(subject: HiddenSubject, claim: LaneClaim): Digest {
@@ -199,7 +199,7 @@ export function claimProof(subject: HiddenSubject, claim: LaneClaim): Digest {
 export type HiddenSubject = Pick<Name, 'drawId' | 'job' | 'lane' | 'seat'>;
 
 /**
-  * The commitment that a `name` statement must open. The salt prevents others from testing guesses.
+ * The commitment that a `name` statement must open. The salt prevents others from testing guesses.
  * @see spec/protocol/hidden.md H3
  */
 export function hiddenCommit(opened: Omit<Name, 'wave'>): Digest {

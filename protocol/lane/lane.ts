@@ -1,12 +1,12 @@
 /**
  * What all lanes share: their constants, their log, their accept table and their fuel.
  *
-  * A *lane* is the group of seats that executes the same subtasks of a job. Its seats are drawn in
-  * *waves*. A *slot* is one drawn seat, and it votes for a *claim*: the result that the seat computed.
-  * A lane ends as accepted, contradiction, abstained or expired. It is a pure function of the ordered
-  * statements, so an auditor who replays them gets the same lane.
+ * A *lane* is the group of seats that executes the same subtasks of a job. Its seats are drawn in
+ * *waves*. A *slot* is one drawn seat, and it votes for a *claim*: the result that the seat computed.
+ * A lane ends as accepted, contradiction, abstained or expired. It is a pure function of the ordered
+ * statements, so an auditor who replays them gets the same lane.
  *
-  * A network uses one of two kinds of lane, depending on its version of the rules:
+ * A network uses one of two kinds of lane, depending on its version of the rules:
  *
  * - `hidden/`: a claim is shown only once enough seats have named it.
  * - `revealed/`: seats reveal their claims after the commits have closed (rules 1).
@@ -23,8 +23,8 @@ import type { Ratio } from '../ratio.ts';
 import { type WaveTable, waveTable } from '../sampling/plan.ts';
 
 /**
-  * Maximum number of slots in a lane. Waves draw unused seats first, then all the others. A lane draws
-  * no further wave unless it has room for a wave of all seats.
+ * Maximum number of slots in a lane. Waves draw unused seats first, then all the others. A lane draws
+ * no further wave unless it has room for a wave of all seats.
  */
 export const laneSlotCountMax = seatCountMax * 4;
 
@@ -141,7 +141,7 @@ export function laneFuelMax(rules: LaneRules): bigint {
 }
 
 /**
-  * The fuel that one execution is paid for, given the accepted claim, or null if none was accepted.
+ * The fuel that one execution is paid for, given the accepted claim, or null if none was accepted.
  * @see spec/protocol/aggregation.md A39, A40; four.md F15
  */
 export function claimFuel(claim: LaneClaim | null, rules: LaneRules): bigint {

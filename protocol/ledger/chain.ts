@@ -104,7 +104,7 @@ export function genesisChain(rules: LedgerRules): ChainState {
 }
 
 /**
-  * In networks whose seats can change, the first two epochs use the seats from the genesis.
+ * In networks whose seats can change, the first two epochs use the seats from the genesis.
  * @see spec/protocol/epochs.md G1
  */
 function foundEpochs(cursor: StateCursor, { genesis, seatSet, leaderSeed }: LedgerRules): void {

@@ -19,8 +19,8 @@ export type BlockContext = {
 };
 
 /**
-  * Counts the distinct leaders of the blocks above `height`, including the current block. Counting
-  * stops at `enough`, and at blocks that are no longer in the state.
+ * Counts the distinct leaders of the blocks above `height`, including the current block. Counting
+ * stops at `enough`, and at blocks that are no longer in the state.
  * @see spec/protocol/ledger.md L33
  */
 export function leadersSince(

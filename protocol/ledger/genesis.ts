@@ -64,8 +64,8 @@ export const devParameters: NetworkParameters = {
 };
 
 /**
-  * Parameters of version 2 development networks. A block is made as soon as there is something to
-  * order, and replacements for a missing result are drawn early, since a late result still counts.
+ * Parameters of version 2 development networks. A block is made as soon as there is something to
+ * order, and replacements for a missing result are drawn early, since a late result still counts.
  */
 export const quickParameters: NetworkParameters = {
   ...devParameters,
@@ -195,7 +195,7 @@ export const seatSetCodec: Codec<readonly Seat[]> = codec(
 );
 
 /**
-  * The digest by which headers and receipts identify the seats of an epoch.
+ * The digest by which headers and receipts identify the seats of an epoch.
  * @see spec/protocol/ledger.md L2
  */
 export function seatSetHash(epoch: number, seats: readonly Seat[]): Digest {

@@ -6,9 +6,9 @@ import type { StateCursor } from './state.ts';
 export const itemFault = 'ITEM_FAULT';
 
 /**
-  * Returns the result of `work`, or the result of `instead` if `work` throws an assertion or codec
-  * error. Those errors occur identically on every node. Running out of memory or stack does not, so
-  * nodes that continued after such an error could disagree.
+ * Returns the result of `work`, or the result of `instead` if `work` throws an assertion or codec
+ * error. Those errors occur identically on every node. Running out of memory or stack does not, so
+ * nodes that continued after such an error could disagree.
  * @see spec/protocol/ledger.md L52
  */
 export function unlessFault<T>(work: () => T, instead: () => T, line = 'L52'): T {
@@ -31,7 +31,7 @@ export function refusalOf(judge: () => string | null): string | null {
 export const jobFaultCode = 'JOB_FAULT';
 
 /**
-  * Does work that a block cannot refuse. Returns false if the work hit a bug and was rolled back.
+ * Does work that a block cannot refuse. Returns false if the work hit a bug and was rolled back.
  * @see spec/protocol/four.md F24
  */
 export function survives(cursor: StateCursor, work: () => void): boolean {

@@ -26,8 +26,8 @@ export function pricingOf({ genesis, contracts }: PricingRules): Prices & Stake 
 }
 
 /**
-  * The minimum fee that a job can offer while `open` jobs are open, in tokens per million units of
-  * fuel.
+ * The minimum fee that a job can offer while `open` jobs are open, in tokens per million units of
+ * fuel.
  * @see spec/protocol/ledger.md L48
  */
 export function leastFee(rules: PricingRules, open: number): bigint {
@@ -47,7 +47,7 @@ export function machinePrice(rules: PricingRules): bigint {
 }
 
 /**
-  * The entry fee, which is not refunded however the job ends; or the code of a refusal.
+ * The entry fee, which is not refunded however the job ends; or the code of a refusal.
  * @see spec/protocol/ledger.md L49 to L51
  */
 export function entryOf(

@@ -34,9 +34,9 @@ export type StateReading =
   | { readonly kind: 'jobs'; readonly ids: readonly Uint8Array[] };
 
 /**
-  * Decodes a key and its value from the state at a height. Returns null for kinds of keys that only the
-  * ledger reads, for keys that hold nothing, and for values that the ledger never writes. A missing
-  * account has no tokens, and a missing nonce is unused.
+ * Decodes a key and its value from the state at a height. Returns null for kinds of keys that only the
+ * ledger reads, for keys that hold nothing, and for values that the ledger never writes. A missing
+ * account has no tokens, and a missing nonce is unused.
  */
 export function readStateEntry(
   key: Uint8Array,
@@ -205,9 +205,9 @@ export function readStateKey(key: Uint8Array): StateKey | null {
 }
 
 /**
-  * Formats a key as a string: `account/2f…`, `job/9c…`, `lane/9c…/0`, `seat/3`, `open`. Numbers are
-  * decimal and other bytes are hexadecimal. A key of unknown kind is hexadecimal throughout. Different
-  * keys give different strings.
+ * Formats a key as a string: `account/2f…`, `job/9c…`, `lane/9c…/0`, `seat/3`, `open`. Numbers are
+ * decimal and other bytes are hexadecimal. A key of unknown kind is hexadecimal throughout. Different
+ * keys give different strings.
  */
 export function formatStateKey(key: Uint8Array): string {
   const known = readStateKey(key);

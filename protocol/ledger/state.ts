@@ -67,8 +67,8 @@ const laneRefShape = struct({ job: fixedBytes(digestBytes), lane: uint(seatCount
 /** A lane of an open job, identified by its index in the job. */
 export type LaneRef = ShapeOf<typeof laneRefShape>;
 /**
-  * The maximum length of an array. No rule bounds these lists: the lanes of all open jobs can be due in
-  * the same tick, along with stale deadlines of ended lanes, and a block cannot refuse them.
+ * The maximum length of an array. No rule bounds these lists: the lanes of all open jobs can be due in
+ * the same tick, along with stale deadlines of ended lanes, and a block cannot refuse them.
  */
 const laneRefCountMax = 2 ** 32 - 1;
 const laneRefsCodec = codec(
@@ -204,8 +204,8 @@ export class StateCursor {
   }
 
   /**
-    * Makes a change atomically: if it throws or returns the code of a refusal, the cursor is rolled
-    * back. Costs no more than the change itself. Attempts can be nested.
+   * Makes a change atomically: if it throws or returns the code of a refusal, the cursor is rolled
+   * back. Costs no more than the change itself. Attempts can be nested.
    */
   attempt(change: () => string | null): string | null {
     const outer = this.#before;

@@ -1,23 +1,23 @@
 /**
  * The state transition: applies a block to the state atomically.
  *
-  * - The *state* is a map whose root is recorded in the block's header. `state.ts` reads and changes
-  *   it.
-  * - An *item* is a signed job, a signed transaction, or a statement of a seat about its lane. Items
-  *   take effect in the order in which they appear in the block.
-  * - A *module* (`modules.ts`) has the rules for one part of the state, such as jobs or accounts.
+ * - The *state* is a map whose root is recorded in the block's header. `state.ts` reads and changes
+ *   it.
+ * - An *item* is a signed job, a signed transaction, or a statement of a seat about its lane. Items
+ *   take effect in the order in which they appear in the block.
+ * - A *module* (`modules.ts`) has the rules for one part of the state, such as jobs or accounts.
  *
  * Each block goes through three phases, in which every module takes part:
  *
-  * 1. *begin*: this block's beacon draws the lanes of the jobs in the parent block, and the next waves
-  *    of open lanes (`jobs/draw.ts`).
+ * 1. *begin*: this block's beacon draws the lanes of the jobs in the parent block, and the next waves
+ *    of open lanes (`jobs/draw.ts`).
  * 2. *order*: the items are checked and applied one by one (`jobs/order.ts`).
  * 3. *end*: lanes are closed, finished jobs are settled and paid (`jobs/end.ts`).
  *
-  * A leader calls `draftBlock` to make a block, which leaves out any item that is refused. `applyBlock`
-  * checks another seat's block, and refuses the whole block if any item is refused.
+ * A leader calls `draftBlock` to make a block, which leaves out any item that is refused. `applyBlock`
+ * checks another seat's block, and refuses the whole block if any item is refused.
  *
-  * From rules 4, all of this work has a weight, and a block's total weight is limited (`weight.ts`).
+ * From rules 4, all of this work has a weight, and a block's total weight is limited (`weight.ts`).
  *
  * The rules are in spec/protocol/ledger.md and four.md.
  */
@@ -56,8 +56,8 @@ export type Applied =
 
 /**
  * Applies a received block: every rule is checked, the state root recomputed.
-  * @param vouched - A quorum has voted for this block or a descendant. The beacon check, by far the
-  *   most expensive, is then skipped, because the honest voters have already done it.
+ * @param vouched - A quorum has voted for this block or a descendant. The beacon check, by far the
+ *   most expensive, is then skipped, because the honest voters have already done it.
  * @see spec/protocol/ledger.md L5 to L16
  */
 export function applyBlock(
@@ -89,8 +89,8 @@ export function applyBlock(
 }
 
 /**
-  * Entries are encoded once, at the end of a block, where an encoding failure cannot be attributed to
-  * an item. A block that fails is therefore run a second time, encoding each item's entries right away.
+ * Entries are encoded once, at the end of a block, where an encoding failure cannot be attributed to
+ * an item. A block that fails is therefore run a second time, encoding each item's entries right away.
  */
 function blamingItems<T>(make: (isCareful: boolean) => T): T {
   return unlessFault(
@@ -118,8 +118,8 @@ function applyItems(
 }
 
 /**
-  * Whether a block only helps to finalize the end of its epoch. Such a block orders nothing and is not
-  * part of the chain: the first block of the next epoch has the closing block as its parent.
+ * Whether a block only helps to finalize the end of its epoch. Such a block orders nothing and is not
+ * part of the chain: the first block of the next epoch has the closing block as its parent.
  */
 export function isOverrun(parent: ChainState, { epoch }: LedgerRules): boolean {
   return epoch === parent.header.epoch && isClosed(parent);
@@ -264,10 +264,10 @@ export type Draft = {
 };
 
 /**
-  * Makes a block from the items that a pool offers, leaving out those that are refused. If the first
-  * item is a valid switch certificate, the block uses the new rules.
-  * @param workMax - Once transactions, including failed ones, have used this much work, the remaining
-  *   transactions are left out.
+ * Makes a block from the items that a pool offers, leaving out those that are refused. If the first
+ * item is a valid switch certificate, the block uses the new rules.
+ * @param workMax - Once transactions, including failed ones, have used this much work, the remaining
+ *   transactions are left out.
  * @see spec/protocol/ledger.md L41, L42
  */
 export function draftBlock(

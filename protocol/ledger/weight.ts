@@ -1,9 +1,9 @@
 /**
  * Bounds the work of a block. A *weight* is roughly the microseconds that a node needs for an operation.
  *
-  * Items that would make a block too heavy are refused. Work that a block cannot refuse, such as
-  * deadlines, waits in *backlogs*. Each backlog is served while the block has room, and always gets a
-  * small share.
+ * Items that would make a block too heavy are refused. Work that a block cannot refuse, such as
+ * deadlines, waits in *backlogs*. Each backlog is served while the block has room, and always gets a
+ * small share.
  */
 import type { Action, Transaction } from '../account/transaction.ts';
 import { mark } from '../assert.ts';
@@ -59,8 +59,8 @@ export function laneWeight({ slots }: { readonly slots: ArrayLike<unknown> }): n
 export const signatureWeight = 70;
 
 /**
-  * The weight of beginning a task. Each of its seats will commit and name. If blocks began more tasks
-  * than they can order statements for, all of those tasks would be late.
+ * The weight of beginning a task. Each of its seats will commit and name. If blocks began more tasks
+ * than they can order statements for, all of those tasks would be late.
  * @see spec/protocol/four.md F47
  */
 export function taskWeight(plan: Pick<JobPlan, 'lanes' | 'seats' | 'perLane'>): number {
@@ -82,8 +82,8 @@ export function behind(cursor: StateCursor, backlog: 'nonces' | 'lanes' | 'wakes
 }
 
 /**
-  * Serves the seconds or ticks from `first` up to `end`, starting with any that earlier blocks left
-  * over.
+ * Serves the seconds or ticks from `first` up to `end`, starting with any that earlier blocks left
+ * over.
  * @param serve - Returns whether it has finished the slot.
  */
 export function catchUp(

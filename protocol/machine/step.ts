@@ -51,7 +51,7 @@ export type StepOutput =
 type Handle = { readonly capability: Capability; readonly key: string | null };
 
 /**
-  * Returns the input bytes of a call and a parser for its output. The parser throws `Unexpected`.
+ * Returns the input bytes of a call and a parser for its output. The parser throws `Unexpected`.
  * @see spec/protocol/machine.md U10, U11
  */
 export function stepCall({ machine, timeMs, message, isUpgrade, entries }: StepInput): {

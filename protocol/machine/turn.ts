@@ -102,7 +102,7 @@ function ownRoom(): ResultRoom {
 }
 
 /**
-  * @param asked - Keys that were requested earlier. Keys requested in this turn are appended.
+ * @param asked - Keys that were requested earlier. Keys requested in this turn are appended.
  * @see spec/protocol/machine.md U12, U13
  */
 export function* runTurn(

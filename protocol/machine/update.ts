@@ -91,7 +91,7 @@ export function costOf(batch: Batch, fuel: bigint, rate: bigint, price: bigint):
 }
 
 /**
-  * Computes the result of an update, or returns the code of the rule that it breaks.
+ * Computes the result of an update, or returns the code of the rule that it breaks.
  * @see spec/protocol/machine.md U3 to U9
  */
 export function accountFor(

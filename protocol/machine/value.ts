@@ -1,18 +1,18 @@
 /**
  * What machines and accounts hold and send: values, capabilities, messages, updates.
  *
-  * - A *value* is a string, JSON by convention, with attached capabilities.
-  * - A *capability* is the right to send messages to one address. Only the ledger can transfer it.
-  * - An *entry* is a value that an account or a machine stores under a key. A message that an account
-  *   receives, or that is returned to its sender, is also stored as an entry, with an *envelope*.
-  * - An *update* is what one owner writes, sends and revokes. An account signs its update, while the
-  *   seats of a machine vote on the machine's; `update.ts` applies the same rules to both.
-  * - A *batch* is all the messages of one update to one address. It is applied atomically, and has a
-  *   *budget* of tokens that pays for it and for everything that it triggers.
+ * - A *value* is a string, JSON by convention, with attached capabilities.
+ * - A *capability* is the right to send messages to one address. Only the ledger can transfer it.
+ * - An *entry* is a value that an account or a machine stores under a key. A message that an account
+ *   receives, or that is returned to its sender, is also stored as an entry, with an *envelope*.
+ * - An *update* is what one owner writes, sends and revokes. An account signs its update, while the
+ *   seats of a machine vote on the machine's; `update.ts` applies the same rules to both.
+ * - A *batch* is all the messages of one update to one address. It is applied atomically, and has a
+ *   *budget* of tokens that pays for it and for everything that it triggers.
  * - A *turn* (`turn.ts`) runs a program over some batches, one *step* (`step.ts`) for each message.
  *
-  * This folder is independent of the chain; `../ledger/machines/` connects the two. The rules are in
-  * spec/protocol/machine.md.
+ * This folder is independent of the chain; `../ledger/machines/` connects the two. The rules are in
+ * spec/protocol/machine.md.
  */
 import { byteText, utf8 } from '../brand.ts';
 import { type Codec, codec } from '../codec/codec.ts';

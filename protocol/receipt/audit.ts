@@ -181,7 +181,11 @@ export function auditReceipt(
   options: AuditOptions = {},
 ): Audit {
   const findings: Finding[] = [];
-  const report = <T>(check: Check, ruling: CheckOutcome<T>, lane: number | null = null): T | null => {
+  const report = <T>(
+    check: Check,
+    ruling: CheckOutcome<T>,
+    lane: number | null = null,
+  ): T | null => {
     findings.push(findingOf(check, ruling, lane));
     return ruling.value;
   };

@@ -173,7 +173,9 @@ export function react(all: readonly NamedRule[], entries: readonly NamedEntry[])
     for (let position = kinds.length - 1; position >= 0; position--) {
       if (kinds[position] !== fact.kind || position >= count !== isRead) continue;
       for (const matched of picks<Fact>(
-        kinds.map((kind, at) => (at === position ? [fact] : pool(plan, at >= count, kind, fact.body))),
+        kinds.map((kind, at) =>
+          at === position ? [fact] : pool(plan, at >= count, kind, fact.body),
+        ),
       )) {
         const taken = matched.slice(0, count);
         const stated =

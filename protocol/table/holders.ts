@@ -28,8 +28,8 @@ export type HolderSeats = {
 const rankings = recent<readonly (readonly number[])[]>(8);
 
 /**
-  * For each bucket, the indexes of the 2 K + 1 seats that hold it. A new seat takes over its share of
-  * the buckets, and no other bucket moves.
+ * For each bucket, the indexes of the 2 K + 1 seats that hold it. A new seat takes over its share of
+ * the buckets, and no other bucket moves.
  * @see spec/protocol/table.md Z21
  */
 export function holdersOf(

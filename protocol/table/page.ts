@@ -123,7 +123,7 @@ export function rowInPage(page: Uint8Array, key: string): string | null {
 export type DraftPage = Pick<TablePage, 'prefix' | 'rows'> & { readonly blob: Uint8Array };
 
 /**
-  * Splits the sorted lines of a prefix into pages. Keys are hashed only if the lines do not fit in one.
+ * Splits the sorted lines of a prefix into pages. Keys are hashed only if the lines do not fit in one.
  * @see spec/protocol/table.md Z4
  */
 export function* splitPage(

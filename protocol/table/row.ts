@@ -38,9 +38,9 @@ export function keyText(key: unknown): string {
 }
 
 /**
-  * The canonical JSON of a value (RFC 8785). Without it, the root would depend on how a row was
-  * written.
-  * @param value - A value as returned by `JSON.parse`.
+ * The canonical JSON of a value (RFC 8785). Without it, the root would depend on how a row was
+ * written.
+ * @param value - A value as returned by `JSON.parse`.
  * @throws InvalidRow
  * @see spec/protocol/table.md Z2
  */

@@ -2,18 +2,18 @@
  * Tables: millions of rows under one Merkle root, changed by transitions that seats compute in parts.
  *
  * - A *row* is a key with a JSON value (`row.ts`). Its *path* is the hash of its key.
-  * - A *page* holds the rows whose paths share a prefix (`page.ts`). The *root* is the content id of
-  *   the list of all pages.
-  * - A *batch* is a list of messages to rows. A *transition* applies a batch atomically, in *rounds*.
-  *   The first round delivers the batch's messages, and each later round delivers the messages that the
-  *   previous round sent.
-  * - A *gather* (`gather.ts`) sorts the messages of a round by page, and groups the pages into *parts*.
-  * - A *step* (`step.ts`) applies the messages of one part by calling the program (`call.ts`). Parts
-  *   share no rows, so they can run in any order and on any seats. Their values combine by union.
-  * - *Holders* (`holders.ts`) are the seats that store a page.
+ * - A *page* holds the rows whose paths share a prefix (`page.ts`). The *root* is the content id of
+ *   the list of all pages.
+ * - A *batch* is a list of messages to rows. A *transition* applies a batch atomically, in *rounds*.
+ *   The first round delivers the batch's messages, and each later round delivers the messages that the
+ *   previous round sent.
+ * - A *gather* (`gather.ts`) sorts the messages of a round by page, and groups the pages into *parts*.
+ * - A *step* (`step.ts`) applies the messages of one part by calling the program (`call.ts`). Parts
+ *   share no rows, so they can run in any order and on any seats. Their values combine by union.
+ * - *Holders* (`holders.ts`) are the seats that store a page.
  *
-  * All work is written as generators, which ask their host for blobs and calls (`host.ts`). This file
-  * chains them without a network, for tests and auditors; `../ledger/tables/` chains them as jobs.
+ * All work is written as generators, which ask their host for blobs and calls (`host.ts`). This file
+ * chains them without a network, for tests and auditors; `../ledger/tables/` chains them as jobs.
  *
  * The rules are in spec/protocol/table.md.
  */

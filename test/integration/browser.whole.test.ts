@@ -256,13 +256,16 @@ describe('the page', () => {
     }
   });
 
-  browse('reports too-deep or not-run for a recursion that may exceed the browser stack', async () => {
-    const values = [utf8('left'), utf8('right')];
-    const work = { program: recursion, parameters: utf8('{}'), values, fuel };
-    expect(await foldInNode(work)).toEqual(tooDeep);
-    const there = await foldInPage(work);
-    expect([tooDeep, { kind: 'not-run', because: expect.any(String) }]).toContainEqual(there);
-  });
+  browse(
+    'reports too-deep or not-run for a recursion that may exceed the browser stack',
+    async () => {
+      const values = [utf8('left'), utf8('right')];
+      const work = { program: recursion, parameters: utf8('{}'), values, fuel };
+      expect(await foldInNode(work)).toEqual(tooDeep);
+      const there = await foldInPage(work);
+      expect([tooDeep, { kind: 'not-run', because: expect.any(String) }]).toContainEqual(there);
+    },
+  );
 
   browse('does not start a program that no seat would admit', async () => {
     for (const [deed, program] of inadmissiblePrograms) {

@@ -78,25 +78,32 @@ test('each command on the page prints what its comment says', slow, async () => 
   expect((await run(['program', 'test', './lookout'])).exitCode).toBe(0);
 });
 
-test('an invitation delivers its capability, linear or not, unless it was revoked', slow, async () => {
-  const [giver, stranger, guest] = await Promise.all([accountOf(4), accountOf(5), accountOf(6)]);
-  const note = { ...endpointOf(giver.address, 'note'), use: 'linear' as const };
-  await giver.update({ ...emptyUpdate, writes: [{ key: 'note', value: jsonValue(null, [note]) }] });
-  const text = await giver.invite('note');
-  expect(text).toMatch(/\.linear$/);
-  expect(await giver.entry('note')).toBeNull();
-  await expect(guest.send(text, 'hello')).rejects.toThrow('accept it first');
-  await guest.redeem(text, 'note');
-  expect((await guest.entry('note'))!.value.capabilities).toEqual([note]);
+test(
+  'an invitation delivers its capability, linear or not, unless it was revoked',
+  slow,
+  async () => {
+    const [giver, stranger, guest] = await Promise.all([accountOf(4), accountOf(5), accountOf(6)]);
+    const note = { ...endpointOf(giver.address, 'note'), use: 'linear' as const };
+    await giver.update({
+      ...emptyUpdate,
+      writes: [{ key: 'note', value: jsonValue(null, [note]) }],
+    });
+    const text = await giver.invite('note');
+    expect(text).toMatch(/\.linear$/);
+    expect(await giver.entry('note')).toBeNull();
+    await expect(guest.send(text, 'hello')).rejects.toThrow('accept it first');
+    await guest.redeem(text, 'note');
+    expect((await guest.entry('note'))!.value.capabilities).toEqual([note]);
 
-  // A capability that a stranger sends to the invitation's account is not mistaken for the original.
-  await stranger.give(hex(giver.address), nativeKeys(parseInvitation(text).seed).publicKey);
-  await expect(guest.redeem(text, 'again')).rejects.toThrow('was used');
+    // A capability that a stranger sends to the invitation's account is not mistaken for the original.
+    await stranger.give(hex(giver.address), nativeKeys(parseInvitation(text).seed).publicKey);
+    await expect(guest.redeem(text, 'again')).rejects.toThrow('was used');
 
-  const copy = await giver.invite('clock');
-  await giver.revoke('clock', nativeKeys(parseInvitation(copy).seed).publicKey);
-  await expect(guest.redeem(copy, 'copy')).rejects.toMatchObject({ code: 'CAPABILITY_REVOKED' });
-});
+    const copy = await giver.invite('clock');
+    await giver.revoke('clock', nativeKeys(parseInvitation(copy).seed).publicKey);
+    await expect(guest.redeem(copy, 'copy')).rejects.toMatchObject({ code: 'CAPABILITY_REVOKED' });
+  },
+);
 
 test(
   'a restarted adapter with no state unseals its own contexts and skips the others',

@@ -204,11 +204,14 @@ test('sync explains why a directory is not a peer, and refuses a different colle
 const canMount = spawnSync('unshare', ['-rm', 'true']).status === 0;
 
 // This test needs a mount namespace, which some systems deny to ordinary users.
-test.skipIf(!canMount)('a disk inside a folder can be mounted and unmounted without losing its files', { timeout: 120_000 }, () => {
-  const { directory, write } = shell();
-  write(
-    'steps.mjs',
-    `import { execSync } from 'node:child_process';
+test.skipIf(!canMount)(
+  'a disk inside a folder can be mounted and unmounted without losing its files',
+  { timeout: 120_000 },
+  () => {
+    const { directory, write } = shell();
+    write(
+      'steps.mjs',
+      `import { execSync } from 'node:child_process';
     import { files, openNodePeer, syncFolder } from '${new URL('../../node/replicate/node.ts', import.meta.url)}';
     const collection = openNodePeer().collection('f', files);
     for (const [command, root, acceptDisks] of JSON.parse(process.argv[2])) {
@@ -216,36 +219,37 @@ test.skipIf(!canMount)('a disk inside a folder can be mounted and unmounted with
       const events = await syncFolder(collection, root, { acceptDisks });
       console.log(events.map(({ kind, path }) => kind + ' ' + path).sort().join());
     }`,
-  );
-  const steps = [
-    [
-      'mkdir -p "a/a disk" usb; touch usb/x usb/y; mount --bind usb "a/a disk"',
-      'a',
-      'stored a disk/x,stored a disk/y',
-    ],
-    [
-      'mkdir -p "b/a disk"; mount -t tmpfs none "b/a disk"',
-      'b',
-      'written a disk/x,written a disk/y',
-    ],
-    ['touch "b/a disk/z"', 'b', 'stored a disk/z'],
-    ['umount "a/a disk"', 'a', 'skipped a disk/'],
-    // Simulate a folder whose disks were never recorded.
-    ['rm a/.anwansi/*.disks', 'a', 'skipped a disk/'],
-    ['rm usb/y; mount --bind usb "a/a disk"', 'a', 'removed a disk/y,written a disk/z'],
-    ['mount -t tmpfs none "a/a disk"', 'a', 'skipped a disk/'],
-    ['umount "b/a disk"; rmdir "b/a disk"', 'b', 'skipped a disk/'],
-    ['true', 'b', 'written a disk/x,written a disk/z', true],
-    ['mount -t tmpfs none "b/a disk"', 'b', 'skipped a disk/'],
-    ['umount "b/a disk"; rm "b/a disk"/*', 'b', 'removed a disk/x,removed a disk/z'],
-  ];
-  const given = JSON.stringify(
-    steps.map(([command, root, , accept]) => [command, root, accept === true]),
-  );
-  const options = { cwd: directory, encoding: 'utf8', timeout: 100_000 } as const;
-  const out = execFileSync('unshare', ['-rm', process.execPath, 'steps.mjs', given], options);
-  expect(out.trimEnd().split('\n')).toEqual(steps.map((step) => step[2]));
-});
+    );
+    const steps = [
+      [
+        'mkdir -p "a/a disk" usb; touch usb/x usb/y; mount --bind usb "a/a disk"',
+        'a',
+        'stored a disk/x,stored a disk/y',
+      ],
+      [
+        'mkdir -p "b/a disk"; mount -t tmpfs none "b/a disk"',
+        'b',
+        'written a disk/x,written a disk/y',
+      ],
+      ['touch "b/a disk/z"', 'b', 'stored a disk/z'],
+      ['umount "a/a disk"', 'a', 'skipped a disk/'],
+      // Simulate a folder whose disks were never recorded.
+      ['rm a/.anwansi/*.disks', 'a', 'skipped a disk/'],
+      ['rm usb/y; mount --bind usb "a/a disk"', 'a', 'removed a disk/y,written a disk/z'],
+      ['mount -t tmpfs none "a/a disk"', 'a', 'skipped a disk/'],
+      ['umount "b/a disk"; rmdir "b/a disk"', 'b', 'skipped a disk/'],
+      ['true', 'b', 'written a disk/x,written a disk/z', true],
+      ['mount -t tmpfs none "b/a disk"', 'b', 'skipped a disk/'],
+      ['umount "b/a disk"; rm "b/a disk"/*', 'b', 'removed a disk/x,removed a disk/z'],
+    ];
+    const given = JSON.stringify(
+      steps.map(([command, root, , accept]) => [command, root, accept === true]),
+    );
+    const options = { cwd: directory, encoding: 'utf8', timeout: 100_000 } as const;
+    const out = execFileSync('unshare', ['-rm', process.execPath, 'steps.mjs', given], options);
+    expect(out.trimEnd().split('\n')).toEqual(steps.map((step) => step[2]));
+  },
+);
 
 test('a value is either stored exactly as written or refused', async () => {
   const { run } = shell();

@@ -164,34 +164,37 @@ describe('the page', () => {
     expect(complaints.splice(0).join('\n')).toMatch(/^(.*ERR_FAILED\n?)+$/);
   });
 
-  browse('runs a program on a file with the keyboard alone, and shows the verified result', async () => {
-    const page = await openPage();
-    await page.locator('#program').waitFor();
-    await page.bringToFront();
-    for (const expected of ['Check a receipt', 'program']) {
+  browse(
+    'runs a program on a file with the keyboard alone, and shows the verified result',
+    async () => {
+      const page = await openPage();
+      await page.locator('#program').waitFor();
+      await page.bringToFront();
+      for (const expected of ['Check a receipt', 'program']) {
+        await page.keyboard.press('Tab');
+        const { id, text } = (await page.evaluate(
+          '({ id: document.activeElement.id, text: document.activeElement.textContent })',
+        )) as { id: string; text: string };
+        expect(id || text).toBe(expected);
+      }
+      await page.keyboard.press('ArrowDown');
       await page.keyboard.press('Tab');
-      const { id, text } = (await page.evaluate(
-        '({ id: document.activeElement.id, text: document.activeElement.textContent })',
-      )) as { id: string; text: string };
-      expect(id || text).toBe(expected);
-    }
-    await page.keyboard.press('ArrowDown');
-    await page.keyboard.press('Tab');
-    const chooser = page.waitForEvent('filechooser');
-    // Make sure that the browser has registered the listener above before the key press.
-    await page.evaluate('0');
-    await page.keyboard.press('Enter');
-    const buffer = Buffer.from('to be or not to be');
-    await (await chooser).setFiles({ name: 'hamlet.txt', mimeType: 'text/plain', buffer });
-    for (const key of ['Tab', 'Enter']) await page.keyboard.press(key);
-    await page.locator('#job .verdict').waitFor(patience);
-    expect(await page.locator('#job .verdict h2').innerText()).toBe('VERIFIED');
-    expect(await page.locator('#job .report .tree').innerText()).toMatch(
-      /be: 2\nnot: 1\nor: 1\nto: 2/,
-    );
-    expect(await page.locator('#jobs a').first().innerText()).toContain('wordcount: hamlet.txt');
-    await page.close();
-  });
+      const chooser = page.waitForEvent('filechooser');
+      // Make sure that the browser has registered the listener above before the key press.
+      await page.evaluate('0');
+      await page.keyboard.press('Enter');
+      const buffer = Buffer.from('to be or not to be');
+      await (await chooser).setFiles({ name: 'hamlet.txt', mimeType: 'text/plain', buffer });
+      for (const key of ['Tab', 'Enter']) await page.keyboard.press(key);
+      await page.locator('#job .verdict').waitFor(patience);
+      expect(await page.locator('#job .verdict h2').innerText()).toBe('VERIFIED');
+      expect(await page.locator('#job .report .tree').innerText()).toMatch(
+        /be: 2\nnot: 1\nor: 1\nto: 2/,
+      );
+      expect(await page.locator('#jobs a').first().innerText()).toContain('wordcount: hamlet.txt');
+      await page.close();
+    },
+  );
 
   browse('hides the result of a refuted receipt', async () => {
     const wrong = async (route: Route): Promise<void> => {

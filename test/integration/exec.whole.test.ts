@@ -50,7 +50,9 @@ test.runIf(hasWasiC())('docs/commands.md', { timeout: msMax }, () => {
   expect(checked).toBe(5);
 });
 
-test('writes output files to a folder, and verify reproduces them', { timeout: msMax }, async () => {
+test('writes output files to a folder, and verify reproduces them', {
+  timeout: msMax,
+}, async () => {
   const files = { 'in/a b.txt': 'one\r\n', 'in/d/empty': '', 'in/d/bin': Uint8Array.of(0, 255) };
   put({ ...files, 'other.wasm': Buffer.concat([catGuest, Uint8Array.of(0, 1, 0)]) });
   const ended = await run('exec --each in cat.wasm --out out --receipt r --nodes 4 --json -- -x');
@@ -79,7 +81,9 @@ test('writes output files to a folder, and verify reproduces them', { timeout: m
   expect([other.exitCode, existsSync(at('not'))]).toEqual([5, false]);
 });
 
-test('reports the standard error of a failing item that the preflight did not sample', { timeout: msMax }, async () => {
+test('reports the standard error of a failing item that the preflight did not sample', {
+  timeout: msMax,
+}, async () => {
   for (let index = 10; index < 50; index++)
     put({ [`many/${index}`]: index === 11 ? '!no' : 'fine' });
   const { exitCode, err } = await run('exec cat.wasm --each many --nodes 4');
@@ -131,21 +135,29 @@ const nativeOutput = (path: string, args: readonly string[] = []) =>
   execFileSync(path, args, { input: text, maxBuffer: 2 ** 24 });
 
 // This test needs a C compiler for WASI.
-test.runIf(hasWasiC())('a C command outputs the same bytes as its native build', { timeout: msMax }, async () => {
-  const { module, native } = buildTally(place.temporary);
-  const output = nativeOutput(native);
-  expect(resultOn(await linked(readFileSync(module)), [text]).equals(output)).toBe(true);
-  const twice = resultOn(await linked(readFileSync(module), { combine: 'json' }), [text, text]);
-  const doubled = (_: string, value: unknown) => (typeof value === 'number' ? 2 * value : value);
-  expect(JSON.parse(`${twice}`)).toEqual(JSON.parse(`${output}`, doubled));
-});
+test.runIf(hasWasiC())(
+  'a C command outputs the same bytes as its native build',
+  { timeout: msMax },
+  async () => {
+    const { module, native } = buildTally(place.temporary);
+    const output = nativeOutput(native);
+    expect(resultOn(await linked(readFileSync(module)), [text]).equals(output)).toBe(true);
+    const twice = resultOn(await linked(readFileSync(module), { combine: 'json' }), [text, text]);
+    const doubled = (_: string, value: unknown) => (typeof value === 'number' ? 2 * value : value);
+    expect(JSON.parse(`${twice}`)).toEqual(JSON.parse(`${output}`, doubled));
+  },
+);
 
 // This test needs Debian's Rust, and the command's source and binary.
-test.runIf(hasCmark())('pulldown-cmark outputs the same bytes as its native build', { timeout: msMax }, async () => {
-  const { module, native } = buildCmark(place.temporary);
-  const made = resultOn(await linked(readFileSync(module)), [text], { args: ['cmark', '-T'] });
-  expect(made.equals(nativeOutput(native, ['-T']))).toBe(true);
-});
+test.runIf(hasCmark())(
+  'pulldown-cmark outputs the same bytes as its native build',
+  { timeout: msMax },
+  async () => {
+    const { module, native } = buildCmark(place.temporary);
+    const made = resultOn(await linked(readFileSync(module)), [text], { args: ['cmark', '-T'] });
+    expect(made.equals(nativeOutput(native, ['-T']))).toBe(true);
+  },
+);
 
 const clang = spawnSync('/usr/bin/clang', ['--version'], { encoding: 'utf8' }).stdout ?? '';
 // A different compiler version produces different bytes.

@@ -188,15 +188,17 @@ describe('the library', () => {
     send: (to: Uint8Array) => account.send(hex(to), 'add', 1, { tokens: 500n }),
   };
 
-  test.each([...hashKinds, 'machine'] as const)('refuses a wrong identifier and names its kind: %s', (kind) =>
-    withoutCost(async () => {
-      const uses = kind === 'machine' ? forAccounts : { ...forAccounts, ...forMachinesToo };
-      for (const [name, use] of Object.entries(uses))
-        if (name !== 'send' || kind !== 'deleted-machine')
-          await expect(use(bytesOf(kind)), name).rejects.toMatchObject({
-            detail: { code: 'IDENTIFIER_KIND', kind },
-          });
-    }),
+  test.each([...hashKinds, 'machine'] as const)(
+    'refuses a wrong identifier and names its kind: %s',
+    (kind) =>
+      withoutCost(async () => {
+        const uses = kind === 'machine' ? forAccounts : { ...forAccounts, ...forMachinesToo };
+        for (const [name, use] of Object.entries(uses))
+          if (name !== 'send' || kind !== 'deleted-machine')
+            await expect(use(bytesOf(kind)), name).rejects.toMatchObject({
+              detail: { code: 'IDENTIFIER_KIND', kind },
+            });
+      }),
   );
 
   test('sends a message to a deleted machine, and the ledger returns its tokens', async () => {

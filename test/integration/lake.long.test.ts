@@ -18,64 +18,70 @@ const fileBytes = 500_000_000;
 const lacksDuckDb = spawnSync('duckdb', ['-version']).status !== 0;
 
 // This test needs rclone, nats-server and duckdb.
-test.skipIf(lacksS3 || lacksNats || lacksDuckDb)('a query over 5 GB matches DuckDB although a worker and a NATS server are killed', async () => {
-  const place = newPlace();
-  onTestFinished(place.remove);
-  const s3 = await startS3({ hasEtags: false, seesChanges: false });
-  onTestFinished(s3.stop);
-  const folder = join(s3.folder, 'lake/big');
-  await mkdir(folder);
-  for (let at = 1; at <= fileCount; at++)
-    await writeTable(join(folder, `${at}.csv`), fileBytes, at);
+test.skipIf(lacksS3 || lacksNats || lacksDuckDb)(
+  'a query over 5 GB matches DuckDB although a worker and a NATS server are killed',
+  async () => {
+    const place = newPlace();
+    onTestFinished(place.remove);
+    const s3 = await startS3({ hasEtags: false, seesChanges: false });
+    onTestFinished(s3.stop);
+    const folder = join(s3.folder, 'lake/big');
+    await mkdir(folder);
+    for (let at = 1; at <= fileCount; at++)
+      await writeTable(join(folder, `${at}.csv`), fileBytes, at);
 
-  const network = await startFleet(4, { started: [] });
-  onTestFinished(network.remove);
-  const stores = `\n${s3.settings('s3://lake/items/', [hex(devAccount(0).publicKey)])}`;
-  const fleets = [];
-  for (const [seat, { paths }] of network.machines.entries()) {
-    const nats = await startNats(['a', 'b'], stores);
-    onTestFinished(nats.remove);
-    await nats.configure(paths.config, 'local = false');
-    await appendFile(paths.config, stores);
-    await network.start(seat);
-    const workers = [nats.startWorker('a'), nats.startWorker('b')];
-    for (const worker of workers) await worker.says('ready worker');
-    fleets.push({ nats, workers });
-  }
+    const network = await startFleet(4, { started: [] });
+    onTestFinished(network.remove);
+    const stores = `\n${s3.settings('s3://lake/items/', [hex(devAccount(0).publicKey)])}`;
+    const fleets = [];
+    for (const [seat, { paths }] of network.machines.entries()) {
+      const nats = await startNats(['a', 'b'], stores);
+      onTestFinished(nats.remove);
+      await nats.configure(paths.config, 'local = false');
+      await appendFile(paths.config, stores);
+      await network.start(seat);
+      const workers = [nats.startWorker('a'), nats.startWorker('b')];
+      for (const worker of workers) await worker.says('ready worker');
+      fleets.push({ nats, workers });
+    }
 
-  const options = { place, environment: { ...s3.environment, ANWANSI_DATA_DIR: place.directory } };
-  const json = async (...words: string[]) =>
-    documentOf(await anwansi([...words, '--json'], options)).data;
-  await json('data', 'add', 'big', 's3://lake/big/', '--to', 's3://lake/items/');
-  const api = ['--api', network.client(0).url];
-  const running = startAnwansi(['sql', queryOf('big'), '--data', 'big', ...api], options);
-  await running.says('running');
-  const submittedAt = performance.now();
-  const tasksOf = async (seat: number) =>
-    (await json('fleet', 'status', '--data-dir', network.machines[seat]!.directory)).tasks;
-  const hasDone = (seat: number, count: number) =>
-    vi.waitFor(async () => expect((await tasksOf(seat)).done).toBeGreaterThan(count), {
-      timeout: 600_000,
-      interval: 3_000,
+    const options = {
+      place,
+      environment: { ...s3.environment, ANWANSI_DATA_DIR: place.directory },
+    };
+    const json = async (...words: string[]) =>
+      documentOf(await anwansi([...words, '--json'], options)).data;
+    await json('data', 'add', 'big', 's3://lake/big/', '--to', 's3://lake/items/');
+    const api = ['--api', network.client(0).url];
+    const running = startAnwansi(['sql', queryOf('big'), '--data', 'big', ...api], options);
+    await running.says('running');
+    const submittedAt = performance.now();
+    const tasksOf = async (seat: number) =>
+      (await json('fleet', 'status', '--data-dir', network.machines[seat]!.directory)).tasks;
+    const hasDone = (seat: number, count: number) =>
+      vi.waitFor(async () => expect((await tasksOf(seat)).done).toBeGreaterThan(count), {
+        timeout: 600_000,
+        interval: 3_000,
+      });
+    await hasDone(0, 10);
+    await fleets[0]!.workers[0]!.kill();
+    await hasDone(0, 40);
+    await fleets[0]!.nats.server().kill();
+    await fleets[0]!.nats.startServer();
+
+    const { exitCode, out, err, elapsedMs } = await running.ended;
+    expect(exitCode, err).toBe(0);
+    console.log(
+      `${Math.round(elapsedMs / 1e3)} s, of which the job ${Math.round((performance.now() - submittedAt) / 1e3)} s`,
+      err.slice(-900),
+    );
+    const duckDb = spawnSync('duckdb', ['-csv', '-c', queryOf(`'${folder}/*.csv'`)], {
+      encoding: 'utf8',
     });
-  await hasDone(0, 10);
-  await fleets[0]!.workers[0]!.kill();
-  await hasDone(0, 40);
-  await fleets[0]!.nats.server().kill();
-  await fleets[0]!.nats.startServer();
-
-  const { exitCode, out, err, elapsedMs } = await running.ended;
-  expect(exitCode, err).toBe(0);
-  console.log(
-    `${Math.round(elapsedMs / 1e3)} s, of which the job ${Math.round((performance.now() - submittedAt) / 1e3)} s`,
-    err.slice(-900),
-  );
-  const duckDb = spawnSync('duckdb', ['-csv', '-c', queryOf(`'${folder}/*.csv'`)], {
-    encoding: 'utf8',
-  });
-  checkSame(Buffer.from(out).toString(), duckDb.stdout);
-  const [duty] = (await network.client(0).duties()).data;
-  expect(duty).toMatchObject({ state: 'counted' });
-  const { repeated, local } = await tasksOf(0);
-  expect([repeated > 0, local]).toEqual([true, 0]);
-});
+    checkSame(Buffer.from(out).toString(), duckDb.stdout);
+    const [duty] = (await network.client(0).duties()).data;
+    expect(duty).toMatchObject({ state: 'counted' });
+    const { repeated, local } = await tasksOf(0);
+    expect([repeated > 0, local]).toEqual([true, 0]);
+  },
+);

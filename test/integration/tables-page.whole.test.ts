@@ -57,7 +57,9 @@ async function follow(section: string, count: number, ...more: readonly string[]
   }
 }
 
-test('the commands of the first section print what their comments say', slow, () => follow(page.split('\n## ')[1]!, 13));
+test('the commands of the first section print what their comments say', slow, () =>
+  follow(page.split('\n## ')[1]!, 13),
+);
 
 test('the table example in the README works as written', slow, async () => {
   symlinkSync(join(packageRoot, 'programs'), join(directory, 'programs'));
@@ -99,22 +101,26 @@ test('repeating a killed apply does not apply the batch twice', slow, async () =
   expect((await table(line)).document.data).toMatchObject({ version: 3, resumed: false });
 });
 
-test('control characters are escaped, an export can be reloaded, and a failure names its line', slow, async () => {
-  const row = { key: 'a\u001b[2J\u009b\u202e', value: 'b\u001b]0;\u0007\u009b' };
-  writeFileSync(join(directory, 'odd.jsonl'), JSON.stringify(row));
-  await table('create odd --program bank --from odd.jsonl');
-  const message = JSON.stringify({ key: row.key, message: { kind: 'interest' } });
-  writeFileSync(join(directory, 'bad.jsonl'), `\r\n\r\n${message}\r\n`);
-  const failed = await table('apply odd bad.jsonl --receipt failed.receipt');
-  expect([failed.exitCode, failed.err]).toEqual([8, expect.stringContaining('in line 3')]);
-  expect(existsSync(join(directory, 'failed.receipt'))).toBe(true);
-  const shown = [failed, await table(`get odd ${row.key}`), await table('log odd')];
-  const exported = await table('export odd');
-  expect(JSON.parse(exported.out)).toEqual(row);
-  for (const { out, err } of [...shown, exported])
-    expect(out + err).not.toMatch(/[^\P{Cc}\n]|\u202e/u);
-  expect((await table('get odd x --account dev1')).err).toContain('has no table odd');
-  await table('export odd --out again.jsonl');
-  const copy = await table('create copy --program none --from again.jsonl --json');
-  expect(copy.document.data.root).toBe((await table('status odd --json')).document.data.root);
-});
+test(
+  'control characters are escaped, an export can be reloaded, and a failure names its line',
+  slow,
+  async () => {
+    const row = { key: 'a\u001b[2J\u009b\u202e', value: 'b\u001b]0;\u0007\u009b' };
+    writeFileSync(join(directory, 'odd.jsonl'), JSON.stringify(row));
+    await table('create odd --program bank --from odd.jsonl');
+    const message = JSON.stringify({ key: row.key, message: { kind: 'interest' } });
+    writeFileSync(join(directory, 'bad.jsonl'), `\r\n\r\n${message}\r\n`);
+    const failed = await table('apply odd bad.jsonl --receipt failed.receipt');
+    expect([failed.exitCode, failed.err]).toEqual([8, expect.stringContaining('in line 3')]);
+    expect(existsSync(join(directory, 'failed.receipt'))).toBe(true);
+    const shown = [failed, await table(`get odd ${row.key}`), await table('log odd')];
+    const exported = await table('export odd');
+    expect(JSON.parse(exported.out)).toEqual(row);
+    for (const { out, err } of [...shown, exported])
+      expect(out + err).not.toMatch(/[^\P{Cc}\n]|\u202e/u);
+    expect((await table('get odd x --account dev1')).err).toContain('has no table odd');
+    await table('export odd --out again.jsonl');
+    const copy = await table('create copy --program none --from again.jsonl --json');
+    expect(copy.document.data.root).toBe((await table('status odd --json')).document.data.root);
+  },
+);

@@ -136,22 +136,25 @@ describe('the product', () => {
     [3, 2, 130],
     [1, 20_000, 60],
     [40, 30, 65],
-  ])('is correct for %i by %i numbers over %i lines, accumulated in parts', (rows, columns, count) => {
-    let state = 1n;
-    const drawn = (): bigint => {
-      // Generating many numbers is slow, so a wide matrix cycles through a few.
-      if (columns > 1_000) return (state += 1n) % 89n;
-      state = (state * 6_364_136_223_846_793_005n + 1_442_695_040_888_963_407n) % 2n ** 64n;
-      return (state >> 3n) - 2n ** 60n;
-    };
-    const lines = Array.from({ length: count }, () =>
-      Array.from({ length: rows + columns }, drawn).join('\t'),
-    );
-    const value = matmul.map(parametersOf(rows, columns), bytes(lines.join('\n')));
-    expect(
-      Buffer.compare(value, valueAgain(productAgain(lines.join('\n'), { rows, columns }))),
-    ).toBe(0);
-  });
+  ])(
+    'is correct for %i by %i numbers over %i lines, accumulated in parts',
+    (rows, columns, count) => {
+      let state = 1n;
+      const drawn = (): bigint => {
+        // Generating many numbers is slow, so a wide matrix cycles through a few.
+        if (columns > 1_000) return (state += 1n) % 89n;
+        state = (state * 6_364_136_223_846_793_005n + 1_442_695_040_888_963_407n) % 2n ** 64n;
+        return (state >> 3n) - 2n ** 60n;
+      };
+      const lines = Array.from({ length: count }, () =>
+        Array.from({ length: rows + columns }, drawn).join('\t'),
+      );
+      const value = matmul.map(parametersOf(rows, columns), bytes(lines.join('\n')));
+      expect(
+        Buffer.compare(value, valueAgain(productAgain(lines.join('\n'), { rows, columns }))),
+      ).toBe(0);
+    },
+  );
 
   test('matches a known Fibonacci matrix power, and reports when it is no longer exact', () => {
     const parameters = parametersOf(2, 2);

@@ -34,18 +34,21 @@ const examples = [
   },
 ];
 
-test.each(examples)('$name keeps its invariants, and a broken variant does not', async (example) => {
-  const { name, scenario, text, by, fails } = example;
-  const folder = join(directory, name);
-  cpSync(join(packageRoot, 'programs', name), folder, { recursive: true });
-  const program = await loadMachine(folder);
-  expect((await explore(scenario(program), { seeds: 3 }))?.report).toBeUndefined();
-  if (name === 'article') await readsPassASlowCounter(scenario(program));
-  const source = join(folder, 'source/program.ts');
-  writeFileSync(source, readFileSync(source, 'utf8').replaceAll(text, by));
-  const found = await explore(scenario(await loadMachine(folder)), { seeds: 20, shrinkRuns: 0 });
-  expect(found?.violation?.name).toBe(fails);
-});
+test.each(examples)(
+  '$name keeps its invariants, and a broken variant does not',
+  async (example) => {
+    const { name, scenario, text, by, fails } = example;
+    const folder = join(directory, name);
+    cpSync(join(packageRoot, 'programs', name), folder, { recursive: true });
+    const program = await loadMachine(folder);
+    expect((await explore(scenario(program), { seeds: 3 }))?.report).toBeUndefined();
+    if (name === 'article') await readsPassASlowCounter(scenario(program));
+    const source = join(folder, 'source/program.ts');
+    writeFileSync(source, readFileSync(source, 'utf8').replaceAll(text, by));
+    const found = await explore(scenario(await loadMachine(folder)), { seeds: 20, shrinkRuns: 0 });
+    expect(found?.violation?.name).toBe(fails);
+  },
+);
 
 /** Runs twenty reads in two seconds, while each turn of one machine takes three seconds. */
 async function readsPassASlowCounter(scenario: Parameters<typeof simulate>[0]): Promise<void> {

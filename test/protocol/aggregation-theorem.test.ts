@@ -93,36 +93,39 @@ const sizes = [4, 5, 6, 7].flatMap((seats) =>
 );
 
 describe('theorem 3, through the waves of a lane', () => {
-  test.each(sizes)('n = %i, K = %i: silencing honest seats never raises the risk above the loss', (seats, bad) => {
-    let [accepted, twins] = [0, 0];
-    for (const delta of deltas)
-      for (const perLane of [1, 2, 3]) {
-        const rules = rulesWith(seats, bad, delta, perLane);
-        const orders = arrangements(seats, bad);
-        /** The fraction of arrangements in which silencing some honest seats gets the lie accepted. */
-        const risk = (walk?: typeof acceptableClaims): Ratio => {
-          const lost = orders.filter((order) => {
-            const honest = order.flatMap((isBad, seat) => (isBad ? [] : [seat]));
-            for (let silenced = 0; silenced < 2 ** honest.length; silenced++) {
-              const silent = new Set(honest.filter((_, at) => ((silenced >> at) & 1) === 1));
-              const tells = (seat: number): number | null =>
-                order[seat] ? lie : silent.has(seat) ? null : truth;
-              const end = course(rules, perLane, tells, walk);
-              if (end === lie || end === 'both') return true;
-            }
-            return false;
-          });
-          return share(lost.length, orders.length);
-        };
-        const exact = risk();
-        expect(compare(exact, delta)).toBeLessThanOrEqual(0);
-        if (compare(exact, zero) > 0) accepted += 1;
-        // Control: silent and dissenting seats are skipped at no cost.
-        if (compare(risk(skippingOthers), delta) > 0) twins += 1;
-      }
-    expect(accepted).toBeGreaterThan(0);
-    if (bad > 1) expect(twins).toBeGreaterThan(0);
-  });
+  test.each(sizes)(
+    'n = %i, K = %i: silencing honest seats never raises the risk above the loss',
+    (seats, bad) => {
+      let [accepted, twins] = [0, 0];
+      for (const delta of deltas)
+        for (const perLane of [1, 2, 3]) {
+          const rules = rulesWith(seats, bad, delta, perLane);
+          const orders = arrangements(seats, bad);
+          /** The fraction of arrangements in which silencing some honest seats gets the lie accepted. */
+          const risk = (walk?: typeof acceptableClaims): Ratio => {
+            const lost = orders.filter((order) => {
+              const honest = order.flatMap((isBad, seat) => (isBad ? [] : [seat]));
+              for (let silenced = 0; silenced < 2 ** honest.length; silenced++) {
+                const silent = new Set(honest.filter((_, at) => ((silenced >> at) & 1) === 1));
+                const tells = (seat: number): number | null =>
+                  order[seat] ? lie : silent.has(seat) ? null : truth;
+                const end = course(rules, perLane, tells, walk);
+                if (end === lie || end === 'both') return true;
+              }
+              return false;
+            });
+            return share(lost.length, orders.length);
+          };
+          const exact = risk();
+          expect(compare(exact, delta)).toBeLessThanOrEqual(0);
+          if (compare(exact, zero) > 0) accepted += 1;
+          // Control: silent and dissenting seats are skipped at no cost.
+          if (compare(risk(skippingOthers), delta) > 0) twins += 1;
+        }
+      expect(accepted).toBeGreaterThan(0);
+      if (bad > 1) expect(twins).toBeGreaterThan(0);
+    },
+  );
 
   /** A naive majority rule: seats that are not heard are left out of the prefix. */
   function skippingOthers(lane: LaneState, rules: LaneRules): readonly number[] {

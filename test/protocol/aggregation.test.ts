@@ -83,18 +83,21 @@ describe('an abstention', () => {
     expect(scene.say(scene.abstain(6, 'timeout', 0)).ok).toBe(true);
   });
 
-  test.each(abstainClasses)('by more than K distinct seats with class %s voids the lane', (name) => {
-    const scene = drawn();
-    scene.say(scene.abstain(4, name));
-    scene.say(scene.abstain(1, name));
-    scene.end();
-    expect(scene.lane.outcome).toBe('open'); // K = 2, and two abstained
-    scene.endWave().draw([0]);
-    scene.say(scene.abstain(0, name));
-    expect(abstainedClass(scene.lane, scene.rules)).toBe(name);
-    scene.end();
-    expect(scene.lane).toMatchObject({ outcome: 'abstained', closed: scene.height - 1 });
-  });
+  test.each(abstainClasses)(
+    'by more than K distinct seats with class %s voids the lane',
+    (name) => {
+      const scene = drawn();
+      scene.say(scene.abstain(4, name));
+      scene.say(scene.abstain(1, name));
+      scene.end();
+      expect(scene.lane.outcome).toBe('open'); // K = 2, and two abstained
+      scene.endWave().draw([0]);
+      scene.say(scene.abstain(0, name));
+      expect(abstainedClass(scene.lane, scene.rules)).toBe(name);
+      scene.end();
+      expect(scene.lane).toMatchObject({ outcome: 'abstained', closed: scene.height - 1 });
+    },
+  );
 
   test('by K + 1 seats in different classes, or by the same seats repeatedly, has no effect', () => {
     const mixed = drawn();

@@ -141,14 +141,17 @@ describe('both suites, on constructed triples', () => {
   });
 
   const pairs = torsion.flatMap((_, inKey) => torsion.map((_, inR) => ({ inKey, inR })));
-  test.each(pairs)('torsion $inKey in A and $inR in R: valid only without torsion', ({ inKey, inR }) => {
-    const key = Curve.BASE.multiply(scalar).add(torsion[inKey]!).toBytes();
-    const r = Curve.BASE.multiply(nonce).add(torsion[inR]!).toBytes();
-    const triple = signedWith(key, r, message);
-    expect(verdict(...triple)).toBe(inKey === 0 && inR === 0);
-    // Control: a cofactored verifier accepts all 64, so hosts do disagree on this case.
-    expect(ed25519.verify(triple[2], triple[1], triple[0], { zip215: true })).toBe(true);
-  });
+  test.each(pairs)(
+    'torsion $inKey in A and $inR in R: valid only without torsion',
+    ({ inKey, inR }) => {
+      const key = Curve.BASE.multiply(scalar).add(torsion[inKey]!).toBytes();
+      const r = Curve.BASE.multiply(nonce).add(torsion[inR]!).toBytes();
+      const triple = signedWith(key, r, message);
+      expect(verdict(...triple)).toBe(inKey === 0 && inR === 0);
+      // Control: a cofactored verifier accepts all 64, so hosts do disagree on this case.
+      expect(ed25519.verify(triple[2], triple[1], triple[0], { zip215: true })).toBe(true);
+    },
+  );
 
   test('a mixed-order A is rejected even if the equation holds byte for byte', () => {
     const key = Curve.BASE.multiply(scalar).add(torsion[1]!).toBytes();

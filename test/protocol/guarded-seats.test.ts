@@ -308,15 +308,18 @@ describe('a seat that abstains, overhears the claim, and commits to it in its ow
   test.each([
     [2, 0],
     [4, 1],
-  ])('under rules %i, a replica that saw both statements submits %i accusations', (version, count) => {
-    const { lab, draw, sign, subject, start, other: seat } = drawn(version);
-    const { replica } = start();
-    const abstention = sign({ kind: 'abstain', ...subject, seat, class: 'timeout' });
-    replica.hear('statements', signedStatementCodec.encode(abstention));
-    const commit = sign({ kind: 'commit', ...subject, seat, digest: hash('dev', 1) });
-    replica.settle(lab.block(draw.chain, 3, { items: statements([commit]) }));
-    expect(replica.state().pool.transactions.own.size).toBe(count);
-  });
+  ])(
+    'under rules %i, a replica that saw both statements submits %i accusations',
+    (version, count) => {
+      const { lab, draw, sign, subject, start, other: seat } = drawn(version);
+      const { replica } = start();
+      const abstention = sign({ kind: 'abstain', ...subject, seat, class: 'timeout' });
+      replica.hear('statements', signedStatementCodec.encode(abstention));
+      const commit = sign({ kind: 'commit', ...subject, seat, digest: hash('dev', 1) });
+      replica.settle(lab.block(draw.chain, 3, { items: statements([commit]) }));
+      expect(replica.state().pool.transactions.own.size).toBe(count);
+    },
+  );
 
   const claim = { laneRoot: hash('dev', 1), valueCid: null, mapFuel: 1n };
   const outcomes = {

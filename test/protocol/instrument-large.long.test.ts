@@ -29,15 +29,19 @@ async function compile(name: string, flags: readonly string[]) {
 }
 
 describe('a compiler of 9 MB', () => {
-  test.each(kernelNames)('compiles %s identically when rewritten', { timeout: 120_000 }, async (name) => {
-    const plain = await compile(name, []);
-    const rewritten = await compile(name, ['--import', rewriting]);
-    const [, bytes, fuel] = /rewritten (\d+) bytes, used (\d+) fuel/.exec(rewritten.stderr)!;
-    expect(Number(bytes)).toBeGreaterThan(5_000_000);
-    // The work really ran in the rewritten module.
-    expect(Number(fuel)).toBeGreaterThan(1_000_000);
-    expect(plain.stderr).not.toContain('rewritten');
-    expect(rewritten.bytes.equals(plain.bytes)).toBe(true);
-    expect(rewritten.text).toBe(plain.text);
-  });
+  test.each(kernelNames)(
+    'compiles %s identically when rewritten',
+    { timeout: 120_000 },
+    async (name) => {
+      const plain = await compile(name, []);
+      const rewritten = await compile(name, ['--import', rewriting]);
+      const [, bytes, fuel] = /rewritten (\d+) bytes, used (\d+) fuel/.exec(rewritten.stderr)!;
+      expect(Number(bytes)).toBeGreaterThan(5_000_000);
+      // The work really ran in the rewritten module.
+      expect(Number(fuel)).toBeGreaterThan(1_000_000);
+      expect(plain.stderr).not.toContain('rewritten');
+      expect(rewritten.bytes.equals(plain.bytes)).toBe(true);
+      expect(rewritten.text).toBe(plain.text);
+    },
+  );
 });

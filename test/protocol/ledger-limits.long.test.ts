@@ -40,17 +40,20 @@ test('more lanes can be due in one tick than one block can draw', () => {
   expect(world.record(jobId(signed.job))!.state).toBe('settled');
 });
 
-test.each([3, 4, 'switch'] as const)('the chain survives all inputs at their limits, under rules %s', (rules) => {
-  const seen = new Map<string, number>();
-  const [first, worlds] = [Number(process.env.SEED ?? 2), Number(process.env.WORLDS ?? 8)];
-  for (let seed = first; seed < first + worlds; seed++)
-    try {
-      playAtLimits(rules, seed, 50, seen);
-    } catch (cause) {
-      throw new Error(`seed ${seed}`, { cause });
-    }
-  const later = ['shared lane', 'job of version 2', 'transaction BLOCK_FULL'];
-  expect([...seen.keys()]).toEqual(
-    expect.arrayContaining(['JOB_SETTLED', 'JOB_ITEM_FAILED', ...(rules === 3 ? [] : later)]),
-  );
-});
+test.each([3, 4, 'switch'] as const)(
+  'the chain survives all inputs at their limits, under rules %s',
+  (rules) => {
+    const seen = new Map<string, number>();
+    const [first, worlds] = [Number(process.env.SEED ?? 2), Number(process.env.WORLDS ?? 8)];
+    for (let seed = first; seed < first + worlds; seed++)
+      try {
+        playAtLimits(rules, seed, 50, seen);
+      } catch (cause) {
+        throw new Error(`seed ${seed}`, { cause });
+      }
+    const later = ['shared lane', 'job of version 2', 'transaction BLOCK_FULL'];
+    expect([...seen.keys()]).toEqual(
+      expect.arrayContaining(['JOB_SETTLED', 'JOB_ITEM_FAILED', ...(rules === 3 ? [] : later)]),
+    );
+  },
+);

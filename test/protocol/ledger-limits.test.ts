@@ -13,15 +13,17 @@ test.each([1, 2, 3, 4])('jobs at the limits of version %i are drawn and end', (v
   expect(runJobsAtLimits(version - 1, 48)).toContain('settled');
 });
 
-test.each([3, 4, 'switch'] as const)('the chain survives all inputs at their limits, under rules %s', (rules) => {
-  const seen = new Map<string, number>();
-  // A quarter of the blocks come before the switch, so that case needs more to reach a shared lane.
-  playAtLimits(rules, Number(process.env.SEED ?? 1), rules === 'switch' ? 24 : 16, seen);
-  const later = ['shared lane', 'transaction failed and paid'];
-  expect([...seen.keys()]).toEqual(
-    expect.arrayContaining([
-      ...['job ordered', 'transaction ordered', 'single turn', 'JOB_SETTLED'],
-      ...(rules === 3 ? [] : later),
-    ]),
-  );
-});
+test.each([3, 4, 'switch'] as const)(
+  'the chain survives all inputs at their limits, under rules %s',
+  (rules) => {
+    const seen = new Map<string, number>();
+    playAtLimits(rules, Number(process.env.SEED ?? 1), rules === 'switch' ? 24 : 16, seen);
+    const later = ['shared lane', 'transaction failed and paid'];
+    expect([...seen.keys()]).toEqual(
+      expect.arrayContaining([
+        ...['job ordered', 'transaction ordered', 'single turn', 'JOB_SETTLED'],
+        ...(rules === 3 ? [] : later),
+      ]),
+    );
+  },
+);

@@ -27,21 +27,27 @@ function after(held: Capability, tokens: bigint, update: Partial<Update>): bigin
   return typeof accounted === 'string' ? accounted : accounted.tokens;
 }
 
-test.each(['once', 'linear'] as const)('a capability with use %s can be moved but not copied', (use) => {
-  const held = { ...foreign, use };
-  const write = (...placed: Capability[]) =>
-    after(held, 100n, { writes: [{ key: 'a', value: jsonValue(1, placed) }] });
-  expect(write(held)).toBeTypeOf('bigint');
-  expect(write(held, held)).toBe('CAPABILITY_NOT_HELD');
-  expect(write(held, { ...held, use: 'many' })).toBe('CAPABILITY_NOT_HELD');
-});
+test.each(['once', 'linear'] as const)(
+  'a capability with use %s can be moved but not copied',
+  (use) => {
+    const held = { ...foreign, use };
+    const write = (...placed: Capability[]) =>
+      after(held, 100n, { writes: [{ key: 'a', value: jsonValue(1, placed) }] });
+    expect(write(held)).toBeTypeOf('bigint');
+    expect(write(held, held)).toBe('CAPABILITY_NOT_HELD');
+    expect(write(held, { ...held, use: 'many' })).toBe('CAPABILITY_NOT_HELD');
+  },
+);
 
-test.each(Object.entries(conservationCases))('the conservation vectors that expect %s', (code, cases) => {
-  for (const [name, setting] of Object.entries(cases)) {
-    const { gives } = conservationVector(name, setting);
-    expect(typeof gives === 'string' ? gives : 'allowed', name).toBe(code);
-  }
-});
+test.each(Object.entries(conservationCases))(
+  'the conservation vectors that expect %s',
+  (code, cases) => {
+    for (const [name, setting] of Object.entries(cases)) {
+      const { gives } = conservationVector(name, setting);
+      expect(typeof gives === 'string' ? gives : 'allowed', name).toBe(code);
+    }
+  },
+);
 
 test('each revocation takes its deposit from the balance', () => {
   const revokes = ['one', 'another'];

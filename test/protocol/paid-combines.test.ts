@@ -89,30 +89,36 @@ test('each seat is paid the full cost of its lanes, and the escrow covers every 
   expect(isItemsShort).toBe(true);
 });
 
-test.each([2, 8])('a lane of a job with %i subtasks is not accepted with one unit too much', (subtasks) => {
-  const world = hiddenWorld(4, 1, { version: 4 });
-  expect(runDearest(world, { version: 2, subtasks }, 1n).record.state).not.toBe('settled');
-});
+test.each([2, 8])(
+  'a lane of a job with %i subtasks is not accepted with one unit too much',
+  (subtasks) => {
+    const world = hiddenWorld(4, 1, { version: 4 });
+    expect(runDearest(world, { version: 2, subtasks }, 1n).record.state).not.toBe('settled');
+  },
+);
 
 test.each([
   [1, 2n ** 20n, 0n],
   [2, fuelCallMax, 2n ** 26n],
-])('an audit of a version %i job gives each combine of the fold %i units', (version, combine, fold) => {
-  const world = hiddenWorld(4, 1, { version: 4 });
-  const signed = world.job(smallProgram, { version });
-  world.run([signed]);
-  const receipt = receiptCodec.encode(issueReceipt(world.pieces(jobId(signed.job))));
-  const { work, reexecution } = auditReceipt(receipt, checkpointOf(world.genesis, devPolicy), {
-    ...{ suite: world.keys.suite, reexecute: { count: 8, seed: new Uint8Array(32), cids: null } },
-  });
-  expect(work!.fuel.combine).toBe(combine);
-  const tasks = reexecution!.value!;
-  /** The first subtask of each lane uses all of the lane's fuel except `rest`. */
-  const holds = (rest: bigint) => {
-    const outcomes = tasks.map(({ expected: result, lane, subtask }) => ({
-      ...{ result, mapFuel: subtask === lane.number ? lane.mapFuel - rest : 0n },
-    }));
-    return checkReexecution(tasks, outcomes).value === true;
-  };
-  expect([-1n, 0n, fold, fold + 1n].map(holds)).toEqual([false, true, true, false]);
-});
+])(
+  'an audit of a version %i job gives each combine of the fold %i units',
+  (version, combine, fold) => {
+    const world = hiddenWorld(4, 1, { version: 4 });
+    const signed = world.job(smallProgram, { version });
+    world.run([signed]);
+    const receipt = receiptCodec.encode(issueReceipt(world.pieces(jobId(signed.job))));
+    const { work, reexecution } = auditReceipt(receipt, checkpointOf(world.genesis, devPolicy), {
+      ...{ suite: world.keys.suite, reexecute: { count: 8, seed: new Uint8Array(32), cids: null } },
+    });
+    expect(work!.fuel.combine).toBe(combine);
+    const tasks = reexecution!.value!;
+    /** The first subtask of each lane uses all of the lane's fuel except `rest`. */
+    const holds = (rest: bigint) => {
+      const outcomes = tasks.map(({ expected: result, lane, subtask }) => ({
+        ...{ result, mapFuel: subtask === lane.number ? lane.mapFuel - rest : 0n },
+      }));
+      return checkReexecution(tasks, outcomes).value === true;
+    };
+    expect([-1n, 0n, fold, fold + 1n].map(holds)).toEqual([false, true, true, false]);
+  },
+);

@@ -83,12 +83,15 @@ describe('a liar', () => {
     caughtUp(liar(name), 120);
   });
 
-  test.each([...names, 'silence'])('%s: the replica catches up if there is also an honest peer', (name) => {
-    const lies = liar(name);
-    let turn = 0;
-    const peers: Peer = (question) => (turn++ % 2 === 0 ? lies(question) : honest(question));
-    expect(caughtUp(peers, 6 * length)).not.toBeNull();
-  });
+  test.each([...names, 'silence'])(
+    '%s: the replica catches up if there is also an honest peer',
+    (name) => {
+      const lies = liar(name);
+      let turn = 0;
+      const peers: Peer = (question) => (turn++ % 2 === 0 ? lies(question) : honest(question));
+      expect(caughtUp(peers, 6 * length)).not.toBeNull();
+    },
+  );
 
   test('telling all lies cannot stop catch-up if one response in four is honest', () => {
     for (let seed = 0; seed < 20; seed++) {

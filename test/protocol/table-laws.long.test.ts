@@ -7,6 +7,9 @@ import { liveTable } from '../support/table-laws.ts';
 
 installSha256(nativeSha256);
 
-test.each(Array.from({ length: 90 }, (_, at) => 100 + at))('the laws of tables hold: seed %i', (seed) => {
-  expect(liveTable(seed, 10).broken).toEqual([]);
-});
+test.each(Array.from({ length: 90 }, (_, at) => 100 + at))(
+  'the laws of tables hold: seed %i',
+  (seed) => {
+    expect(liveTable(seed, 10).broken).toEqual([]);
+  },
+);

@@ -49,10 +49,13 @@ test.each(Object.entries(honest))('%s is verified with either checkpoint', (_, b
   expect([told(bytes, first), told(bytes, renewed)]).toEqual(['verified', 'verified']);
 });
 
-test.each(Object.entries(forged))('%s fools only a reader who knows just the genesis', (_, bytes) => {
-  expect(told(bytes, first)).toBe('verified');
-  expect(told(bytes, renewed)).toBe('refuted AUDIT_OTHER_SUCCESSION');
-});
+test.each(Object.entries(forged))(
+  '%s fools only a reader who knows just the genesis',
+  (_, bytes) => {
+    expect(told(bytes, first)).toBe('verified');
+    expect(told(bytes, renewed)).toBe('refuted AUDIT_OTHER_SUCCESSION');
+  },
+);
 
 test('a checkpoint only moves forward', () => {
   expect(renewTrust(renewed, parseStateProof(honest.earlyProof))).toBe(renewed);

@@ -6,13 +6,19 @@
 import { expect, test } from 'vitest';
 import { caseOf, casesOf, faultsOf, runCase, traceOf } from './campaign.ts';
 
-test.each(casesOf(4, 16, true))('4 seats keep all invariants through crashes: %s', (_title, cases) => {
-  expect(faultsOf(cases)).toEqual([]);
-});
+test.each(casesOf(4, 16, true))(
+  '4 seats keep all invariants through crashes: %s',
+  (_title, cases) => {
+    expect(faultsOf(cases)).toEqual([]);
+  },
+);
 
-test.each(casesOf(7, 8, true))('7 seats keep all invariants through crashes: %s', (_title, cases) => {
-  expect(faultsOf(cases)).toEqual([]);
-});
+test.each(casesOf(7, 8, true))(
+  '7 seats keep all invariants through crashes: %s',
+  (_title, cases) => {
+    expect(faultsOf(cases)).toEqual([]);
+  },
+);
 
 test('nodes do crash, and the same seed reproduces the run', () => {
   const one = { ...caseOf(3, 4), crashes: true };

@@ -37,16 +37,19 @@ test('the chain continues when 9 of 13 seats fail and are replaced one after ano
   expect(replaceDying(13, 9)).toEqual([]);
 });
 
-test.each(['one', 'all'] as const)('survives a crash of %s at each effect of an epoch change', (who) => {
-  let effects = 0;
-  for (; effects < 2_000; effects++) {
-    const violations = crashAtBoundary(effects, who);
-    if (violations === null) break;
-    expect(violations, `effect ${effects}`).toEqual([]);
-  }
-  console.info({ who, effects });
-  expect(effects).toBeGreaterThan(60);
-});
+test.each(['one', 'all'] as const)(
+  'survives a crash of %s at each effect of an epoch change',
+  (who) => {
+    let effects = 0;
+    for (; effects < 2_000; effects++) {
+      const violations = crashAtBoundary(effects, who);
+      if (violations === null) break;
+      expect(violations, `effect ${effects}`).toEqual([]);
+    }
+    console.info({ who, effects });
+    expect(effects).toBeGreaterThan(60);
+  },
+);
 
 type PlantedBug = Cut & {
   readonly bug: string;

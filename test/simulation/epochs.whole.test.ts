@@ -37,9 +37,12 @@ test('conflicting votes, proposals or commits are each enough to slash a seat', 
   expect(topics.map(convictionsFor)).toEqual([1, 1, 1, 0]);
 });
 
-test.each([0, 30, 60])('recovers when all nodes crash %i effects into an epoch change', (effects) => {
-  expect(crashAtBoundary(effects, 'all')).toEqual([]);
-});
+test.each([0, 30, 60])(
+  'recovers when all nodes crash %i effects into an epoch change',
+  (effects) => {
+    expect(crashAtBoundary(effects, 'all')).toEqual([]);
+  },
+);
 
 test('the chain continues when 3 of 4 seats fail and are replaced one after another', () => {
   expect(replaceDying(4, 3)).toEqual([]);

@@ -236,13 +236,16 @@ describe('a relay', () => {
     (await loadCutFile<{ judgeByChain: typeof judgeByChain }>({ file, text, by })).judgeByChain;
   const file = 'node/runtime/gossip-admission.ts';
 
-  test.each([0, 1, 2])('needs both the balance check and the per-peer rate limit: seed %i', async (seed) => {
-    const noBalance = await without('paymentFault(state(), item.signed.job)', 'null');
-    const noRate = await without('!jobs(from, bytes.length)', 'false');
-    expect(play(seed, noBalance)).toEqual({ unpaid: true, flood: false });
-    expect(play(seed, noRate)).toEqual({ unpaid: false, flood: true });
-    expect(play(seed, judgeByChain)).toEqual({ unpaid: false, flood: false });
-  });
+  test.each([0, 1, 2])(
+    'needs both the balance check and the per-peer rate limit: seed %i',
+    async (seed) => {
+      const noBalance = await without('paymentFault(state(), item.signed.job)', 'null');
+      const noRate = await without('!jobs(from, bytes.length)', 'false');
+      expect(play(seed, noBalance)).toEqual({ unpaid: true, flood: false });
+      expect(play(seed, noRate)).toEqual({ unpaid: false, flood: true });
+      expect(play(seed, judgeByChain)).toEqual({ unpaid: false, flood: false });
+    },
+  );
 });
 
 test.each(seeds)('K + 1 slow seats void an honest job in version 1 only: seed %i', (seed) => {

@@ -24,22 +24,25 @@ const reaches = ({ world }: SwitchWorld, epoch: number, ms = 120_000): boolean =
     world.nodes.every(({ state }) => state === null || state.final.header.epoch >= epoch),
   );
 
-test.each([2, 3])('a job that is open during the switch from rules %i to 4 keeps its rules', (version) => {
-  const scene = switchWorld({}, { version });
-  const { world, submit } = scene;
-  const before = submit(4_000);
-  expect(reaches(scene, 1)).toBe(true);
-  expect(versionsOf(scene)).toEqual([4, 4, 4, 4]);
-  expect(world.jobState(world.nodes[0]!, before)).toMatchObject({ state: 'running' });
-  const after = submit(10);
-  expect(world.run(60_000, () => world.ended([before, after]))).toBe(true);
-  const records = [before, after].map((id) => world.jobState(world.nodes[3]!, id)!);
-  expect(records.map(({ state, rules }) => [state, rules])).toEqual([
-    ['settled', undefined],
-    ['settled', 4],
-  ]);
-  expect(scene.violations()).toEqual([]);
-});
+test.each([2, 3])(
+  'a job that is open during the switch from rules %i to 4 keeps its rules',
+  (version) => {
+    const scene = switchWorld({}, { version });
+    const { world, submit } = scene;
+    const before = submit(4_000);
+    expect(reaches(scene, 1)).toBe(true);
+    expect(versionsOf(scene)).toEqual([4, 4, 4, 4]);
+    expect(world.jobState(world.nodes[0]!, before)).toMatchObject({ state: 'running' });
+    const after = submit(10);
+    expect(world.run(60_000, () => world.ended([before, after]))).toBe(true);
+    const records = [before, after].map((id) => world.jobState(world.nodes[3]!, id)!);
+    expect(records.map(({ state, rules }) => [state, rules])).toEqual([
+      ['settled', undefined],
+      ['settled', 4],
+    ]);
+    expect(scene.violations()).toEqual([]);
+  },
+);
 
 test('a switch needs five sixths of the seats, not just a quorum, and the rest follow', () => {
   const scene = switchWorld({ seats: 7 }, {}, (at) => ({ ready: at < 5 ? 4 : null }));

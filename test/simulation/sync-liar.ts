@@ -124,12 +124,19 @@ export const stretchLies: Readonly<Record<string, Lie>> = {
   'one seat twice': (response) => {
     const { seats, signatures } = response.certificate!;
     const twice = [seats[0]!, ...seats.slice(0, -1)];
-    return withCertificate(response, { seats: twice, signatures: [signatures[0]!, ...signatures.slice(0, -1)] });
+    return withCertificate(response, {
+      seats: twice,
+      signatures: [signatures[0]!, ...signatures.slice(0, -1)],
+    });
   },
-  'a certificate of another view': (response) => withCertificate(response, { view: response.certificate!.view + 1 }),
+  'a certificate of another view': (response) =>
+    withCertificate(response, { view: response.certificate!.view + 1 }),
   'a certificate of the far future': (response) => withCertificate(response, { view: 2 ** 40 }),
   'a certificate of another epoch': (response) => withCertificate(response, { epoch: 1 }),
-  'a certificate of another block': (response, { finals }) => ({ ...response, certificate: finals[0]! }),
+  'a certificate of another block': (response, { finals }) => ({
+    ...response,
+    certificate: finals[0]!,
+  }),
   'a Notar certificate': (response, _, { certificate }) => {
     const { view, block } = response.certificate!;
     return { ...response, certificate: certificate('notar', view, block) };
@@ -160,7 +167,9 @@ export const stretchLies: Readonly<Record<string, Lie>> = {
     return { kind: 'final', blocks: [fork.sealed], certificate: { ...subject, ...mixed } };
   },
   'a bent beacon': (response, _, lab) =>
-    changed(response, response.blocks.length - 1, (block) => resealed(lab, block, { beacon: junk })),
+    changed(response, response.blocks.length - 1, (block) =>
+      resealed(lab, block, { beacon: junk }),
+    ),
   'a bent proof': (response, _, lab) =>
     changed(response, 0, (block) => resealed(lab, block, { vrfProof: new Uint8Array(80) })),
   'another state root': (response, _, lab) =>

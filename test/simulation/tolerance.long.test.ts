@@ -7,8 +7,11 @@ const rows = [0, 3, 4].flatMap((crashed) =>
   [0, 10, 30].map((lossPercent) => ({ crashed, lossPercent })),
 );
 
-test.each(rows)('matches the prediction with $crashed of 10 seats down and $lossPercent % message loss', (row) => {
-  const [found, wanted] = [measured(row, 5), predicted(row)];
-  process.stdout.write(`${JSON.stringify({ ...row, found, wanted })}\n`);
-  expect(deviations(found, row)).toEqual([]);
-});
+test.each(rows)(
+  'matches the prediction with $crashed of 10 seats down and $lossPercent % message loss',
+  (row) => {
+    const [found, wanted] = [measured(row, 5), predicted(row)];
+    process.stdout.write(`${JSON.stringify({ ...row, found, wanted })}\n`);
+    expect(deviations(found, row)).toEqual([]);
+  },
+);

@@ -6,11 +6,14 @@ import { deviations, measured } from './tolerance.ts';
 test.each([
   { lossPercent: 10, crashed: 3 },
   { lossPercent: 0, crashed: 4 },
-])('matches the prediction with $crashed of 10 seats down and $lossPercent % message loss', (row) => {
-  const found = measured(row, 1);
-  expect(deviations(found, row)).toEqual([]);
-  expect(deviations(found, { ...row, crashed: 0 })).toContain('firstDraw');
-});
+])(
+  'matches the prediction with $crashed of 10 seats down and $lossPercent % message loss',
+  (row) => {
+    const found = measured(row, 1);
+    expect(deviations(found, row)).toEqual([]);
+    expect(deviations(found, { ...row, crashed: 0 })).toContain('firstDraw');
+  },
+);
 
 test('more liars than assumed get wrong results accepted', () => {
   const row = { lossPercent: 0, crashed: 0 };

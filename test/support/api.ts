@@ -55,7 +55,10 @@ export function undocumented(app: App, document: Document): string[] {
   const documented = Object.entries(document.paths).flatMap(([path, methods]) =>
     Object.keys(methods).map((method) => `${method} ${path}`),
   );
-  return [...put.filter((one) => !documented.includes(one)), ...documented.filter((one) => !put.includes(one))];
+  return [
+    ...put.filter((one) => !documented.includes(one)),
+    ...documented.filter((one) => !put.includes(one)),
+  ];
 }
 
 /** The ways in which a response deviates from the document. Empty if it conforms. */

@@ -117,7 +117,8 @@ function drawFaults(run: ChainRun, rows: readonly DutyView[]): readonly string[]
             ? lanes[lane]!.waves[wave]!.seats
             : open.slots.filter((slot) => slot.wave === wave).length;
         const recorded = counts.get(`${hex(id)}/${lane}/${wave}`) ?? 0;
-        if (recorded !== slots) faults.push(`wave ${wave} drew ${slots} seats, ${recorded} have rows`);
+        if (recorded !== slots)
+          faults.push(`wave ${wave} drew ${slots} seats, ${recorded} have rows`);
         drawn += slots;
       }
     }

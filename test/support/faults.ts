@@ -50,7 +50,9 @@ export function expectNamed(ended: Ended, fault: Fault): void {
   const { lanes } = auditReceipt(readFileSync(data.receipt.file), devTrust, {
     suite: nativeSuite,
   });
-  const audited = lanes!.flatMap(({ lane, seats: drawn }) => drawn.map((seat) => ({ lane, ...seat })));
+  const audited = lanes!.flatMap(({ lane, seats: drawn }) =>
+    drawn.map((seat) => ({ lane, ...seat })),
+  );
   expect(seats).toEqual(audited);
   // In each lane, enough seats agree, and none of them is faulty.
   for (const { lane } of lanes!) {

@@ -72,7 +72,13 @@ export type FleetWish = {
 
 /** Creates the files for a network with `seats` seats, and starts its processes. */
 export async function startFleet(seats: number, options: FleetWish = {}): Promise<Fleet> {
-  const { to = 100_000, parameters = {}, rules = usualRules, epochMs, readyMsMax = 60_000 } = options;
+  const {
+    to = 100_000,
+    parameters = {},
+    rules = usualRules,
+    epochMs,
+    readyMsMax = 60_000,
+  } = options;
   const root = await mkdtemp(join(tmpdir(), 'anwansi-fleet-'));
   const nonce = randomBytes(32);
   const layout = await layDevNetwork({

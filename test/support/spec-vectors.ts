@@ -85,16 +85,18 @@ const some = (name: string): Digest => hash('dev', 'vector', name);
  * four.
  */
 function typeVectors(): Readonly<Record<string, Json>> {
-  const samples = [...wireTypes, ...fourTypes, ...provedTableTypes].map(({ name, codec, value }) => {
-    const kinds = new Map<string, Json>();
-    for (let index = 0; index < 64 && kinds.size < 4; index++) {
-      const json = JSON.stringify(plain(kindly(value(index))));
-      const key = [...json.matchAll(/"kind":"[^"]*"|null/g)].join();
-      const bytes = plain(codec.encode(value(index)));
-      if (!kinds.has(key)) kinds.set(key, { value: JSON.parse(json) as Json, bytes });
-    }
-    return [name, [...kinds.values()]] as const;
-  });
+  const samples = [...wireTypes, ...fourTypes, ...provedTableTypes].map(
+    ({ name, codec, value }) => {
+      const kinds = new Map<string, Json>();
+      for (let index = 0; index < 64 && kinds.size < 4; index++) {
+        const json = JSON.stringify(plain(kindly(value(index))));
+        const key = [...json.matchAll(/"kind":"[^"]*"|null/g)].join();
+        const bytes = plain(codec.encode(value(index)));
+        if (!kinds.has(key)) kinds.set(key, { value: JSON.parse(json) as Json, bytes });
+      }
+      return [name, [...kinds.values()]] as const;
+    },
+  );
   return Object.fromEntries(samples);
 }
 
@@ -400,7 +402,13 @@ function receiptVectors(): Json {
 }
 
 function tableVectors(): Readonly<Record<string, Vectors>> {
-  const defaults = { table: some('table'), writer: some('writer'), timeMs: 0, each: null, fuel: 1n };
+  const defaults = {
+    table: some('table'),
+    writer: some('writer'),
+    timeMs: 0,
+    each: null,
+    fuel: 1n,
+  };
   return {
     address: vectors(
       'Z31',

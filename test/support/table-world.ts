@@ -178,7 +178,14 @@ export class TableWorld extends LedgerWorld {
     return {
       ...{ kind: 'apply', table, tag: this.#serial++, batch: this.host.batch(lines), each: null },
       program: options.isEdit ? null : bankId,
-      ...{ isEdit: false, fuel: 10_000n, rounds: 8, expected: null, budget: 1_000_000n, ...options },
+      ...{
+        isEdit: false,
+        fuel: 10_000n,
+        rounds: 8,
+        expected: null,
+        budget: 1_000_000n,
+        ...options,
+      },
     };
   }
 

@@ -121,7 +121,10 @@ export function callsGuest(calls: readonly WasiCall[]): Uint8Array {
     const index = imports.findIndex((one) => one.name === name);
     return store(slot, [...values.flatMap(number), 0x10, index]);
   });
-  const outputVector = [...store(0, number(slotsAt)), ...store(4, number(calls.length * slotBytes))];
+  const outputVector = [
+    ...store(0, number(slotsAt)),
+    ...store(4, number(calls.length * slotBytes)),
+  ];
   return guestOf(imports, [{ name: '_start', body: [...body, ...outputVector, ...moved(1, 1)] }], {
     11: [1, 0, ...number(dataAt), 0x0b, ...unsigned(data.length), ...data.written],
   });

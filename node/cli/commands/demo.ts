@@ -39,7 +39,10 @@ export const demo = defineCommand({
     const text = join(folder, 'spec.md');
     const words = await writeSpecification(text);
     const networkOptions = { seats: 7, faulty: 0, fault: null, seed: null, looking: false };
-    const connection = await embeddedConnection(await startNetwork(networkOptions, context), context);
+    const connection = await embeddedConnection(
+      await startNetwork(networkOptions, context),
+      context,
+    );
     const common = {
       subtasks: null,
       lossExponent: defaultLossExponent,
@@ -114,7 +117,11 @@ async function runAndVerify(
   };
   if (options.isLawful !== true)
     await passLaws(options, connection, { ...named, params: options.parameters }, context);
-  const job = await finishAndPrint(await submitAndPrint(options, connection, context), connection, context);
+  const job = await finishAndPrint(
+    await submitAndPrint(options, connection, context),
+    connection,
+    context,
+  );
   await writeFile(receiptFile, job.receipt);
   const [{ verifyFile }, { commandHost }] = await Promise.all([
     import('../../client/verify/verify.ts'),

@@ -202,7 +202,8 @@ function failedItems(bench: Bench): readonly string[] {
   const { benched, unrun } = bench;
   const [predicted] = foreseenOf(bench);
   // The predicted failure is printed first, in full detail, so it is skipped here.
-  const isPredicted = (index: number): boolean => predicted?.what === 'item' && predicted.item === index;
+  const isPredicted = (index: number): boolean =>
+    predicted?.what === 'item' && predicted.item === index;
   const failed = benched.filter((item) => item.class !== null && !isPredicted(item.index));
   const shown = failed.slice(0, failedShownMax).map((item) => {
     const said = item.said === null ? '' : `: ${item.said}`;

@@ -273,7 +273,8 @@ const apply = defineCommand({
       const { receipt, ...outcome } = applied;
       if (outcome.resumed)
         output.warn('an earlier try has applied this batch; run it again to apply it once more');
-      if (outcome.refusals === null) output.warn('the batch counts, but no holder gave its refusals');
+      if (outcome.refusals === null)
+        output.warn('the batch counts, but no holder gave its refusals');
       else if (refusalsFile !== undefined) {
         const lines = outcome.refusals.map((one) => `${withoutControls(JSON.stringify(one))}\n`);
         await writeTarget(refusalsFile, utf8(lines.join('')));

@@ -62,7 +62,8 @@ export async function provedSummary(
   const cuts = (await readCuts(collection, sequencer)).length;
   const lines = [`cuts     ${cuts}`];
   if (cuts === 0) return { document: { cuts, proved: [] }, lines };
-  if (trust === null) return { document: { cuts, proved: null }, lines: [...lines, needsTrustLine] };
+  if (trust === null)
+    return { document: { cuts, proved: null }, lines: [...lines, needsTrustLine] };
   const names = values.program.length > 0 ? values.program : await exampleNames();
   const programs = await Promise.all(
     names.map(

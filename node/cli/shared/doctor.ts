@@ -276,7 +276,8 @@ async function ports(
   if (status === null) return settledPorts(directory, environment);
   // Announced addresses are not tested, because many routers do not forward connections from inside.
   const endpoints = endpointsOf(status.addresses.filter(isOfThisMachine));
-  if (endpoints.length > 0) return Promise.all(endpoints.map((endpoint) => listening(endpoint, true)));
+  if (endpoints.length > 0)
+    return Promise.all(endpoints.map((endpoint) => listening(endpoint, true)));
   return [
     {
       name: 'ports',
@@ -295,7 +296,9 @@ async function settledPorts(
 ): Promise<readonly Finding[]> {
   try {
     const config = await settingsOf(directory, environment);
-    return await Promise.all(endpointsOf(config.network.listen).map((endpoint) => listening(endpoint, false)));
+    return await Promise.all(
+      endpointsOf(config.network.listen).map((endpoint) => listening(endpoint, false)),
+    );
   } catch (error) {
     const entry = error instanceof ProtocolError ? codeEntry(error.code) : undefined;
     return [
@@ -317,7 +320,8 @@ const endpointCountMax = 16;
 function endpointsOf(addresses: readonly string[]): readonly Door[] {
   const endpoints = new Map<number, Door>();
   for (const endpoint of addresses.flatMap(endpointOf))
-    if (isLoopback(endpoint.host) || !endpoints.has(endpoint.port)) endpoints.set(endpoint.port, endpoint);
+    if (isLoopback(endpoint.host) || !endpoints.has(endpoint.port))
+      endpoints.set(endpoint.port, endpoint);
   return [...endpoints.values()].slice(0, endpointCountMax);
 }
 

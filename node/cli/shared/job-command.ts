@@ -328,7 +328,8 @@ async function chosenNode(
     ...(values.trust === undefined ? [] : ['--trust']),
   ];
   const needsNode = nodeOnlyFlags.length > 0;
-  const client = api === 'embedded' || own.length > 0 ? null : await find(values, context, needsNode);
+  const client =
+    api === 'embedded' || own.length > 0 ? null : await find(values, context, needsNode);
   if (client !== null) return client;
   if (needsNode)
     throw usageError(

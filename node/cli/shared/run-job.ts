@@ -62,7 +62,10 @@ export type FinishedJob = SettledReceipt &
   };
 
 /** Starts the embedded network; it is stopped and removed when the command ends. */
-export async function startNetwork(options: EmbeddedJobOptions, context: Context): Promise<Embedded> {
+export async function startNetwork(
+  options: EmbeddedJobOptions,
+  context: Context,
+): Promise<Embedded> {
   const { output, onExit } = context;
   const nonce = options.seed === null ? randomBytes(32) : sha256(utf8(options.seed));
   const { seats, faulty, fault, looking, rules = usualRules, stores = [] } = options;

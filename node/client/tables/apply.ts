@@ -211,7 +211,12 @@ async function termsOf(
     );
   // Leave half of the spare tokens for the account's other work.
   const ample = lesser(budgetFor(terms, withReserve(forecast, rounds)), (minBudget + free) / 2n);
-  return { fuel, rounds, expected, budget: options.budget ?? (ample > minBudget ? ample : minBudget) };
+  return {
+    fuel,
+    rounds,
+    expected,
+    budget: options.budget ?? (ample > minBudget ? ample : minBudget),
+  };
 }
 
 function editForecast({ head, batch, each }: Work): TransitionForecast {

@@ -58,7 +58,10 @@ export async function reexecuteTransition(
   );
   return endText(end) === claimed
     ? holds('the whole transition was run again on this machine, with the same end', true)
-    : fails('AUDIT_REEXECUTION', `run again, it gives ${endText(end)}; the receipt says ${claimed}`);
+    : fails(
+        'AUDIT_REEXECUTION',
+        `run again, it gives ${endText(end)}; the receipt says ${claimed}`,
+      );
 }
 
 function endText(end: TransitionEnd): string {

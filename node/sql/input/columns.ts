@@ -182,7 +182,10 @@ export function checkColumn(column: ColumnTally, use: ColumnUse): string | null 
   if (text === null)
     return code === null || use === 'plain'
       ? null
-      : describe(code, 'so it is text, and is compared and ordered as text; for numbers, add --type');
+      : describe(
+          code,
+          'so it is text, and is compared and ordered as text; for numbers, add --type',
+        );
   if (use === 'arithmetic' || (use === 'order' && isMostlyNumbers))
     return refuse(text, `which the query takes for numbers: ${remedy}`);
   return isMostlyNumbers ? describe(text, 'so all of it is read as text') : null;

@@ -1,22 +1,22 @@
 /**
  * The state of a lane whose claims stay hidden until they are accepted (rules 2 and later).
  *
-  * A *lane* is the group of seats that executes the same subtasks, and a *claim* is a seat's result. No
-  * claim is shown before it can be accepted, so a seat that is drawn later has nothing to copy:
+ * A *lane* is the group of seats that executes the same subtasks, and a *claim* is a seat's result. No
+ * claim is shown before it can be accepted, so a seat that is drawn later has nothing to copy:
  *
-  * 1. *commit*: each seat submits a salted hash.
-  * 2. *name*: each seat opens its commit, which reveals the claim's *name* (its hash) and a *proof*
-  *    that only a seat that knows the claim can compute.
-  * 3. *publish*: once enough seats have given the same name, one of them publishes the claim. Only then
-  *    can the proofs be checked. Each proof that matches the claim counts as a vote.
+ * 1. *commit*: each seat submits a salted hash.
+ * 2. *name*: each seat opens its commit, which reveals the claim's *name* (its hash) and a *proof*
+ *    that only a seat that knows the claim can compute.
+ * 3. *publish*: once enough seats have given the same name, one of them publishes the claim. Only then
+ *    can the proofs be checked. Each proof that matches the claim counts as a vote.
  *
-  * Commits stay open until there are enough for a result. If seats are silent, more are drawn before
-  * any name is given; these draws are further *waves* of the same *round*. If a round ends without a
-  * result, the next wave begins a new round.
+ * Commits stay open until there are enough for a result. If seats are silent, more are drawn before
+ * any name is given; these draws are further *waves* of the same *round*. If a round ends without a
+ * result, the next wave begins a new round.
  *
-  * `votes.ts` counts votes in the public order of the seats, `order.ts` applies statements, and
-  * `phases.ts` draws waves and handles the end of each block. A lane is a pure function of the ordered
-  * statements, so replicas and auditors compute the same state.
+ * `votes.ts` counts votes in the public order of the seats, `order.ts` applies statements, and
+ * `phases.ts` draws waves and handles the end of each block. A lane is a pure function of the ordered
+ * statements, so replicas and auditors compute the same state.
  *
  * The rules are in spec/protocol/hidden.md.
  */

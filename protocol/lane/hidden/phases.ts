@@ -115,7 +115,7 @@ export type HiddenBlockEnd = {
 };
 
 /**
-  * Advances a hidden lane at the end of a block.
+ * Advances a hidden lane at the end of a block.
  * @see spec/protocol/hidden.md H14 to H20
  */
 export function endHidden(lane: HiddenLane, rules: HiddenRules, block: HiddenBlockEnd): HiddenLane {

@@ -10,11 +10,11 @@ import { acceptedClaim, type HiddenLane, type HiddenRules, type HiddenSlot } fro
 type Counts = (slot: HiddenSlot) => boolean;
 
 /**
-  * Whether the selected slots are enough for a result: some prefix of the public order must contain as
-  * many of them as the accept table requires, given the number of other slots in that prefix.
+ * Whether the selected slots are enough for a result: some prefix of the public order must contain as
+ * many of them as the accept table requires, given the number of other slots in that prefix.
  *
-  * Once every seat has been drawn, a seat can have several slots and positions prove nothing. In that
-  * case more than K distinct seats are enough.
+ * Once every seat has been drawn, a seat can have several slots and positions prove nothing. In that
+ * case more than K distinct seats are enough.
  * @see spec/protocol/hidden.md H12, H13
  */
 export function isEnough(lane: HiddenLane, rules: HiddenRules, counts: Counts): boolean {
@@ -90,9 +90,9 @@ const mayGive =
     (name !== null && slot.name === name) || isSealed(lane, slot);
 
 /**
-  * The votes that the leading claim could have, and the number of other slots. These determine the size
-  * of the next wave. A ripe name whose claim was never published counts only half, since its proofs may
-  * be fabricated.
+ * The votes that the leading claim could have, and the number of other slots. These determine the size
+ * of the next wave. A ripe name whose claim was never published counts only half, since its proofs may
+ * be fabricated.
  * @see spec/protocol/hidden.md H22
  */
 export function standing(

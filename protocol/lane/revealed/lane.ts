@@ -1,15 +1,15 @@
 /**
  * The state of a lane whose seats reveal their claims (rules 1).
  *
-  * The lane goes through three phases:
+ * The lane goes through three phases:
  *
-  * 1. *commit*: each seat submits a salted hash of its result before it can see any other result.
+ * 1. *commit*: each seat submits a salted hash of its result before it can see any other result.
  * 2. *reveal*: once the commits are closed in a final block, the seats show what they committed to.
  * 3. *open*: seats of later waves also open a few items of their work, picked at random.
  *
-  * A slot votes for the *claim* that it revealed. `votes.ts` counts votes in the public order of the
-  * draw and decides which claim is acceptable. If none is, `phases.ts` draws another *wave* of seats.
-  * `order.ts` applies statements as blocks order them, or returns why a statement is refused.
+ * A slot votes for the *claim* that it revealed. `votes.ts` counts votes in the public order of the
+ * draw and decides which claim is acceptable. If none is, `phases.ts` draws another *wave* of seats.
+ * `order.ts` applies statements as blocks order them, or returns why a statement is refused.
  *
  * The rules are in spec/protocol/aggregation.md.
  */
@@ -151,8 +151,8 @@ export function replaced<T>(values: readonly T[], place: number, value: T): read
 }
 
 /**
-  * The final status of a seat's slot. It is information for users and receipts, not evidence of
-  * misbehavior.
+ * The final status of a seat's slot. It is information for users and receipts, not evidence of
+ * misbehavior.
  */
 export type SlotVerdict =
   | 'agreed'

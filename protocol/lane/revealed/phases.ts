@@ -8,8 +8,8 @@ import { currentWave, type LaneState, replaced, type Slot, slotVotes, type Wave 
 import { acceptableClaims, leadingClaim } from './votes.ts';
 
 /**
-  * The earliest chain times at which the phases of a wave can end. They are fixed when the job is
-  * drawn.
+ * The earliest chain times at which the phases of a wave can end. They are fixed when the job is
+ * drawn.
  * @see spec/protocol/aggregation.md A35
  */
 export function waveTimes(
@@ -96,7 +96,7 @@ export type BlockEnd = {
 };
 
 /**
-  * Advances a lane at the end of a block: checks for acceptance, then for voiding, then its phases.
+ * Advances a lane at the end of a block: checks for acceptance, then for voiding, then its phases.
  * @see spec/protocol/aggregation.md A26 to A34
  */
 export function endBlock(lane: LaneState, rules: LaneRules, block: BlockEnd): LaneState {

@@ -12,12 +12,12 @@ export function isReopened(lane: {
 }
 
 /**
-  * The claims that are acceptable now: for some prefix of the public order, `votes >= needed(d)`, where
-  * d is the number of other seats in that prefix, regardless of what they did.
+ * The claims that are acceptable now: for some prefix of the public order, `votes >= needed(d)`, where
+ * d is the number of other seats in that prefix, regardless of what they did.
  *
-  * This is a pure function of a set, so it holds under any scheduling, delay or suppression (theorem
-  * 3). Only prefixes that end in a vote need to be checked: any other seat can only increase `needed`.
-  * @returns Indexes into the lane's list of claims, in ascending order.
+ * This is a pure function of a set, so it holds under any scheduling, delay or suppression (theorem
+ * 3). Only prefixes that end in a vote need to be checked: any other seat can only increase `needed`.
+ * @returns Indexes into the lane's list of claims, in ascending order.
  * @see spec/protocol/aggregation.md A24, A25
  */
 export function acceptableClaims(lane: LaneState, rules: LaneRules): readonly number[] {

@@ -6,12 +6,12 @@
  *
  * - a transfer of tokens, which is applied here;
  * - an action on seats, which `../epochs/seat-actions.ts` applies;
-  * - an update of an account's entries and messages to machines, which `../machines/delivery.ts`
-  *   applies;
-  * - a change to a table, which `../tables/tables.ts` applies.
+ * - an update of an account's entries and messages to machines, which `../machines/delivery.ts`
+ *   applies;
+ * - a change to a table, which `../tables/tables.ts` applies.
  *
-  * A refused transaction changes nothing and pays nothing; `price.ts` computes what an ordered one
-  * pays. The rules are in spec/protocol/account.md.
+ * A refused transaction changes nothing and pays nothing; `price.ts` computes what an ordered one
+ * pays. The rules are in spec/protocol/account.md.
  */
 
 import {
@@ -81,7 +81,7 @@ const applied: { readonly [K in Action['kind']]: ApplyAction<K> } = {
 export const plainBytesMax = 4_096;
 
 /**
-  * Charges a transaction's price and uses up its nonce. Returns null, or the code of a refusal.
+ * Charges a transaction's price and uses up its nonce. Returns null, or the code of a refusal.
  * @see spec/protocol/account.md Q6 to Q11, Q20
  */
 export function chargeTransaction(
@@ -122,14 +122,14 @@ const applyActions: TransactionStep = (cursor, { account, actions }, block, rule
 };
 
 /**
-  * Applies a transaction without checking its signature. Returns null, or the code with which it was
-  * refused or failed. In that case it may be partly applied, and the caller must roll it back.
+ * Applies a transaction without checking its signature. Returns null, or the code with which it was
+ * refused or failed. In that case it may be partly applied, and the caller must roll it back.
  */
 export const applyTransaction: TransactionStep = (...all) =>
   chargeTransaction(...all) ?? applyActions(...all);
 
 /**
-  * Orders a transaction. A transaction with `priceMax` pays and is ordered even if an action fails.
+ * Orders a transaction. A transaction with `priceMax` pays and is ordered even if an action fails.
  * @see spec/protocol/account.md Q5, Q13; four.md F29
  */
 export function orderTransaction(

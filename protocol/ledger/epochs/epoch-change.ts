@@ -22,9 +22,9 @@ export function hasEpochs({ genesis }: Pick<LedgerRules, 'genesis'>): boolean {
 const countedRounds = 8;
 
 /**
-  * The rules for a child of `parent` that claims to be in epoch `number`, or null if it cannot be. A
-  * closing block has children in two epochs: the first block of the next epoch, and the blocks of its
-  * own epoch that only help to finalize it.
+ * The rules for a child of `parent` that claims to be in epoch `number`, or null if it cannot be. A
+ * closing block has children in two epochs: the first block of the next epoch, and the blocks of its
+ * own epoch that only help to finalize it.
  * @see spec/protocol/epochs.md G2, G3, G4
  */
 export function rulesOnParent(
@@ -96,8 +96,8 @@ export function seatsOf(
 }
 
 /**
-  * Begins an epoch at its first block: chooses the members of the following epoch, returns bonds, and
-  * removes seat sets that are no longer needed.
+ * Begins an epoch at its first block: chooses the members of the following epoch, returns bonds, and
+ * removes seat sets that are no longer needed.
  * @see spec/protocol/epochs.md G5 to G9
  */
 export function beginEpoch(cursor: StateCursor, block: BlockContext, rules: LedgerRules): void {
@@ -151,8 +151,8 @@ function showSeats(cursor: StateCursor, { seats: digest }: Epoch, seats: readonl
 const graceEpochCount = 2;
 
 /**
-  * Whether an epoch is unreliable evidence of which seats are silent. A third of the seats can make the
-  * views of all other seats time out.
+ * Whether an epoch is unreliable evidence of which seats are silent. A third of the seats can make the
+ * views of all other seats time out.
  * @see spec/protocol/four.md F7
  */
 function excusesSilence(cursor: StateCursor, epoch: Epoch, { parent }: BlockContext): boolean {
@@ -164,7 +164,7 @@ function excusesSilence(cursor: StateCursor, epoch: Epoch, { parent }: BlockCont
 }
 
 /**
-  * For each member that had no block in the last epoch, counts the views that it led.
+ * For each member that had no block in the last epoch, counts the views that it led.
  * @see spec/protocol/epochs.md G6
  */
 function listened(

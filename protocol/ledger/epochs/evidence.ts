@@ -18,7 +18,7 @@ export type Offender = { readonly key: Uint8Array; readonly lastEpoch: number };
 type Accusation = Pick<ActionOf<'accuse'>, 'about' | 'first' | 'second'>;
 
 /**
-  * Returns the offender that two messages incriminate, or the code of a refusal.
+ * Returns the offender that two messages incriminate, or the code of a refusal.
  * @see spec/protocol/epochs.md G31, G32
  */
 export function offenderOf(

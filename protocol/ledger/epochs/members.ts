@@ -29,10 +29,10 @@ export function changeCountMax(seats: number): number {
 }
 
 /**
-  * Newcomers with the highest bonds join first, and replace members that were silent. Then slashed
-  * members are removed, ahead of members that asked to leave.
-  * @param isSilent - Whether a member has had no block for a long time, despite having had the chance.
-  * @param epoch - The epoch for which the members are chosen.
+ * Newcomers with the highest bonds join first, and replace members that were silent. Then slashed
+ * members are removed, ahead of members that asked to leave.
+ * @param isSilent - Whether a member has had no block for a long time, despite having had the chance.
+ * @param epoch - The epoch for which the members are chosen.
  * @see spec/protocol/epochs.md G11 to G15, G19
  */
 export function changeMembers(

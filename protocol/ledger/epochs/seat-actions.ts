@@ -13,8 +13,8 @@ import { offenderOf } from './evidence.ts';
 import { unheard } from './members.ts';
 
 /**
-  * Requests a seat and stakes a bond. If too many newcomers are waiting, the one with the lowest bond
-  * is dropped and refunded.
+ * Requests a seat and stakes a bond. If too many newcomers are waiting, the one with the lowest bond
+ * is dropped and refunded.
  * @see spec/protocol/epochs.md G20 to G22, G24, G25
  */
 export function joinSeats(
@@ -153,7 +153,7 @@ function heirOf(cursor: StateCursor, key: Uint8Array): Uint8Array {
 }
 
 /**
-  * Slashes the bond of a seat that signed conflicting messages, and schedules the seat's removal.
+ * Slashes the bond of a seat that signed conflicting messages, and schedules the seat's removal.
  * @see spec/protocol/epochs.md G31 to G36
  */
 export function accuseSeat(

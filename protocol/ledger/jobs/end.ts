@@ -178,7 +178,7 @@ function paidWork(
 }
 
 /**
-  * A seat is paid once per lane, however many waves it was drawn in: a commit alone proves no work.
+ * A seat is paid once per lane, however many waves it was drawn in: a commit alone proves no work.
  * @see spec/protocol/ledger.md L40
  */
 function pay(

@@ -1,8 +1,8 @@
 /**
  * Draws, advances and ends the jobs of version 2 networks.
  *
-  * A block checks only the lanes that its items touched and the lanes that are due. The state keeps an
-  * agenda of lanes by *tick* of chain time, so open jobs that are only waiting cost a block nothing.
+ * A block checks only the lanes that its items touched and the lanes that are due. The state keeps an
+ * agenda of lanes by *tick* of chain time, so open jobs that are only waiting cost a block nothing.
  */
 
 import type { JobEnd } from '../../../contracts-sim/contracts.ts';
@@ -175,7 +175,7 @@ function freshOrder(
 }
 
 /**
-  * Advances the lanes that this block touched and the lanes that are due, and ends finished jobs.
+ * Advances the lanes that this block touched and the lanes that are due, and ends finished jobs.
  * @see spec/protocol/ledger.md L45 to L47
  */
 export function endHiddenJobs(

@@ -1,15 +1,15 @@
 /**
  * Orders one job or one statement, or returns why it is refused.
  *
-  * From the block that orders it, a job has a *record* in the state (`record.ts`). Its stages are:
+ * From the block that orders it, a job has a *record* in the state (`record.ts`). Its stages are:
  *
  * 1. *order*: the job is admitted, and its submitter's tokens are held in escrow.
  * 2. *draw*: the beacon of the next block draws the seats of its lanes (`draw.ts`).
  * 3. The *statements* of those seats are ordered into the lanes (`../../lane/`).
  * 4. *end*: once its lanes have closed, the job is settled, failed or expired, and paid (`end.ts`).
  *
-  * With hidden lanes, `hidden-jobs.ts` does steps 2 and 4, and checks only the lanes that the agenda
-  * (`agenda.ts`) lists. The rules are in spec/protocol/ledger.md.
+ * With hidden lanes, `hidden-jobs.ts` does steps 2 and 4, and checks only the lanes that the agenda
+ * (`agenda.ts`) lists. The rules are in spec/protocol/ledger.md.
  */
 
 import { code, mark } from '../../assert.ts';
@@ -31,8 +31,8 @@ import { keepLane } from './agenda.ts';
 import { hiddenRules, type JobRecord, laneRules, recordedTerms } from './record.ts';
 
 /**
-  * Orders a job. From then on the job is guaranteed to end without further action. Returns null, or the
-  * code of the refusal.
+ * Orders a job. From then on the job is guaranteed to end without further action. Returns null, or the
+ * code of the refusal.
  * @see spec/protocol/ledger.md L14, L21 to L28
  */
 export function orderJob(

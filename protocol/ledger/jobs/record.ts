@@ -116,8 +116,8 @@ const recordShape = extendedTwice(
   recordFields,
   {
     /**
-      * From version 2: how results are checked, and how many seats are drawn beyond those that must
-      * agree. The `ledger` tier is like `exact`, but for a value that the ledger reads.
+     * From version 2: how results are checked, and how many seats are drawn beyond those that must
+     * agree. The `ledger` tier is like `exact`, but for a value that the ledger reads.
      */
     tier: oneOf([...tiers, 'ledger']),
     spare: uint(spareCountMax),

@@ -60,7 +60,7 @@ export type BuiltInCall = Omit<Batch, 'messages'> & { readonly message: Message 
 
 /**
  * Returns the batches that are to be delivered now.
-  * @throws Declined, Unexpected: the caller rolls back any changes
+ * @throws Declined, Unexpected: the caller rolls back any changes
  */
 type BuiltIn = (ledger: MachineLedger, call: BuiltInCall) => readonly Batch[];
 
@@ -85,7 +85,7 @@ function answer(
 
 /**
  * Stores an answer whose value comes later. Returns its number.
-  * @param before - Slots already taken. The fee grows with them, so that taking all slots is expensive.
+ * @param before - Slots already taken. The fee grows with them, so that taking all slots is expensive.
  */
 function deferAnswer(ledger: MachineLedger, call: BuiltInCall, before: number): number {
   const fee = ledger.price * BigInt(1 + before);
@@ -206,8 +206,8 @@ export const deletedKeyCountMax = 16;
 const tombstonePrices = 16n;
 
 /**
-  * Deletes a machine permanently. The ledger cannot list the machine's entries, so the caller names
-  * them, in as many calls as needed. Returns the value and the tokens for the answer.
+ * Deletes a machine permanently. The ledger cannot list the machine's entries, so the caller names
+ * them, in as many calls as needed. Returns the value and the tokens for the answer.
  * @see spec/protocol/four.md F37
  */
 function deleteMachine(

@@ -213,8 +213,8 @@ function toBuiltIn(ledger: MachineLedger, name: BuiltInName, batch: Batch): void
 }
 
 /**
-  * Returns the contents of a failed batch to its sender. A reply capability receives only the reason,
-  * because it may point to someone else.
+ * Returns the contents of a failed batch to its sender. A reply capability receives only the reason,
+ * because it may point to someone else.
  * @see spec/protocol/machine.md U23
  */
 export function giveBack(

@@ -13,8 +13,8 @@ import {
 } from './store.ts';
 
 /**
-  * Upgrades come first, then batches by priority for up to half a turn, then the rest in round-robin
-  * order by sender. A batch never overtakes an earlier batch from the same sender.
+ * Upgrades come first, then batches by priority for up to half a turn, then the rest in round-robin
+ * order by sender. A batch never overtakes an earlier batch from the same sender.
  * @see spec/protocol/machine.md U18
  */
 export function inTurnOrder(inbox: readonly WaitingBatch[]): readonly WaitingBatch[] {
@@ -55,7 +55,7 @@ const firstPlaceCount = 512;
 const urgentPlaceCount = 64;
 
 /**
-  * Whether a paged inbox accepts a batch. No sender gets more slots than remain free for others.
+ * Whether a paged inbox accepts a batch. No sender gets more slots than remain free for others.
  * @see spec/protocol/four.md F30
  */
 export function hasPlaceFor(

@@ -9,12 +9,12 @@
  * 3. Its seats commit, name and publish. The published value is the result of the turn, and is applied
  *    when the job ends. What it sends can begin further turns in the same block.
  *
-  * No block runs a program. If all seats of a lane lie, they can give their machine a wrong state and
-  * give away what it holds, but nothing more: every update is checked by `../../machine/update.ts`.
+ * No block runs a program. If all seats of a lane lie, they can give their machine a wrong state and
+ * give away what it holds, but nothing more: every update is checked by `../../machine/update.ts`.
  *
-  * `store.ts` defines the state, and `built-in.ts` the machines that need no turns. From version 4,
-  * `shared-machines.ts` replaces `endMachines`, and turns share lanes. The rules are in
-  * spec/protocol/machine.md and four.md.
+ * `store.ts` defines the state, and `built-in.ts` the machines that need no turns. From version 4,
+ * `shared-machines.ts` replaces `endMachines`, and turns share lanes. The rules are in
+ * spec/protocol/machine.md and four.md.
  */
 
 import { mark } from '../../assert.ts';

@@ -55,9 +55,9 @@ const answerWeight = 100;
 const computationWeight = 1_000;
 
 /**
-  * First applies the results that the previous block had no room for, so that work is finished before
-  * more is accepted. Only every second block does this; otherwise heavy results could keep heavy items
-  * out forever.
+ * First applies the results that the previous block had no room for, so that work is finished before
+ * more is accepted. Only every second block does this; otherwise heavy results could keep heavy items
+ * out forever.
  */
 export function beginSharedMachines(
   cursor: StateCursor,
@@ -87,8 +87,8 @@ export function endSharedMachines(
 }
 
 /**
-  * Applies ended tasks in order, as long as the block's weight stays within `limit`.
-  * @param least - This many tasks are applied regardless of the limit.
+ * Applies ended tasks in order, as long as the block's weight stays within `limit`.
+ * @param least - This many tasks are applied regardless of the limit.
  * @see spec/protocol/four.md F31
  */
 function applyFinished(ledger: MachineLedger, limit: number, least: number): void {

@@ -71,9 +71,9 @@ export type PlannedTurn = {
 };
 
 /**
-  * Chooses the batches for a machine that was taken from the queue, and fails those that may not run.
-  * Returns null if no batch is left.
-  * @param limit - The block weight at which no further batch is considered.
+ * Chooses the batches for a machine that was taken from the queue, and fails those that may not run.
+ * Returns null if no batch is left.
+ * @param limit - The block weight at which no further batch is considered.
  * @see spec/protocol/four.md F32
  */
 export function planTurn(

@@ -57,9 +57,9 @@ export function finishing(job: Job): Job {
 }
 
 /**
-  * The loss of a turn that begins at a height, as an exponent. There are 2^k heights with the same k,
-  * and the sum of 1 / ((k + 1) (k + 2)) is 1, so the losses of all heights add up to at most the
-  * machine's loss.
+ * The loss of a turn that begins at a height, as an exponent. There are 2^k heights with the same k,
+ * and the sum of 1 / ((k + 1) (k + 2)) is 1, so the losses of all heights add up to at most the
+ * machine's loss.
  * @see spec/protocol/machine.md U20
  */
 export function turnLossExponent(
@@ -72,9 +72,9 @@ export function turnLossExponent(
 }
 
 /**
-  * The loss of each of the two jobs of a computation, as an exponent. An adversary can choose when to
-  * request a computation, so from rules 4 the loss is the share of one height, counted from the
-  * genesis.
+ * The loss of each of the two jobs of a computation, as an exponent. An adversary can choose when to
+ * request a computation, so from rules 4 the loss is the share of one height, counted from the
+ * genesis.
  * @see spec/protocol/machine.md U26; four.md F14
  */
 export function computeLossExponent(

@@ -122,9 +122,9 @@ export function failedOutcome(failure: BatchFailure) {
 }
 
 /**
-  * Applies an outcome to its batch. Returns what the batch pays its seats, and whether later outcomes
-  * are still valid.
-  * @param fee - The fee for the weight of the update.
+ * Applies an outcome to its batch. Returns what the batch pays its seats, and whether later outcomes
+ * are still valid.
+ * @param fee - The fee for the weight of the update.
  */
 export function applyOutcome(
   ledger: MachineLedger,

@@ -1,19 +1,19 @@
 /**
  * Tables in the ledger: what their owners and writers can do.
  *
-  * The ledger stores the *head* of a table, but none of its rows. A batch goes through these stages:
+ * The ledger stores the *head* of a table, but none of its rows. A batch goes through these stages:
  *
  * 1. A transaction puts it into the table's *queue* (this file).
-  * 2. It becomes the table's only *run* (`run.ts`).
-  * 3. The ledger orders its gathers and steps as jobs, one after another (`jobs.ts`). They wait in the
-  *    queue of machines, so they are subject to the block's weight limit. `work.ts` is what their seats
-  *    compute.
-  * 4. When no messages are left, the holders of the new pages confirm that they store them
-  *    (`storing.ts`).
-  * 5. The head advances, and a *record* is written. After a failure at any stage, only the record is
-  *    written.
+ * 2. It becomes the table's only *run* (`run.ts`).
+ * 3. The ledger orders its gathers and steps as jobs, one after another (`jobs.ts`). They wait in the
+ *    queue of machines, so they are subject to the block's weight limit. `work.ts` is what their seats
+ *    compute.
+ * 4. When no messages are left, the holders of the new pages confirm that they store them
+ *    (`storing.ts`).
+ * 5. The head advances, and a *record* is written. After a failure at any stage, only the record is
+ *    written.
  *
-  * `store.ts` defines the state. The rules are in spec/protocol/table.md.
+ * `store.ts` defines the state. The rules are in spec/protocol/table.md.
  */
 import { code, mark } from '../../assert.ts';
 import { sameBytes, utf8 } from '../../brand.ts';

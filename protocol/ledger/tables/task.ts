@@ -47,7 +47,7 @@ function tableJob(
 }
 
 /**
-  * @param bytes - The approximate size of the messages to sort. The ledger knows it only for a batch.
+ * @param bytes - The approximate size of the messages to sort. The ledger knows it only for a batch.
  * @see spec/protocol/table.md Z38
  */
 export function gatherTask(

@@ -96,31 +96,35 @@ const fuelOf = (program: OpenedProgram, ...steps: readonly Step[]): bigint => {
   return called.fuel;
 };
 
-test.for(['c', 'as'] as const)('memory in %s grows rarely and traps when it runs out', async (language, context) => {
-  if (language === 'c' && !hasClang()) context.skip('clang is missing');
-  const program = await built(language, takes[language]);
-  // Growing memory costs a million units, so very few of the 1,760 steps may grow it. AssemblyScript
-  // also zeroes memory, which costs one unit per 8 bytes.
-  const filled = language === 'as' ? BigInt(240 * mebibyte) / 8n : 0n;
-  const half = fuelOf(program, [130 * mebibyte, 1], [65_536, 1_760]);
-  expect(half - filled).toBeLessThan(16_000_000n);
-  expect(fuelOf(program, [65_536, 3_840]) - filled).toBeLessThan(22_000_000n);
-  // All available memory can be allocated. Beyond that, a trap reports that memory ran out.
-  expect(taken(program, [200 * mebibyte, 1])).toMatchObject({ ok: true });
-  expect(taken(program, [240 * mebibyte, 1], [mebibyte, 14])).toMatchObject({ ok: true });
-  const out = language === 'c' ? 'out_of_memory, called by allocate' : 'memory/outOfMemory, called';
-  for (const steps of [
-    [[65_536, 4_800]],
-    [[64 * mebibyte, 5]],
-    [[200 * mebibyte, 2]],
-    [[300 * mebibyte, 1]],
-    [[2 ** 32 - 65_536, 2]],
-  ] as const)
-    expect(taken(program, ...steps)).toMatchObject({
-      class: 'trap',
-      reason: expect.stringContaining(`anw_map trapped: unreachable in ${out}`),
-    });
-});
+test.for(['c', 'as'] as const)(
+  'memory in %s grows rarely and traps when it runs out',
+  async (language, context) => {
+    if (language === 'c' && !hasClang()) context.skip('clang is missing');
+    const program = await built(language, takes[language]);
+    // Growing memory costs a million units, so very few of the 1,760 steps may grow it. AssemblyScript
+    // also zeroes memory, which costs one unit per 8 bytes.
+    const filled = language === 'as' ? BigInt(240 * mebibyte) / 8n : 0n;
+    const half = fuelOf(program, [130 * mebibyte, 1], [65_536, 1_760]);
+    expect(half - filled).toBeLessThan(16_000_000n);
+    expect(fuelOf(program, [65_536, 3_840]) - filled).toBeLessThan(22_000_000n);
+    // All available memory can be allocated. Beyond that, a trap reports that memory ran out.
+    expect(taken(program, [200 * mebibyte, 1])).toMatchObject({ ok: true });
+    expect(taken(program, [240 * mebibyte, 1], [mebibyte, 14])).toMatchObject({ ok: true });
+    const out =
+      language === 'c' ? 'out_of_memory, called by allocate' : 'memory/outOfMemory, called';
+    for (const steps of [
+      [[65_536, 4_800]],
+      [[64 * mebibyte, 5]],
+      [[200 * mebibyte, 2]],
+      [[300 * mebibyte, 1]],
+      [[2 ** 32 - 65_536, 2]],
+    ] as const)
+      expect(taken(program, ...steps)).toMatchObject({
+        class: 'trap',
+        reason: expect.stringContaining(`anw_map trapped: unreachable in ${out}`),
+      });
+  },
+);
 
 test("an allocator that grows page by page uses far more fuel than the template's", async (context) => {
   if (!hasClang()) context.skip('clang is missing');

@@ -59,14 +59,17 @@ test('a long read prints a few plain lines without a terminal', async () => {
   expect(await reading(250, { isSized: false })).toMatch(/^reading, 24 MB, 8 items\n/);
 });
 
-test.each([false, true])('on a terminal, a progress bar is drawn and then erased (fails: %s)', async (fails) => {
-  const written = await reading(250, { isTTY: true, fails });
-  expect(written).toContain(
-    'reading  12.5 s, about 13 s left\n' +
-      '  input     ████████████░░░░░░░░░░░░  150 of 300 MB, 50 items\n\x1b[2A\x1b[0J',
-  );
-  expect(written.endsWith('\x1b[2A\x1b[0J')).toBe(true);
-});
+test.each([false, true])(
+  'on a terminal, a progress bar is drawn and then erased (fails: %s)',
+  async (fails) => {
+    const written = await reading(250, { isTTY: true, fails });
+    expect(written).toContain(
+      'reading  12.5 s, about 13 s left\n' +
+        '  input     ████████████░░░░░░░░░░░░  150 of 300 MB, 50 items\n\x1b[2A\x1b[0J',
+    );
+    expect(written.endsWith('\x1b[2A\x1b[0J')).toBe(true);
+  },
+);
 
 test('unchanged progress is not printed again', () => {
   const lines: unknown[] = [];

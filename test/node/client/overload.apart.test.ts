@@ -122,23 +122,26 @@ test.each([
 test.each([
   [1, 'ordered'],
   [0, 'unknown'],
-])('a transaction on a slow chain that grows by %i blocks per poll ends as %s', async (growth, state) => {
-  const orderedAt = performance.now() + 200_000;
-  let height = 0;
-  const fate = async () => ({ state: performance.now() < orderedAt ? 'pending' : 'ordered' });
-  const node = {
-    status: async () => {
-      height += growth;
-      return { final: { timeMs: 1, height }, openJobs: 0 };
-    },
-    account: async () => ({ tokens: '1', seats: [] }),
-    ...{ genesis: async () => genesisOf(2), submitTransaction: fate, transaction: fate },
-  } as unknown as Client;
-  const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 1n }] as const;
-  const outcome = transact({ node, actions });
-  await vi.advanceTimersByTimeAsync(202_000);
-  expect((await outcome).state).toBe(state);
-});
+])(
+  'a transaction on a slow chain that grows by %i blocks per poll ends as %s',
+  async (growth, state) => {
+    const orderedAt = performance.now() + 200_000;
+    let height = 0;
+    const fate = async () => ({ state: performance.now() < orderedAt ? 'pending' : 'ordered' });
+    const node = {
+      status: async () => {
+        height += growth;
+        return { final: { timeMs: 1, height }, openJobs: 0 };
+      },
+      account: async () => ({ tokens: '1', seats: [] }),
+      ...{ genesis: async () => genesisOf(2), submitTransaction: fate, transaction: fate },
+    } as unknown as Client;
+    const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 1n }] as const;
+    const outcome = transact({ node, actions });
+    await vi.advanceTimersByTimeAsync(202_000);
+    expect((await outcome).state).toBe(state);
+  },
+);
 
 test.each([
   [undefined, 1, 2, 100],

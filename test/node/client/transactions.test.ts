@@ -107,12 +107,15 @@ test.each([
   [['pending', 'API_TRANSACTION_UNKNOWN', 'TRANSACTION_REPLAYED'], 'ordered', null],
   // The nonce has been forgotten by now, so the outcome cannot be determined.
   [['pending', 'API_TRANSACTION_UNKNOWN', 'TRANSACTION_NOT_INCLUDED_IN_TIME'], 'unknown', null],
-] as const)('reports the right outcome if the node responds with %j', async (answers, state, height) => {
-  const { node, asked } = scripted(answers);
-  const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 1n }] as const;
-  expect(await transact({ node, actions })).toMatchObject({ state, height, price: 1n });
-  expect(asked).toHaveLength(answers.length);
-  expect(asked.filter((one) => one === 'submit')).toHaveLength(
-    answers.includes('API_TRANSACTION_UNKNOWN' as never) ? 2 : 1,
-  );
-});
+] as const)(
+  'reports the right outcome if the node responds with %j',
+  async (answers, state, height) => {
+    const { node, asked } = scripted(answers);
+    const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 1n }] as const;
+    expect(await transact({ node, actions })).toMatchObject({ state, height, price: 1n });
+    expect(asked).toHaveLength(answers.length);
+    expect(asked.filter((one) => one === 'submit')).toHaveLength(
+      answers.includes('API_TRANSACTION_UNKNOWN' as never) ? 2 : 1,
+    );
+  },
+);

@@ -155,12 +155,15 @@ test.each([
   ['encode never ends', coded([...ifOddSeed(op.loopForever), ...same], same)],
   ['decode never ends', coded(same, [...ifOddSeed(op.loopForever), ...same])],
   ['decode points outside', coded(same, [...ifOddSeed([...op.i64(-1n), ...op.return]), ...same])],
-])('all seats make the same claim, with fuel at the limit, if for some seeds %s', async (_, bytes) => {
-  const one = hex(sha256(utf8('one')));
-  expect(await claims(bytes)).toEqual([
-    { states: [1, 1], hashes: [one, one], mapFuel: 2n * limit },
-  ]);
-});
+])(
+  'all seats make the same claim, with fuel at the limit, if for some seeds %s',
+  async (_, bytes) => {
+    const one = hex(sha256(utf8('one')));
+    expect(await claims(bytes)).toEqual([
+      { states: [1, 1], hashes: [one, one], mapFuel: 2n * limit },
+    ]);
+  },
+);
 
 test('an item fails the way its unencoded map does, even if its encoding fails differently', async () => {
   const bytes = coded([...ifOddSeed(op.loopForever), ...same], same, op.unreachable);

@@ -74,11 +74,15 @@ const caps: [string, (size: number) => Uint8Array, number, number][] = [
   ],
 ];
 
-test.each(caps)('each rewriter enforces its exact limit on %s', { timeout: 60_000 }, (name, make, first, second) => {
-  const refusal = name === 'bytes' ? 'PROGRAM_TOO_LARGE' : 'PROGRAM_LIMIT';
-  expect([first, first + 1].map((size) => codeOf(make(size), 1))).toEqual(['ok', refusal]);
-  expect([second, second + 1].map((size) => codeOf(make(size), 2))).toEqual(['ok', refusal]);
-});
+test.each(caps)(
+  'each rewriter enforces its exact limit on %s',
+  { timeout: 60_000 },
+  (name, make, first, second) => {
+    const refusal = name === 'bytes' ? 'PROGRAM_TOO_LARGE' : 'PROGRAM_LIMIT';
+    expect([first, first + 1].map((size) => codeOf(make(size), 1))).toEqual(['ok', refusal]);
+    expect([second, second + 1].map((size) => codeOf(make(size), 2))).toEqual(['ok', refusal]);
+  },
+);
 
 test('a large module cannot have many functions that are slow to compile', () => {
   const slow = { locals: 4_000, code: repeated([0x02, 0x40, 0x0b], 2_499) };

@@ -195,13 +195,19 @@ test.each([
   [`[0,"${'k'.repeat(81)}"]\n`, true],
   [`${JSON.stringify([0, ...Array(65).fill('a')])}\n`, true],
   ['['.repeat(100_000), true],
-])('sandbox request %# is answered only if it names a limited number of valid keys', async (text, isRefused) => {
-  const [questions, replies, refused] = [new PassThrough(), new PassThrough(), vi.fn()];
-  serveEntries(questions, replies, (_, key) => stored(key), refused);
-  questions.write(text);
-  await immediate();
-  expect([refused.mock.calls.length > 0, replies.read() === null]).toEqual([isRefused, isRefused]);
-});
+])(
+  'sandbox request %# is answered only if it names a limited number of valid keys',
+  async (text, isRefused) => {
+    const [questions, replies, refused] = [new PassThrough(), new PassThrough(), vi.fn()];
+    serveEntries(questions, replies, (_, key) => stored(key), refused);
+    questions.write(text);
+    await immediate();
+    expect([refused.mock.calls.length > 0, replies.read() === null]).toEqual([
+      isRefused,
+      isRefused,
+    ]);
+  },
+);
 
 test("a turn's result is accepted only within its size and fuel limits", () => {
   const task = { kind: 'machine', fuel: 10n } as Task;

@@ -251,22 +251,25 @@ describe.skipIf(lacksNats)('a fleet', () => {
       expect([tasks().rechecked, tasks().wrong, scene.onSeat]).toEqual([3, 0, []]);
     });
 
-    test.each(['a', 'b'])('lets the seat decide if two answers differ, and ignores the lying worker %s', async (liar) => {
-      await open({ recheck: 1, leaseMs: 1_000 });
-      const sandboxOf = (name: string) => (name === liar ? wrong : honest);
-      const [a, b] = [
-        await scene.worker('a', sandboxOf('a')),
-        await scene.worker('b', sandboxOf('b')),
-      ];
-      expect(await values(1)).toEqual([0]);
-      const ignored = scene.fleet.status().workers.filter((worker) => worker.ignored !== null);
-      expect(ignored).toMatchObject([{ name: liar, ignored: 'subtask 0', cores: 0 }]);
-      expect(await values(5)).toEqual(upTo(5));
-      const { error } = liar === 'a' ? a : b;
-      await until('it is told', () => error() !== null);
-      expect(error()).toMatchObject({ code: 'FLEET_WORKER_IGNORED' });
-      expect((await scene.worker(liar)).error()).toMatchObject({ code: 'FLEET_WORKER_IGNORED' });
-    });
+    test.each(['a', 'b'])(
+      'lets the seat decide if two answers differ, and ignores the lying worker %s',
+      async (liar) => {
+        await open({ recheck: 1, leaseMs: 1_000 });
+        const sandboxOf = (name: string) => (name === liar ? wrong : honest);
+        const [a, b] = [
+          await scene.worker('a', sandboxOf('a')),
+          await scene.worker('b', sandboxOf('b')),
+        ];
+        expect(await values(1)).toEqual([0]);
+        const ignored = scene.fleet.status().workers.filter((worker) => worker.ignored !== null);
+        expect(ignored).toMatchObject([{ name: liar, ignored: 'subtask 0', cores: 0 }]);
+        expect(await values(5)).toEqual(upTo(5));
+        const { error } = liar === 'a' ? a : b;
+        await until('it is told', () => error() !== null);
+        expect(error()).toMatchObject({ code: 'FLEET_WORKER_IGNORED' });
+        expect((await scene.worker(liar)).error()).toMatchObject({ code: 'FLEET_WORKER_IGNORED' });
+      },
+    );
 
     test('blames no worker whose answer the seat confirms, or cannot check', async () => {
       await open();

@@ -117,7 +117,9 @@ describe.skipIf(lacksNats)('a seat with a fleet', { timeout: 180_000 }, () => {
   });
 });
 
-test('a node loads the fleet modules only if a fleet is configured', { timeout: 180_000 }, async () => {
+test('a node loads the fleet modules only if a fleet is configured', {
+  timeout: 180_000,
+}, async () => {
   const network = await startFleet(4, { started: [] });
   const hook = join(place.directory, 'hook.mjs');
   const lines = [

@@ -61,17 +61,20 @@ const routesOf = ({ network }: { network: Network }) => network.peers().filter(i
 test.each([
   { isOld: false, routes: ['hub/b'] },
   { isOld: true, routes: [] },
-])('an old node is reachable through a relay, unless the relay is old too: $isOld', async (wish) => {
-  const member = star();
-  const [a, hub] = [await member('a'), await member('hub', wish)];
-  const b = await member('b', { isOld: true });
-  await settle();
-  expect(routesOf(a)).toEqual(wish.routes);
-  const cid = await b.store.put(new Uint8Array(300_000).fill(7));
-  const fetch = { ...a, cid, bytesMax: 2 ** 20, peers: a.network.peers, absentMsMax: 0 };
-  await fetchBlob({ ...fetch, signal: never }).catch(() => undefined);
-  expect([await a.store.has(cid), await hub.store.has(cid)]).toEqual([!wish.isOld, false]);
-});
+])(
+  'an old node is reachable through a relay, unless the relay is old too: $isOld',
+  async (wish) => {
+    const member = star();
+    const [a, hub] = [await member('a'), await member('hub', wish)];
+    const b = await member('b', { isOld: true });
+    await settle();
+    expect(routesOf(a)).toEqual(wish.routes);
+    const cid = await b.store.put(new Uint8Array(300_000).fill(7));
+    const fetch = { ...a, cid, bytesMax: 2 ** 20, peers: a.network.peers, absentMsMax: 0 };
+    await fetchBlob({ ...fetch, signal: never }).catch(() => undefined);
+    expect([await a.store.has(cid), await hub.store.has(cid)]).toEqual([!wish.isOld, false]);
+  },
+);
 
 test('places and blob batches are relayed, even when four direct peers lack them', async () => {
   const member = star();

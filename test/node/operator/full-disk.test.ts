@@ -35,13 +35,16 @@ const script = `
   process.exit(0);`;
 
 // Requires a system on which a process may mount a private file system.
-test.skipIf(mayMount !== 0)('a full disk is reported as STORE_NO_SPACE, not as a permission error', () => {
-  const root = mkdtempSync(join(tmpdir(), 'anwansi-full-'));
-  const mounted = 'mount -t tmpfs -o size=4m tmpfs "$0" && exec "$@" "$0"';
-  const run = [process.execPath, '--no-warnings', '--input-type=module', '-e', script];
-  const words = [...apart, 'sh', '-c', mounted, root, ...run];
-  const told = JSON.parse(execFileSync('unshare', words, { cwd: packageRoot, encoding: 'utf8' }));
-  rmdirSync(root);
-  const full = ['STORE_NO_SPACE', expect.stringMatching(/^no space left for .*; free some/)];
-  expect(told).toEqual([...full, ...full, 'done', 'done']);
-});
+test.skipIf(mayMount !== 0)(
+  'a full disk is reported as STORE_NO_SPACE, not as a permission error',
+  () => {
+    const root = mkdtempSync(join(tmpdir(), 'anwansi-full-'));
+    const mounted = 'mount -t tmpfs -o size=4m tmpfs "$0" && exec "$@" "$0"';
+    const run = [process.execPath, '--no-warnings', '--input-type=module', '-e', script];
+    const words = [...apart, 'sh', '-c', mounted, root, ...run];
+    const told = JSON.parse(execFileSync('unshare', words, { cwd: packageRoot, encoding: 'utf8' }));
+    rmdirSync(root);
+    const full = ['STORE_NO_SPACE', expect.stringMatching(/^no space left for .*; free some/)];
+    expect(told).toEqual([...full, ...full, 'done', 'done']);
+  },
+);

@@ -119,12 +119,15 @@ describe('keys', () => {
   });
 
   // Root can write anywhere, regardless of permissions.
-  test.skipIf(process.getuid?.() === 0)('an unwritable folder is reported, with a hint to use chown', async () => {
-    chmodSync(paths.data, 0o500);
-    const detail = await refused(makeKeys(paths));
-    expect(detail.code).toBe('DIRECTORY_UNUSABLE');
-    expect(detail.message).toContain('chown');
-  });
+  test.skipIf(process.getuid?.() === 0)(
+    'an unwritable folder is reported, with a hint to use chown',
+    async () => {
+      chmodSync(paths.data, 0o500);
+      const detail = await refused(makeKeys(paths));
+      expect(detail.code).toBe('DIRECTORY_UNUSABLE');
+      expect(detail.message).toContain('chown');
+    },
+  );
 
   test('files are written atomically, and a folder in the way is reported', async () => {
     const file = join(paths.data, 'deep', 'file');

@@ -312,25 +312,30 @@ describe('the commands', () => {
     ['program', 'check', '--seed', '1', '--runs', '40'],
   ];
 
-  test.each(failing)('report %s that fails on their first line, and exit with 8', async (...row) => {
-    const [what, module, code, says] = row;
-    const name = file(what.replace(' ', '-'), module);
-    for (const words of asking) {
-      const line = [...words, name, '--input', 'numbers'];
-      const told = await ask(...line);
-      expect(told.exitCode, told.err).toBe(8);
-      const [first] = told.out.split('\n');
-      expect(first).toMatch(/^(fails|FAIL) .*failed here: trap \(anw_\w+ trapped: unreachable in /);
-      expect(told.out).toContain(says);
-      if (words.includes('check')) expect(told.out).toContain(`FAILED: ${code}`);
-      // Check the JSON output of each command for only one of the two cases.
-      if (words.includes('check') !== (code === 'COMBINE_FAILED')) continue;
-      const { data, success } = (await ask(...line, '--json')).document;
-      expect(success).toBe(false);
-      const [failure] = (data.job ?? data).failures;
-      expect(failure).toMatchObject({ class: 'trap', item: code === 'ITEM_FAILED' ? 0 : 1 });
-    }
-  });
+  test.each(failing)(
+    'report %s that fails on their first line, and exit with 8',
+    async (...row) => {
+      const [what, module, code, says] = row;
+      const name = file(what.replace(' ', '-'), module);
+      for (const words of asking) {
+        const line = [...words, name, '--input', 'numbers'];
+        const told = await ask(...line);
+        expect(told.exitCode, told.err).toBe(8);
+        const [first] = told.out.split('\n');
+        expect(first).toMatch(
+          /^(fails|FAIL) .*failed here: trap \(anw_\w+ trapped: unreachable in /,
+        );
+        expect(told.out).toContain(says);
+        if (words.includes('check')) expect(told.out).toContain(`FAILED: ${code}`);
+        // Check the JSON output of each command for only one of the two cases.
+        if (words.includes('check') !== (code === 'COMBINE_FAILED')) continue;
+        const { data, success } = (await ask(...line, '--json')).document;
+        expect(success).toBe(false);
+        const [failure] = (data.job ?? data).failures;
+        expect(failure).toMatchObject({ class: 'trap', item: code === 'ITEM_FAILED' ? 0 : 1 });
+      }
+    },
+  );
 
   test('report no failure for a correct program, and exit with 0', async () => {
     const name = file('sum', eightByteProgram('sum'));

@@ -96,24 +96,27 @@ function floatSides({ operands, left, right }: Example) {
 }
 
 describe('a law check', () => {
-  test.each(Object.entries(combines))('gives the right verdict for the combine: %s', async (name, { breaks }) => {
-    const runs = breaks === null ? 100 : 1_000;
-    const report = await checked(eightByteProgram(name as CombineName), noItems, runs);
-    if (breaks === null) {
-      expect(report).toMatchObject({ verdict: 'none-found', counterexample: null });
-      const tried = Object.values<number>(report.tried).reduce((sum, count) => sum + count, 0);
-      expect(tried + report.one_sided).toBe(runs);
-      expect(report.one_sided > 0).toBe(name.includes('trap'));
-      return;
-    }
-    expect(report.verdict).toBe('refuted');
-    expect(breaks).toContain(report.counterexample.law);
-    // The counterexample has the fewest operands that can break the law, and no operand is larger than
-    // an item's eight bytes.
-    const most = report.counterexample.law === 'commutative' ? 2 : 3;
-    expect(report.counterexample.operands).toHaveLength(most);
-    expect(report.counterexample.left.value).not.toEqual(report.counterexample.right.value);
-  });
+  test.each(Object.entries(combines))(
+    'gives the right verdict for the combine: %s',
+    async (name, { breaks }) => {
+      const runs = breaks === null ? 100 : 1_000;
+      const report = await checked(eightByteProgram(name as CombineName), noItems, runs);
+      if (breaks === null) {
+        expect(report).toMatchObject({ verdict: 'none-found', counterexample: null });
+        const tried = Object.values<number>(report.tried).reduce((sum, count) => sum + count, 0);
+        expect(tried + report.one_sided).toBe(runs);
+        expect(report.one_sided > 0).toBe(name.includes('trap'));
+        return;
+      }
+      expect(report.verdict).toBe('refuted');
+      expect(breaks).toContain(report.counterexample.law);
+      // The counterexample has the fewest operands that can break the law, and no operand is larger than
+      // an item's eight bytes.
+      const most = report.counterexample.law === 'commutative' ? 2 : 3;
+      expect(report.counterexample.operands).toHaveLength(most);
+      expect(report.counterexample.left.value).not.toEqual(report.counterexample.right.value);
+    },
+  );
 
   test('refutes a float sum with a valid counterexample, even if any two items add exactly', async () => {
     const report = await checked(griddedFloatSum(), { ...noItems, count: 500 });

@@ -282,34 +282,37 @@ test.each([0, 1, 2])(
   },
 );
 
-test.each([0, 1])('all peers keep the same entries of a writer that exceeds its quota (seed %i)', async (seed) => {
-  const { below, percent } = chance(seed, 'quota');
-  const { all, keys } = await stores([0, 2, 3, 1, 1]);
-  const [owner, honest, reader, ...floods] = all;
-  await setQuota(owner, 2_000);
-  await hand(owner, honest);
-  const some = [owner, honest, reader];
-  for (let step = 0; step < 50; step++) {
-    // These stores never learn about the quota.
-    await floods[below(2)]!.put(`f${below(30)}`, 'x'.repeat(below(400)));
-    if (percent(10)) await owner.remove(`f${below(30)}`);
-    if (step % 10 === 0) await honest.put(`h${step}`, step);
-    const from = percent(70) ? floods[below(2)]! : some[below(3)]!;
-    await hand(from, some[below(3)]!, (held) => held.filter(() => percent(20)).reverse());
-  }
-  const used = async (one: Collection) => (await readCharter(one)).writers[keys[3]!]!;
-  expect(await used(floods[0]!)).toBeGreaterThan(4_000);
-  await settle(some);
-  expect(await used(reader)).toBeLessThanOrEqual(4_000);
-  expect(await used(reader)).toBeGreaterThan(2_000);
-  expect(Object.keys(await valuesIn(reader, 'h'))).toHaveLength(5);
-  await settle(all);
-  await expect(honest.put('long', 'x'.repeat(900))).rejects.toMatchObject(code('FULL'));
-  await honest.remove('h0');
-  await expect(setQuota(owner, 1_024)).rejects.toMatchObject(code('FULL'));
-  await setQuota(owner, 3_000).then(() => hand(owner, honest));
-  await honest.put('long', 'x'.repeat(900));
-});
+test.each([0, 1])(
+  'all peers keep the same entries of a writer that exceeds its quota (seed %i)',
+  async (seed) => {
+    const { below, percent } = chance(seed, 'quota');
+    const { all, keys } = await stores([0, 2, 3, 1, 1]);
+    const [owner, honest, reader, ...floods] = all;
+    await setQuota(owner, 2_000);
+    await hand(owner, honest);
+    const some = [owner, honest, reader];
+    for (let step = 0; step < 50; step++) {
+      // These stores never learn about the quota.
+      await floods[below(2)]!.put(`f${below(30)}`, 'x'.repeat(below(400)));
+      if (percent(10)) await owner.remove(`f${below(30)}`);
+      if (step % 10 === 0) await honest.put(`h${step}`, step);
+      const from = percent(70) ? floods[below(2)]! : some[below(3)]!;
+      await hand(from, some[below(3)]!, (held) => held.filter(() => percent(20)).reverse());
+    }
+    const used = async (one: Collection) => (await readCharter(one)).writers[keys[3]!]!;
+    expect(await used(floods[0]!)).toBeGreaterThan(4_000);
+    await settle(some);
+    expect(await used(reader)).toBeLessThanOrEqual(4_000);
+    expect(await used(reader)).toBeGreaterThan(2_000);
+    expect(Object.keys(await valuesIn(reader, 'h'))).toHaveLength(5);
+    await settle(all);
+    await expect(honest.put('long', 'x'.repeat(900))).rejects.toMatchObject(code('FULL'));
+    await honest.remove('h0');
+    await expect(setQuota(owner, 1_024)).rejects.toMatchObject(code('FULL'));
+    await setQuota(owner, 3_000).then(() => hand(owner, honest));
+    await honest.put('long', 'x'.repeat(900));
+  },
+);
 
 test('only the owner can forget, revoke or set a quota, and invalid arguments are rejected', async () => {
   const { all, keys } = await stores([0, 1]);
@@ -356,23 +359,26 @@ test('only one store may forget, until another one takes over', async () => {
   expect(await readCuts(first)).toHaveLength(3);
 });
 
-test.each([0, 1, 2, 3])("fabricated grants do not displace other writers' grants (seed %i)", (seed) => {
-  const { below } = chance(seed, 'grants');
-  const key = (n: number): string => n.toString(16).padStart(64, '0');
-  const grant = (by: number, to: number) => ({ author: `${key(by)}00`, key: grantKey(key(to)) });
-  // The owner 0 granted 1 and 2. Writer 1 granted 3, which granted 4. Writer 2 fabricates a tree of
-  // grants.
-  const honest = [grant(0, 1), grant(0, 2), grant(1, 3), grant(3, 4)];
-  const madeUp = Array.from({ length: 500 }, (_, at) => {
-    const parent = [0, at, below(at + 1), at >> 1][seed]!;
-    return grant(parent === 0 ? 2 : 99 + parent, 100 + at);
-  });
-  const held = [...madeUp, grant(2, 3), ...honest];
-  const terms = { owner: key(0), writers: [key(0)], revoked: [], countMax: 20 };
-  const { listed, voided } = chooseGrants(held, terms);
-  expect(listed).toHaveLength(20);
-  expect(listed).toEqual(expect.arrayContaining([key(3), key(4)]));
-  expect(voided.size).toBe(500 - 18);
-  expect(chooseGrants(held, { ...terms, revoked: [key(2)] }).listed).toEqual([key(3), key(4)]);
-  expect(chooseGrants(held, { ...terms, countMax: 504 }).voided.size).toBe(0);
-});
+test.each([0, 1, 2, 3])(
+  "fabricated grants do not displace other writers' grants (seed %i)",
+  (seed) => {
+    const { below } = chance(seed, 'grants');
+    const key = (n: number): string => n.toString(16).padStart(64, '0');
+    const grant = (by: number, to: number) => ({ author: `${key(by)}00`, key: grantKey(key(to)) });
+    // The owner 0 granted 1 and 2. Writer 1 granted 3, which granted 4. Writer 2 fabricates a tree of
+    // grants.
+    const honest = [grant(0, 1), grant(0, 2), grant(1, 3), grant(3, 4)];
+    const madeUp = Array.from({ length: 500 }, (_, at) => {
+      const parent = [0, at, below(at + 1), at >> 1][seed]!;
+      return grant(parent === 0 ? 2 : 99 + parent, 100 + at);
+    });
+    const held = [...madeUp, grant(2, 3), ...honest];
+    const terms = { owner: key(0), writers: [key(0)], revoked: [], countMax: 20 };
+    const { listed, voided } = chooseGrants(held, terms);
+    expect(listed).toHaveLength(20);
+    expect(listed).toEqual(expect.arrayContaining([key(3), key(4)]));
+    expect(voided.size).toBe(500 - 18);
+    expect(chooseGrants(held, { ...terms, revoked: [key(2)] }).listed).toEqual([key(3), key(4)]);
+    expect(chooseGrants(held, { ...terms, countMax: 504 }).voided.size).toBe(0);
+  },
+);

@@ -49,40 +49,36 @@ async function age(collection: Collection, count: number, bytes: number): Promis
   await Promise.all(range(count - 10).map((n) => collection.remove(`${n}`)));
 }
 
-test(
-  'forgetting frees disk space for the owner and for a connected peer',
-  patience,
-  async () => {
-    const folders = [testFolder(), testFolder()];
-    const peers = folders.map((folder) =>
-      testPeer({ store: folderStore(folder), warn: expect.unreachable as never }),
+test('forgetting frees disk space for the owner and for a connected peer', patience, async () => {
+  const folders = [testFolder(), testFolder()];
+  const peers = folders.map((folder) =>
+    testPeer({ store: folderStore(folder), warn: expect.unreachable as never }),
+  );
+  const order = await peers[0]!.publicKey();
+  const [owner, other, fresh] = [...peers, testPeer()].map((peer) =>
+    peer.collection('c', latest, { order }),
+  );
+  const sizes = (): number[] =>
+    folders.map((folder) =>
+      readdirSync(join(folder, 'store')).reduce(
+        (sum, name) => sum + statSync(join(folder, 'store', name)).size,
+        0,
+      ),
     );
-    const order = await peers[0]!.publicKey();
-    const [owner, other, fresh] = [...peers, testPeer()].map((peer) =>
-      peer.collection('c', latest, { order }),
-    );
-    const sizes = (): number[] =>
-      folders.map((folder) =>
-        readdirSync(join(folder, 'store')).reduce(
-          (sum, name) => sum + statSync(join(folder, 'store', name)).size,
-          0,
-        ),
-      );
-    link(peers[0]!, peers[1]!);
-    await owner!.put('file', { blob: await putBlob(owner!, Buffer.from(noise(60_000))) });
-    await owner!.remove('file');
-    await age(owner!, 500, 4_000);
-    await converged(owner!, other!);
-    const [before, values] = [sizes(), await valuesIn(owner!)];
-    await forget(owner!, { blobs: true });
-    await converged(owner!, other!);
-    await swept(other!.replicator);
-    for (const [at, bytes] of sizes().entries()) expect(bytes).toBeLessThan(before[at]! / 25);
-    await hand(other!, fresh!);
-    expect(await valuesIn(fresh!)).toEqual(values);
-    expect((await readCuts(fresh!)).map(({ entries }) => entries.length)).toEqual([10, 0]);
-  },
-);
+  link(peers[0]!, peers[1]!);
+  await owner!.put('file', { blob: await putBlob(owner!, Buffer.from(noise(60_000))) });
+  await owner!.remove('file');
+  await age(owner!, 500, 4_000);
+  await converged(owner!, other!);
+  const [before, values] = [sizes(), await valuesIn(owner!)];
+  await forget(owner!, { blobs: true });
+  await converged(owner!, other!);
+  await swept(other!.replicator);
+  for (const [at, bytes] of sizes().entries()) expect(bytes).toBeLessThan(before[at]! / 25);
+  await hand(other!, fresh!);
+  expect(await valuesIn(fresh!)).toEqual(values);
+  expect((await readCuts(fresh!)).map(({ entries }) => entries.length)).toEqual([10, 0]);
+});
 
 test(
   'a crash at any commit of forgetting loses nothing, and the next start completes it',
@@ -270,40 +266,44 @@ test('a restored backup may forget only if it takes over', patience, async () =>
   expect(await forgetIn(backup, { takeOver: true })).toBe(2);
 });
 
-test('a writer that has granted more keys than a charter can list can still be revoked', patience, async () => {
-  const peers = range(5).map(() => testPeer());
-  const keys = await Promise.all(peers.map((peer) => peer.publicKey()));
-  const terms = { order: keys[0]!, writers: keys.slice(0, 3) };
-  const [owner, honest, flooder, guest, puppet] = peers.map((peer) =>
-    peer.collection('c', latest, terms),
-  ) as [Collection, Collection, Collection, Collection, Collection];
-  await honest.grant(keys[3]!);
-  await flooder.grant(keys[4]!);
-  for (const [from, to] of [
-    [honest, guest],
-    [flooder, puppet],
-  ] as const) {
-    await hand(from, to);
-    await to.put(to === guest ? 'guest' : 'puppet', 1);
-    // The grant has to arrive before the entry, which may have the same timestamp.
-    await hand(from, owner);
-    await hand(to, owner);
-    if (to === puppet) await makeCut(owner);
-  }
-  const madeUp = range(charterListMax).map((n) => n.toString(16).padStart(64, '0'));
-  await Promise.all(
-    madeUp.map((key) => flooder.replicator.write(keepDraft(grantKey(key), 'true'))),
-  );
-  await meet([peers[0]!, peers[2]!], owner, flooder);
+test(
+  'a writer that has granted more keys than a charter can list can still be revoked',
+  patience,
+  async () => {
+    const peers = range(5).map(() => testPeer());
+    const keys = await Promise.all(peers.map((peer) => peer.publicKey()));
+    const terms = { order: keys[0]!, writers: keys.slice(0, 3) };
+    const [owner, honest, flooder, guest, puppet] = peers.map((peer) =>
+      peer.collection('c', latest, terms),
+    ) as [Collection, Collection, Collection, Collection, Collection];
+    await honest.grant(keys[3]!);
+    await flooder.grant(keys[4]!);
+    for (const [from, to] of [
+      [honest, guest],
+      [flooder, puppet],
+    ] as const) {
+      await hand(from, to);
+      await to.put(to === guest ? 'guest' : 'puppet', 1);
+      // The grant has to arrive before the entry, which may have the same timestamp.
+      await hand(from, owner);
+      await hand(to, owner);
+      if (to === puppet) await makeCut(owner);
+    }
+    const madeUp = range(charterListMax).map((n) => n.toString(16).padStart(64, '0'));
+    await Promise.all(
+      madeUp.map((key) => flooder.replicator.write(keepDraft(grantKey(key), 'true'))),
+    );
+    await meet([peers[0]!, peers[2]!], owner, flooder);
 
-  await revoke(owner, keys[2]!);
-  const { revoked, writers } = await readCharter(owner);
-  expect(revoked).toEqual([keys[2]]);
-  expect(Object.keys(writers).sort()).toEqual(keys.toSorted());
-  await meet(peers, owner, honest);
-  expect(await valuesIn(honest)).toEqual({ guest: 1, puppet: 1 });
-  expect((await readCuts(honest)).map(({ entries }) => entries.length)).toEqual([2]);
-  await hand(owner, guest);
-  await guest.put('guest', 2);
-  expect(await hand(guest, owner)).toEqual([]);
-});
+    await revoke(owner, keys[2]!);
+    const { revoked, writers } = await readCharter(owner);
+    expect(revoked).toEqual([keys[2]]);
+    expect(Object.keys(writers).sort()).toEqual(keys.toSorted());
+    await meet(peers, owner, honest);
+    expect(await valuesIn(honest)).toEqual({ guest: 1, puppet: 1 });
+    expect((await readCuts(honest)).map(({ entries }) => entries.length)).toEqual([2]);
+    await hand(owner, guest);
+    await guest.put('guest', 2);
+    expect(await hand(guest, owner)).toEqual([]);
+  },
+);

@@ -141,31 +141,34 @@ test('a conflict in a list affects one element, and a change wins over a removal
     });
 });
 
-test.each(['id', 'title'])('all edits of different elements survive when elements are identified by %s', (field) => {
-  type Task = Record<string, unknown>;
-  const { below } = chance(1, field);
-  const sorted = (tasks: Task[]): string[] => tasks.map((one) => JSON.stringify(one)).sort();
-  for (let round = 0; round < 500; round++) {
-    const base: Task[] = Array.from({ length: below(7) }, (_, at) => ({
-      [field]: `t${at}`,
-      done: false,
-    }));
-    const sides = [[...base], [...base]];
-    const expected: Task[] = [];
-    const insert = (side: Task[], task: Task): unknown =>
-      side.splice(below(side.length + 1), 0, task);
-    for (const task of base) {
-      const [side, kind] = [sides[below(2)]!, below(5)];
-      const now = kind < 2 ? { ...task, done: true } : task;
-      side.splice(side.indexOf(task), 1, ...(kind > 0 && kind < 4 ? [now] : []));
-      if (kind === 0) insert(side, now);
-      if (kind < 4) expected.push(now);
+test.each(['id', 'title'])(
+  'all edits of different elements survive when elements are identified by %s',
+  (field) => {
+    type Task = Record<string, unknown>;
+    const { below } = chance(1, field);
+    const sorted = (tasks: Task[]): string[] => tasks.map((one) => JSON.stringify(one)).sort();
+    for (let round = 0; round < 500; round++) {
+      const base: Task[] = Array.from({ length: below(7) }, (_, at) => ({
+        [field]: `t${at}`,
+        done: false,
+      }));
+      const sides = [[...base], [...base]];
+      const expected: Task[] = [];
+      const insert = (side: Task[], task: Task): unknown =>
+        side.splice(below(side.length + 1), 0, task);
+      for (const task of base) {
+        const [side, kind] = [sides[below(2)]!, below(5)];
+        const now = kind < 2 ? { ...task, done: true } : task;
+        side.splice(side.indexOf(task), 1, ...(kind > 0 && kind < 4 ? [now] : []));
+        if (kind === 0) insert(side, now);
+        if (kind < 4) expected.push(now);
+      }
+      for (let count = below(4); count > 0; count--) {
+        expected.push({ [field]: `new${count}`, done: false });
+        insert(sides[below(2)]!, expected.at(-1)!);
+      }
+      const { value, conflicts } = mergeThreeWay(base, sides[0]!, sides[1]!);
+      expect([sorted(value), conflicts], `round ${round}`).toEqual([sorted(expected), []]);
     }
-    for (let count = below(4); count > 0; count--) {
-      expected.push({ [field]: `new${count}`, done: false });
-      insert(sides[below(2)]!, expected.at(-1)!);
-    }
-    const { value, conflicts } = mergeThreeWay(base, sides[0]!, sides[1]!);
-    expect([sorted(value), conflicts], `round ${round}`).toEqual([sorted(expected), []]);
-  }
-});
+  },
+);

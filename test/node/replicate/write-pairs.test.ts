@@ -69,21 +69,24 @@ const open = (algebra: Algebra<unknown, unknown> = fields): Collection =>
   testPeer().collection('things', algebra);
 
 describe.each(Object.keys(firstWrites) as (keyof typeof firstWrites)[])('after %s', (first) => {
-  test.each(Object.keys(changes) as (keyof typeof changes)[])('%s keeps the existing value or fails', async (second) => {
-    const things = open();
-    await firstWrites[first](things);
-    const before = (await things.get(key))!.value;
-    const change = changes[second](things);
-    const outcome = expected[first][second];
-    if (outcome !== 'kept') {
-      await expect(change).rejects.toMatchObject({ code: `COLLECTION_${outcome}` });
-      expect((await things.get(key))!.value).toEqual(before);
-      return;
-    }
-    await change;
-    if (second === 'document') expect((await readDocument(things, key)).value).toEqual(both);
-    else expect((await things.get(key))!.value).toEqual(fields.merge(before, { dark: true }));
-  });
+  test.each(Object.keys(changes) as (keyof typeof changes)[])(
+    '%s keeps the existing value or fails',
+    async (second) => {
+      const things = open();
+      await firstWrites[first](things);
+      const before = (await things.get(key))!.value;
+      const change = changes[second](things);
+      const outcome = expected[first][second];
+      if (outcome !== 'kept') {
+        await expect(change).rejects.toMatchObject({ code: `COLLECTION_${outcome}` });
+        expect((await things.get(key))!.value).toEqual(before);
+        return;
+      }
+      await change;
+      if (second === 'document') expect((await readDocument(things, key)).value).toEqual(both);
+      else expect((await things.get(key))!.value).toEqual(fields.merge(before, { dark: true }));
+    },
+  );
 
   test('put and remove replace the value, for both get and readDocument', async () => {
     const things = open();

@@ -171,30 +171,33 @@ describe('invariants', () => {
     expect(count).toBe(mixed.jobs.length);
   });
 
-  test.each([0, 1, 2, 3])('the rows match the chain of a simulated network of replicas, seed %i', async (seed) => {
-    const { world, violations } = runCase({
-      seed,
-      seats: 4,
-      role: (['none', 'silent', 'equivocating', 'lying'] as const)[seed]!,
-      weather: 'delayed',
-      version: 1,
-    });
-    expect(violations).toEqual([]);
-    const { rules } = world.network;
-    const blocks = world.honest()[0]!.disk.chain;
-    const chains = [genesisChain(rules)];
-    const ended: (readonly EndedJob[])[] = [[]];
-    for (const { header, items } of blocks) {
-      const applied = applyBlock(chains.at(-1)!, header, items, rules);
-      if (!applied.ok) throw new Error(applied.code);
-      chains.push(applied.chain);
-      ended.push(applied.ended);
-    }
-    const run = { rules, chains, blocks, ended };
-    const rows = await rowsOf(await bookOf(run, everyHeight(run), dutyChanges));
-    expect(rows.length).toBeGreaterThan(0);
-    expect(bookFaults(run, rows)).toEqual([]);
-  });
+  test.each([0, 1, 2, 3])(
+    'the rows match the chain of a simulated network of replicas, seed %i',
+    async (seed) => {
+      const { world, violations } = runCase({
+        seed,
+        seats: 4,
+        role: (['none', 'silent', 'equivocating', 'lying'] as const)[seed]!,
+        weather: 'delayed',
+        version: 1,
+      });
+      expect(violations).toEqual([]);
+      const { rules } = world.network;
+      const blocks = world.honest()[0]!.disk.chain;
+      const chains = [genesisChain(rules)];
+      const ended: (readonly EndedJob[])[] = [[]];
+      for (const { header, items } of blocks) {
+        const applied = applyBlock(chains.at(-1)!, header, items, rules);
+        if (!applied.ok) throw new Error(applied.code);
+        chains.push(applied.chain);
+        ended.push(applied.ended);
+      }
+      const run = { rules, chains, blocks, ended };
+      const rows = await rowsOf(await bookOf(run, everyHeight(run), dutyChanges));
+      expect(rows.length).toBeGreaterThan(0);
+      expect(bookFaults(run, rows)).toEqual([]);
+    },
+  );
 });
 
 describe('the oracle detects', () => {

@@ -161,17 +161,20 @@ describe('a lane', () => {
     expect(seen.folds.length).toBeGreaterThan(4);
   });
 
-  test.each([0, 1, 3])('whose fold number %i fails reports the failure once, at the end', async (failsFold) => {
-    const { executor } = adder({ failsFold });
-    const duty = dutyOf({ kind: 'generated', items: 1_000 }, 1_000);
-    const outcome = await runLane(duty, partsOf(executor), never);
-    expect(outcome).toMatchObject({
-      claim: {
-        laneRoot: laneRoot([...leavesOf(1_000, 1_000), laneFoldFailure(1)]),
-        valueCid: null,
-      },
-    });
-  });
+  test.each([0, 1, 3])(
+    'whose fold number %i fails reports the failure once, at the end',
+    async (failsFold) => {
+      const { executor } = adder({ failsFold });
+      const duty = dutyOf({ kind: 'generated', items: 1_000 }, 1_000);
+      const outcome = await runLane(duty, partsOf(executor), never);
+      expect(outcome).toMatchObject({
+        claim: {
+          laneRoot: laneRoot([...leavesOf(1_000, 1_000), laneFoldFailure(1)]),
+          valueCid: null,
+        },
+      });
+    },
+  );
 
   test("applies the fold's fuel limit exactly, however often the fold is split", async () => {
     const { executor } = adder();

@@ -34,19 +34,22 @@ const questions: readonly RequestEffect['request'][] = [
   { kind: 'final', from: 2 },
 ];
 
-test.each(questions)('a $kind request succeeds if one of three peers has the answer', async (request) => {
-  const known = truth(history, request);
-  const network = networkOf({
-    empty: () => nothing[request.kind]!,
-    mad: () => nothing.certificates!,
-    knows: () => known,
-  });
-  for (let turn = 0; turn < 20; turn++) {
-    const prefer = turn % 2 === 0 ? 'empty' : null;
-    const { response } = await askPeers(network, { kind: 'request', id: 1, prefer, request });
-    expect(response).toEqual(known);
-  }
-});
+test.each(questions)(
+  'a $kind request succeeds if one of three peers has the answer',
+  async (request) => {
+    const known = truth(history, request);
+    const network = networkOf({
+      empty: () => nothing[request.kind]!,
+      mad: () => nothing.certificates!,
+      knows: () => known,
+    });
+    for (let turn = 0; turn < 20; turn++) {
+      const prefer = turn % 2 === 0 ? 'empty' : null;
+      const { response } = await askPeers(network, { kind: 'request', id: 1, prefer, request });
+      expect(response).toEqual(known);
+    }
+  },
+);
 
 test('certificates that one peer lacks are requested from the next', async () => {
   const { certificate } = truth(history, { kind: 'final', from: 2 }) as {

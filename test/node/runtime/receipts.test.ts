@@ -141,12 +141,15 @@ describe('the receipt of a job that was open for a thousand blocks', () => {
   test.each<[string, (height: number) => boolean]>([
     ['none', () => false],
     ['one lacking', (height) => height < 200 || height > 400],
-  ])('is the same if job log rows are missing (%s), reading one block at a time', async (_, rows) => {
-    const { issue, loads, heldMax } = await nodeOf(world, id, rows);
-    expect(await issue()).toEqual(expected);
-    expect(loads()).toBeGreaterThan(openBlocks);
-    expect(heldMax()).toBe(1);
-  });
+  ])(
+    'is the same if job log rows are missing (%s), reading one block at a time',
+    async (_, rows) => {
+      const { issue, loads, heldMax } = await nodeOf(world, id, rows);
+      expect(await issue()).toEqual(expected);
+      expect(loads()).toBeGreaterThan(openBlocks);
+      expect(heldMax()).toBe(1);
+    },
+  );
 
   test("can be retried if the job's end is on disk but not yet in the current chain", async () => {
     const { store, issue } = await nodeOf(world, id, () => true);

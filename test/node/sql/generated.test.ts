@@ -16,6 +16,9 @@ test('300 generated queries match SQLite', () => {
     expect(trials.filter((one) => one.way === way && one.rowCount > 0).length).toBeGreaterThan(4);
 });
 
-test.for<Twin>([{ losesRow: true }, { hasFloatSums: true }])('the injected fault %j is detected', (twin) => {
-  expect(seeds.some((seed) => tryQuery(program, linked, seed, twin).fault !== null)).toBe(true);
-});
+test.for<Twin>([{ losesRow: true }, { hasFloatSums: true }])(
+  'the injected fault %j is detected',
+  (twin) => {
+    expect(seeds.some((seed) => tryQuery(program, linked, seed, twin).fault !== null)).toBe(true);
+  },
+);

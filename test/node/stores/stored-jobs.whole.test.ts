@@ -173,19 +173,22 @@ describe.skipIf(lacksS3)('with a real store', () => {
       (path: string) => writeFileSync(path, 'x'.repeat(9_999)),
     ],
     ['missing', /no such object/, (path: string) => rmSync(path)],
-  ])('an object that is %s voids the job, and the submitter and operator are told', async (_, cause, spoil) => {
-    const items = wordItems(40);
-    s3.write('lake/logs/words.txt', Buffer.concat(items));
-    const nodes = await startSeats({ stores: () => stores });
-    const told = failuresOf(nodes);
-    const job = await prepare(nodes[0]!, items, placesOf(items));
-    spoil(join(s3.folder, 'lake/logs/words.txt'));
-    await expect(job.run()).rejects.toThrow(`${url} has changed or is gone`);
-    const seat = told.findIndex((lines) => lines.length > 0);
-    expect(told[seat]).toEqual([expect.stringMatching(cause)]);
-    const findings = await findingsOf({ node: nodes[seat]!, peers: () => [], directory: '.' });
-    expect(findings.find(({ name }) => name === 'stores')?.cause).toContain(url);
-  });
+  ])(
+    'an object that is %s voids the job, and the submitter and operator are told',
+    async (_, cause, spoil) => {
+      const items = wordItems(40);
+      s3.write('lake/logs/words.txt', Buffer.concat(items));
+      const nodes = await startSeats({ stores: () => stores });
+      const told = failuresOf(nodes);
+      const job = await prepare(nodes[0]!, items, placesOf(items));
+      spoil(join(s3.folder, 'lake/logs/words.txt'));
+      await expect(job.run()).rejects.toThrow(`${url} has changed or is gone`);
+      const seat = told.findIndex((lines) => lines.length > 0);
+      expect(told[seat]).toEqual([expect.stringMatching(cause)]);
+      const findings = await findingsOf({ node: nodes[seat]!, peers: () => [], directory: '.' });
+      expect(findings.find(({ name }) => name === 'stores')?.cause).toContain(url);
+    },
+  );
 
   test('compressed items arrive through a proxy that is busy, slow, broken or ignores ranges', async () => {
     const items = wordItems(16);
