@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 const root = fileURLToPath(new URL('..', import.meta.url));
 // Node reads no TypeScript below node_modules: what is installed is compiled.
 const isClone = existsSync(join(root, 'node', 'main.ts'));
-/** As in packaging/node/. It is no dependency: npm would make it the `node` of the user's project. */
+/** The version in packaging/node/. As a dependency, it would become the `node` of the user's project. */
 const own = { name: `node-linux-${process.arch}`, version: '24.21.0' };
 const fetchMsMax = 600_000;
 

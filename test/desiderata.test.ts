@@ -25,7 +25,7 @@ const benchmarks = [...read('bench/main.ts').matchAll(/^ {2}(\w+): async \(\) =>
 
 /** The test and group titles in a source file, including the `name` fields of table rows. */
 function titlesOf(source: string): ReadonlySet<string> {
-  const found = source.matchAll(/(?:\(\s*|\bname: )(['`])(.+?)\1,/g);
+  const found = source.matchAll(/(?:\(\s*|\bname: )(['"`])(.+?)\1,/g);
   return new Set([...found].map(([, , title]) => title!));
 }
 

@@ -85,6 +85,19 @@ const bans: readonly (readonly [word: RegExp, instead: string])[] = [
 /** Vague words that are banned in file names and exported names. */
 const emptyWords = /^(manager|util|helper|service|agent|hub|utility|utilitie)s?$/i;
 
+/** Words that comments and test titles avoid, each with the term to use instead. */
+const oddWords: readonly (readonly [word: RegExp, instead: string])[] = [
+  [/\bmend(s|ed|ing)?\b/i, 'fix'],
+  [/\bdear(er|est)?\b/i, 'expensive'],
+  [/\bleast (fee|bond)s?\b/i, 'minimum fee, minimum bond'],
+  [/\b(line|row) of titles\b/i, 'header row'],
+  [/\bputs? out\b/i, 'output'],
+  [/\bwhoever\b/i, 'anyone who, or the role'],
+  [/\b(he|his|him|himself)\b/i, 'they, or the role'],
+  [/\belse than\b/i, 'other than'],
+  [/\b(wish(es|ed)?|patience)\b/i, 'request, option, timeout'],
+];
+
 const lineCountMax = 700;
 const sentenceLengthMax = 120;
 /** The allowed length, in lines, of the overview at the top of a folder's main file. */
@@ -236,6 +249,18 @@ const rules = {
       text,
     );
     return found === null ? [] : [found[0]];
+  },
+  'comments and test titles use ordinary technical words': (path, text) => {
+    if (!/^(protocol|node|contracts-sim|pages|test)\/(?!fixtures\/)/.test(path)) return [];
+    const titles = text.match(/(?<=^\s*(?:test|describe)\()'.*'/gm) ?? [];
+    // Names in code are quoted as they are.
+    const prose = [...(text.match(/^\s*(\/\/|\/?\*).*/gm) ?? []), ...titles]
+      .join('\n')
+      .replace(/`[^`]*`|@param \w+/g, '');
+    return oddWords.flatMap(([word, instead]) => {
+      const found = word.exec(prose);
+      return found === null ? [] : [`${found[0]}: write ${instead}`];
+    });
   },
 } satisfies Record<string, Rule>;
 
@@ -439,6 +464,18 @@ const twins: readonly (readonly [keyof typeof rules, string, string, string])[] 
   ['names say something', 'node/storage/store-utils.ts', '', 'store-utils'],
   ['a test file says its goal and its method', 'test/a.test.ts', '// Goal: x.\nimport 1', 'Method'],
   ['a test file says its goal and its method', 'test/a.test.ts', 'test()\n// Goal: x.', 'Goal'],
+  [
+    'comments and test titles use ordinary technical words',
+    'node/a.ts',
+    `/${'*'} Too ${'de'}ar. */`,
+    'expensive',
+  ],
+  [
+    'comments and test titles use ordinary technical words',
+    'test/a.ts',
+    "test('a mended file', f)",
+    'fix',
+  ],
   ['names say something', 'node/a.ts', 'export class JobManager {}', 'JobManager'],
   ['names say something', 'node/a.ts', 'export const blobHelper = 1;', 'blobHelper'],
   ['no test is passed over without a reason beside it', 'test/a.ts', 'test.skip(x)', 'line 1'],

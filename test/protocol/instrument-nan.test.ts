@@ -188,7 +188,6 @@ describe('scalars', () => {
       rewritten(moduleOf([{ name: 'run', locals: [f64, f32], body: code }], data(samples))).length;
     const base = size([...sum, ...sum, 0xa0, 0x1a]);
     // Adding, comparing, converting and dropping need no canonical operand.
-    expect(size([...sum, ...sum, 0xa0, 0x1a])).toBe(base);
     expect(size([...sum, ...sum, 0x61, 0x1a])).toBe(base);
     expect(size([...sum, ...sum, 0xa0, 0xfc, 2, 0x1a])).toBeLessThan(base + 8);
     expect(size([...sum, ...sum, 0xa0, 0x21, 0])).toBeGreaterThan(base + 15);

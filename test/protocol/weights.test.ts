@@ -63,7 +63,7 @@ test('256 messages cost one token under rules 3, while rules 4 limit and charge 
   expect(priceCount({ actions })).toBeGreaterThan(8n);
 });
 
-test('a block above its weight limit is rejected, whoever drafted it', () => {
+test('a block above its weight limit is rejected, no matter who drafted it', () => {
   const world = worldOf(4);
   const half = times(2, () => item(world, [messages(40)], weighed));
   const { draftBlock, applyBlock } = world.transition;

@@ -1,5 +1,5 @@
 // Goal: a cached law check can save another check but has no other effect, whatever files are in the
-// cache folder and whoever wrote them.
+// cache folder and no matter who wrote them.
 // Method: reports of real checks; a folder with files of all kinds.
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
