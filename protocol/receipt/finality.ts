@@ -151,7 +151,7 @@ export function checkFinality(
     if (other !== null) return fails('AUDIT_OTHER_SUCCESSION', other);
     const disputed = otherSuccession(trust, { final, handovers });
     if (disputed !== null) {
-      const doubt = 'the trust file was renewed from a single source, so either could be forged';
+      const doubt = 'the trust file was renewed from a single source';
       return untold('AUDIT_RENEWAL_DISPUTED', `${disputed}; ${doubt}`, finality);
     }
     const stale = staleSeats(trust, { final, handovers }, genesis, nowMs);

@@ -102,7 +102,7 @@ export function signerSentences(signers: Signers): readonly string[] {
     );
   if (confirmedEpoch !== undefined && (left > 0 || (mayHaveLeft && !signers.isDevelopment)))
     sentences.push(
-      `Your trust file was renewed from a single source, so it counts only up to epoch ${confirmedEpoch} until a second source confirms it.`,
+      `Your trust file was renewed from a single source. It counts up to epoch ${confirmedEpoch} until a second source confirms it.`,
     );
   return sentences;
 }
