@@ -70,20 +70,17 @@ export function accountRoutes({ node }: ApiParts, backlog: Backlog): readonly Ro
           actions.every(isWork) &&
           latestMs >= node.state().final.header.timeMs &&
           node.transaction(id) === null;
-        const submit = async () => {
-          const first = node.submitTransaction(signed);
-          // The batch may have been uploaded to another node.
-          const isMissing = first.verdict === 'reject' && first.code === batchMissingCode;
-          return isMissing && (await node.fetchInputs(signed))
-            ? node.submitTransaction(signed)
-            : first;
-        };
         const isAhead = (): boolean => {
           const { final, pool, rules } = node.state();
           const { transactions } = pool;
           return overtakes(transactions, signed, tryTransaction(final, signed, rules.ledger));
         };
-        const verdict = await (isNewWork ? backlog.admit(request, submit, isAhead) : submit());
+        const submit = () => node.submitTransaction(signed);
+        let verdict = await (isNewWork ? backlog.admit(request, submit, isAhead) : submit());
+        // The batch may have been uploaded to another node. The fetch must not occupy room in the
+        // backlog, or requests for batches that nobody has would keep all other clients out.
+        const isMissing = verdict.verdict === 'reject' && verdict.code === batchMissingCode;
+        if (isMissing && (await node.fetchInputs(signed))) verdict = await submit();
         if (verdict.verdict !== 'accept') throw refused(verdict);
         const location = `/v1/transactions/${hex(id)}`;
         return json(transactionView(node, id), 202, { location });

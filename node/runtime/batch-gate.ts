@@ -19,9 +19,12 @@ export const batchMissingCode = 'TABLE_BATCH_MISSING';
 /** Per source: how many transactions may fetch their inputs concurrently, and how many may wait. */
 const sourceFetchCountMax = 2;
 const sourceWaitingCountMax = 64;
-/** A fetch holds its blob in memory, so only a few fetches above this size run across all sources. */
+/**
+ * A fetch holds its blob in memory, so only a few fetches above this size run at once: this many for
+ * seats and local clients, and as many for all other peers, whose identities are free.
+ */
 const smallBytesMax = 1024 * 1024;
-const largeFetchCountMax = 4;
+const largeFetchCountMax = 3;
 
 type NamedInput = { readonly cid: Uint8Array; readonly bytesMax: number };
 
@@ -31,15 +34,18 @@ export type BatchGateParts = {
   readonly fetch: (input: NamedInput, first: string | null, signal: AbortSignal) => Promise<void>;
 };
 
+/** The peer that sent a transaction, and whether it has proved that it holds a seat. */
+export type GossipSource = { readonly peer: string; readonly isSeat: boolean };
+
 export type BatchGate = {
   /** Whether a transaction refers to a batch or program that is missing locally or is too large. */
   readonly lacks: (signed: SignedTransaction) => boolean;
   /**
    * Fetches the transaction's missing inputs. Returns false if the fetch fails, if the source has too
    * many transactions waiting, or if this one is already waiting.
-   * @param source - The peer that sent the transaction; null for a client.
+   * @param source - Null for a client.
    */
-  readonly bring: (signed: SignedTransaction, source: string | null) => Promise<boolean>;
+  readonly bring: (signed: SignedTransaction, source: GossipSource | null) => Promise<boolean>;
   readonly stop: () => Promise<void>;
 };
 
@@ -56,7 +62,8 @@ function inputsOf({ transaction }: SignedTransaction): readonly NamedInput[] {
 
 export function createBatchGate({ blobs, fetch }: BatchGateParts): BatchGate {
   const stopped = new AbortController();
-  const large = semaphore(largeFetchCountMax);
+  const largeOfSeats = semaphore(largeFetchCountMax);
+  const largeOfOthers = semaphore(largeFetchCountMax);
   const sources = new Map<
     string | null,
     { places: Semaphore; waiting: Map<string, Promise<void>> }
@@ -65,14 +72,19 @@ export function createBatchGate({ blobs, fetch }: BatchGateParts): BatchGate {
     (blobs.storedBytes(cid) ?? Number.POSITIVE_INFINITY) > bytesMax;
   const lacks: BatchGate['lacks'] = (signed) => inputsOf(signed).some(isMissing);
 
-  const fetchAll = async (signed: SignedTransaction, source: string | null, places: Semaphore) => {
+  const fetchAll = async (
+    signed: SignedTransaction,
+    source: GossipSource | null,
+    places: Semaphore,
+  ) => {
+    const large = source?.isSeat === false ? largeOfOthers : largeOfSeats;
     const signal = AbortSignal.any([stopped.signal, AbortSignal.timeout(jobLifeMsMax)]);
     const release = await places.take(signal);
     try {
       for (const input of inputsOf(signed).filter(isMissing)) {
         if (!isCid(input.cid)) return;
         const releaseLarge = input.bytesMax > smallBytesMax ? await large.take(signal) : undefined;
-        await fetch(input, source, signal).finally(releaseLarge);
+        await fetch(input, source?.peer ?? null, signal).finally(releaseLarge);
       }
     } finally {
       release();
@@ -83,18 +95,19 @@ export function createBatchGate({ blobs, fetch }: BatchGateParts): BatchGate {
     bring: async (signed, source) => {
       mark('B26');
       const id = hex(transactionId(signed.transaction));
-      const own = sources.get(source) ?? {
+      const peer = source?.peer ?? null;
+      const own = sources.get(peer) ?? {
         places: semaphore(sourceFetchCountMax),
         waiting: new Map(),
       };
       if (own.waiting.has(id) || own.waiting.size >= sourceWaitingCountMax) return false;
       // Fetch errors are ignored: all that matters is whether the inputs are available afterward.
       const work = fetchAll(signed, source, own.places).catch(() => undefined);
-      sources.set(source, own);
+      sources.set(peer, own);
       own.waiting.set(id, work);
       await work;
       own.waiting.delete(id);
-      if (own.waiting.size === 0) sources.delete(source);
+      if (own.waiting.size === 0) sources.delete(peer);
       return !stopped.signal.aborted && !lacks(signed);
     },
     stop: async () => {

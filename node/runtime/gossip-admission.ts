@@ -19,7 +19,9 @@ import { type BatchGate, batchMissingCode } from './batch-gate.ts';
 
 export type GossipValidator = (topic: Topic, bytes: Uint8Array, from: string) => Verdict;
 
-export type GossipInputs = Pick<BatchGate, 'lacks' | 'bring'> & {
+export type GossipInputs = Pick<BatchGate, 'lacks'> & {
+  /** Fetches the inputs of a transaction that a peer sent. Returns whether they have arrived. */
+  readonly bring: (signed: SignedTransaction, peer: string) => Promise<boolean>;
   /** Accepts and forwards a message that was ignored until its inputs arrived. */
   readonly arrived: (bytes: Uint8Array, from: string) => void;
 };

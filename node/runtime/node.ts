@@ -231,8 +231,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
         if (protocol === 'places') return parts.places.answer(body);
         return isTableRequest(body) ? parts.tables.answer(body) : answerBlob(served, body);
       },
-      seatOf: async (peer) =>
-        (await parts.peerSeats(knownSeats(driver.state()), 0)).get(peer) ?? null,
+      seatOf: (peer) => provedSeat(parts, driver, peer),
     });
     // Fail the start if the first writes cannot be persisted, and report that error first.
     resumeSubmissions(parts, driver, submissions);
@@ -258,10 +257,19 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   });
 }
 
-function gossipInputs({ batches, network }: Parts, driver: Driver): GossipInputs {
+/** The key of the seat that a peer has proved it holds, or null. Does not wait for the peer. */
+async function provedSeat(parts: Parts, driver: Driver, peer: string): Promise<string | null> {
+  return (await parts.peerSeats(knownSeats(driver.state()), 0)).get(peer) ?? null;
+}
+
+function gossipInputs(parts: Parts, driver: Driver): GossipInputs {
+  const { batches, network } = parts;
   return {
     lacks: batches.lacks,
-    bring: batches.bring,
+    bring: async (signed, peer) => {
+      const seat = await provedSeat(parts, driver, peer).catch(() => null);
+      return batches.bring(signed, { peer, isSeat: seat !== null });
+    },
     arrived: (bytes, from) => {
       driver.take({ kind: 'heard', topic: 'jobs', bytes, from });
       network.publish('jobs', bytes);

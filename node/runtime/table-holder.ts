@@ -243,6 +243,8 @@ export function startHolder(parts: HolderParts): TableHolder {
         confirmations.add(name, size.root, rules.seatSet);
     }
     await settle(table, { ...needs, versions: isKnown ? { own, all } : null });
+    // A former seat has pinned the list again. The next epoch releases it once its pages are gone.
+    if (!isSeat) handovers.add(name);
     if (isWhole) settled.set(name, state);
     return isWhole;
   };

@@ -162,7 +162,8 @@ const unranked = -1n;
 function rankOfBid(bid: Bid | undefined, isCovered: boolean, minimumPrice: bigint): bigint {
   if (bid === undefined || bid.rate === null || !isCovered) return unranked;
   const minimum = minimumPrice * rateScale;
-  return bid.rate > minimum ? bid.rate : minimum;
+  // A bid that is about to expire may never be paid, so it must not raise the price of entry.
+  return bid.hasTimeLeft && bid.rate > minimum ? bid.rate : minimum;
 }
 
 /** @see spec/protocol/account.md Q24 */

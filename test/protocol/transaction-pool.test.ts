@@ -206,3 +206,13 @@ test('after any offers and blocks, nonces are distinct, sums match, and covered 
   });
   fc.assert(property, { seed: 34, numRuns: 25 });
 });
+
+test('a bid that is about to expire does not raise the price of entry', () => {
+  const quoteAfter = (leftMs: number): bigint => {
+    const { world, pool, sign, offer } = scene();
+    const latestMs = world.tip.header.timeMs + leftMs;
+    expect(offer(sign(user, { price: 1_000n * 32n, actions: heavy, latestMs }))).toBe('kept');
+    return entryPrice(pool, 1n);
+  };
+  expect([1, 4_999, 5_000].map(quoteAfter)).toEqual([2n, 2n, 1_001n]);
+});

@@ -15,6 +15,8 @@ const apply = (wish: Wish) => {
   return world.signed(world.keys.account(0), { kind: 'table', change }).signed;
 };
 
+const stranger = (peer: string) => ({ peer, isSeat: false });
+
 function scene() {
   const sizes = new Map([[hex(batchOf('here').cid), 10]]);
   const asked: (string | null)[] = [];
@@ -22,7 +24,7 @@ function scene() {
     blobs: { storedBytes: (cid) => sizes.get(hex(cid)) ?? null },
     fetch: async ({ cid }, first, signal) => {
       asked.push(first);
-      if (first === 'silent') await wait(60_000, signal);
+      if (first?.startsWith('silent')) await wait(60_000, signal);
       if (!sizes.has(hex(cid))) sizes.set(hex(cid), 10);
     },
   });
@@ -42,12 +44,26 @@ test.each<[string, Wish, boolean]>([
 test('a peer with 128 bogus batches gets two fetches, and delays no other peer', async () => {
   const { gate, asked } = scene();
   const bogus = Array.from({ length: 128 }, (_, at) =>
-    gate.bring(apply({ batch: batchOf(`bogus ${at}`) }), 'silent'),
+    gate.bring(apply({ batch: batchOf(`bogus ${at}`) }), stranger('silent')),
   );
-  expect(await gate.bring(apply({ batch: batchOf('real') }), 'honest')).toBe(true);
+  expect(await gate.bring(apply({ batch: batchOf('real') }), stranger('honest'))).toBe(true);
   expect(await gate.bring(apply({ batch: { ...batchOf('real'), bytes: 9 } }), null)).toBe(false);
   expect(await bogus.at(-1)).toBe(false);
   await gate.stop();
   expect(asked.filter((peer) => peer === 'silent')).toHaveLength(2);
   expect(await Promise.all(bogus)).not.toContain(true);
+});
+
+test('strangers who stall large batches delay those of strangers, but not of seats or clients', async () => {
+  const { gate, asked } = scene();
+  const large = (name: string) => apply({ batch: { ...batchOf(name), bytes: 2 ** 21 } });
+  const stalled = Array.from({ length: 8 }, (_, at) =>
+    gate.bring(large(`bogus ${at}`), stranger(`silent ${at}`)),
+  );
+  const late = gate.bring(large('late'), stranger('honest'));
+  expect(await gate.bring(large('of a seat'), { peer: 'seat', isSeat: true })).toBe(true);
+  expect(await gate.bring(large('of a client'), null)).toBe(true);
+  expect(asked).not.toContain('honest');
+  await gate.stop();
+  expect(await Promise.all([...stalled, late])).not.toContain(true);
 });
