@@ -57,7 +57,12 @@ describe('verify reports the same values', () => {
       const { exitCode, document } = await runWords([verify], [...was.words, '--json'], {
         directory,
       });
-      expect(changed(withoutReworded(was.documents[0]), document)).toEqual([]);
+      // That release hid that former keys signed the first job of this bundle.
+      const isCorrected =
+        was.words.includes('orders.receipts') && was.words.includes('renewed.json');
+      expect(changed(withoutReworded(was.documents[0]), document)).toEqual(
+        isCorrected ? ['it.data.signers.lastEpoch was null, is 1'] : [],
+      );
       expect(exitCode).toBe(was.exitCode);
     },
   );

@@ -73,6 +73,7 @@ function jobDocument(report: JobReport, out: string | null): JsonFields {
     // In JSON, a bundle has always been called a receipt.
     kind: 'receipt',
     job: audit.jobId && hex(audit.jobId),
+    findings: report.findings.map((finding) => ({ ...finding, lane: finding.lane ?? null })),
     failure: proved?.failure ?? null,
     assurance: audit.assurance && assuranceSentence(audit.assurance),
     result: result && provedResult(result, out),

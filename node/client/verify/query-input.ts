@@ -108,8 +108,9 @@ export async function compareQuery(
   const unused = rest.filter((file) => !files.includes(file));
   const { copy, ...tables } = conclusion(input, linked, unused, work);
   if (copy === undefined || 'refusal' in copy) return { ...tables, copy };
+  // The first note describes the input table.
   const matches = notes.filter((_, at) => linked[at]!.status === 'same');
-  return { ...tables, copy: { ...copy, notes: [...matches, ...(copy.notes ?? [])] } };
+  return { ...tables, copy: { ...copy, notes: (copy.notes ?? []).toSpliced(1, 0, ...matches) } };
 }
 
 function needed(table: string): CopyComparison {
