@@ -84,6 +84,8 @@ function pageText(name: string, { define, policy: own }: PageParts): string {
     format: 'iife',
     target: 'es2022',
     loader: { '.wasm': 'binary' },
+    // Pages have their modules built in, so they never load a file by its URL.
+    logOverride: { 'empty-import-meta': 'silent' },
     define,
   }).replaceAll('</script', '<\\/script');
   const style = bundle(`pages/${name}/${name}.css`, { target: 'es2022' });

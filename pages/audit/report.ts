@@ -32,7 +32,7 @@ const remedies: Readonly<Record<string, string>> = {
   AUDIT_NO_TRUST: 'Choose the trust file of its network.',
   AUDIT_OTHER_NETWORK: 'Choose the trust file of its network, if you trust that network.',
   AUDIT_PROGRAM_NEEDED: 'Drop it on this page. It was saved beside the receipt, as RECEIPT.wasm.',
-  AUDIT_INPUT_NEEDED: 'Drop that file on this page too.',
+  AUDIT_INPUT_NEEDED: 'Drop the missing file on this page.',
   AUDIT_OTHER_FILE: 'If the command was meant to have that file, choose Compare linked files.',
   TABLE_ROWS_NEEDED: 'Drop what `anwansi table export` wrote of that version on this page.',
   AUDIT_FOLD_NOT_RUN: 'Try another browser, or the command line.',
