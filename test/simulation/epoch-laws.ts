@@ -22,7 +22,7 @@ export function epochLaws(world: World, spent: bigint): EpochLaws {
   const { violate } = world.checker;
   const { keys, book } = world.network;
   const honest = new Set(world.honest().map(({ seat }) => keyOf(keys(seat))));
-  const first = world.nodes[0]!.state!.final;
+  const first = world.nodes.find(({ state }) => state !== null)!.state!.final;
   const [seen, convicted] = [new Set<string>(), new Set<string>()];
   /** The hash of each epoch's seats, as it was first announced. */
   const announced = new Map<number, string>();

@@ -47,7 +47,8 @@ export class MixedLaws {
   readonly #violate: World['checker']['violate'];
 
   constructor(world: World, host: TableHost) {
-    this.top = world.nodes[0]!.state!.final;
+    // A node can crash while it boots.
+    this.top = world.nodes.find(({ state }) => state !== null)!.state!.final;
     this.#host = host;
     this.#violate = world.checker.violate;
     world.checker.onNewHeight.push((effect) => this.#follow(effect));

@@ -144,3 +144,7 @@ describe('planted bugs are caught', () => {
     expect(runMixed(calm, twin).violations[0]).toMatch(pattern);
   });
 });
+
+test('a world runs to its end although its first node crashes while it boots', () => {
+  expect(runMixedSeeds(35_033, 1, build)).toMatchObject({ violations: [], counts: { worlds: 1 } });
+});
