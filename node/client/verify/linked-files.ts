@@ -2,7 +2,7 @@
 import { hex } from '../../../protocol/brand.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { ProgramError } from '../../../protocol/wasm/error.ts';
-import { hashedFile } from '../../outputs/compare.ts';
+import { type HashedFile, hashedFile } from '../../outputs/compare.ts';
 import type { InputFile } from '../../program/input.ts';
 import { oneLine, shellWord } from '../../text.ts';
 import { linkedFiles } from '../../wasi/link.ts';
@@ -30,6 +30,12 @@ export async function linkedFileRows(
   const claims = origin?.files ?? [];
   const contents = origin && contentsOf(program, origin);
   const unused = new Set(files);
+  // A forged program can claim one name thousands of times, so each copy is read only once.
+  const digests = new Map<InputFile, Promise<HashedFile>>();
+  const hashed = (file: InputFile): Promise<HashedFile> => {
+    if (!digests.has(file)) digests.set(file, hashedFile(file, signal));
+    return digests.get(file)!;
+  };
   const rows: Dependency[] = [];
   for (const [at, { name, bytes, sha256: claimed }] of claims.entries()) {
     // The hash in the program is only a claim, so the bytes count too.
@@ -43,7 +49,7 @@ export async function linkedFileRows(
       description: oneLine(shellWord(name)),
       details: [`linked into the command: ${bytes} bytes, SHA-256 ${claimed}`],
       give: 'file',
-      ...(await compareFile({ name, digest }, copies, own.length === 0, signal)),
+      ...(await compareFile({ name, digest }, copies, own.length === 0, hashed)),
     });
   }
   for (const { path } of unused) {
@@ -53,8 +59,9 @@ export async function linkedFileRows(
   return rows;
 }
 
-/** Null if the program is not a valid module. The audit has not seen it yet. */
+/** Null if the program is not a valid module, or claims more than it has. The audit has not seen it yet. */
 function contentsOf(program: Uint8Array, origin: CommandOrigin): readonly SideFile[] | null {
+  if (origin.files.reduce((sum, { bytes }) => sum + bytes, 0) > program.length) return null;
   try {
     return linkedFiles(program, origin);
   } catch (error) {
@@ -73,6 +80,8 @@ function copiesNamed(
   files: readonly InputFile[],
   linked: readonly { readonly name: string }[],
 ): readonly InputFile[] {
+  if (!files.some(({ name: own, path }) => [own, path].map(baseName).includes(baseName(name))))
+    return [];
   const exact = files.filter((file) => file.name === name || `/${file.path}`.endsWith(`/${name}`));
   const isUnique = linked.filter((one) => baseName(one.name) === baseName(name)).length === 1;
   if (exact.length > 0 || !isUnique)
@@ -91,7 +100,7 @@ async function compareFile(
   { name, digest }: { readonly name: string; readonly digest: string | null },
   copies: readonly InputFile[],
   isInput: boolean,
-  signal: AbortSignal,
+  hashed: (file: InputFile) => Promise<HashedFile>,
 ): Promise<CopyComparison> {
   for (const file of copies) {
     // An input that is a stream has been read already.
@@ -101,7 +110,7 @@ async function compareFile(
         code,
         reason: `the linked file ${name} has the name of your input, so your copy of it is needed`,
       };
-    if ((await hashedFile(file, signal)).digest === digest) continue;
+    if ((await hashed(file)).digest === digest) continue;
     const reason = isInput
       ? `the command has a linked file ${name} that differs from your input ${file.path}, and may have read that instead`
       : `the linked file ${name} differs from ${file.path}`;
