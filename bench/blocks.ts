@@ -4,9 +4,9 @@ import { installSha256 } from '../protocol/crypto/hash.ts';
 import type { CryptoSuite } from '../protocol/crypto/suite.ts';
 import { ledgerRules } from '../protocol/ledger/chain.ts';
 import { applyBlock } from '../protocol/ledger/transition.ts';
-import { devAccountSeed, devGenesis, devSeatSeed } from '../protocol/receipt/dev.ts';
+import { devAccountSeed, devGenesis, devSeatSeed } from '../protocol/receipt/trust/dev-keys.ts';
 import { usualRules } from '../protocol/versions.ts';
-import { LedgerWorld, smallProgram } from '../test/support/ledger-world.ts';
+import { LedgerWorld, smallProgram } from '../test/support/ledger/world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { growthRow, interleave, paired, processor, spread, wall } from './measure.ts';
 

@@ -7,7 +7,7 @@ import { mapItem, openProgram } from '../node/executor/program.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
 import { commandProgram } from '../node/wasi/command.ts';
 import { commandParameters, memoryMiBRange } from '../node/wasi/origin.ts';
-import { sameBytes, utf8 } from '../protocol/brand.ts';
+import { sameBytes, utf8 } from '../protocol/bytes.ts';
 import { numberedItem } from '../protocol/input/numbered.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { interleave, paired, processor } from './measure.ts';

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createExecutor } from '../node/executor/pool.ts';
 import { type InstrumentLimits, largeLimits, protocolLimits } from '../protocol/wasm/limits.ts';
 import { unsigned } from '../test/fixtures/programs/assemble.ts';
-import { type AddedBody, programWith, repeated } from '../test/support/large-programs.ts';
+import { type AddedBody, programWith, repeated } from '../test/support/execution/large-programs.ts';
 import type { Benchmark, Row } from './benchmark.ts';
 import { childrenCpu, exactly } from './measure.ts';
 

@@ -17,9 +17,9 @@ import {
   plainMessage,
   type Update,
 } from '../protocol/machine/value.ts';
-import { smallProgram, type WorldKeys } from '../test/support/ledger-world.ts';
-import { builtIn, idle, logging, MachineWorld } from '../test/support/machine-world.ts';
-import { signedTransfer } from '../test/support/transactions.ts';
+import { signedTransfer } from '../test/support/ledger/transactions.ts';
+import { smallProgram, type WorldKeys } from '../test/support/ledger/world.ts';
+import { builtIn, idle, logging, MachineWorld } from '../test/support/machines/world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { paired } from './measure.ts';
 

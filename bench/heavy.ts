@@ -1,16 +1,16 @@
 /** Measure the processor time of networks of real processes: for a block, and for a heavy job. */
 import { readFile } from 'node:fs/promises';
 import { wait } from '../node/async.ts';
-import { runJob } from '../node/client/run.ts';
+import { runJob } from '../node/client/jobs/run.ts';
 import { nativeKeys } from '../node/crypto.ts';
 import { transactionMessage } from '../protocol/account/transaction.ts';
-import { utf8 } from '../protocol/brand.ts';
+import { utf8 } from '../protocol/bytes.ts';
 import { networkId } from '../protocol/ledger/genesis.ts';
-import { auditReceipt } from '../protocol/receipt/audit.ts';
-import { devAccountSeed } from '../protocol/receipt/dev.ts';
-import { devTrust } from '../protocol/receipt/trust.ts';
+import { auditReceipt } from '../protocol/receipt/job/audit.ts';
+import { devAccountSeed } from '../protocol/receipt/trust/dev-keys.ts';
+import { devTrust } from '../protocol/receipt/trust/trust.ts';
 import { usualRules } from '../protocol/versions.ts';
-import { type Fleet, startFleet } from '../test/support/fleet.ts';
+import { type Fleet, startFleet } from '../test/support/nodes/process-network.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { programFile } from './job.ts';
 import { childrenCpu, paired, selfCpuMs, spread } from './measure.ts';

@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ChildPool, createExecutor } from '../node/executor/pool.ts';
-import { utf8 } from '../protocol/brand.ts';
+import { utf8 } from '../protocol/bytes.ts';
 import { running } from '../test/fixtures/hostile/running.ts';
 import { program } from '../test/fixtures/programs/assemble.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';

@@ -9,7 +9,7 @@ import { hasRust } from '../node/authoring/languages/rust.ts';
 import { beginProject } from '../node/authoring/project.ts';
 import { mapItem, type OpenedProgram, openProgram } from '../node/executor/program.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
-import { sameBytes, utf8 } from '../protocol/brand.ts';
+import { sameBytes, utf8 } from '../protocol/bytes.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { exactly, interleave, paired, processor } from './measure.ts';
 

@@ -1,7 +1,7 @@
 /** Measure jobs and messages a second on four processes, beside another checkout, and under overload. */
 import { resolve } from 'node:path';
-import { packageRoot } from '../test/support/anwansi-process.ts';
-import { buildMachine } from '../test/support/machine-programs.ts';
+import { packageRoot } from '../test/support/cli/anwansi-process.ts';
+import { buildMachine } from '../test/support/machines/programs.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { type Checkout, startCheckout } from './checkout.ts';
 import { exactly, paired, spread, take } from './measure.ts';

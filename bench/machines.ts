@@ -1,11 +1,11 @@
 /** Measure how long messages to machines take, against jobs of the same network. */
 
-import { type MachineAccount, openAccount } from '../node/client/machines.ts';
+import { type MachineAccount, openAccount } from '../node/client/machines/machines.ts';
 import { nativeKeys } from '../node/crypto.ts';
 import { localNode } from '../node/embedded/local-node.ts';
-import { devAccountSeed } from '../protocol/receipt/dev.ts';
+import { devAccountSeed } from '../protocol/receipt/trust/dev-keys.ts';
 import { usualRules } from '../protocol/versions.ts';
-import { buildMachine } from '../test/support/machine-programs.ts';
+import { buildMachine } from '../test/support/machines/programs.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { primesJob, runJob } from './job.ts';
 import { paired, take } from './measure.ts';

@@ -5,7 +5,7 @@ import diagnostics from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import { wait } from '../node/async.ts';
 import type { ChildPool } from '../node/executor/pool.ts';
-import type { Network } from '../node/ports.ts';
+import type { Network } from '../node/interfaces.ts';
 import { startEmbedded } from '../node/runtime/embedded.ts';
 import type { AnwansiNode } from '../node/runtime/node.ts';
 import { usualRules } from '../protocol/versions.ts';

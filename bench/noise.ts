@@ -7,7 +7,7 @@ import { buildProgram } from '../node/authoring/build.ts';
 import { createExecutor } from '../node/executor/pool.ts';
 import { programPath } from '../programs/build.ts';
 import { foldPlan, noiseSeed } from '../protocol/algebra/execution-order.ts';
-import { hex, utf8 } from '../protocol/brand.ts';
+import { hex, utf8 } from '../protocol/bytes.ts';
 import { sha256 } from '../protocol/crypto/hash.ts';
 import { stream } from '../protocol/crypto/stream.ts';
 import type { Benchmark, Row } from './benchmark.ts';

@@ -1,7 +1,7 @@
 /** Measure networks of real processes: settling under load, ordering, memory. */
 import { wait } from '../node/async.ts';
 import { usualRules } from '../protocol/versions.ts';
-import { type Fleet, startFleet } from '../test/support/fleet.ts';
+import { type Fleet, startFleet } from '../test/support/nodes/process-network.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { type Etcd, hasEtcd, startEtcd } from './etcd.ts';
 import { exactly, paired, spread } from './measure.ts';

@@ -1,10 +1,10 @@
 /** Measure what a read without a turn costs its reader, and how many are served as nodes are added. */
-import { createClient } from '../node/client/http.ts';
-import { openAccount } from '../node/client/machines.ts';
-import { devTrust } from '../protocol/receipt/trust.ts';
+import { createClient } from '../node/client/http/http.ts';
+import { openAccount } from '../node/client/machines/machines.ts';
+import { devTrust } from '../protocol/receipt/trust/trust.ts';
 import { usualRules } from '../protocol/versions.ts';
-import { type Fleet, startFleet } from '../test/support/fleet.ts';
-import { buildMachine } from '../test/support/machine-programs.ts';
+import { buildMachine } from '../test/support/machines/programs.ts';
+import { type Fleet, startFleet } from '../test/support/nodes/process-network.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { keepUp } from './load.ts';
 import { paired, selfCpuMs, spread } from './measure.ts';

@@ -4,13 +4,19 @@ import { nativeSha256, nativeSuite } from '../node/crypto.ts';
 import { installSha256 } from '../protocol/crypto/hash.ts';
 import { portableSuite } from '../protocol/crypto/signature.ts';
 import type { CryptoSuite } from '../protocol/crypto/suite.ts';
-import { auditReceipt } from '../protocol/receipt/audit.ts';
-import { issueReceipt } from '../protocol/receipt/issue.ts';
-import { receiptCodec } from '../protocol/receipt/receipt.ts';
-import { devTrust } from '../protocol/receipt/trust.ts';
+import { auditReceipt } from '../protocol/receipt/job/audit.ts';
+import { issueReceipt } from '../protocol/receipt/job/issue.ts';
+import { receiptCodec } from '../protocol/receipt/job/receipt.ts';
+import { devTrust } from '../protocol/receipt/trust/trust.ts';
 import { usualRules } from '../protocol/versions.ts';
-import { acts, changingGenesis, nextEpoch, order, rekey } from '../test/support/changing-world.ts';
-import { devWorld, smallProgram } from '../test/support/ledger-world.ts';
+import {
+  acts,
+  changingGenesis,
+  nextEpoch,
+  order,
+  rekey,
+} from '../test/support/ledger/changing-world.ts';
+import { devWorld, smallProgram } from '../test/support/ledger/world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { finishJob, primesJob, runJob } from './job.ts';
 import {

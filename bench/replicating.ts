@@ -1,10 +1,10 @@
 /** Measure what replicating a collection costs a validator. */
 import { wait } from '../node/async.ts';
-import { storeOfDataDirectory } from '../node/replicate/host.ts';
-import { latest, webSocket } from '../node/replicate/index.ts';
-import { openNodePeer } from '../node/replicate/node.ts';
+import { storeOfDataDirectory } from '../node/collections/host.ts';
+import { latest, webSocket } from '../node/collections/index.ts';
+import { openNodePeer } from '../node/collections/node.ts';
 import { usualRules } from '../protocol/versions.ts';
-import { type Fleet, startFleet } from '../test/support/fleet.ts';
+import { type Fleet, startFleet } from '../test/support/nodes/process-network.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { paired } from './measure.ts';
 import { settle } from './processes.ts';

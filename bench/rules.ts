@@ -6,7 +6,7 @@ import { applyBlock } from '../protocol/ledger/transition.ts';
 import { blockJobCountMax, openJobCountMax } from '../protocol/params.ts';
 import { usualRules } from '../protocol/versions.ts';
 import { endOf } from '../test/simulation/outage.ts';
-import { hiddenWorld, type LedgerWorld, smallProgram } from '../test/support/ledger-world.ts';
+import { hiddenWorld, type LedgerWorld, smallProgram } from '../test/support/ledger/world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { type MeasuredJob, orTimeoutRow, primesJob, runJob, wavesText } from './job.ts';
 import { exactly, interleave, processor, spread } from './measure.ts';

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { installHashes } from '../node/runtime/hashes.ts';
 import type { LevelStoreOptions } from '../node/storage/level.ts';
-import { hex } from '../protocol/brand.ts';
+import { hex } from '../protocol/bytes.ts';
 import { hash } from '../protocol/crypto/hash.ts';
 import { machineKeys } from '../protocol/ledger/machines/store.ts';
 import { applyBlock } from '../protocol/ledger/transition.ts';
@@ -19,8 +19,8 @@ import {
   mapUpdate,
   type StateMap,
 } from '../protocol/merkle/map.ts';
-import { packageRoot } from '../test/support/anwansi-process.ts';
-import { logging, MachineWorld } from '../test/support/machine-world.ts';
+import { packageRoot } from '../test/support/cli/anwansi-process.ts';
+import { logging, MachineWorld } from '../test/support/machines/world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { exactly, growthRow, paired, spread } from './measure.ts';
 import { grownNodeRows } from './scale-node.ts';

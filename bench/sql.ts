@@ -17,7 +17,7 @@ import { parseQuery } from '../node/sql/query.ts';
 import { readSqlResult } from '../node/sql/result.ts';
 import type { LinkedTable, SqlType } from '../node/sql/table.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
-import { utf8 } from '../protocol/brand.ts';
+import { utf8 } from '../protocol/bytes.ts';
 import { fuelCallMax, itemBytesTarget } from '../protocol/params.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { interleave, paired, processor, spread } from './measure.ts';

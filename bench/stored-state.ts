@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nativeSuite } from '../node/crypto.ts';
-import type { Store } from '../node/ports.ts';
+import type { Store } from '../node/interfaces.ts';
 import { createKeeper } from '../node/runtime/driver.ts';
 import { type LevelStoreOptions, openLevelStore } from '../node/storage/level.ts';
 import {
@@ -16,7 +16,7 @@ import { headerHash } from '../protocol/ledger/header.ts';
 import { contractsOf } from '../protocol/ledger/pricing.ts';
 import { frontierRoot } from '../protocol/merkle/list.ts';
 import { type MapChange, mapRoot, mapUpdate } from '../protocol/merkle/map.ts';
-import { devGenesis } from '../protocol/receipt/dev.ts';
+import { devGenesis } from '../protocol/receipt/trust/dev-keys.ts';
 
 /** @param entries - A function, so that nothing keeps them in memory while `use` runs. */
 export async function withStoredState<T>(

@@ -6,12 +6,12 @@ import { once } from 'node:events';
 import { appendFile, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
-import { hex } from '../protocol/brand.ts';
+import { hex } from '../protocol/bytes.ts';
 import { packProgram } from '../protocol/wasm/manifest.ts';
 import { op, program } from '../test/fixtures/programs/assemble.ts';
-import { anwansi, newPlace, type Place } from '../test/support/anwansi-process.ts';
-import { type Fleet, startFleet } from '../test/support/fleet.ts';
-import { lacksS3, type S3Server, startS3 } from '../test/support/s3.ts';
+import { anwansi, newPlace, type Place } from '../test/support/cli/anwansi-process.ts';
+import { type Fleet, startFleet } from '../test/support/nodes/process-network.ts';
+import { lacksS3, type S3Server, startS3 } from '../test/support/object-store/s3.ts';
 import { type Benchmark, type Effort, quickEffort, type Row } from './benchmark.ts';
 import { exactly, spread } from './measure.ts';
 

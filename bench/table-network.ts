@@ -1,17 +1,17 @@
 /** A network in this process with tables of accounts, for the benchmarks of tables. */
 import { randomBytes } from 'node:crypto';
 import { loadProgram } from '../node/authoring/load-program.ts';
-import type { Network } from '../node/ports.ts';
+import type { Network } from '../node/interfaces.ts';
 import { type Embedded, startEmbedded } from '../node/runtime/embedded.ts';
 import { tableHolders } from '../protocol/ledger/tables/storing.ts';
-import { until } from '../test/support/nodes.ts';
+import { until } from '../test/support/nodes/in-process.ts';
 import {
   accountsBatch,
   applyAt,
   createTableAt,
   type PlainBatch,
   tablesAt,
-} from '../test/support/table-owner.ts';
+} from '../test/support/tables/owner.ts';
 
 export const tableRows = Number(process.env.BENCH_ROWS ?? 1_000_000);
 /** Rows of one edit that fills a table: all seats hold theirs in one heap. */

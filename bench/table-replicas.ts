@@ -6,14 +6,14 @@ import { semaphore } from '../node/async.ts';
 import { createExecutor } from '../node/executor/pool.ts';
 import { driveTable, TableBlobs } from '../node/program/table.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
-import { hex, utf8 } from '../protocol/brand.ts';
+import { hex, utf8 } from '../protocol/bytes.ts';
 import { textEnd } from '../protocol/json.ts';
 import { emptyMap, mapRoot, mapUpdate, type StateMap } from '../protocol/merkle/map.ts';
 import { type AddressedRow, runRows, type StepTally } from '../protocol/table/call.ts';
 import type { TableWork } from '../protocol/table/host.ts';
 import { messageFuelMax } from '../protocol/table/round.ts';
 import { compareKeys, linesOfBytes, textAt } from '../protocol/table/row.ts';
-import type { PlainBatch } from '../test/support/table-owner.ts';
+import type { PlainBatch } from '../test/support/tables/owner.ts';
 import { startOrdering } from './pbft.ts';
 
 export type TableReplicas = {

@@ -1,13 +1,13 @@
 /** Measure what the size of a table costs: for one transfer, for a seat's disk, and for a reader. */
 import { wait } from '../node/async.ts';
+import type { Network } from '../node/interfaces.ts';
 import { isTableRequest } from '../node/network/page-requests.ts';
-import type { Network } from '../node/ports.ts';
 import type { Embedded } from '../node/runtime/embedded.ts';
 import { tableHolders } from '../protocol/ledger/tables/storing.ts';
 import { bucketOf } from '../protocol/table/holders.ts';
 import { pageFinder, rowInPage } from '../protocol/table/page.ts';
 import { pathOf } from '../protocol/table/row.ts';
-import { pagesAt, readBlobAt, tablesAt, transfersBatch } from '../test/support/table-owner.ts';
+import { pagesAt, readBlobAt, tablesAt, transfersBatch } from '../test/support/tables/owner.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { paired, processor, spread, type Taken, take, wall } from './measure.ts';
 import { formatNumber } from './table.ts';

@@ -7,7 +7,7 @@ import {
   readBlobAt,
   transfersBatch,
   workBatch,
-} from '../test/support/table-owner.ts';
+} from '../test/support/tables/owner.ts';
 import type { Benchmark, Row } from './benchmark.ts';
 import { paired, processor, type Taken, take } from './measure.ts';
 import { formatNumber } from './table.ts';

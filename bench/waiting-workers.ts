@@ -4,11 +4,11 @@
  */
 import { wait } from '../node/async.ts';
 import { runWorker } from '../node/fleet/worker.ts';
+import type { Executor } from '../node/interfaces.ts';
 import { readWorkerSettings } from '../node/operator/fleet-worker.ts';
-import type { Executor } from '../node/ports.ts';
 import { openBlobStore } from '../node/storage/blobs.ts';
 import { temporaryFolder } from '../node/temporary.ts';
-import { outcomeOf, quiet } from '../test/support/fleet-scene.ts';
+import { outcomeOf, quiet } from '../test/support/fleet/scene.ts';
 
 const [ms, , file, , count] = process.argv.slice(2) as [string, '', string, '', string];
 

@@ -2,7 +2,7 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { sameBytes, utf8 } from '../protocol/brand.ts';
+import { sameBytes, utf8 } from '../protocol/bytes.ts';
 import { hash } from '../protocol/crypto/hash.ts';
 import { stream } from '../protocol/crypto/stream.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';

@@ -7,7 +7,7 @@
  *   deposits, what seats earn, and who may submit.
  * - Both use the load-dependent prices in `prices.ts` and the bonds in `stake.ts`.
  *
- * test/protocol/contracts.test.ts checks the laws that every contract must obey.
+ * test/contracts-sim/contracts.test.ts checks the laws that every contract must obey.
  */
 
 /** The amount of fuel for which a job's fee is quoted. */

@@ -8,7 +8,7 @@ import {
   sign as signNatively,
   verify as verifyNatively,
 } from 'node:crypto';
-import { concatBytes, hex, sameBytes, unhex } from '../protocol/brand.ts';
+import { concatBytes, hex, sameBytes, unhex } from '../protocol/bytes.ts';
 import { seatSecrets, validPublicKey, verifySignature } from '../protocol/crypto/signature.ts';
 import type { CryptoSuite, SeatKeys } from '../protocol/crypto/suite.ts';
 import { vrfProver, vrfVerify } from '../protocol/crypto/vrf.ts';

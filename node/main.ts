@@ -2,39 +2,34 @@
 
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { accountNew, accountPublicKey, accountSend, accountShow } from './cli/commands/account.ts';
-import { addressCommands } from './cli/commands/address.ts';
-import { collectionCommands } from './cli/commands/collection.ts';
-import { collectionDemo } from './cli/commands/collection-demo.ts';
-import { collectionHistoryCommands } from './cli/commands/collection-history.ts';
-import { collectionOwnerCommands } from './cli/commands/collection-owner.ts';
-import {
-  collectionCut,
-  collectionInput,
-  collectionProve,
-} from './cli/commands/collection-prove.ts';
-import { dataGet, dataPut } from './cli/commands/data.ts';
-import { dataSetCommands } from './cli/commands/data-set.ts';
-import { demo } from './cli/commands/demo.ts';
-import { dev } from './cli/commands/dev.ts';
-import { exec } from './cli/commands/exec.ts';
-import { explain } from './cli/commands/explain.ts';
-import { fleetCommands } from './cli/commands/fleet.ts';
-import { folderCommands } from './cli/commands/folder.ts';
-import { genesisNew } from './cli/commands/genesis.ts';
-import {
-  jobCancel,
-  jobList,
-  jobReceipt,
-  jobResult,
-  jobShow,
-  jobWatch,
-} from './cli/commands/job.ts';
-import { machineCommands } from './cli/commands/machine.ts';
-import { machineSeal } from './cli/commands/machine-seal.ts';
-import { nodeDoctor, nodeDuties, nodeInit, nodePeers, nodeStatus } from './cli/commands/node.ts';
-import { nodeCompare } from './cli/commands/node-compare.ts';
-import { nodeRules } from './cli/commands/node-rules.ts';
+import { accountNew, accountPublicKey, accountSend, accountShow } from './cli/account/account.ts';
+import { addressCommands } from './cli/account/address.ts';
+import { collectionCommands } from './cli/collection/collection.ts';
+import { collectionDemo } from './cli/collection/demo.ts';
+import { folderCommands } from './cli/collection/folder.ts';
+import { collectionHistoryCommands } from './cli/collection/history.ts';
+import { collectionOwnerCommands } from './cli/collection/owner.ts';
+import { collectionCut, collectionInput, collectionProve } from './cli/collection/prove.ts';
+import { rulesCheck } from './cli/collection/rules.ts';
+import { dataGet, dataPut } from './cli/data/data.ts';
+import { dataSetCommands } from './cli/data/data-set-commands.ts';
+import { fleetCommands } from './cli/fleet/fleet.ts';
+import { runProcess } from './cli/frame/frame.ts';
+import { explain } from './cli/help/explain.ts';
+import { spec } from './cli/help/spec.ts';
+import { demo } from './cli/job/demo.ts';
+import { exec } from './cli/job/exec.ts';
+import { jobCancel, jobList, jobReceipt, jobResult, jobShow, jobWatch } from './cli/job/job.ts';
+import { quote } from './cli/job/quote.ts';
+import { run } from './cli/job/run.ts';
+import { sql } from './cli/job/sql.ts';
+import { machineCommands } from './cli/machine/machine.ts';
+import { machineSeal } from './cli/machine/seal.ts';
+import { dev } from './cli/network/dev.ts';
+import { genesisNew } from './cli/network/genesis.ts';
+import { nodeCompare } from './cli/node/compare.ts';
+import { nodeDoctor, nodeDuties, nodeInit, nodePeers, nodeStatus } from './cli/node/node.ts';
+import { nodeRules } from './cli/node/rules.ts';
 import {
   nodeAccuse,
   nodeAdmit,
@@ -43,20 +38,14 @@ import {
   nodeLeave,
   nodeOffer,
   nodeRekey,
-} from './cli/commands/node-seat.ts';
-import { nodeStart } from './cli/commands/node-start.ts';
-import { programBuild, programNew, programTest } from './cli/commands/program.ts';
-import { programBench } from './cli/commands/program-bench.ts';
-import { programCheck } from './cli/commands/program-check.ts';
-import { quote } from './cli/commands/quote.ts';
-import { rulesCheck } from './cli/commands/rules.ts';
-import { run } from './cli/commands/run.ts';
-import { spec } from './cli/commands/spec.ts';
-import { sql } from './cli/commands/sql.ts';
-import { stateGet } from './cli/commands/state.ts';
-import { tableCommands } from './cli/commands/table.ts';
-import { verify } from './cli/commands/verify.ts';
-import { runProcess } from './cli/frame/frame.ts';
+} from './cli/node/seat.ts';
+import { nodeStart } from './cli/node/start.ts';
+import { programBench } from './cli/program/bench.ts';
+import { programCheck } from './cli/program/check.ts';
+import { programBuild, programNew, programTest } from './cli/program/program.ts';
+import { stateGet } from './cli/state/state.ts';
+import { tableCommands } from './cli/table/table.ts';
+import { verify } from './cli/verify/verify.ts';
 import { tuneHeap } from './heap.ts';
 
 /** All commands, in the order shown in the help. Commands load large modules only when they run. */

@@ -1,5 +1,5 @@
 /** Reads short strings that users save or paste, such as keys, tokens and settings. */
-import { concatBytes, unhex } from '../protocol/brand.ts';
+import { concatBytes, unhex } from '../protocol/bytes.ts';
 import { InputError } from '../protocol/input/error.ts';
 import { TextReader } from '../protocol/input/text.ts';
 

@@ -1,7 +1,7 @@
 /** Signatures and the VRF from libsodium, an optional addon, with the same verdicts as the portable code. */
 import { createRequire } from 'node:module';
 import { assert } from '../protocol/assert.ts';
-import { concatBytes, hex, sameBytes, unhex } from '../protocol/brand.ts';
+import { concatBytes, hex, sameBytes, unhex } from '../protocol/bytes.ts';
 import {
   Curve,
   hashToScalar,

@@ -10,7 +10,7 @@ export {
   transactionId,
   transactionMessage,
 } from './account/transaction.ts';
-export { type Hex, hex, unhex } from './brand.ts';
+export { type Hex, hex, unhex } from './bytes.ts';
 export { type Codec, type CodecOf, tryDecode } from './codec/codec.ts';
 export { CodecError } from './codec/error.ts';
 export { type Digest, hash, installSha256, sha256 } from './crypto/hash.ts';
@@ -67,14 +67,14 @@ export { mapGet, mapRoot, type StateMap } from './merkle/map.ts';
 export { type MapProof, proveKey, verifyMapProof } from './merkle/proof.ts';
 export { protocolName, protocolVersion } from './params.ts';
 export { formatRatio, parseDecimal, type Ratio, ratio } from './ratio.ts';
-export { issueReceipt, type ReceiptPieces } from './receipt/issue.ts';
-export { type Receipt, receiptCodec } from './receipt/receipt.ts';
+export { issueReceipt, type ReceiptPieces } from './receipt/job/issue.ts';
+export { type Receipt, receiptCodec } from './receipt/job/receipt.ts';
 export {
   issueStateProof,
   type StateProof,
   type StateProofPieces,
   stateProofCodec,
-} from './receipt/state-proof.ts';
+} from './receipt/state/proof.ts';
 export { boot, type Kept, nothingKept, type ReplicaSetup } from './replica/boot.ts';
 export type { Duty, Effect } from './replica/effect.ts';
 export type { Input, LaneOutcome, Topic } from './replica/input.ts';

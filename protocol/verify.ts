@@ -1,5 +1,5 @@
 /** The public API `anwansi/verify`: audits receipts and proofs, without network or disk. */
-export { hex, unhex } from './brand.ts';
+export { hex, unhex } from './bytes.ts';
 export { installSha256 } from './crypto/hash.ts';
 export { portableSuite } from './crypto/signature.ts';
 export type { CryptoSuite } from './crypto/suite.ts';
@@ -7,7 +7,15 @@ export { ProtocolError } from './errors.ts';
 export { formatStateKey, readStateEntry, type StateReading } from './ledger/state-entry.ts';
 export { type Cid, formatCid, parseCid } from './merkle/blob.ts';
 export { formatRatio, type Ratio } from './ratio.ts';
-export { type Assurance, assuranceSentence, plainAssurance } from './receipt/assurance.ts';
+export { ReceiptError, StateProofError, TrustError } from './receipt/error.ts';
+export {
+  type AuditVerdict,
+  type Check,
+  checks,
+  type Finding,
+  type FindingStatus,
+} from './receipt/finding.ts';
+export { type Assurance, assuranceSentence, plainAssurance } from './receipt/job/assurance.ts';
 export {
   type Audit,
   type AuditOptions,
@@ -20,21 +28,21 @@ export {
   failureSentence,
   type JobFailure,
   nothingRun,
-} from './receipt/audit.ts';
-export { ReceiptError, StateProofError, TrustError } from './receipt/error.ts';
+} from './receipt/job/audit.ts';
+export type { LaneReport } from './receipt/job/lane.ts';
+export type { InputCopy, Question } from './receipt/job/question.ts';
 export {
-  type AuditVerdict,
-  type Check,
-  checks,
-  type Finding,
-  type FindingStatus,
-} from './receipt/finding.ts';
+  parseReceipt,
+  type Receipt,
+  receiptBytesMax,
+  receiptCodec,
+} from './receipt/job/receipt.ts';
+export type {
+  ReexecutedSubtask,
+  ReexecutionTask,
+  ReexecutionWish,
+} from './receipt/job/reexecution.ts';
 export { type ProofKind, proofKindOf } from './receipt/kind.ts';
-export type { LaneReport } from './receipt/lane.ts';
-export type { InputCopy, Question } from './receipt/question.ts';
-export { parseReceipt, type Receipt, receiptBytesMax, receiptCodec } from './receipt/receipt.ts';
-export type { ReexecutedSubtask, ReexecutionTask, ReexecutionWish } from './receipt/reexecution.ts';
-export { confirmTrust, renewTrust } from './receipt/renewal.ts';
 export { type Signers, signerSentences } from './receipt/signers.ts';
 export {
   auditStateProof,
@@ -44,20 +52,21 @@ export {
   type StateCheck,
   type StateFinding,
   stateChecks,
-} from './receipt/state-audit.ts';
+} from './receipt/state/audit.ts';
 export {
   parseStateProof,
   type StateProof,
   stateProofBytesMax,
   stateProofCodec,
-} from './receipt/state-proof.ts';
+} from './receipt/state/proof.ts';
 export {
   auditTableProof,
   type ProvedOfTable,
   type TableAudit,
   type TableFinding,
-} from './receipt/table-audit.ts';
-export { isTableProof } from './receipt/table-proof.ts';
+} from './receipt/table/audit.ts';
+export { isTableProof } from './receipt/table/proof.ts';
+export { confirmTrust, renewTrust } from './receipt/trust/renewal.ts';
 export {
   type Checkpoint,
   devPolicy,
@@ -67,4 +76,4 @@ export {
   parseTrust,
   type Renewal,
   type Trust,
-} from './receipt/trust.ts';
+} from './receipt/trust/trust.ts';

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { packageRoot } from './support/anwansi-process.ts';
+import { packageRoot } from './support/cli/anwansi-process.ts';
 
 const read = (file: string): string => readFileSync(join(packageRoot, file), 'utf8');
 const ignored = read('.gitignore').split('\n');

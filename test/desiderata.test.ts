@@ -6,8 +6,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
-import { spec } from '../node/cli/commands/spec.ts';
-import { runWords } from './support/command-line.ts';
+import { spec } from '../node/cli/help/spec.ts';
+import { runWords } from './support/cli/command-line.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const folder = 'spec/desiderata';
@@ -103,7 +103,7 @@ describe('a page with a fault is told', () => {
 
   test.each([
     [holds, 'test/poetry.test.ts', 'no test file'],
-    [holds, 'test/support/lines.ts', 'no test file'],
+    [holds, 'test/support/spec/lines.ts', 'no test file'],
     [held, 'a page without a fault', 'has no test'],
     [claim, `${claim}\n- It is fast.`, 'not one sentence'],
     [claim, claim.replace('holds.', 'holds. So does that.'), 'not one sentence'],

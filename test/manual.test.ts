@@ -5,15 +5,15 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { dev } from '../node/cli/commands/dev.ts';
-import { exec } from '../node/cli/commands/exec.ts';
-import { genesisNew } from '../node/cli/commands/genesis.ts';
-import { quote } from '../node/cli/commands/quote.ts';
-import { run } from '../node/cli/commands/run.ts';
-import { sql } from '../node/cli/commands/sql.ts';
+import { exec } from '../node/cli/job/exec.ts';
+import { quote } from '../node/cli/job/quote.ts';
+import { run } from '../node/cli/job/run.ts';
+import { sql } from '../node/cli/job/sql.ts';
+import { dev } from '../node/cli/network/dev.ts';
+import { genesisNew } from '../node/cli/network/genesis.ts';
 import { usualRules } from '../protocol/versions.ts';
-import { runWords } from './support/command-line.ts';
-import { commandsOf } from './support/surface.ts';
+import { runWords } from './support/cli/command-line.ts';
+import { commandsOf } from './support/released/surface.ts';
 
 const root = new URL('..', import.meta.url).pathname;
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { buildSync } from 'esbuild';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { packageRoot } from './support/anwansi-process.ts';
+import { packageRoot } from './support/cli/anwansi-process.ts';
 
 const project = mkdtempSync(join(tmpdir(), 'anwansi-replicate-'));
 const source = join(packageRoot, 'packaging/anwansi-replicate');

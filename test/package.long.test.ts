@@ -20,8 +20,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import * as client from '../node/client/index.ts';
 import * as core from '../protocol/index.ts';
 import * as verify from '../protocol/verify.ts';
-import { packageRoot } from './support/anwansi-process.ts';
-import { countedWords, readmeScript, simulatorPage } from './support/readme.ts';
+import { packageRoot } from './support/cli/anwansi-process.ts';
+import { countedWords, readmeScript, simulatorPage } from './support/pages/readme.ts';
 
 const execute = promisify(execFile);
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-package-'));

@@ -5,9 +5,9 @@ import { symlinkSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import * as today from '../node/replicate/index.ts';
-import { packageRoot } from './support/anwansi-process.ts';
-import { meet, testFolder, testPeer } from './support/peers.ts';
+import * as today from '../node/collections/index.ts';
+import { packageRoot } from './support/cli/anwansi-process.ts';
+import { meet, testFolder, testPeer } from './support/network/collection-peers.ts';
 
 const git = { cwd: packageRoot, maxBuffer: 2 ** 26 };
 const hasCommit = spawnSync('git', ['cat-file', '-e', '4a8ff12'], git).status === 0;
@@ -23,7 +23,7 @@ test.skipIf(!hasCommit)('small and large collections sync in both directions', a
   execFileSync('tar', ['-x', '-C', folder], { input });
   symlinkSync(join(packageRoot, 'node_modules'), join(folder, 'node_modules'));
   const released: typeof today = createRequire(import.meta.url)(
-    join(folder, 'node/replicate/index.ts'),
+    join(folder, 'node/collections/index.ts'),
   );
   const warnings: unknown[] = [];
   const warn = (problem: unknown): void => void warnings.push(problem);

@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { brotliDecompressSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { commandLine } from './fixtures/released-2/checkout.ts';
-import { newPlace, packageRoot } from './support/anwansi-process.ts';
-import { type Answer, broken } from './support/released.ts';
-import { surfaceFaults, surfaceOf } from './support/surface.ts';
+import { newPlace, packageRoot } from './support/cli/anwansi-process.ts';
+import { type Answer, broken } from './support/released/released.ts';
+import { surfaceFaults, surfaceOf } from './support/released/surface.ts';
 
 const fixtures = join(import.meta.dirname, 'fixtures', 'released-2');
 const recorded = (name: string) => JSON.parse(readFileSync(join(fixtures, name), 'utf8'));

@@ -6,13 +6,13 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { verify } from '../node/cli/commands/verify.ts';
+import { verify } from '../node/cli/verify/verify.ts';
 import { commandLine } from './fixtures/released-2/checkout.ts';
 import { releasedAnswers, releasedSurface, unpackRelease } from './fixtures/released-3/unpack.ts';
-import { newPlace, packageRoot } from './support/anwansi-process.ts';
-import { runWords } from './support/command-line.ts';
-import { type Answer, broken, changed } from './support/released.ts';
-import { surfaceFaults, surfaceOf } from './support/surface.ts';
+import { newPlace, packageRoot } from './support/cli/anwansi-process.ts';
+import { runWords } from './support/cli/command-line.ts';
+import { type Answer, broken, changed } from './support/released/released.ts';
+import { surfaceFaults, surfaceOf } from './support/released/surface.ts';
 
 const slow = { timeout: 400_000 };
 const { directory, remove } = newPlace();

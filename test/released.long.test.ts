@@ -2,7 +2,7 @@
 // Method: replay all commands recorded at commit 5f2916b, in order, on the same network. The fast
 // commands are also in released.whole.test.ts, together with the control cases.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { broken, type Reopened, released, reopen } from './support/released.ts';
+import { broken, type Reopened, released, reopen } from './support/released/released.ts';
 
 let network: Reopened;
 beforeAll(async () => {

@@ -18,7 +18,7 @@ import {
   recorded,
   released,
   reopen,
-} from './support/released.ts';
+} from './support/released/released.ts';
 
 const { jobs, answers } = released;
 const exchanges: readonly Exchange[] = recorded('http.json');

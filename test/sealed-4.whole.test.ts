@@ -6,11 +6,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { brotliDecompressSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { createClient } from '../node/client/http.ts';
+import { createClient } from '../node/client/http/http.ts';
 import { freePort } from '../node/operator/dev.ts';
 import { commandLine } from './fixtures/released-2/checkout.ts';
-import { newPlace, packageRoot } from './support/anwansi-process.ts';
-import { type Answer, broken } from './support/released.ts';
+import { newPlace, packageRoot } from './support/cli/anwansi-process.ts';
+import { type Answer, broken } from './support/released/released.ts';
 import { until } from './support/until.ts';
 
 const slow = { timeout: 400_000 };

@@ -5,11 +5,11 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { verify } from '../node/cli/commands/verify.ts';
+import { verify } from '../node/cli/verify/verify.ts';
 import { genesisCodec } from '../protocol/ledger/genesis.ts';
 import { StateCursor } from '../protocol/ledger/state.ts';
-import { runWords } from './support/command-line.ts';
-import { createMachines, until } from './support/nodes.ts';
+import { runWords } from './support/cli/command-line.ts';
+import { createMachines, until } from './support/nodes/in-process.ts';
 
 const directory = join(import.meta.dirname, 'fixtures', 'rules-2');
 

@@ -18,13 +18,13 @@ import { hash, installSha256 } from '../protocol/crypto/hash.ts';
 import { stream } from '../protocol/crypto/stream.ts';
 import { jobId } from '../protocol/job/job.ts';
 import { stateKeys } from '../protocol/ledger/state.ts';
-import { auditReceipt, concludeAudit } from '../protocol/receipt/audit.ts';
-import { issueReceipt } from '../protocol/receipt/issue.ts';
-import { parseReceipt, receiptCodec } from '../protocol/receipt/receipt.ts';
-import { auditStateProof } from '../protocol/receipt/state-audit.ts';
-import { stateProofCodec } from '../protocol/receipt/state-proof.ts';
-import { auditTableProof } from '../protocol/receipt/table-audit.ts';
-import { isTableProof } from '../protocol/receipt/table-proof.ts';
+import { auditReceipt, concludeAudit } from '../protocol/receipt/job/audit.ts';
+import { issueReceipt } from '../protocol/receipt/job/issue.ts';
+import { parseReceipt, receiptCodec } from '../protocol/receipt/job/receipt.ts';
+import { auditStateProof } from '../protocol/receipt/state/audit.ts';
+import { stateProofCodec } from '../protocol/receipt/state/proof.ts';
+import { auditTableProof } from '../protocol/receipt/table/audit.ts';
+import { isTableProof } from '../protocol/receipt/table/proof.ts';
 import {
   checkpointOf,
   devPolicy,
@@ -32,8 +32,7 @@ import {
   formatTrust,
   parseTrust,
   type Trust,
-} from '../protocol/receipt/trust.ts';
-import { answerScene } from './support/answer-scene.ts';
+} from '../protocol/receipt/trust/trust.ts';
 import {
   acts,
   changingGenesis,
@@ -41,18 +40,19 @@ import {
   keyOf,
   nextEpoch,
   order,
-} from './support/changing-world.ts';
-import { furtherCases } from './support/conservation-cases.ts';
-import { devWorld, smallProgram } from './support/ledger-world.ts';
-import { buildMachine } from './support/machine-programs.ts';
-import { forge, mutations } from './support/receipt-forger.ts';
-import { lateLies, lies } from './support/receipt-lies.ts';
-import { redrawnScene, rendered, scene } from './support/receipt-scene.ts';
-import { renewalScene } from './support/renewal-scene.ts';
-import { machineVectors } from './support/spec-vectors.ts';
-import { proofOf, resigned } from './support/state-proof-scene.ts';
-import { finishJob, switchable, switchRules } from './support/switching.ts';
-import { tableScene } from './support/table-scene.ts';
+} from './support/ledger/changing-world.ts';
+import { finishJob, switchable, switchRules } from './support/ledger/rules-switch.ts';
+import { devWorld, smallProgram } from './support/ledger/world.ts';
+import { furtherCases } from './support/machines/conservation-cases.ts';
+import { buildMachine } from './support/machines/programs.ts';
+import { answerScene } from './support/receipt/answer-scene.ts';
+import { forge, mutations } from './support/receipt/forger.ts';
+import { lateLies, lies } from './support/receipt/forgeries.ts';
+import { renewalScene } from './support/receipt/renewal-scene.ts';
+import { redrawnScene, rendered, scene } from './support/receipt/scene.ts';
+import { proofOf, resigned } from './support/receipt/state-proof-scene.ts';
+import { machineVectors } from './support/spec/vectors.ts';
+import { tableScene } from './support/tables/scene.ts';
 
 const firstRules = (seats: number) => devWorld(seats, 1);
 

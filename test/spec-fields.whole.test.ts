@@ -6,15 +6,15 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import * as dagCbor from '@ipld/dag-cbor';
 import { expect, test } from 'vitest';
-import { concatBytes, utf8 } from '../protocol/brand.ts';
+import { concatBytes, utf8 } from '../protocol/bytes.ts';
 import { type Codec, tryDecode } from '../protocol/codec/codec.ts';
 import type { Wire } from '../protocol/codec/schema.ts';
 import { hash, uint64 } from '../protocol/crypto/hash.ts';
 import { machineStore } from '../protocol/ledger/machines/store.ts';
 import { keyShape, methodsShape, tagShape } from '../protocol/machine/value.ts';
-import { machineTypes } from './support/machine-cases.ts';
-import { tableTypes } from './support/table-cases.ts';
-import { fourTypes, wireTypes } from './support/wire-cases.ts';
+import { machineTypes } from './support/spec/machine-cases.ts';
+import { tableTypes } from './support/spec/table-cases.ts';
+import { fourTypes, wireTypes } from './support/spec/wire-cases.ts';
 
 type Step = string | number;
 

@@ -1,5 +1,5 @@
 /** The format in which a client uploads many small blobs in one request. */
-import { concatBytes } from '../../protocol/brand.ts';
+import { concatBytes } from '../../protocol/bytes.ts';
 import { smallBlobBytesMax } from '../../protocol/params.ts';
 
 /** Maximum number of blobs in one request, and maximum size of its body. */

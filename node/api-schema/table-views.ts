@@ -1,6 +1,6 @@
 /** The HTTP API's schemas for tables, and the conversion of ledger records to those views. */
 import { z } from '@hono/zod-openapi';
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { adversaryWords } from '../../protocol/job/job.ts';
 import type { TransitionRecord, TransitionRequest } from '../../protocol/ledger/tables/store.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';

@@ -5,7 +5,7 @@ import {
   signedTransactionCodec,
   transactionId,
 } from '../../protocol/account/transaction.ts';
-import { hex, unhex } from '../../protocol/brand.ts';
+import { hex, unhex } from '../../protocol/bytes.ts';
 import { presentPrice } from '../../protocol/ledger/accounts/price.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { entryPrice, overtakes, tryTransaction } from '../../protocol/replica/transactions.ts';
@@ -16,8 +16,8 @@ import {
   type TransactionView,
   transactionSchema,
 } from '../api-schema/schemas.ts';
-import { batchMissingCode } from '../runtime/batch-gate.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
+import { batchMissingCode } from '../runtime/tables/batch-gate.ts';
 import { type Backlog, preferHeader } from './backlog.ts';
 import { type BodyLimits, bodyPaces, readBody } from './body.ts';
 import type { ApiParts } from './dependencies.ts';

@@ -1,7 +1,7 @@
 /** The routes for address records, which are stored in the nodes' distributed hash table. */
 import { z } from '@hono/zod-openapi';
 import { signedAddressCodec } from '../../protocol/account/address-record.ts';
-import { hex, unhex } from '../../protocol/brand.ts';
+import { hex, unhex } from '../../protocol/bytes.ts';
 import { cborType, foundAddressSchema, publishedAddressSchema } from '../api-schema/schemas.ts';
 import { bodyPaces, places, readBody } from './body.ts';
 import type { ApiParts } from './dependencies.ts';

@@ -1,6 +1,6 @@
 /** Back-pressure: measures the network's pending work and holds new work back. */
 import { z } from '@hono/zod-openapi';
-import { type Hex, unhex } from '../../protocol/brand.ts';
+import { type Hex, unhex } from '../../protocol/bytes.ts';
 import { itemCount } from '../../protocol/job/job.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';

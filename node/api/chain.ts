@@ -1,14 +1,14 @@
 /** The API routes for the chain: genesis, trust file, headers, blocks, and entries of the state. */
 import { z } from '@hono/zod-openapi';
-import { hex, unhex } from '../../protocol/brand.ts';
+import { hex, unhex } from '../../protocol/bytes.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { type BlockItem, blockItemCodec, type ItemOf } from '../../protocol/ledger/block.ts';
 import { genesisCodec } from '../../protocol/ledger/genesis.ts';
 import { type Header, headerHash } from '../../protocol/ledger/header.ts';
 import { mapGet } from '../../protocol/merkle/map.ts';
-import { genesisHeader } from '../../protocol/receipt/network.ts';
-import { checkpointOf, devPolicy, formatTrust } from '../../protocol/receipt/trust.ts';
+import { genesisHeader } from '../../protocol/receipt/trust/genesis-header.ts';
+import { checkpointOf, devPolicy, formatTrust } from '../../protocol/receipt/trust/trust.ts';
 import {
   type BlockView,
   blockSchema,

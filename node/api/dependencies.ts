@@ -2,8 +2,8 @@
 
 import type { DutyView } from '../api-schema/duty-view.ts';
 import type { Finding, Peer } from '../api-schema/schemas.ts';
+import type { Executor } from '../interfaces.ts';
 import type { AddressDirectory } from '../network/directory.ts';
-import type { Executor } from '../ports.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 
 /** Events for logs and metrics. They contain no secrets, and untrusted strings are truncated. */

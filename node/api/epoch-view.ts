@@ -1,6 +1,6 @@
 /** The epoch as the API shows it: its seats, and when seats join and leave. */
 
-import { type Hex, hex, sameBytes } from '../../protocol/brand.ts';
+import { type Hex, hex, sameBytes } from '../../protocol/bytes.ts';
 import { faultyMax } from '../../protocol/consensus/seats.ts';
 import { admittedKeys } from '../../protocol/ledger/epochs/admission.ts';
 import {

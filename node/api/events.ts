@@ -1,5 +1,5 @@
 /** Streams the changes of a job as server-sent events: the current state first, the end last. */
-import { type Hex, hex, sameBytes, utf8 } from '../../protocol/brand.ts';
+import { type Hex, hex, sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { recent } from '../../protocol/lru.ts';
 import type { JobView } from '../api-schema/schemas.ts';
 import { withTimeout } from '../async.ts';

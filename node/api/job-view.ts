@@ -1,5 +1,5 @@
 /** A job as the API shows it: its state, what it is waiting for, from which seats, and until when. */
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { itemCount, type SignedJob } from '../../protocol/job/job.ts';
 import { laneItemCount } from '../../protocol/job/split.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';

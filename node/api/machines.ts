@@ -1,6 +1,6 @@
 /** The read-only routes for machines and entries. Changes go through transactions. */
 import { z } from '@hono/zod-openapi';
-import { hex, unhex } from '../../protocol/brand.ts';
+import { hex, unhex } from '../../protocol/bytes.ts';
 import { isRevoked } from '../../protocol/ledger/machines/delivery.ts';
 import { waitingAt, waitingCount } from '../../protocol/ledger/machines/inbox.ts';
 import { turnsOf } from '../../protocol/ledger/machines/shared-turns.ts';

@@ -1,6 +1,6 @@
 /** The routes for output files that seats store. */
 import { z } from '@hono/zod-openapi';
-import { unhex } from '../../protocol/brand.ts';
+import { unhex } from '../../protocol/bytes.ts';
 import { bytesType, outputsSchema } from '../api-schema/schemas.ts';
 import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';

@@ -1,5 +1,5 @@
 /** Which seats are ready for new rules, as the API shows it. */
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { readyQuorum } from '../../protocol/ledger/epochs/ready.ts';
 import { latestRules } from '../../protocol/versions.ts';
 import type { ReadinessView } from '../api-schema/schemas.ts';

@@ -1,6 +1,6 @@
 /** Rejects a transaction that gives tokens or a seat to an id that is known not to be an account. */
 import type { Action } from '../../protocol/account/transaction.ts';
-import { hex, sameBytes } from '../../protocol/brand.ts';
+import { hex, sameBytes } from '../../protocol/bytes.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { tableStore } from '../../protocol/ledger/tables/store.ts';
@@ -9,7 +9,7 @@ import { RulingError } from './error.ts';
 
 /**
  * The ledger would accept such a transaction, and the tokens or seat would be lost. Our client checks
- * more (`node/client/identifiers.ts`); this protects custom clients and earlier releases.
+ * more (`node/client/accounts/identifiers.ts`); this protects custom clients and earlier releases.
  * @throws RulingError IDENTIFIER_KIND
  */
 export function checkRecipients(node: AnwansiNode, actions: readonly Action[]): void {

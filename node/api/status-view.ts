@@ -1,7 +1,7 @@
 /** The health of a node as the API shows it: what is final, whether the node keeps up, and if not, why. */
 
 import { assert } from '../../protocol/assert.ts';
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { leaderOf, quorum } from '../../protocol/consensus/seats.ts';
 import { presentPrice } from '../../protocol/ledger/accounts/price.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
@@ -15,8 +15,8 @@ import {
   stallMs,
 } from '../api-schema/schemas.ts';
 import { codeEntry } from '../codes.ts';
-import { type ClockComparison, clockWord } from '../runtime/clocks.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
+import { type ClockComparison, clockWord } from '../runtime/stats/clocks.ts';
 import { awaitedQuorum, spanText } from '../text.ts';
 import { rulesAheadText } from './readiness-view.ts';
 

@@ -1,6 +1,6 @@
 /** The routes for items in object stores: whether this node would read them, and why seats could not. */
 import { z } from '@hono/zod-openapi';
-import { unhex } from '../../protocol/brand.ts';
+import { unhex } from '../../protocol/bytes.ts';
 import {
   storeCheckBytesMax,
   storeCheckSchema,

@@ -1,5 +1,5 @@
 /** Reads the versions of tables for the API: their roots, their lists of pages, and the pages. */
-import { hex, sameBytes } from '../../protocol/brand.ts';
+import { hex, sameBytes } from '../../protocol/bytes.ts';
 import {
   type TableHead,
   type TableStore,

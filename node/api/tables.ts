@@ -1,7 +1,7 @@
 /** The read-only routes for tables, their transitions, rows and pages. Changes go through transactions. */
 
 import { z } from '@hono/zod-openapi';
-import { hex, unhex } from '../../protocol/brand.ts';
+import { hex, unhex } from '../../protocol/bytes.ts';
 import { parseJson } from '../../protocol/json.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
@@ -14,8 +14,8 @@ import {
   tableStore,
   transitionCodec,
 } from '../../protocol/ledger/tables/store.ts';
-import { stateProofCodec } from '../../protocol/receipt/state-proof.ts';
-import { issueRowProof, issueTransitionReceipt } from '../../protocol/receipt/table-proof.ts';
+import { stateProofCodec } from '../../protocol/receipt/state/proof.ts';
+import { issueRowProof, issueTransitionReceipt } from '../../protocol/receipt/table/proof.ts';
 import { rowInPage } from '../../protocol/table/page.ts';
 import { pathOf, rowKeyBytesMax } from '../../protocol/table/row.ts';
 import { bytesType, cborType, pageOf } from '../api-schema/schemas.ts';

@@ -3,7 +3,7 @@
 import { statSync } from 'node:fs';
 import { usualRules } from '../../protocol/versions.ts';
 import { placeStates } from '../executor/task.ts';
-import type { FailureClass } from '../ports.ts';
+import type { FailureClass } from '../interfaces.ts';
 import type { FailingLines, ItemPlace } from '../program/failure.ts';
 import { foreseenFailures } from '../program/forecast.ts';
 import type { FuelLimits } from '../program/fuel.ts';

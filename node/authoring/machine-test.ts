@@ -1,7 +1,7 @@
 /** Tests a machine's program against the real ledger code, in memory and without blocks or seats. */
 import { readFile } from 'node:fs/promises';
 import { fees } from '../../contracts-sim/fees.ts';
-import { utf8 } from '../../protocol/brand.ts';
+import { utf8 } from '../../protocol/bytes.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { genesisChain, ledgerRules } from '../../protocol/ledger/chain.ts';
 import {
@@ -16,7 +16,7 @@ import { StateCursor } from '../../protocol/ledger/state.ts';
 import { Unexpected } from '../../protocol/machine/json.ts';
 import { emptyUpdate, jsonValue } from '../../protocol/machine/value.ts';
 import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';
-import { devGenesis } from '../../protocol/receipt/dev.ts';
+import { devGenesis } from '../../protocol/receipt/trust/dev-keys.ts';
 import { nativeSuite } from '../crypto.ts';
 import {
   dataOf,

@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { z } from 'zod';
-import { unhex, utf8 } from '../../protocol/brand.ts';
+import { unhex, utf8 } from '../../protocol/bytes.ts';
 import { textEnd } from '../../protocol/json.ts';
 import { timeMsMax } from '../../protocol/params.ts';
 import type { TableFailure } from '../../protocol/table/failure.ts';

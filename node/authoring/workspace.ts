@@ -6,7 +6,7 @@ import { linesOfFile } from '../../protocol/input/input.ts';
 import type { DrawPlan } from '../../protocol/sampling/plan.ts';
 import { featuresOf } from '../../protocol/versions.ts';
 import { createExecutor } from '../executor/pool.ts';
-import type { Files } from '../ports.ts';
+import type { Files } from '../interfaces.ts';
 import { ClientError } from '../program/error.ts';
 import { sharedAmongWorkers } from '../program/expected-workers.ts';
 import { folderFiles } from '../program/files.ts';

@@ -14,7 +14,7 @@
  */
 import { openingFuel, wallGuardMs } from '../../protocol/execution/fuel.ts';
 import { largeRewriterVersion } from '../../protocol/params.ts';
-import type { FoldOutcome, FoldWork } from '../../protocol/receipt/audit.ts';
+import type { FoldOutcome, FoldWork } from '../../protocol/receipt/job/audit.ts';
 import type { WorkerAnswer } from './worker.ts';
 import { openWorker, type PageSandbox, type PageWorker } from './worker-call.ts';
 

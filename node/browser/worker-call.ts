@@ -4,7 +4,7 @@ import type { StepFailureClass } from '../../protocol/execution/evaluate.ts';
 import { openingFuel, wallGuardMs } from '../../protocol/execution/fuel.ts';
 import { valueBytesMax } from '../../protocol/params.ts';
 import { withTimeout } from '../async.ts';
-import type { CallOutcome, Executor } from '../ports.ts';
+import type { CallOutcome, Executor } from '../interfaces.ts';
 import type { WorkerAnswer, WorkerTask } from './worker.ts';
 
 export type PageSandbox = {

@@ -1,9 +1,9 @@
 /** The web worker that folds and renders results, one task at a time. */
 
-import { sameBytes } from '../../protocol/brand.ts';
+import { sameBytes } from '../../protocol/bytes.ts';
 import type { Folded, FoldFuel, StepFailureClass } from '../../protocol/execution/evaluate.ts';
 import { largeRewriterVersion } from '../../protocol/params.ts';
-import type { FoldWork } from '../../protocol/receipt/audit.ts';
+import type { FoldWork } from '../../protocol/receipt/job/audit.ts';
 import type { CallResult } from '../executor/instance.ts';
 import {
   fold,

@@ -1,5 +1,5 @@
 /** Encodes bytes as unpadded URL-safe Base64, in Node and in web pages. */
-import { byteText } from '../../protocol/brand.ts';
+import { byteText } from '../../protocol/bytes.ts';
 
 export function base64Url(bytes: Uint8Array): string {
   return btoa(byteText(bytes)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');

@@ -4,18 +4,28 @@ export { type Adapter, type Delivery, MachineError } from '../program/machine.ts
 export { SqlError } from '../sql/error.ts';
 export { formatResult } from '../sql/format.ts';
 export type { SqlResult } from '../sql/result.ts';
-export { type AddressWish, addressOfKey, findAddress, publishAddress } from './addresses.ts';
 export {
-  type CompareOptions,
-  compareNodes,
-  type NodeComparison,
-  type NodeVerdict,
-} from './compare.ts';
-export * from './http.ts';
-export { IdentifierError, type IdentifierKind } from './identifiers.ts';
-export { type MachineAccount, openAccount } from './machines.ts';
-export { type JobOutcome, type JobRequest, type RunEvent, type RunOptions, runJob } from './run.ts';
-export { runSql, type SqlEvent, type SqlRequest, sqlEngine } from './sql.ts';
+  type AddressWish,
+  addressOfKey,
+  findAddress,
+  publishAddress,
+} from './accounts/addresses.ts';
+export { IdentifierError, type IdentifierKind } from './accounts/identifiers.ts';
+export {
+  type TransactionOutcome,
+  type TransactionRequest,
+  transact,
+} from './accounts/transaction.ts';
+export * from './http/http.ts';
+export {
+  type JobOutcome,
+  type JobRequest,
+  type RunEvent,
+  type RunOptions,
+  runJob,
+} from './jobs/run.ts';
+export { runSql, type SqlEvent, type SqlRequest, sqlEngine } from './jobs/sql.ts';
+export { type MachineAccount, openAccount } from './machines/machines.ts';
 export type {
   AppliedBatch,
   ApplyProgress,
@@ -32,12 +42,13 @@ export {
   TableError,
   type TableSettings,
   type TablesOptions,
-} from './tables.ts';
+} from './tables/tables.ts';
 export {
-  type TransactionOutcome,
-  type TransactionRequest,
-  transact,
-} from './transaction.ts';
+  type CompareOptions,
+  compareNodes,
+  type NodeComparison,
+  type NodeVerdict,
+} from './verify/compare-nodes.ts';
 export { VerifyError } from './verify/error.ts';
 export type { Dependency, Fact, ReportFinding } from './verify/evidence.ts';
 export { type FileKind, fileKindOf } from './verify/kinds.ts';

@@ -12,7 +12,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { isKnownVersion, latestRules, usualRules } from '../../protocol/versions.ts';
-import type { Client } from '../client/http.ts';
+import type { Client } from '../client/http/http.ts';
 import { defaultSeatCount } from '../defaults.ts';
 import type { FiledExecutor } from '../executor/thread.ts';
 import { checkNodeVersion } from '../node-version.ts';

@@ -1,9 +1,9 @@
 /** An HTTP client of a node in the same process: its API is called without a socket. */
-import { type Hex, hex } from '../../protocol/brand.ts';
+import { type Hex, hex } from '../../protocol/bytes.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { createApi } from '../api/app.ts';
 import type { ApiParts } from '../api/dependencies.ts';
-import { type Client, createClient } from '../client/http.ts';
+import { type Client, createClient } from '../client/http/http.ts';
 import { ClientError } from '../program/error.ts';
 import type { Embedded } from '../runtime/embedded.ts';
 

@@ -1,5 +1,5 @@
 /** Resets a used instance to its initial state, which is much cheaper than creating a new one. */
-import { concatBytes, utf8 } from '../../protocol/brand.ts';
+import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 import { reservedPrefix } from '../../protocol/wasm/abi.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';

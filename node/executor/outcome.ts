@@ -9,7 +9,7 @@ import type {
   LocalFailureClass,
   SubtaskOutcome,
   SubtaskRun,
-} from '../ports.ts';
+} from '../interfaces.ts';
 import { plainText } from '../text.ts';
 import {
   type CallTask,

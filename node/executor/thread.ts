@@ -1,8 +1,8 @@
 /** An executor that runs programs in the calling thread, for web pages and short scripts. */
 import { assert } from '../../protocol/assert.ts';
-import { concatBytes } from '../../protocol/brand.ts';
+import { concatBytes } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
-import type { Executor, Files } from '../ports.ts';
+import type { Executor, Files } from '../interfaces.ts';
 import { HostFailure } from './instance.ts';
 import { callOutcome, executorCalls, subtaskOutcomes, subtaskTask } from './outcome.ts';
 import { type OpenedProgram, openProgram } from './program.ts';

@@ -1,5 +1,5 @@
 /** Runs whole turns of machines in a sandbox process, which loads this file for its first turn. */
-import { utf8 } from '../../protocol/brand.ts';
+import { utf8 } from '../../protocol/bytes.ts';
 import { recent } from '../../protocol/lru.ts';
 import { encodedTurns } from '../../protocol/machine/shared-lane.ts';
 import { type OwnedEntry, textOf } from '../../protocol/machine/value.ts';

@@ -24,9 +24,9 @@
  * evidence, a program whose result depends on the order of values could get honest workers ignored.
  */
 import { createHash } from 'node:crypto';
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { semaphore } from '../async.ts';
-import type { Executor, SubtaskOutcome, SubtaskRun } from '../ports.ts';
+import type { Executor, SubtaskOutcome, SubtaskRun } from '../interfaces.ts';
 import type { DoneOutcome } from '../storage/lane-journal.ts';
 import type { FleetLog, FleetLogin } from './connection.ts';
 import { type FleetStatus, firstOutcomes, type LocalOutcome, valueHashOf } from './messages.ts';

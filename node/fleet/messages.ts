@@ -1,6 +1,6 @@
 /** The messages between a seat and its workers, and their validation. */
 import { z } from 'zod';
-import { sameBytes } from '../../protocol/brand.ts';
+import { sameBytes } from '../../protocol/bytes.ts';
 import { type CodecOf, codec, tryDecode } from '../../protocol/codec/codec.ts';
 import {
   bigUint,
@@ -31,7 +31,7 @@ import {
 } from '../../protocol/params.ts';
 import { nativeSha256 } from '../crypto.ts';
 import { answers, subtaskOutcomes, subtaskTask } from '../executor/outcome.ts';
-import type { SubtaskOutcome, SubtaskRun } from '../ports.ts';
+import type { SubtaskOutcome, SubtaskRun } from '../interfaces.ts';
 import type { DoneOutcome } from '../storage/lane-journal.ts';
 
 /** These must match between a seat and its workers. Increase `messages` when a codec below changes. */

@@ -11,7 +11,7 @@ import { type Msg, type NatsConnection, nanos } from '@nats-io/transport-node';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { formatCid } from '../../protocol/merkle/cid.ts';
 import { abortable, wait } from '../async.ts';
-import type { SubtaskOutcome } from '../ports.ts';
+import type { SubtaskOutcome } from '../interfaces.ts';
 import { plainText } from '../text.ts';
 import {
   consumerName,

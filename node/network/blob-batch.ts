@@ -1,12 +1,12 @@
 /** Fetches many small blobs in one request, because a round trip takes longer than a small blob. */
 import { mark } from '../../protocol/assert.ts';
-import { concatBytes, sameBytes } from '../../protocol/brand.ts';
+import { concatBytes, sameBytes } from '../../protocol/bytes.ts';
 import { CodecError } from '../../protocol/codec/error.ts';
 import { type Cid, cidCodec, cidDigest, rawCid } from '../../protocol/merkle/blob.ts';
 import { rawCodec } from '../../protocol/merkle/cid.ts';
 import { digestBytes, smallBlobBytesMax } from '../../protocol/params.ts';
 import { nativeSha256 } from '../crypto.ts';
-import type { Network } from '../ports.ts';
+import type { Network } from '../interfaces.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { isRoute } from './route.ts';
 

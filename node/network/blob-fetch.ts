@@ -15,7 +15,7 @@ import {
 import { listCodec, manifestBlockCodec } from '../../protocol/merkle/cid.ts';
 import { blobBlockBytes } from '../../protocol/params.ts';
 import { abortable, unhurried } from '../async.ts';
-import type { Network } from '../ports.ts';
+import type { Network } from '../interfaces.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { StorageError } from '../storage/error.ts';
 import { answerBatch, isBatchRequest } from './blob-batch.ts';

@@ -16,14 +16,14 @@ import {
   signedAddressCodec,
 } from '../../protocol/account/address-record.ts';
 import { mark } from '../../protocol/assert.ts';
-import { compareBytes, hex, sameBytes, utf8 } from '../../protocol/brand.ts';
+import { compareBytes, hex, sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { codec, tryDecode } from '../../protocol/codec/codec.ts';
 import { bytesUpTo, fixedBytes, struct, uint } from '../../protocol/codec/schema.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { recent } from '../../protocol/lru.ts';
 import { digestBytes } from '../../protocol/params.ts';
 import { nativeSuite } from '../crypto.ts';
-import type { Network } from '../ports.ts';
+import type { Network } from '../interfaces.ts';
 import { answerCountMax, connectionCountMax } from './limits.ts';
 
 /** Number of peers that a request starts with, maximum hops per path, and milliseconds per hop. */

@@ -3,7 +3,7 @@
  */
 import { TopicValidatorResult } from '@chainsafe/libp2p-gossipsub';
 import { mark } from '../../protocol/assert.ts';
-import { utf8 } from '../../protocol/brand.ts';
+import { utf8 } from '../../protocol/bytes.ts';
 import type { GossipInternals } from './gossip-patches.ts';
 
 /** Maximum number of peers for which a node sends directly to all of them. */

@@ -11,7 +11,7 @@ import {
 } from '@chainsafe/libp2p-gossipsub';
 import type { PeerId } from '@libp2p/interface';
 import { mark } from '../../protocol/assert.ts';
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { ignore, reject, type Verdict } from '../../protocol/errors.ts';
 import { recent } from '../../protocol/lru.ts';
 import { gossipBytesMax } from '../../protocol/params.ts';
@@ -20,7 +20,7 @@ import {
   judgeGossip,
   readGossip,
 } from '../../protocol/replica/validate-gossip.ts';
-import type { NetworkHandlers, Topic } from '../ports.ts';
+import type { NetworkHandlers, Topic } from '../interfaces.ts';
 import { NetworkError } from './error.ts';
 import { gossipDirectly } from './gossip-direct.ts';
 import { type GossipInternals, repairGossip } from './gossip-patches.ts';

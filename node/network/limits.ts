@@ -1,13 +1,13 @@
 /** The limits of the network layer, with their units, and the names of topics and protocols. */
 import { assert, mark } from '../../protocol/assert.ts';
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import {
   blobBlockBytes,
   digestBytes,
   gossipBytesMax,
   protocolName,
 } from '../../protocol/params.ts';
-import type { StreamProtocol, Topic } from '../ports.ts';
+import type { StreamProtocol, Topic } from '../interfaces.ts';
 import type { NetworkError } from './error.ts';
 
 /** Bytes of the tick at the start of every gossip message. */

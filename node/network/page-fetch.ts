@@ -1,9 +1,9 @@
 /** Fetches table pages from the fastest holder, and also from the next one if the first is slow. */
 import { mark } from '../../protocol/assert.ts';
-import type { Hex } from '../../protocol/brand.ts';
+import type { Hex } from '../../protocol/bytes.ts';
 import { recent } from '../../protocol/lru.ts';
 import { wait, withTimeout } from '../async.ts';
-import type { Network } from '../ports.ts';
+import type { Network } from '../interfaces.ts';
 import { encodePageRequest, readPageAnswer } from './page-requests.ts';
 import type { PeerKeys } from './seat-peers.ts';
 

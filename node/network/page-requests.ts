@@ -1,10 +1,10 @@
 /** The requests by which peers exchange the pages of tables, and learn which seat a peer is. */
 import { mark } from '../../protocol/assert.ts';
-import { concatBytes, sameBytes } from '../../protocol/brand.ts';
+import { concatBytes, sameBytes } from '../../protocol/bytes.ts';
 import { CodecError } from '../../protocol/codec/error.ts';
 import { type Cid, cidDigest, rawCid } from '../../protocol/merkle/blob.ts';
 import { blobBlockBytes, digestBytes } from '../../protocol/params.ts';
-import type { TableShelf } from '../storage/table-shelf.ts';
+import type { TableShelf } from '../storage/page-store.ts';
 import { encodeBatchAnswer, readBatchAnswer } from './blob-batch.ts';
 
 /** The first byte of each request in the `blob` protocol. Older nodes refuse these requests. */

@@ -6,7 +6,7 @@
  * @see spec/protocol/network.md W71
  */
 import { blobBlockBytes, digestBytes } from '../../protocol/params.ts';
-import type { StreamProtocol } from '../ports.ts';
+import type { StreamProtocol } from '../interfaces.ts';
 import { isBatchRequest } from './blob-batch.ts';
 import { NetworkError } from './error.ts';
 import { answerCountMax, answerCountPerPeerMax } from './limits.ts';

@@ -3,7 +3,7 @@ import type { Libp2p, Stream } from '@libp2p/interface';
 import { mark } from '../../protocol/assert.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { abortable, type Deadline, deadline, type Semaphore, semaphore } from '../async.ts';
-import type { NetworkHandlers, StreamProtocol } from '../ports.ts';
+import type { NetworkHandlers, StreamProtocol } from '../interfaces.ts';
 import {
   answerCountMax,
   answerCountPerPeerMax,

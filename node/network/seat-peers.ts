@@ -1,14 +1,14 @@
 /** Maps peers to seat keys, because the ledger identifies seats by key and the network by peer id. */
 import type { Seat } from '../../protocol/account/seat.ts';
 import { mark } from '../../protocol/assert.ts';
-import { concatBytes, type Hex, hex, utf8 } from '../../protocol/brand.ts';
+import { concatBytes, type Hex, hex, utf8 } from '../../protocol/bytes.ts';
 import type { Digest } from '../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';
 import type { CryptoSuite, SeatKeys } from '../../protocol/crypto/suite.ts';
 import { recent } from '../../protocol/lru.ts';
 import { publicKeyBytes, signatureBytes } from '../../protocol/params.ts';
 import { withTimeout } from '../async.ts';
-import type { Network } from '../ports.ts';
+import type { Network } from '../interfaces.ts';
 import { seatRequest } from './page-requests.ts';
 import { targetOf } from './route.ts';
 

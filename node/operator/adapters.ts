@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { appendFile, lstat, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MIMEType } from 'node:util';
-import { concatBytes, hex, utf8 } from '../../protocol/brand.ts';
+import { concatBytes, hex, utf8 } from '../../protocol/bytes.ts';
 import { textBytesMax } from '../../protocol/machine/value.ts';
 import { flushFolder, makeFolder } from '../folders.ts';
 import { type Adapter, MachineError } from '../program/machine.ts';

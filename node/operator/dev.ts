@@ -6,28 +6,28 @@ import { createServer } from 'node:net';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { stringify } from 'smol-toml';
-import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
+import { concatBytes, hex, sameBytes } from '../../protocol/bytes.ts';
 import {
   type Genesis,
   genesisCodec,
   type NetworkParameters,
   networkId,
 } from '../../protocol/ledger/genesis.ts';
-import { devGenesis, devSeatSeed } from '../../protocol/receipt/dev.ts';
+import { devGenesis, devSeatSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import {
   checkpointOf,
   devPolicy,
   formatTrust,
   isDevGenesis,
   parseTrust,
-} from '../../protocol/receipt/trust.ts';
+} from '../../protocol/receipt/trust/trust.ts';
 import { latestRules, usualRules } from '../../protocol/versions.ts';
 import { abortable } from '../async.ts';
 import { defaultSeatCount } from '../defaults.ts';
 import { peerIdOf } from '../network/peers.ts';
 import { withRelays } from '../network/relay.ts';
+import { allowedStores, type StoreSettings, storesSchema } from '../object-store/allowed.ts';
 import { devPeerSeed, type Embedded, seatDirectory, startEmbedded } from '../runtime/embedded.ts';
-import { allowedStores, type StoreSettings, storesSchema } from '../stores/allowed.ts';
 import { configSchema, readToml, storesOf } from './config.ts';
 import { OperatorError } from './error.ts';
 import {

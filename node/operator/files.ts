@@ -2,7 +2,7 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { link, open, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join } from 'node:path';
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { defaultConfigFile } from '../defaults.ts';
 import { flushFolder, makeFolder as makeAnyFolder } from '../folders.ts';
 import { bareDigits, savedBytes, savedText } from '../saved-text.ts';

@@ -4,9 +4,14 @@ import { z } from 'zod';
 import { createExecutor } from '../executor/pool.ts';
 import type { FleetLogin } from '../fleet/connection.ts';
 import { runWorker, type WorkerParts } from '../fleet/worker.ts';
+import {
+  allowedStores,
+  type StoreAccess,
+  storesSchema,
+  withStores,
+} from '../object-store/stores.ts';
 import { installHashes } from '../runtime/hashes.ts';
 import { openBlobStore } from '../storage/blobs.ts';
-import { allowedStores, type StoreAccess, storesSchema, withStores } from '../stores/stores.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
 import { fleetUrl, knownValues, readToml } from './config.ts';
 import { OperatorError } from './error.ts';

@@ -2,7 +2,7 @@
 
 import { basename } from 'node:path';
 import { publicSeat } from '../../protocol/account/seat.ts';
-import { hex, sameBytes } from '../../protocol/brand.ts';
+import { hex, sameBytes } from '../../protocol/bytes.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { faultyMax } from '../../protocol/consensus/seats.ts';
 import { possessesVrfKey } from '../../protocol/crypto/vrf.ts';
@@ -25,7 +25,7 @@ import {
   seatCountMin,
   vrfProofBytes,
 } from '../../protocol/params.ts';
-import { checkpointOf, formatTrust, type Policy } from '../../protocol/receipt/trust.ts';
+import { checkpointOf, formatTrust, type Policy } from '../../protocol/receipt/trust/trust.ts';
 import { featuresOf, isKnownVersion, rulesVersions } from '../../protocol/versions.ts';
 import { nativeKeys, nativeSuite } from '../crypto.ts';
 import { defaultLoss } from '../defaults.ts';

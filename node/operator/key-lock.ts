@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
-import { concatBytes, hex, utf8 } from '../../protocol/brand.ts';
+import { concatBytes, hex, utf8 } from '../../protocol/bytes.ts';
 import { nativeSha256 } from '../crypto.ts';
 import { StorageError } from '../storage/error.ts';
 import { openLevelStore } from '../storage/level.ts';

@@ -1,6 +1,6 @@
 /** The log of a node: JSON lines for other programs, or short lines on a terminal. */
 import pino from 'pino';
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { quorum } from '../../protocol/consensus/seats.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import type { Notice } from '../../protocol/replica/effect.ts';

@@ -1,6 +1,6 @@
 /** The offer file: lets one account register a validator's keys, without either sharing a secret key. */
 import { consentMessage } from '../../protocol/account/seat.ts';
-import { hex, sameBytes } from '../../protocol/brand.ts';
+import { hex, sameBytes } from '../../protocol/bytes.ts';
 import type { Seat } from '../../protocol/ledger/genesis.ts';
 import { digestBytes, publicKeyBytes, signatureBytes } from '../../protocol/params.ts';
 import { nativeSuite } from '../crypto.ts';

@@ -25,22 +25,22 @@
 
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
+import { concatBytes, hex, sameBytes } from '../../protocol/bytes.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
-import { isDevGenesis } from '../../protocol/receipt/trust.ts';
+import { isDevGenesis } from '../../protocol/receipt/trust/trust.ts';
 import { epochOf } from '../api/epoch-view.ts';
 import { withTimeout } from '../async.ts';
 import { nativeKeys } from '../crypto.ts';
 import { createExecutor } from '../executor/pool.ts';
+import type { Executor } from '../interfaces.ts';
 import { createLibp2pNetwork, type KnownPeer, type Libp2pNetwork } from '../network/network.ts';
 import { withRelays } from '../network/relay.ts';
 import { targetOf } from '../network/route.ts';
-import type { Executor } from '../ports.ts';
+import { allowedStores, withStores } from '../object-store/stores.ts';
 import { blobDirectoryOf, startNode } from '../runtime/node.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
-import { allowedStores, withStores } from '../stores/stores.ts';
 import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';
 import { makeFolder, type OperatorPaths, readKey, writeWhole } from './files.ts';

@@ -1,10 +1,10 @@
 /** Keeps a data directory's trust file up to date with the latest epoch that its node has verified. */
 import { readFile } from 'node:fs/promises';
-import { sameBytes } from '../../protocol/brand.ts';
+import { sameBytes } from '../../protocol/bytes.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
-import { confirmTrust, otherSuccession, renewTrust } from '../../protocol/receipt/renewal.ts';
-import { parseStateProof } from '../../protocol/receipt/state-proof.ts';
-import { formatTrust, parseTrust } from '../../protocol/receipt/trust.ts';
+import { parseStateProof } from '../../protocol/receipt/state/proof.ts';
+import { confirmTrust, otherSuccession, renewTrust } from '../../protocol/receipt/trust/renewal.ts';
+import { formatTrust, parseTrust } from '../../protocol/receipt/trust/trust.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { savedText } from '../saved-text.ts';
 import { isMissing } from '../system-error.ts';

@@ -1,6 +1,6 @@
 /** Compares a reader's files with the outputs that a result proves. */
 import { sha256 } from '@noble/hashes/sha2.js';
-import { type Hex, hex } from '../../protocol/brand.ts';
+import { type Hex, hex } from '../../protocol/bytes.ts';
 import type { InputFile } from '../program/input.ts';
 import type { OutputFile } from './files.ts';
 

@@ -1,5 +1,5 @@
 /** The files of a result, and the path at which each is written. */
-import { type Hex, hex } from '../../protocol/brand.ts';
+import { type Hex, hex } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { type SummedFile, summedFiles } from '../program/kept-outputs.ts';
 import { listedFiles } from '../program/output.ts';

@@ -9,14 +9,14 @@
  *
  * - This file links the keeper. `../program/kept-outputs.ts` reads its values and results.
  * - `files.ts` says which files a result has, and where each is written.
- * - `../client/output-files.ts` writes the files to a folder, or to a store (`store.ts`).
+ * - `../client/jobs/output-files.ts` writes the files to a folder, or to a store (`store.ts`).
  * - `compare.ts` compares a reader's files with them.
  *
  * Readers relink their copy of a program to compare it, so the output of this file and the keeper must
  * never change. Different bytes need a new kind in the section `anwansi.output`.
  */
 import { assert } from '../../protocol/assert.ts';
-import { concatBytes, utf8 } from '../../protocol/brand.ts';
+import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
 import { moduleMagic, readModule } from '../../protocol/wasm/outline.ts';

@@ -2,8 +2,8 @@
 import { buffer } from 'node:stream/consumers';
 import { valueBytesMax } from '../../protocol/params.ts';
 import { eachOf } from '../async.ts';
+import { type ObjectStore, openStore, StoreError } from '../object-store/client.ts';
 import type { InputFile } from '../program/input.ts';
-import { type ObjectStore, openStore, StoreError } from '../stores/client.ts';
 import { hashedFile, type OutputCopy } from './compare.ts';
 import type { FileSink } from './files.ts';
 import { isPlainPath } from './files.ts';

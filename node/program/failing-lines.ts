@@ -1,9 +1,9 @@
 /** Finds the lines that make an item fail, by running parts of it in the sandbox. */
-import { concatBytes } from '../../protocol/brand.ts';
+import { concatBytes } from '../../protocol/bytes.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
 import { programForm } from '../../protocol/input/form.ts';
 import { linesOfFile, titleBytes } from '../../protocol/input/input.ts';
-import type { FailureClass } from '../ports.ts';
+import type { FailureClass } from '../interfaces.ts';
 import type { FailingLines } from './failure.ts';
 import type { SandboxedProgram } from './program.ts';
 

@@ -1,5 +1,5 @@
 /** The input of a job: files that are read in sequence and split into items for its program. */
-import { concatBytes, hex, unhex } from '../../protocol/brand.ts';
+import { concatBytes, hex, unhex } from '../../protocol/bytes.ts';
 import { Cutter } from '../../protocol/input/cut.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import {

@@ -1,6 +1,6 @@
 /** The values and results of a program whose outputs are kept by the seats (programs/outputs/keeper.c). */
 import { mark } from '../../protocol/assert.ts';
-import { type Hex, hex, utf8 } from '../../protocol/brand.ts';
+import { type Hex, hex, utf8 } from '../../protocol/bytes.ts';
 import { subtaskItems } from '../../protocol/job/split.ts';
 import { subtaskCountMax } from '../../protocol/params.ts';
 import { utf8Text } from '../text.ts';

@@ -1,5 +1,5 @@
 /** Runs the steps of a machine in a sandbox, and builds updates from user input. */
-import { hex, sameBytes, unhex, utf8 } from '../../protocol/brand.ts';
+import { hex, sameBytes, unhex, utf8 } from '../../protocol/bytes.ts';
 import {
   builtInAddress,
   builtInNames,
@@ -19,7 +19,7 @@ import {
   type Update,
 } from '../../protocol/machine/value.ts';
 import { type Cid, formatCid, parseCid } from '../../protocol/merkle/cid.ts';
-import type { CallOutcome, Executor, Files } from '../ports.ts';
+import type { CallOutcome, Executor, Files } from '../interfaces.ts';
 import { type Blame, MachineError } from './machine-error.ts';
 import { receivedValue, sentJson } from './machine-json.ts';
 import type { SandboxedProgram } from './program.ts';

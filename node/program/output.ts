@@ -1,5 +1,5 @@
 /** A program's declared output kind, and the listing format for results that contain files. */
-import { concatBytes, utf8 } from '../../protocol/brand.ts';
+import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 import { formSection } from '../../protocol/input/form.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { readModule } from '../../protocol/wasm/outline.ts';

@@ -15,7 +15,7 @@
  */
 import type { ProgramExports } from '../../protocol/wasm/abi.ts';
 import type { Manifest } from '../../protocol/wasm/manifest.ts';
-import type { Executor, Files } from '../ports.ts';
+import type { Executor, Files } from '../interfaces.ts';
 
 export type SandboxedProgram = {
   readonly program: {

@@ -9,9 +9,9 @@ import {
   type Conclusion,
   concludeAudit,
   type FoldOutcome,
-} from '../../protocol/receipt/audit.ts';
-import type { Trust } from '../../protocol/receipt/trust.ts';
-import type { CallOutcome, Executor, Files } from '../ports.ts';
+} from '../../protocol/receipt/job/audit.ts';
+import type { Trust } from '../../protocol/receipt/trust/trust.ts';
+import type { CallOutcome, Executor, Files } from '../interfaces.ts';
 
 export type SettledReceipt = {
   readonly audit: Audit;

@@ -1,5 +1,5 @@
 /** Checks whether a program's result depends on where its input is split, before a job is paid for. */
-import { concatBytes, sameBytes } from '../../protocol/brand.ts';
+import { concatBytes, sameBytes } from '../../protocol/bytes.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
 import { type InputForm, programForm } from '../../protocol/input/form.ts';
 import { titleBytes } from '../../protocol/input/input.ts';

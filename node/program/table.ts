@@ -1,9 +1,9 @@
 /** Runs table operations on this computer, with blobs in memory and the program in a sandbox. */
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../protocol/merkle/blob.ts';
 import type { TableReply, TableRequest, TableWork } from '../../protocol/table/host.ts';
 import { emptyTableList } from '../../protocol/table/page.ts';
-import type { CallOutcome } from '../ports.ts';
+import type { CallOutcome } from '../interfaces.ts';
 import type { SandboxedProgram } from './program.ts';
 
 export type TableSandbox = Pick<SandboxedProgram, 'executor' | 'programPath' | 'signal'>;

@@ -1,6 +1,6 @@
 /** Decompresses a gzip or zstd stream, and passes any other stream through unchanged. */
 import { Decompress } from 'fzstd';
-import { concatBytes } from '../../protocol/brand.ts';
+import { concatBytes } from '../../protocol/bytes.ts';
 import { ClientError } from './error.ts';
 
 type Pieces = AsyncGenerator<Uint8Array, void, undefined>;

@@ -1,5 +1,5 @@
 /** The faults that seats of a development network can simulate. */
-import { type Hex, hex } from '../../protocol/brand.ts';
+import { type Hex, hex } from '../../protocol/bytes.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { voteMessage } from '../../protocol/consensus/message.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -14,7 +14,7 @@ import {
 } from '../../protocol/ledger/header.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
 import { ballotCodec, syncRequestCodec, syncResponseCodec } from '../../protocol/replica/wire.ts';
-import type { Network, NetworkHandlers } from '../ports.ts';
+import type { Network, NetworkHandlers } from '../interfaces.ts';
 
 /**
  * silent: sends nothing. wrong-result: reports wrong results. equivocate: sends conflicting

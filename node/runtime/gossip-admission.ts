@@ -15,7 +15,7 @@ import {
   tryTransaction,
 } from '../../protocol/replica/transactions.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
-import { type BatchGate, batchMissingCode } from './batch-gate.ts';
+import { type BatchGate, batchMissingCode } from './tables/batch-gate.ts';
 
 export type GossipValidator = (topic: Topic, bytes: Uint8Array, from: string) => Verdict;
 

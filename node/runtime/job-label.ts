@@ -1,8 +1,8 @@
 /** What distinguishes one job from another in a list: its program, its parameters, its name. */
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { type Recent, recent } from '../../protocol/lru.ts';
 import { programManifest } from '../../protocol/wasm/manifest.ts';
-import type { Store } from '../ports.ts';
+import type { Store } from '../interfaces.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { readJobName, readSignedJob, readSubmission } from '../storage/jobs.ts';
 

@@ -1,7 +1,7 @@
 /** The interface of a running node: its queries and its events. */
 
 import type { SignedTransaction } from '../../protocol/account/transaction.ts';
-import type { Hex } from '../../protocol/brand.ts';
+import type { Hex } from '../../protocol/bytes.ts';
 import type { Certificate } from '../../protocol/consensus/message.ts';
 import type { Verdict } from '../../protocol/errors.ts';
 import type { SignedJob } from '../../protocol/job/job.ts';
@@ -15,10 +15,10 @@ import type { DutySummaryView, DutyView } from '../api-schema/duty-view.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import type { JobPage, Submission } from '../storage/jobs.ts';
 import type { JobLabel } from './job-label.ts';
-import type { StoreFailure, StoreTrouble } from './job-places.ts';
-import type { MachineLists } from './machine-index.ts';
+import type { StoreFailure, StoreTrouble } from './lanes/item-locations.ts';
+import type { MachineLists } from './machines/catalog.ts';
 import type { NodeOutputs } from './outputs.ts';
-import type { NodeTables } from './tables.ts';
+import type { NodeTables } from './tables/tables.ts';
 
 /** The events delivered to watchers. Each is a fact about this node, not a guarantee. */
 export type NodeEvent =

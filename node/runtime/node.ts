@@ -22,7 +22,7 @@
  */
 
 import { mark, unreachable } from '../../protocol/assert.ts';
-import { type Hex, hex, sameBytes } from '../../protocol/brand.ts';
+import { type Hex, hex, sameBytes } from '../../protocol/bytes.ts';
 import { LogError } from '../../protocol/consensus/error.ts';
 import type { Vote } from '../../protocol/consensus/message.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
@@ -41,10 +41,10 @@ import { pooledJobCountMax } from '../../protocol/replica/mempool.ts';
 import type { Stepped } from '../../protocol/replica/replica.ts';
 import { judgeRules, readGossip } from '../../protocol/replica/validate-gossip.ts';
 import { featuresOf, latestRules, versionAt } from '../../protocol/versions.ts';
+import type { StoreChange, Topic } from '../interfaces.ts';
 import { answerBlob } from '../network/blob-fetch.ts';
 import { judging } from '../network/gossip.ts';
 import { isTableRequest } from '../network/page-requests.ts';
-import type { StoreChange, Topic } from '../ports.ts';
 import { StorageError } from '../storage/error.ts';
 import type { Submission } from '../storage/jobs.ts';
 import {
@@ -56,12 +56,10 @@ import {
 import { hasVote } from '../storage/records.ts';
 import { readKept, refuseOtherKey } from '../storage/recovery.ts';
 import { prune, pruneStep } from '../storage/retention.ts';
-import { createSeatClocks } from './clocks.ts';
 import { createKeeper, type Driver, drive, systemClock } from './driver.ts';
-import { type Duties, startDuties } from './duties.ts';
-import { dutyChanges } from './duty-history.ts';
 import { type GossipInputs, judgeByChain } from './gossip-admission.ts';
 import { installHashes } from './hashes.ts';
+import { type Duties, startDuties } from './lanes/duties.ts';
 import type { AnwansiNode } from './node-interface.ts';
 import { servedBlobs } from './outputs.ts';
 import { nodeApi } from './queries.ts';
@@ -73,6 +71,8 @@ import {
   storeDirectoryOf,
   tell,
 } from './resources.ts';
+import { createSeatClocks } from './stats/clocks.ts';
+import { dutyChanges } from './stats/duty-history.ts';
 import { answerSync, askPeers } from './sync.ts';
 
 export type { AnwansiNode, NodeEvent } from './node-interface.ts';

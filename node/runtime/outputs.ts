@@ -1,6 +1,6 @@
 /** Serves and fetches the job outputs that seats keep. */
 import { mark } from '../../protocol/assert.ts';
-import { sameBytes, unhex } from '../../protocol/brand.ts';
+import { sameBytes, unhex } from '../../protocol/bytes.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
 import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
@@ -16,10 +16,10 @@ import {
 } from '../../protocol/merkle/cid.ts';
 import { digestBytes, valueBytesMax } from '../../protocol/params.ts';
 import { nativeSha256 } from '../crypto.ts';
+import type { Network, Store } from '../interfaces.ts';
 import { blobRequestCodec, decodeBlobAnswer } from '../network/blob-codec.ts';
 import { fetchBlob } from '../network/blob-fetch.ts';
 import { isRoute, relayOf } from '../network/route.ts';
-import type { Network, Store } from '../ports.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { readEnded } from '../storage/jobs.ts';
 import { type KeptOutputs, outputKey, outputTag } from '../storage/kept-outputs.ts';

@@ -1,7 +1,7 @@
 /** The queries of a running node: jobs, blocks, receipts and proofs. */
 
 import { mark } from '../../protocol/assert.ts';
-import { hex, sameBytes } from '../../protocol/brand.ts';
+import { hex, sameBytes } from '../../protocol/bytes.ts';
 import { ignore, reject, type Verdict } from '../../protocol/errors.ts';
 import { admitJob } from '../../protocol/job/admit.ts';
 import { jobId, type SignedJob } from '../../protocol/job/job.ts';
@@ -12,6 +12,8 @@ import { jobFault } from '../../protocol/replica/block-content.ts';
 import { knownSeats } from '../../protocol/replica/epoch.ts';
 import { pooledJobCountMax } from '../../protocol/replica/mempool.ts';
 import { withTimeout } from '../async.ts';
+import { selectStore } from '../object-store/allowed.ts';
+import { StoreError } from '../object-store/error.ts';
 import {
   jobNameChange,
   placesChange,
@@ -22,16 +24,14 @@ import {
   submissionChanges,
 } from '../storage/jobs.ts';
 import { readBlock, readCertificate, readHeight } from '../storage/records.ts';
-import { selectStore } from '../stores/allowed.ts';
-import { StoreError } from '../stores/error.ts';
 import type { Driver } from './driver.ts';
-import { dutyPageMax, readDuties } from './duty-history.ts';
-import { dutySummary } from './duty-summary.ts';
 import { jobLabels } from './job-label.ts';
 import type { AnwansiNode } from './node-interface.ts';
 import { nodeOutputs } from './outputs.ts';
 import { makeReceipt, stateProofOf } from './receipts.ts';
 import { fetch, type Parts, suite } from './resources.ts';
+import { dutyPageMax, readDuties } from './stats/duty-history.ts';
+import { dutySummary } from './stats/duty-summary.ts';
 import { transactionAnswers } from './transactions.ts';
 
 /** Maximum number of jobs waiting here to be ordered. Each is checked after every final block. */

@@ -1,7 +1,7 @@
 /** Opens the resources that a node needs before it runs: store, blobs and network. */
 
 import { join } from 'node:path';
-import { type Hex, hex, unhex } from '../../protocol/brand.ts';
+import { type Hex, hex, unhex } from '../../protocol/bytes.ts';
 import type { Certificate } from '../../protocol/consensus/message.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import type { SignedJob } from '../../protocol/job/job.ts';
@@ -15,26 +15,26 @@ import { programBytesMax } from '../../protocol/params.ts';
 import type { Duty, Notice } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { nativeSuite, rememberingSuite } from '../crypto.ts';
+import type { Executor, Network, Store } from '../interfaces.ts';
 import { fetchBatch } from '../network/blob-batch.ts';
 import { fetchBlob } from '../network/blob-fetch.ts';
 import { type PeerSeats, peerKeys, peerSeats } from '../network/seat-peers.ts';
-import type { Executor, Network, Store } from '../ports.ts';
+import type { StoreAccess } from '../object-store/stores.ts';
 import { type Blobs, openBlobStore } from '../storage/blobs.ts';
 import { type KeptOutputs, openKeptOutputs } from '../storage/kept-outputs.ts';
 import { type LaneJournals, openJournals } from '../storage/lane-journal.ts';
 import { openLevelStore } from '../storage/level.ts';
 import { type JobPins, jobPins } from '../storage/retention.ts';
-import type { StoreAccess } from '../stores/stores.ts';
-import { type BatchGate, createBatchGate } from './batch-gate.ts';
-import { createSeatClocks, type SeatClocks } from './clocks.ts';
-import { createDissentCounter, type DissentCounter } from './dissent.ts';
-import type { LaneParts } from './execute.ts';
 import { type FaultName, faultyNetwork } from './faults.ts';
-import { type JobPlaces, jobPlaces } from './job-places.ts';
-import { createMachineIndex, type MachineIndex } from './machine-index.ts';
-import { type KeptPrograms, keepPrograms } from './machine-programs.ts';
+import type { LaneParts } from './lanes/execute.ts';
+import { type JobPlaces, jobPlaces } from './lanes/item-locations.ts';
+import { createMachineIndex, type MachineIndex } from './machines/catalog.ts';
+import { type KeptPrograms, keepPrograms } from './machines/programs.ts';
 import type { NodeEvent, NodeFailure, UnknownVote } from './node-interface.ts';
-import { openTables, type TableKeeping } from './tables.ts';
+import { createSeatClocks, type SeatClocks } from './stats/clocks.ts';
+import { createDissentCounter, type DissentCounter } from './stats/dissent.ts';
+import { type BatchGate, createBatchGate } from './tables/batch-gate.ts';
+import { openTables, type TableKeeping } from './tables/tables.ts';
 import { createTransactionBook, type TransactionTracker } from './transactions.ts';
 
 /** Maximum number of jobs whose first sender is remembered. */

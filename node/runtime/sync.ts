@@ -13,9 +13,9 @@ import {
   syncRequestCodec,
   syncResponseCodec,
 } from '../../protocol/replica/wire.ts';
+import type { Network, Store } from '../interfaces.ts';
 import { shuffled } from '../network/relay.ts';
 import { isRoute } from '../network/route.ts';
-import type { Network, Store } from '../ports.ts';
 import { readBlock, readCertificate, readHeight, readOverrun } from '../storage/records.ts';
 import type { DriverInput } from './driver.ts';
 

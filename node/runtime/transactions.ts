@@ -4,7 +4,7 @@ import {
   type SignedTransaction,
   transactionId,
 } from '../../protocol/account/transaction.ts';
-import { type Hex, hex } from '../../protocol/brand.ts';
+import { type Hex, hex } from '../../protocol/bytes.ts';
 import { accept, ignore, reject, type Verdict } from '../../protocol/errors.ts';
 import { transactionsIn } from '../../protocol/ledger/block.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
@@ -18,9 +18,9 @@ import {
   tryTransaction,
 } from '../../protocol/replica/transactions.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
-import { batchMissingCode } from './batch-gate.ts';
 import type { Driver } from './driver.ts';
 import type { AnwansiNode } from './node-interface.ts';
+import { batchMissingCode } from './tables/batch-gate.ts';
 
 /** Maximum number of remembered transactions, separately for local submissions and final blocks. */
 const knownCountMax = 4_096;

@@ -1,5 +1,5 @@
 /** A simulated host: a person, device or server with its code, its timers and its collections. */
-import type { Algebra } from '../../protocol/replication/algebras.ts';
+import type { Algebra } from '../../protocol/collections/algebras.ts';
 import { sentJson } from '../program/machine-json.ts';
 import { demand, demandWhole } from './error.ts';
 import type { HostMessage, MachineAnswer, MachineCall } from './ledger.ts';

@@ -1,6 +1,6 @@
 /** Machines on the real ledger, whose lanes are run here instead of by seats. */
 import { fees } from '../../contracts-sim/fees.ts';
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { hash, zeroDigest } from '../../protocol/crypto/hash.ts';
 import { genesisChain, type LedgerRules, ledgerRules } from '../../protocol/ledger/chain.ts';
 import {
@@ -16,7 +16,7 @@ import { laneResultCodec, runSharedLane } from '../../protocol/machine/shared-la
 import { runTurn } from '../../protocol/machine/turn.ts';
 import { type Capability, heldIn, jsonValue, plainMessage } from '../../protocol/machine/value.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
-import { devGenesis } from '../../protocol/receipt/dev.ts';
+import { devGenesis } from '../../protocol/receipt/trust/dev-keys.ts';
 import { latestRules } from '../../protocol/versions.ts';
 import { localAccount } from '../authoring/local-account.ts';
 import { nativeSuite } from '../crypto.ts';

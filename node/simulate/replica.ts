@@ -1,20 +1,20 @@
 /** One collection on one simulated host: the real replication code, on records in memory. */
 
-import { hex } from '../../protocol/brand.ts';
-import { hash } from '../../protocol/crypto/hash.ts';
-import { type Algebra, guessOf, packValue } from '../../protocol/replication/algebras.ts';
+import { hex } from '../../protocol/bytes.ts';
+import { type Algebra, guessOf, packValue } from '../../protocol/collections/algebras.ts';
 import {
   type CollectionScope,
   type EntryDraft,
   headOf,
   writeEntries,
-} from '../../protocol/replication/collection.ts';
-import { collectionId, isPermanent } from '../../protocol/replication/entry.ts';
-import { CollectionError } from '../../protocol/replication/error.ts';
-import { type PeerMessage, peerFrameCodec } from '../../protocol/replication/message.ts';
-import { answerPeer, helloOf, newsOf, PullQueue } from '../../protocol/replication/reconcile.ts';
-import { RecordDraft, type RecordWork } from '../../protocol/replication/records.ts';
-import { addDraft, putDraft } from '../../protocol/replication/verbs.ts';
+} from '../../protocol/collections/collection.ts';
+import { collectionId, isPermanent } from '../../protocol/collections/entry.ts';
+import { CollectionError } from '../../protocol/collections/error.ts';
+import { type PeerMessage, peerFrameCodec } from '../../protocol/collections/message.ts';
+import { answerPeer, helloOf, newsOf, PullQueue } from '../../protocol/collections/reconcile.ts';
+import { RecordDraft, type RecordWork } from '../../protocol/collections/records.ts';
+import { addDraft, putDraft } from '../../protocol/collections/verbs.ts';
+import { hash } from '../../protocol/crypto/hash.ts';
 import { nativeKeys, nativeSuite, rememberingSuite } from '../crypto.ts';
 import { demand } from './error.ts';
 

@@ -1,6 +1,6 @@
 /** The state of simulated machines between two blocks, and its serialization as a string. */
 import { z } from 'zod';
-import { hex, unhex } from '../../protocol/brand.ts';
+import { hex, unhex } from '../../protocol/bytes.ts';
 import {
   emptyMap,
   mapEntries,

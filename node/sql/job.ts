@@ -1,6 +1,6 @@
 /** Builds a job from a query and its files. */
 
-import { joinBytes, utf8 } from '../../protocol/brand.ts';
+import { joinBytes, utf8 } from '../../protocol/bytes.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { lineEnds } from '../../protocol/input/text.ts';
 import {

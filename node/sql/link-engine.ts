@@ -6,7 +6,7 @@
  * initial memory of the result is a snapshot taken after SQLite is initialized and a database is open.
  */
 import { assert } from '../../protocol/assert.ts';
-import { joinBytes } from '../../protocol/brand.ts';
+import { joinBytes } from '../../protocol/bytes.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
 import { moduleMagic } from '../../protocol/wasm/outline.ts';
 import { type ParsedModule, parseModule } from '../../protocol/wasm/parse.ts';

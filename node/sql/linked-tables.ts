@@ -5,7 +5,7 @@
  * with its length. Then, for each table, it has the name and columns as JSON, followed by the rows, each
  * of the two prefixed with its length.
  */
-import { joinBytes, sameBytes, utf8 } from '../../protocol/brand.ts';
+import { joinBytes, sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { programBytesMax } from '../../protocol/params.ts';
 import { memoryPagesMax } from '../../protocol/wasm/limits.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';

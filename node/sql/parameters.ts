@@ -1,5 +1,5 @@
 /** The parameters of an SQL job: JSON with a fixed field order, read by programs/sql/source/plan.c. */
-import { utf8 } from '../../protocol/brand.ts';
+import { utf8 } from '../../protocol/bytes.ts';
 
 /** The planner's output for a query must never change within a version. */
 export const planVersion = 1;

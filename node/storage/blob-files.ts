@@ -13,7 +13,7 @@ import {
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { assert } from '../../protocol/assert.ts';
-import { hex, sameBytes } from '../../protocol/brand.ts';
+import { hex, sameBytes } from '../../protocol/bytes.ts';
 import type { Digest } from '../../protocol/crypto/hash.ts';
 import { recent } from '../../protocol/lru.ts';
 import {

@@ -1,6 +1,6 @@
 /** The checksums on values of the store. */
 import { crc32 } from 'node:zlib';
-import { utf8 } from '../../protocol/brand.ts';
+import { utf8 } from '../../protocol/bytes.ts';
 
 // LevelDB has its own checksums, but our binding cannot verify them on reads.
 

@@ -4,7 +4,7 @@ import { uint64 } from '../../protocol/crypto/hash.ts';
 import { isClosed } from '../../protocol/ledger/epochs/epoch-change.ts';
 import { type Handover, handoverCodec, proveHandover } from '../../protocol/receipt/handover.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
-import type { Store, StoreChange } from '../ports.ts';
+import type { Store, StoreChange } from '../interfaces.ts';
 import { pages } from './records.ts';
 
 /**

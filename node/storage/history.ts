@@ -1,10 +1,10 @@
 /** The hashes of all final headers on disk, with the roots of their full subtrees. */
 import { assert, mark } from '../../protocol/assert.ts';
-import { concatBytes } from '../../protocol/brand.ts';
+import { concatBytes } from '../../protocol/bytes.ts';
 import { type Digest, uint64, zeroDigest } from '../../protocol/crypto/hash.ts';
 import { type ListFrontier, leafHash, listNodeHash } from '../../protocol/merkle/list.ts';
 import { type History, historyProofs } from '../../protocol/receipt/inclusion.ts';
-import type { Store, StoreChange } from '../ports.ts';
+import type { Store, StoreChange } from '../interfaces.ts';
 
 /** Level of the header hashes themselves; the other numbers are levels of the tree. */
 const hashLevel = 255;

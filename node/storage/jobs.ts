@@ -1,6 +1,6 @@
 /** Stores the jobs that were submitted to this node, and lists all jobs by time. */
 import { mark } from '../../protocol/assert.ts';
-import { compareBytes, concatBytes, type Hex, hex, unhex, utf8 } from '../../protocol/brand.ts';
+import { compareBytes, concatBytes, type Hex, hex, unhex, utf8 } from '../../protocol/bytes.ts';
 import { codec } from '../../protocol/codec/codec.ts';
 import { bytesUpTo, struct } from '../../protocol/codec/schema.ts';
 import { uint64 } from '../../protocol/crypto/hash.ts';
@@ -11,7 +11,7 @@ import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import { mapProofShape } from '../../protocol/merkle/proof.ts';
 import { digestBytes } from '../../protocol/params.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
-import type { Store, StoreChange } from '../ports.ts';
+import type { Store, StoreChange } from '../interfaces.ts';
 import { pages } from './records.ts';
 
 /** A job that was submitted to this node, stored durably before it was acknowledged. */

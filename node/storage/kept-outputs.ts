@@ -7,7 +7,7 @@
 import { appendFile, readdir, readFile, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { mark } from '../../protocol/assert.ts';
-import { concatBytes, type Hex, hex, utf8 } from '../../protocol/brand.ts';
+import { concatBytes, type Hex, hex, utf8 } from '../../protocol/bytes.ts';
 import { isCid } from '../../protocol/merkle/cid.ts';
 import { cidBytes, digestBytes } from '../../protocol/params.ts';
 import { nativeSha256 } from '../crypto.ts';

@@ -10,10 +10,10 @@ import { appendFile, type FileHandle, open, readdir, rm, stat } from 'node:fs/pr
 import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
 import { mark } from '../../protocol/assert.ts';
-import { type Hex, hex } from '../../protocol/brand.ts';
+import { type Hex, hex } from '../../protocol/bytes.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import { makeFolder } from '../folders.ts';
-import type { SubtaskOutcome } from '../ports.ts';
+import type { SubtaskOutcome } from '../interfaces.ts';
 
 /** Size limit for all journals of a node. Beyond it, lanes keep running but stop journaling. */
 const defaultJournalBytes = 512 * 1024 * 1024;

@@ -2,7 +2,7 @@
  * Packs small blobs into shared files, because creating and flushing a file for each takes milliseconds.
  */
 import { open } from 'node:fs/promises';
-import { concatBytes } from '../../protocol/brand.ts';
+import { concatBytes } from '../../protocol/bytes.ts';
 import { type Cid, cidCodec, cidDigest, formatCid, parseCid } from '../../protocol/merkle/blob.ts';
 import { cidTextLength, rawCodec } from '../../protocol/merkle/cid.ts';
 import { digestBytes, smallBlobBytesMax } from '../../protocol/params.ts';

@@ -1,6 +1,6 @@
 /** Converts a replica's storage effects into database changes, and reads the records back. */
 import { mark } from '../../protocol/assert.ts';
-import { concatBytes } from '../../protocol/brand.ts';
+import { concatBytes } from '../../protocol/bytes.ts';
 import {
   type Certificate,
   certificateCodec,
@@ -17,7 +17,7 @@ import {
   sealedBlockCodec,
   syncResponseCodec,
 } from '../../protocol/replica/wire.ts';
-import type { Bucket, Store, StoreChange } from '../ports.ts';
+import type { Bucket, Store, StoreChange } from '../interfaces.ts';
 
 const voteKinds = ['notar', 'skip', 'final'] as const;
 

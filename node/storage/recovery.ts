@@ -1,6 +1,6 @@
 /** Reads what a node stored, so that it continues where it stopped. */
 import { mark } from '../../protocol/assert.ts';
-import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
+import { concatBytes, hex, sameBytes } from '../../protocol/bytes.ts';
 import { type Codec, tryDecode } from '../../protocol/codec/codec.ts';
 import {
   type Certificate,
@@ -20,7 +20,7 @@ import { mapBuilder } from '../../protocol/merkle/map-builder.ts';
 import { type Kept, nothingKept } from '../../protocol/replica/boot.ts';
 import { openDrawHeights } from '../../protocol/replica/duty.ts';
 import { type SealedBlock, sealedBlockCodec } from '../../protocol/replica/wire.ts';
-import type { Bucket, Store } from '../ports.ts';
+import type { Bucket, Store } from '../interfaces.ts';
 import { StorageError } from './error.ts';
 import { readFrontier } from './history.ts';
 import { type EpochEndProof, pages, readBlock, readCertificate, readOverrun } from './records.ts';

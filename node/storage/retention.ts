@@ -1,6 +1,6 @@
 /** Protects the blobs of open jobs from eviction, and removes old records. */
 import { mark } from '../../protocol/assert.ts';
-import { compareBytes, type Hex, hex, unhex } from '../../protocol/brand.ts';
+import { compareBytes, type Hex, hex, unhex } from '../../protocol/bytes.ts';
 import { uint64 } from '../../protocol/crypto/hash.ts';
 import { type Job, jobId } from '../../protocol/job/job.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
@@ -10,7 +10,7 @@ import { cidDigest, isCid, listCid } from '../../protocol/merkle/cid.ts';
 import { digestBytes, jobLifeMsMax } from '../../protocol/params.ts';
 import { openJobs } from '../../protocol/replica/block-content.ts';
 import { immediate, unhurried } from '../async.ts';
-import type { Bucket, Store, StoreChange } from '../ports.ts';
+import type { Bucket, Store, StoreChange } from '../interfaces.ts';
 import type { Blobs } from './blobs.ts';
 import type { Submission } from './jobs.ts';
 import { listedSubmissions, readPlaces, readSubmission } from './jobs.ts';

@@ -10,7 +10,7 @@ import {
 } from '../../protocol/merkle/blob.ts';
 import { smallBlobBytesMax } from '../../protocol/params.ts';
 import { nativeSha256 } from '../crypto.ts';
-import type { BlobStore, FileSource } from '../ports.ts';
+import type { BlobStore, FileSource } from '../interfaces.ts';
 import { nameBlob, pinName } from './blob-files.ts';
 import { StorageError } from './error.ts';
 import {

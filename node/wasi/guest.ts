@@ -1,5 +1,5 @@
 /** Validates a command, and rewrites its functions so that they can exit early and see less memory. */
-import { concatBytes } from '../../protocol/brand.ts';
+import { concatBytes } from '../../protocol/bytes.ts';
 import { shownName } from '../../protocol/wasm/imports.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
 import { readLimits } from '../../protocol/wasm/outline.ts';

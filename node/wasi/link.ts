@@ -15,7 +15,7 @@
  * The linked bytes tie receipts to modules, so the output of this folder, the shim and `../linker/` must
  * never change. Different bytes need a new `linkerVersion`, alongside this one.
  */
-import { sameBytes, utf8 } from '../../protocol/brand.ts';
+import { sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { packForm } from '../../protocol/input/form.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { shownName } from '../../protocol/wasm/imports.ts';

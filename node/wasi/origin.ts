@@ -1,5 +1,5 @@
 /** A linked command's record of what it was built from, and the parameters of its jobs. */
-import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
+import { hex, sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { sectionText, withSection } from '../program/output.ts';
 

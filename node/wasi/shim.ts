@@ -1,5 +1,5 @@
 /** Rewrites the functions of the shim, so that its memory can be moved while it runs. */
-import { concatBytes } from '../../protocol/brand.ts';
+import { concatBytes } from '../../protocol/bytes.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
 import {

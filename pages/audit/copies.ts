@@ -6,8 +6,8 @@ import type { VerifyRequest } from '../../node/client/verify/request.ts';
 import { type InputFile, memoryFile } from '../../node/program/input.ts';
 import { moduleBytesMax } from '../../node/wasi/module.ts';
 import { programOrigin } from '../../node/wasi/origin.ts';
-import { sameBytes } from '../../protocol/brand.ts';
-import { claimedJob } from '../../protocol/receipt/bundle.ts';
+import { sameBytes } from '../../protocol/bytes.ts';
+import { claimedJob } from '../../protocol/receipt/job/bundle.ts';
 import { moduleMagic } from '../../protocol/wasm/outline.ts';
 
 /** The roles that the page has a button for. */

@@ -15,7 +15,7 @@ import { type VerifyReport, verifyFile } from '../../node/client/verify/verify.t
 import { savedText } from '../../node/saved-text.ts';
 import keeper from '../../programs/outputs/keeper-1.wasm';
 import shim from '../../programs/wasi/shim-1.wasm';
-import { hex, utf8 } from '../../protocol/brand.ts';
+import { hex, utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { TrustError } from '../../protocol/receipt/error.ts';
 import {
@@ -23,7 +23,7 @@ import {
   parseTrust,
   type Trust,
   trustTextLengthMax,
-} from '../../protocol/receipt/trust.ts';
+} from '../../protocol/receipt/trust/trust.ts';
 import { byId, count, visible } from '../elements.ts';
 import {
   type ChosenRole,

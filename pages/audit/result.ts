@@ -2,7 +2,7 @@
 import { formatResult } from '../../node/sql/format.ts';
 import type { SqlResult } from '../../node/sql/result.ts';
 import { utf8Text } from '../../node/text.ts';
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { count, element, visible } from '../elements.ts';
 import { tableView } from './table.ts';

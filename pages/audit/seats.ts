@@ -1,5 +1,5 @@
 /** Lists the seats that were drawn for a job, each once, with what it did. */
-import type { LaneReport } from '../../protocol/receipt/lane.ts';
+import type { LaneReport } from '../../protocol/receipt/job/lane.ts';
 import { count, element } from '../elements.ts';
 
 type SeatVerdict = LaneReport['seats'][number]['verdict'];

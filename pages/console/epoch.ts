@@ -1,6 +1,6 @@
 /** Shows the epoch, and which seats are joining or leaving. */
 import { readinessTexts } from '../../node/api-schema/readiness-text.ts';
-import type { EpochSeat, EpochView } from '../../node/client/http.ts';
+import type { EpochSeat, EpochView } from '../../node/client/http/http.ts';
 import { spanText } from '../../node/text.ts';
 import { byId, element } from '../elements.ts';
 import { say } from './overview.ts';

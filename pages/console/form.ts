@@ -1,8 +1,8 @@
 /** The form that runs a query or a program on the reader's files. */
 
-import type { RunEvent } from '../../node/client/run.ts';
+import type { RunEvent } from '../../node/client/jobs/run.ts';
 import { plainText } from '../../node/text.ts';
-import { unhex } from '../../protocol/brand.ts';
+import { unhex } from '../../protocol/bytes.ts';
 import { seedBytes } from '../../protocol/crypto/signature.ts';
 import { largeProgramBytesMax } from '../../protocol/params.ts';
 import { arrange, byId, count, element, visible } from '../elements.ts';

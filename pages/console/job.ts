@@ -1,8 +1,8 @@
 /** Shows one job as it runs, and the outcome of auditing its receipt. */
 
-import { isEnd } from '../../node/client/gateway.ts';
-import type { JobView } from '../../node/client/http.ts';
-import { retryStreamWhileDown, retryWhileDown } from '../../node/client/retry.ts';
+import type { JobView } from '../../node/client/http/http.ts';
+import { retryStreamWhileDown, retryWhileDown } from '../../node/client/http/retry.ts';
+import { isEnd } from '../../node/client/jobs/gateway.ts';
 import { byId, count, element, visible } from '../elements.ts';
 import { chosenJob } from './jobs.ts';
 import { laneList } from './lanes.ts';

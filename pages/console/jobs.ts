@@ -1,5 +1,5 @@
 /** The list of the latest jobs; each links to its view. */
-import type { JobView } from '../../node/client/http.ts';
+import type { JobView } from '../../node/client/http/http.ts';
 import { arrange, byId, element } from '../elements.ts';
 import { clockText, jobTitle, stateWords } from './words.ts';
 

@@ -1,5 +1,5 @@
 /** Lists the lanes of a running job: how many seats agree, and what each lane waits for. */
-import type { JobView } from '../../node/client/http.ts';
+import type { JobView } from '../../node/client/http/http.ts';
 import { seatsText } from '../../node/text.ts';
 import { count, element } from '../elements.ts';
 import { clockText } from './words.ts';

@@ -10,8 +10,8 @@ import {
   type EpochView,
   type JobView,
   type Status,
-} from '../../node/client/http.ts';
-import { isDevGenesis } from '../../protocol/receipt/trust.ts';
+} from '../../node/client/http/http.ts';
+import { isDevGenesis } from '../../protocol/receipt/trust/trust.ts';
 import { failureText } from './words.ts';
 
 /** An update about the network. */

@@ -1,6 +1,6 @@
 /** Shows the state of the network, its seats, and its latest blocks. */
 import { dissentTexts } from '../../node/api-schema/dissent-view.ts';
-import type { BlockView, DissentView, Status } from '../../node/client/http.ts';
+import type { BlockView, DissentView, Status } from '../../node/client/http/http.ts';
 import { seatsText } from '../../node/text.ts';
 import { arrange, byId, count, element, visible } from '../elements.ts';
 import { clockText } from './words.ts';

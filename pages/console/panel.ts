@@ -1,5 +1,5 @@
 /** Helpers that the machine and table panels share. */
-import type { Page } from '../../node/client/http.ts';
+import type { Page } from '../../node/client/http/http.ts';
 import { arrange, element, visible } from '../elements.ts';
 import { failureText } from './words.ts';
 

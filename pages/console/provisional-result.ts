@@ -1,5 +1,5 @@
 /** Shows what the result of a running job would be if the currently leading values were accepted. */
-import type { JobView } from '../../node/client/http.ts';
+import type { JobView } from '../../node/client/http/http.ts';
 import { valueView } from '../audit/result.ts';
 import { count, element, visible } from '../elements.ts';
 import type { WatchedNetwork } from './network.ts';

@@ -1,5 +1,5 @@
 /** Checks the receipt of a job in this browser, and shows the verdict and the result. */
-import type { JobView } from '../../node/client/http.ts';
+import type { JobView } from '../../node/client/http/http.ts';
 import { reportView } from '../audit/report.ts';
 import { element } from '../elements.ts';
 import type { WatchedNetwork } from './network.ts';

@@ -1,6 +1,7 @@
 /** Shows the subtasks of a job in a canvas, with a legend for their colors. */
-import { isEnd } from '../../node/client/gateway.ts';
-import type { JobView } from '../../node/client/http.ts';
+
+import type { JobView } from '../../node/client/http/http.ts';
+import { isEnd } from '../../node/client/jobs/gateway.ts';
 import { count, element } from '../elements.ts';
 import { type CellRun, type CellState, gridShape, paintGrid } from './grid.ts';
 

@@ -1,8 +1,8 @@
 /** Lists tables and shows one's transition rounds and pages, as reported by the node (unverified). */
 
 import type { TableView, TransitionView } from '../../node/api-schema/table-views.ts';
-import { short } from '../../node/client/capability-text.ts';
-import type { Client } from '../../node/client/http.ts';
+import type { Client } from '../../node/client/http/http.ts';
+import { short } from '../../node/client/machines/capability-text.ts';
 import { type TableQuestions, tableQuestions } from '../../node/client/tables/questions.ts';
 import {
   batchText,
@@ -11,7 +11,7 @@ import {
   stageText,
   versionText,
 } from '../../node/client/tables/words.ts';
-import { unhex } from '../../protocol/brand.ts';
+import { unhex } from '../../protocol/bytes.ts';
 import { byId, element, visible } from '../elements.ts';
 import { listed, lookingAt, renew } from './panel.ts';
 import { failureText } from './words.ts';

@@ -1,5 +1,5 @@
 /** Display text for what a node reports: job states, errors and times. */
-import type { JobView } from '../../node/client/http.ts';
+import type { JobView } from '../../node/client/http/http.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { visible } from '../elements.ts';
 

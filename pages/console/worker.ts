@@ -1,8 +1,8 @@
 /** The web worker of the console: runs jobs, audits receipts, and folds provisional results. */
 
-import { fetchProgram } from '../../node/client/named-program.ts';
-import { type RunEvent, runJob } from '../../node/client/run.ts';
-import { runSql, type SqlRequest } from '../../node/client/sql.ts';
+import { fetchProgram } from '../../node/client/jobs/named-program.ts';
+import { type RunEvent, runJob } from '../../node/client/jobs/run.ts';
+import { runSql, type SqlRequest } from '../../node/client/jobs/sql.ts';
 import { executorHost } from '../../node/client/verify/host.ts';
 import { type VerifyReport, verifyFile } from '../../node/client/verify/verify.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';
@@ -11,13 +11,13 @@ import { foldWork } from '../../node/program/result.ts';
 import { SqlError } from '../../node/sql/error.ts';
 import { parseQuery } from '../../node/sql/query.ts';
 import { filesNamed } from '../../node/sql/table-files.ts';
-import { concatBytes, utf8 } from '../../protocol/brand.ts';
+import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 import { portableKeys } from '../../protocol/crypto/signature.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { parseCid } from '../../protocol/merkle/cid.ts';
 import { fuelCallMax } from '../../protocol/params.ts';
-import { claimedJob } from '../../protocol/receipt/bundle.ts';
-import { parseTrust } from '../../protocol/receipt/trust.ts';
+import { claimedJob } from '../../protocol/receipt/job/bundle.ts';
+import { parseTrust } from '../../protocol/receipt/trust/trust.ts';
 import { clientOf, type NodeAccess } from './network.ts';
 
 /** The program that runs queries, in Base64; injected by the bundler. */

@@ -5,7 +5,7 @@
  * that change: network locations (`places`), replicas, and when the owner was last seen.
  */
 import { mark } from '../assert.ts';
-import { compareBytes } from '../brand.ts';
+import { compareBytes } from '../bytes.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import { fixedBytes, list, type ShapeOf, struct, text, uint } from '../codec/schema.ts';
 import { type Digest, hash } from '../crypto/hash.ts';

@@ -1,5 +1,5 @@
 /** The public keys of a seat, as listed in a genesis or registered by an owner. */
-import { concatBytes } from '../brand.ts';
+import { concatBytes } from '../bytes.ts';
 import { fixedBytes, type ShapeOf, struct } from '../codec/schema.ts';
 import { signedMessage } from '../crypto/signature.ts';
 import type { SeatKeys } from '../crypto/suite.ts';

@@ -13,7 +13,7 @@
  * `actionShape` here and an entry to `applied` there. The rules are in spec/protocol/account.md.
  */
 import { mark } from '../assert.ts';
-import { sameBytes } from '../brand.ts';
+import { sameBytes } from '../bytes.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import {
   bigUint,

@@ -13,7 +13,7 @@
  */
 import { decode as decodeCbor, Tokenizer } from 'cborg';
 import { mark } from '../assert.ts';
-import { sameBytes } from '../brand.ts';
+import { sameBytes } from '../bytes.ts';
 import { CodecError } from './error.ts';
 import { readPlain, viewPlain, writePlain } from './plain.ts';
 import type { Shape, Wire } from './schema.ts';

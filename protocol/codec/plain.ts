@@ -3,7 +3,7 @@
  *
  * Unusual or invalid bytes are left to the library, which also produces the error message.
  */
-import { utf8 } from '../brand.ts';
+import { utf8 } from '../bytes.ts';
 import { CodecError } from './error.ts';
 import type { Wire } from './schema.ts';
 

@@ -1,6 +1,6 @@
 /** Acts on a vote or certificate: enters views, finalizes blocks and casts votes. */
 import { mark, unreachable } from '../assert.ts';
-import { hex } from '../brand.ts';
+import { hex } from '../bytes.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { bearing, entered } from './chain.ts';
 import { type Certificate, type Vote, type VoteKind, votesOf } from './message.ts';

@@ -1,5 +1,5 @@
 /** Which block a view may build on, and the certificates that justify it. */
-import { hex } from '../brand.ts';
+import { hex } from '../bytes.ts';
 import type { BlockRef, Certificate } from './message.ts';
 import { certificateOf, type EngineState, type KnownBlock } from './state.ts';
 

@@ -18,7 +18,7 @@
  * The rules and the safety argument are in spec/protocol/consensus.md.
  */
 import { assert, mark, unreachable } from '../assert.ts';
-import { hex, unhex } from '../brand.ts';
+import { hex, unhex } from '../bytes.ts';
 import { type Digest, zeroDigest } from '../crypto/hash.ts';
 import { castVote, type EngineDraft, follow, wantBlock } from './advance.ts';
 import { parentOf, supportOf, surveyed } from './chain.ts';

@@ -1,5 +1,5 @@
 /** Evidence of equivocation: two signed votes of one seat that exclude each other. */
-import { sameBytes } from '../brand.ts';
+import { sameBytes } from '../bytes.ts';
 import { type CheckRules, type Vote, voteMessage, wellFormed } from './message.ts';
 
 /**

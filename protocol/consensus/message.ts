@@ -1,6 +1,6 @@
 /** Votes, certificates and block references, with their codecs. */
 import { mark } from '../assert.ts';
-import { concatBytes, type Hex, sameBytes } from '../brand.ts';
+import { concatBytes, type Hex, sameBytes } from '../bytes.ts';
 import { codec } from '../codec/codec.ts';
 import { fixedBytes, list, oneOf, type Shape, struct, uint } from '../codec/schema.ts';
 import type { SignatureDomain } from '../crypto/domain.ts';

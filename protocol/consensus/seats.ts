@@ -1,6 +1,6 @@
 /** The seats, quorum size and leader schedule of an epoch. */
 import { assert, mark } from '../assert.ts';
-import { compareBytes, hex } from '../brand.ts';
+import { compareBytes, hex } from '../bytes.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 
 /** The maximum number of faulty seats with which `n` seats stay safe and live: floor((n - 1) / 3). */

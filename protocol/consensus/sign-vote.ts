@@ -1,6 +1,6 @@
 /** The only place that signs votes; it asserts the safety rules I1 to I4. */
 import { assert } from '../assert.ts';
-import { type Hex, hex, sameBytes } from '../brand.ts';
+import { type Hex, hex, sameBytes } from '../bytes.ts';
 import { follows } from './chain.ts';
 import { type Subject, type Vote, voteMessage } from './message.ts';
 import { certificateOf, type EngineRules, type EngineState, ownVotes } from './state.ts';

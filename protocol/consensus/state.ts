@@ -1,5 +1,5 @@
 /** The inputs, effects and state of the consensus engine. */
-import { type Hex, hex } from '../brand.ts';
+import { type Hex, hex } from '../bytes.ts';
 import type { Digest } from '../crypto/hash.ts';
 import type { BlockRef, Certificate, CheckRules, Vote, VoteKind } from './message.ts';
 import type { Versions } from './persistent-map.ts';

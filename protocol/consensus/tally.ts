@@ -1,5 +1,5 @@
 /** Counts the votes of a view and reports each quorum once. */
-import { sameBytes } from '../brand.ts';
+import { sameBytes } from '../bytes.ts';
 import { exclude } from './evidence.ts';
 import {
   type Certificate,

@@ -1,6 +1,6 @@
 /** Validates incoming votes, certificates and blocks. */
 import { assert } from '../assert.ts';
-import type { Hex } from '../brand.ts';
+import type { Hex } from '../bytes.ts';
 import { countVote, type EngineDraft, follow, takeCertificate } from './advance.ts';
 import { bearing, follows } from './chain.ts';
 import {

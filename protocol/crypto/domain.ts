@@ -1,5 +1,5 @@
 /** All domain tags, which ensure that no hash or signature can have two meanings. */
-import { utf8 } from '../brand.ts';
+import { utf8 } from '../bytes.ts';
 
 /** Purposes for which bytes are hashed. */
 export type HashDomain =

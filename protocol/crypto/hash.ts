@@ -2,7 +2,7 @@
 import { hmac } from '@noble/hashes/hmac.js';
 import { sha256 as portable } from '@noble/hashes/sha2.js';
 import { assert, mark } from '../assert.ts';
-import { type Brand, hex, utf8 } from '../brand.ts';
+import { type Brand, hex, utf8 } from '../bytes.ts';
 import { type HashDomain, tagBytes } from './domain.ts';
 
 /** 32 bytes of SHA-256. */

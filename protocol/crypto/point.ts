@@ -4,7 +4,7 @@ import { ed25519 } from '@noble/curves/ed25519.js';
 import { bytesToNumberLE } from '@noble/curves/utils.js';
 import { sha512 } from '@noble/hashes/sha2.js';
 import { mark } from '../assert.ts';
-import { hex } from '../brand.ts';
+import { hex } from '../bytes.ts';
 import { recent } from '../lru.ts';
 import { publicKeyBytes, seatCountMax } from '../params.ts';
 

@@ -16,7 +16,7 @@
  * (`hash.ts`) and random integers from a seed (`stream.ts`). The rules are in spec/protocol/crypto.md.
  */
 import { assert, mark } from '../assert.ts';
-import { concatBytes, sameBytes } from '../brand.ts';
+import { concatBytes, sameBytes } from '../bytes.ts';
 import { digestBytes, signatureBytes } from '../params.ts';
 import { type SignatureDomain, tagBytes } from './domain.ts';
 import { hmacSha256, sha256 } from './hash.ts';

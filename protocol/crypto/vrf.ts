@@ -1,7 +1,7 @@
 /** The verifiable random function ECVRF-EDWARDS25519-SHA512-TAI (RFC 9381). */
 import { mulAddUnsafe, normalizeZ } from '@noble/curves/abstract/curve.js';
 import { assert, mark } from '../assert.ts';
-import { concatBytes, sameBytes } from '../brand.ts';
+import { concatBytes, sameBytes } from '../bytes.ts';
 import { vrfProofBytes } from '../params.ts';
 import { hash } from './hash.ts';
 import {

@@ -1,6 +1,6 @@
 /** The input format that a program declares in a custom section. */
 import { assert, mark } from '../assert.ts';
-import { concatBytes, utf8 } from '../brand.ts';
+import { concatBytes, utf8 } from '../bytes.ts';
 import { ProgramError } from '../wasm/error.ts';
 import { readModule } from '../wasm/outline.ts';
 import { Writer } from '../wasm/writer.ts';

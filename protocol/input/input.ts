@@ -16,7 +16,7 @@
  */
 
 import { mark } from '../assert.ts';
-import { concatBytes, utf8 } from '../brand.ts';
+import { concatBytes, utf8 } from '../bytes.ts';
 import { parseJson } from '../json.ts';
 import { itemBytesMax } from '../params.ts';
 import { ProgramError } from '../wasm/error.ts';

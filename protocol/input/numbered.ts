@@ -1,6 +1,6 @@
 /** Items of the `numbered` and `files` forms: unchanged bytes, preceded by a line with the item's index. */
 import { mark } from '../assert.ts';
-import { concatBytes, utf8 } from '../brand.ts';
+import { concatBytes, utf8 } from '../bytes.ts';
 import { itemBytesMax } from '../params.ts';
 import { InputError } from './error.ts';
 

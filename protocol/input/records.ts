@@ -1,7 +1,7 @@
 /** Separates a table's data from its header row, captions and totals, and reports what is not data. */
 
 import { mark } from '../assert.ts';
-import { joinBytes, sameBytes, utf8 } from '../brand.ts';
+import { joinBytes, sameBytes, utf8 } from '../bytes.ts';
 import { type DecimalSign, readDecimal } from './decimal.ts';
 import { cellsOf, escapedLineEnds } from './table.ts';
 import { shownCells, type TableLayout } from './table-layout.ts';

@@ -1,6 +1,6 @@
 /** The `rows` form, in which every item starts with a header row of unique column names. */
 import { mark } from '../assert.ts';
-import { utf8 } from '../brand.ts';
+import { utf8 } from '../bytes.ts';
 import { readDecimal } from './decimal.ts';
 import { InputError } from './error.ts';
 import type { DeclaredColumns } from './form.ts';

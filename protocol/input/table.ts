@@ -1,6 +1,6 @@
 /** Parses CSV and other delimited text into tab-separated records. */
 import { mark } from '../assert.ts';
-import { concatBytes } from '../brand.ts';
+import { concatBytes } from '../bytes.ts';
 import { itemBytesMax } from '../params.ts';
 import { type DecimalSign, readDecimal } from './decimal.ts';
 import { InputError } from './error.ts';

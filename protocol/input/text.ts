@@ -1,6 +1,6 @@
 /** Decodes text files, converting their encodings and line endings to UTF-8 with line feeds. */
 import { mark } from '../assert.ts';
-import { concatBytes, utf8 } from '../brand.ts';
+import { concatBytes, utf8 } from '../bytes.ts';
 import { InputError } from './error.ts';
 
 const nothing = new Uint8Array(0);

@@ -1,7 +1,7 @@
 /** Job admission: the checks that need only the job itself. */
 
 import { mark } from '../assert.ts';
-import { sameBytes } from '../brand.ts';
+import { sameBytes } from '../bytes.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { signedMessage } from '../crypto/signature.ts';
 import type { CryptoSuite } from '../crypto/suite.ts';

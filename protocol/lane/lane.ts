@@ -1,158 +1,136 @@
 /**
- * What all lanes share: their constants, their log, their accept table and their fuel.
+ * The state of a lane whose claims stay hidden until they are accepted (rules 2 and later).
  *
- * A *lane* is the group of seats that executes the same subtasks of a job. Its seats are drawn in
- * *waves*. A *slot* is one drawn seat, and it votes for a *claim*: the result that the seat computed.
- * A lane ends as accepted, contradiction, abstained or expired. It is a pure function of the ordered
- * statements, so an auditor who replays them gets the same lane.
+ * A *lane* is the group of seats that executes the same subtasks, and a *claim* is a seat's result. No
+ * claim is shown before it can be accepted, so a seat that is drawn later has nothing to copy:
  *
- * A network uses one of two kinds of lane, depending on its version of the rules:
+ * 1. *commit*: each seat submits a salted hash.
+ * 2. *name*: each seat opens its commit, which reveals the claim's *name* (its hash) and a *proof*
+ *    that only a seat that knows the claim can compute.
+ * 3. *publish*: once enough seats have given the same name, one of them publishes the claim. Only then
+ *    can the proofs be checked. Each proof that matches the claim counts as a vote.
  *
- * - `hidden/`: a claim is shown only once enough seats have named it.
- * - `revealed/`: seats reveal their claims after the commits have closed (rules 1).
+ * Commits stay open until there are enough for a result. If seats are silent, more are drawn before
+ * any name is given; these draws are further *waves* of the same *round*. If a round ends without a
+ * result, the next wave begins a new round.
+ *
+ * `votes.ts` counts votes in the public order of the seats, `order.ts` applies statements, and
+ * `phases.ts` draws waves and handles the end of each block. A lane is a pure function of the ordered
+ * statements, so replicas and auditors compute the same state.
+ *
+ * The rules are in spec/protocol/hidden.md.
  */
-import { assert, mark } from '../assert.ts';
+
+import { assert } from '../assert.ts';
 import { type Codec, codec } from '../codec/codec.ts';
-import { fixedBytes, oneOf, type ShapeOf, struct, uint } from '../codec/schema.ts';
-import { instanceFuel } from '../execution/fuel.ts';
-import type { PaidFuel } from '../job/paid-fuel.ts';
-import { laneItemCount } from '../job/split.ts';
-import { type LaneClaim, statementKinds } from '../job/statement.ts';
-import { digestBytes, heightMax, seatCountMax, waveCountMax } from '../params.ts';
-import type { Ratio } from '../ratio.ts';
-import { type WaveTable, waveTable } from '../sampling/plan.ts';
+import {
+  bool,
+  fixedBytes,
+  list,
+  nullable,
+  oneOf,
+  type ShapeOf,
+  struct,
+  uint,
+} from '../codec/schema.ts';
+import { abstainClasses, type LaneClaim, laneClaimShape } from '../job/statement.ts';
+import {
+  digestBytes,
+  heightMax,
+  seatCountMax,
+  timeMsMax,
+  viewMax,
+  waveCountMax,
+} from '../params.ts';
+import { type LaneRules, laneOutcomes, laneSlotCountMax, logEntryShape } from './common.ts';
 
-/**
- * Maximum number of slots in a lane. Waves draw unused seats first, then all the others. A lane draws
- * no further wave unless it has room for a wave of all seats.
- */
-export const laneSlotCountMax = seatCountMax * 4;
+/** A slot has at most four messages: two commits, a name, a publication. */
+const logEntryCountMax = laneSlotCountMax * 4;
 
-export const logEntryShape = struct({
-  kind: oneOf(statementKinds),
-  seat: uint(seatCountMax - 1),
-  wave: uint(waveCountMax),
-  height: uint(heightMax),
-  message: fixedBytes(digestBytes),
+const waveShape = struct({
+  /** Height b whose successor's beacon drew the wave. */
+  base: uint(heightMax),
+  drawId: fixedBytes(digestBytes),
+  /** Views skipped around the draw, each of which may have given an adversary another beacon. */
+  skippedViews: uint(viewMax),
+  /** Set when every seat has already been drawn: seats that gave no name may commit again. */
+  reopened: bool,
+  /** Chain time after which the wave no longer waits for every seat. */
+  dueMs: uint(timeMsMax),
+  /** Height at which commits were closed; null while the round is open. */
+  commitClose: nullable(uint(heightMax)),
+  /** Height after which the next wave is drawn. */
+  closed: nullable(uint(heightMax)),
 });
 
-/** One ordered message of a lane, in the order of the blocks. */
-export type LogEntry = ShapeOf<typeof logEntryShape>;
+/** One draw of seats for a hidden lane. */
+export type HiddenWave = ShapeOf<typeof waveShape>;
 
-export const logEntryCodec: Codec<LogEntry> = codec('log entry', 128, logEntryShape);
+const slotShape = struct({
+  wave: uint(waveCountMax),
+  seat: uint(seatCountMax - 1),
+  commit: nullable(fixedBytes(digestBytes)),
+  equivocated: bool,
+  abstained: nullable(oneOf(abstainClasses)),
+  /** The index, in the lane's `names`, of the name that the seat gave, and the seat's proof. */
+  name: nullable(uint(laneSlotCountMax)),
+  proof: nullable(fixedBytes(digestBytes)),
+});
 
-export const laneOutcomes = ['open', 'accepted', 'contradiction', 'abstained', 'expired'] as const;
+/** What one drawn seat did in one wave. Slots are listed in the public order of the draws. */
+export type HiddenSlot = ShapeOf<typeof slotShape>;
 
-/** The constants of a lane. */
-export type LaneRules = {
-  /** The number of seats in the epoch (n), and how many of them are assumed adversarial (K). */
-  readonly seats: number;
-  readonly adversarial: number;
-  /** The whole job's loss, and the lanes G in the permutation. The lane's share is loss / (B G). */
-  readonly loss: Ratio;
-  readonly lanesMax: number;
-  /** Seats per lane, l. A claim is never accepted with fewer votes. */
-  readonly perLane: number;
-  /**
-   * Faulty seats f that consensus tolerates; a phase lasts until f + 1 distinct leaders had a block
-   * in it.
-   */
-  readonly faulty: number;
-  /** The index of the lane in the job, and the dimensions of the job. */
-  readonly lane: number;
-  readonly lanes: number;
-  readonly items: number;
-  readonly subtasks: number;
-  /** Fuel that an item may use. */
-  readonly fuelItem: bigint;
-  /** Chain time at which the job was drawn: every deadline of the lane follows from it. */
-  readonly drawnMs: number;
-  readonly commitWindowMs: number;
-  readonly revealWindowMs: number;
-  readonly openingWindowMs: number;
-  /** Waves after which the lane expires. */
-  readonly waves: number;
-  /** From rules 4: whether all waves draw from one order, and the fuel paid in addition to the items. */
-  readonly hasOneOrder?: boolean;
-  readonly paid?: PaidFuel;
+const publishedShape = struct({ name: uint(laneSlotCountMax), claim: laneClaimShape });
+
+const laneShape = struct({
+  outcome: oneOf(laneOutcomes),
+  /** The index of the accepted claim in `published`, and the height at which the lane closed. */
+  accepted: nullable(uint(laneSlotCountMax)),
+  closed: nullable(uint(heightMax)),
+  waves: list(waveShape, waveCountMax + 1),
+  slots: list(slotShape, laneSlotCountMax),
+  names: list(fixedBytes(digestBytes), laneSlotCountMax),
+  /** Claims that were acceptable when they were published. */
+  published: list(publishedShape, laneSlotCountMax),
+  log: list(logEntryShape, logEntryCountMax),
+});
+
+/** The state of one hidden lane, built from everything that has been ordered about it. */
+export type HiddenLane = ShapeOf<typeof laneShape>;
+export const hiddenLaneCodec: Codec<HiddenLane> = codec(
+  'hidden lane',
+  8 * 1024 * 1024,
+  laneShape,
+  2 ** 20,
+);
+
+/** The constants of a hidden lane. They include the job, because proofs are bound to it. */
+export type HiddenRules = LaneRules & {
+  readonly job: Uint8Array;
+  /** Whether the ledger reads the value, in which case the value must be published with its claim. */
+  readonly needsValue?: boolean;
 };
 
-/** The skipped views of each draw that a lane had. @see spec/protocol/four.md F13 */
-export function drawnViews(
-  { waves }: { readonly waves: readonly { readonly skippedViews: number }[] },
-  { hasOneOrder }: Pick<LaneRules, 'hasOneOrder'>,
-): readonly number[] {
-  if (!hasOneOrder) return waves.map((wave) => wave.skippedViews);
-  mark('F13');
-  return [waves[0]!.skippedViews];
-}
-
-/** The current accept table of a lane; it gets stricter with each draw. */
-export function laneTable(
-  lane: { readonly waves: readonly { readonly skippedViews: number }[] },
-  rules: LaneRules,
-): WaveTable {
-  return waveTable({
-    seats: rules.seats,
-    adversarial: rules.adversarial,
-    loss: rules.loss,
-    lanesMax: rules.lanesMax,
-    perLane: rules.perLane,
-    skippedViews: drawnViews(lane, rules),
-  });
-}
-
-/** The beacon's permutation of the seats, and the values that identify one draw. */
-export type WaveDraw = {
-  readonly base: number;
-  readonly drawId: Uint8Array;
-  readonly skippedViews: number;
-  /**
-   * Wave 0: the lane's slice. Later waves: the whole permutation, from which the lane takes what it
-   * needs.
-   */
-  readonly order: readonly number[];
+/** A hidden lane before its first wave. */
+export const emptyHiddenLane: HiddenLane = {
+  outcome: 'open',
+  accepted: null,
+  closed: null,
+  waves: [],
+  slots: [],
+  names: [],
+  published: [],
+  log: [],
 };
 
-/** Milliseconds of the commit window of wave 0: `4 s + 8 t ceil(items / lanes)`. */
-export function commitWindowMs(
-  baseMs: number,
-  slowItemMs: number,
-  items: number,
-  lanes: number,
-): number {
-  return baseMs + 8 * slowItemMs * Math.floor((items + lanes - 1) / lanes);
+/** The last wave drawn. */
+export function lastWave(lane: HiddenLane): HiddenWave {
+  const wave = lane.waves.at(-1);
+  assert(wave !== undefined, 'a drawn lane has a wave');
+  return wave;
 }
 
-/** Items that one seat of this lane executes. */
-export function laneWork(rules: LaneRules): number {
-  assert(rules.lane < rules.lanes, 'the lane is of its job');
-  return laneItemCount(rules.items, rules.subtasks, rules.lanes, rules.lane);
-}
-
-function subtaskCount({ subtasks, lanes, lane }: LaneRules): number {
-  return Math.floor((subtasks - lane + lanes - 1) / lanes);
-}
-
-/** The maximum fuel of a lane's items, and of its fold if that is paid; no claim may exceed it. */
-export function laneFuelMax(rules: LaneRules): bigint {
-  const fold = subtaskCount(rules) > 1 ? (rules.paid?.fuelFold ?? 0n) : 0n;
-  return BigInt(laneWork(rules)) * rules.fuelItem + fold;
-}
-
-/**
- * The fuel that one execution is paid for, given the accepted claim, or null if none was accepted.
- * @see spec/protocol/aggregation.md A39, A40; four.md F15
- */
-export function claimFuel(claim: LaneClaim | null, rules: LaneRules): bigint {
-  if (claim !== null) {
-    mark('A39');
-    if (rules.paid === undefined) return claim.mapFuel;
-    mark('F15');
-    const combines = BigInt(laneWork(rules) - subtaskCount(rules));
-    return claim.mapFuel + combines * rules.paid.fuelCombine + rules.paid.fuelProgram;
-  }
-  mark('A40');
-  const least = rules.fuelItem < instanceFuel ? rules.fuelItem : instanceFuel;
-  return BigInt(laneWork(rules)) * least;
+/** The claim that the lane accepted, or null if there is none. */
+export function acceptedClaim({ accepted, published }: HiddenLane): LaneClaim | null {
+  return accepted === null ? null : published[accepted]!.claim;
 }

@@ -1,7 +1,7 @@
 /** Computes the weight of a block's items, and refuses items that do not fit. */
 import { isFree } from '../account/transaction.ts';
 import { code } from '../assert.ts';
-import { hex } from '../brand.ts';
+import { hex } from '../bytes.ts';
 import { blockTransactionCountMax } from '../params.ts';
 import type { BlockItem, ItemOf } from './block.ts';
 import type { LedgerRules } from './chain.ts';

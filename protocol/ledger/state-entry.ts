@@ -1,10 +1,10 @@
 /** Decodes the state entry under a key for display. */
 
-import { hex, sameBytes, utf8 } from '../brand.ts';
+import { hex, sameBytes, utf8 } from '../bytes.ts';
 import { tryDecode } from '../codec/codec.ts';
 import { CodecError } from '../codec/error.ts';
-import { hiddenLaneCodec } from '../lane/hidden/lane.ts';
-import { laneCodec } from '../lane/revealed/lane.ts';
+import { hiddenLaneCodec } from '../lane/lane.ts';
+import { laneCodec } from '../lane/legacy/lane.ts';
 import { heldIn, ownedEntryCodec } from '../machine/value.ts';
 import { formatCid, isCid } from '../merkle/cid.ts';
 import { emptyMap, mapUpdate } from '../merkle/map.ts';

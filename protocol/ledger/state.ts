@@ -1,7 +1,7 @@
 /** Typed access to the state: accounts, jobs, lanes and recent blocks under one root. */
 import { seatShape } from '../account/seat.ts';
 import { assert } from '../assert.ts';
-import { byteText, concatBytes, type Hex, utf8 } from '../brand.ts';
+import { byteText, concatBytes, type Hex, utf8 } from '../bytes.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import {
   bigUint,
@@ -14,8 +14,8 @@ import {
   uint,
 } from '../codec/schema.ts';
 import { uint64 } from '../crypto/hash.ts';
-import { type HiddenLane, hiddenLaneCodec } from '../lane/hidden/lane.ts';
-import { type LaneState, laneCodec } from '../lane/revealed/lane.ts';
+import { type HiddenLane, hiddenLaneCodec } from '../lane/lane.ts';
+import { type LaneState, laneCodec } from '../lane/legacy/lane.ts';
 import { mapGet, mapUpdate, type StateMap } from '../merkle/map.ts';
 import {
   digestBytes,

@@ -22,7 +22,7 @@
  * The rules are in spec/protocol/ledger.md and four.md.
  */
 import { code, mark } from '../assert.ts';
-import { sameBytes } from '../brand.ts';
+import { sameBytes } from '../bytes.ts';
 import { leaderOf } from '../consensus/seats.ts';
 import { frontierRoot } from '../merkle/list.ts';
 import { mapRoot, type StateMap } from '../merkle/map.ts';

@@ -7,7 +7,7 @@
  */
 import type { Action, Transaction } from '../account/transaction.ts';
 import { mark } from '../assert.ts';
-import { utf8 } from '../brand.ts';
+import { utf8 } from '../bytes.ts';
 import { codec } from '../codec/codec.ts';
 import { uint } from '../codec/schema.ts';
 import { updateWeight } from '../machine/weight.ts';

@@ -1,6 +1,6 @@
 /** How capabilities originate: created by their target, public, or narrowed from another capability. */
 import { mark } from '../assert.ts';
-import { type Hex, hex, sameBytes } from '../brand.ts';
+import { type Hex, hex, sameBytes } from '../bytes.ts';
 import { hash } from '../crypto/hash.ts';
 import { type Capability, capabilityCodec } from './value.ts';
 

@@ -1,6 +1,6 @@
 /** One call of a machine's program: builds its JSON input and interprets its output. */
 import { mark } from '../assert.ts';
-import { hex, sameBytes, utf8 } from '../brand.ts';
+import { hex, sameBytes, utf8 } from '../bytes.ts';
 import { timeMsMax } from '../params.ts';
 import { madeBy, narrowed } from './capability.ts';
 import {

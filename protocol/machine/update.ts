@@ -2,7 +2,7 @@
 
 import { fuelUnit } from '../../contracts-sim/contracts.ts';
 import { code } from '../assert.ts';
-import { hex, sameBytes } from '../brand.ts';
+import { hex, sameBytes } from '../bytes.ts';
 import { capabilityName, isCopyOf, isMadeBy, publicCapability } from './capability.ts';
 import {
   type Batch,

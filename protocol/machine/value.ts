@@ -14,7 +14,7 @@
  * This folder is independent of the chain; `../ledger/machines/` connects the two. The rules are in
  * spec/protocol/machine.md.
  */
-import { byteText, utf8 } from '../brand.ts';
+import { byteText, utf8 } from '../bytes.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import { CodecError } from '../codec/error.ts';
 import {

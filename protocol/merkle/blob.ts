@@ -1,6 +1,6 @@
 /** Content ids and manifests of blobs: each block can be verified as it arrives. */
 import { assert, mark, unreachable } from '../assert.ts';
-import { sameBytes } from '../brand.ts';
+import { sameBytes } from '../bytes.ts';
 import { codec, tryDecode } from '../codec/codec.ts';
 import { CodecError } from '../codec/error.ts';
 import { fixedBytes, list, type Shape, struct, uint } from '../codec/schema.ts';

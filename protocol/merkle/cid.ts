@@ -1,6 +1,6 @@
 /** Content ids (CIDv1, 36 bytes) and their text form. */
 import { assert, mark } from '../assert.ts';
-import type { Brand } from '../brand.ts';
+import type { Brand } from '../bytes.ts';
 import { cidBytes, digestBytes } from '../params.ts';
 
 /** A CIDv1 of 36 bytes: version 1, a codec, sha2-256 (0x12), 32 bytes (0x20), the digest. */

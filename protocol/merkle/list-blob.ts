@@ -1,6 +1,6 @@
 /** Lists that are addressed by their Merkle root, and their wire encoding. */
 import { assert, mark } from '../assert.ts';
-import { hex, sameBytes } from '../brand.ts';
+import { hex, sameBytes } from '../bytes.ts';
 import { codec } from '../codec/codec.ts';
 import { bytesUpTo, list } from '../codec/schema.ts';
 import { sha256 } from '../crypto/hash.ts';

@@ -16,7 +16,7 @@
  * The rules are in spec/protocol/merkle.md.
  */
 import { assert, mark } from '../assert.ts';
-import { concatBytes, sameBytes } from '../brand.ts';
+import { concatBytes, sameBytes } from '../bytes.ts';
 import { fixedBytes, list } from '../codec/schema.ts';
 import { type Digest, sha256 } from '../crypto/hash.ts';
 import { digestBytes } from '../params.ts';

@@ -1,6 +1,6 @@
 /** The nodes of the state map and their hashes, which are computed one tree level at a time. */
 import { assert, mark } from '../assert.ts';
-import { sameBytes, utf8 } from '../brand.ts';
+import { sameBytes, utf8 } from '../bytes.ts';
 import { type Digest, sha256, zeroDigest } from '../crypto/hash.ts';
 
 /** A hash stored as eight words in its node: a separate array would be twice as large as the node. */

@@ -1,7 +1,7 @@
 /** The state map: a compact sparse Merkle tree whose root depends on its content alone. */
 
 import { assert, mark } from '../assert.ts';
-import { byteText } from '../brand.ts';
+import { byteText } from '../bytes.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 import {
   innerNode,

@@ -1,6 +1,6 @@
 /** Proofs that a state map has a value under a key, or that the key is absent. */
 import { mark } from '../assert.ts';
-import { sameBytes } from '../brand.ts';
+import { sameBytes } from '../bytes.ts';
 import { bytesUpTo, fixedBytes, list, nullable, type ShapeOf, struct } from '../codec/schema.ts';
 import { type Digest, sha256, zeroDigest } from '../crypto/hash.ts';
 import { digestBytes } from '../params.ts';

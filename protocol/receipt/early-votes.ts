@@ -1,11 +1,11 @@
 /** Finds votes of a future epoch in a receipt or state proof; their signers can be slashed for them. */
 import type { ActionOf } from '../account/transaction.ts';
-import { hex } from '../brand.ts';
+import { hex } from '../bytes.ts';
 import { voteCodec, voteMessage } from '../consensus/message.ts';
 import type { LedgerRules } from '../ledger/chain.ts';
 import { headerHash } from '../ledger/header.ts';
 import { followHandovers } from './handover.ts';
-import type { Receipt } from './receipt.ts';
+import type { Receipt } from './job/receipt.ts';
 
 /**
  * One accusation for each key that has voted in an epoch above `epoch`. A vote identifies its seat only

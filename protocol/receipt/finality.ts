@@ -1,6 +1,6 @@
 /** Checks that the job record of a receipt is final: network, votes, record and headers. */
 import { assert, mark } from '../assert.ts';
-import { hex, sameBytes } from '../brand.ts';
+import { hex, sameBytes } from '../bytes.ts';
 import { tryDecode } from '../codec/codec.ts';
 import type { Digest } from '../crypto/hash.ts';
 import type { CryptoSuite } from '../crypto/suite.ts';
@@ -22,12 +22,12 @@ import { isKnownVersion, versionAt } from '../versions.ts';
 import { isFuture, whyImpossible } from './chain-time.ts';
 import { type CheckOutcome, fails, holds, untold } from './finding.ts';
 import { followHandovers, type SeatSet } from './handover.ts';
-import { neededHeights } from './heights.ts';
-import { genesisHeader } from './network.ts';
-import type { Receipt } from './receipt.ts';
-import { confirmedRenewal, otherSuccession, staleSeats } from './renewal.ts';
+import { neededHeights } from './job/heights.ts';
+import type { Receipt } from './job/receipt.ts';
 import { type Signers, signersOf } from './signers.ts';
-import { isDevGenesis, sameSeats, type Trust } from './trust.ts';
+import { genesisHeader } from './trust/genesis-header.ts';
+import { confirmedRenewal, otherSuccession, staleSeats } from './trust/renewal.ts';
+import { isDevGenesis, sameSeats, type Trust } from './trust/trust.ts';
 import { finalVotesFault } from './votes.ts';
 
 /** The network of a receipt or state proof. */

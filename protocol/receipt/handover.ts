@@ -11,7 +11,7 @@
  */
 import { seatShape } from '../account/seat.ts';
 import { assert, mark } from '../assert.ts';
-import { type Hex, hex, sameBytes } from '../brand.ts';
+import { type Hex, hex, sameBytes } from '../bytes.ts';
 import { type Codec, codec, tryDecode } from '../codec/codec.ts';
 import { bytesUpTo, list, type ShapeOf, struct, uint } from '../codec/schema.ts';
 import type { Certificate } from '../consensus/message.ts';

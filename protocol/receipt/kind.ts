@@ -1,7 +1,8 @@
 /** Detects by its first bytes whether a file is a receipt or a state proof. */
+
+import { receiptMagic } from './job/receipt.ts';
 import { frontVersion } from './magic.ts';
-import { receiptMagic } from './receipt.ts';
-import { stateProofMagic } from './state-proof.ts';
+import { stateProofMagic } from './state/proof.ts';
 
 /** The kinds of files that can be audited: a receipt, or a state proof. */
 export type ProofKind = 'receipt' | 'state-proof';

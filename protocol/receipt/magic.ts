@@ -1,5 +1,5 @@
 /** Parses the magic and version at the start of a receipt or state proof. */
-import { utf8 } from '../brand.ts';
+import { utf8 } from '../bytes.ts';
 
 // An array of up to 23 fields, the first of which is a string of up to 23 bytes.
 const arrayFront = 0x80;

@@ -1,11 +1,11 @@
 /** What a reader should know about the seats whose signatures a receipt or state proof relies on. */
-import { hex } from '../brand.ts';
+import { hex } from '../bytes.ts';
 import { faultyMax } from '../consensus/seats.ts';
 import { heldEpochCount } from '../ledger/epochs/epoch.ts';
 import type { Genesis } from '../ledger/genesis.ts';
 import type { SeatSet } from './handover.ts';
-import { confirmedRenewal } from './renewal.ts';
-import { isDevGenesis, type Trust } from './trust.ts';
+import { confirmedRenewal } from './trust/renewal.ts';
+import { isDevGenesis, type Trust } from './trust/trust.ts';
 
 /** The seats of the final header, compared with the seats that the trust file knows. */
 export type Signers = {

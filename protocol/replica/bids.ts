@@ -1,6 +1,6 @@
 /** The bid of a pending transaction, which determines its priority in the pool and in a block. */
 import { type Action, isFree, type Transaction } from '../account/transaction.ts';
-import { hex } from '../brand.ts';
+import { hex } from '../bytes.ts';
 import { costOfTransaction, presentPrice, priceCount } from '../ledger/accounts/price.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { offenderOf } from '../ledger/epochs/evidence.ts';

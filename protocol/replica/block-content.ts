@@ -1,11 +1,11 @@
 /** Decides which jobs and statements the pool keeps, and which of them a leader offers for a block. */
 
 import { mark } from '../assert.ts';
-import { type Hex, hex, sameBytes } from '../brand.ts';
+import { type Hex, hex, sameBytes } from '../bytes.ts';
 import { lifeFits } from '../job/admit.ts';
 import type { Job, SignedJob } from '../job/job.ts';
 import type { SignedStatement, Statement, StatementKind } from '../job/statement.ts';
-import { sameClaim } from '../lane/revealed/lane.ts';
+import { sameClaim } from '../lane/legacy/lane.ts';
 import type { BlockItem } from '../ledger/block.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import { refusalOf, unlessFault } from '../ledger/item-fault.ts';

@@ -1,6 +1,6 @@
 /** Requests for missing blocks and certificates: one open request for each. */
 import { mark, unreachable } from '../assert.ts';
-import { type Hex, hex } from '../brand.ts';
+import { type Hex, hex } from '../bytes.ts';
 import { follows } from '../consensus/chain.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { hasEpochs } from '../ledger/epochs/epoch-change.ts';

@@ -1,6 +1,6 @@
 /** Starts a replica from the data that it stored before a restart. */
 import { mark } from '../assert.ts';
-import { hex } from '../brand.ts';
+import { hex } from '../bytes.ts';
 import { start as startEngine, step as stepEngine } from '../consensus/engine.ts';
 import { checkLog } from '../consensus/error.ts';
 import type { Certificate, Vote } from '../consensus/message.ts';

@@ -1,6 +1,6 @@
 /** Performs the effects of the consensus engine inside the replica. */
 import { mark, unreachable } from '../assert.ts';
-import { type Hex, hex } from '../brand.ts';
+import { type Hex, hex } from '../bytes.ts';
 import { type Certificate, certificateId } from '../consensus/message.ts';
 import { type EngineEffect, ownVotes } from '../consensus/state.ts';
 import type { Digest } from '../crypto/hash.ts';

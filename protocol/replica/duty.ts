@@ -2,11 +2,11 @@
 
 import { saltInput } from '../algebra/execution-order.ts';
 import { mark } from '../assert.ts';
-import { hex, sameBytes } from '../brand.ts';
+import { hex, sameBytes } from '../bytes.ts';
 import { paysCombines } from '../job/paid-fuel.ts';
 import { statementKinds } from '../job/statement.ts';
-import { lastWave } from '../lane/hidden/lane.ts';
-import { currentWave } from '../lane/revealed/lane.ts';
+import { lastWave } from '../lane/lane.ts';
+import { currentWave } from '../lane/legacy/lane.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { seatsOf } from '../ledger/epochs/epoch-change.ts';
 import { featuresOfJob, hidesClaims, type JobRecord } from '../ledger/jobs/record.ts';
@@ -15,8 +15,8 @@ import { machinePrice } from '../ledger/pricing.ts';
 import { type LaneRef, StateCursor } from '../ledger/state.ts';
 import { openJobs } from './block-content.ts';
 import { seatIndex } from './epoch.ts';
-import { followHidden } from './hidden-duty.ts';
-import { followShown } from './revealed-duty.ts';
+import { followHidden } from './lane-statements.ts';
+import { followShown } from './legacy/lane-statements.ts';
 import type { DutyState, ReplicaState } from './state.ts';
 
 /** Minimum and maximum time to look for one blob, in milliseconds. */

@@ -1,6 +1,6 @@
 /** The effects that a replica asks its host to perform. */
 
-import type { Hex } from '../brand.ts';
+import type { Hex } from '../bytes.ts';
 import type { Certificate, Vote } from '../consensus/message.ts';
 import type { SignedJob } from '../job/job.ts';
 import type { SignedStatement } from '../job/statement.ts';

@@ -1,6 +1,6 @@
 /** Enters an epoch: sets up its rules, our seat in it, and its consensus engine. */
 import { mark } from '../assert.ts';
-import { sameBytes } from '../brand.ts';
+import { sameBytes } from '../bytes.ts';
 import { start as startEngine } from '../consensus/engine.ts';
 import { leaderOf } from '../consensus/seats.ts';
 import type { EngineRules } from '../consensus/state.ts';

@@ -1,7 +1,7 @@
 /** Submits evidence of equivocation to the ledger. */
 import { type ActionOf, type Transaction, transactionMessage } from '../account/transaction.ts';
 import { mark } from '../assert.ts';
-import { hex, sameBytes, utf8 } from '../brand.ts';
+import { hex, sameBytes, utf8 } from '../bytes.ts';
 import { type Vote, voteCodec } from '../consensus/message.ts';
 import { type SignedStatement, signedStatementCodec } from '../job/statement.ts';
 import { hasEpochs } from '../ledger/epochs/epoch-change.ts';

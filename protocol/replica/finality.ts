@@ -1,7 +1,7 @@
 /** Finalizes blocks: advances the base of the block tree and prunes everything that is now obsolete. */
 import { transactionId } from '../account/transaction.ts';
 import { assert, mark } from '../assert.ts';
-import { type Hex, hex, unhex } from '../brand.ts';
+import { type Hex, hex, unhex } from '../bytes.ts';
 import type { Certificate } from '../consensus/message.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { jobsIn, statementsIn, transactionsIn } from '../ledger/block.ts';

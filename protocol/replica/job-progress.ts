@@ -2,17 +2,17 @@
 
 import { unreachable } from '../assert.ts';
 import type { LaneClaim } from '../job/statement.ts';
+import { laneTable } from '../lane/common.ts';
 import {
   acceptedClaim,
   type HiddenLane,
   type HiddenRules,
   type HiddenSlot,
   lastWave,
-} from '../lane/hidden/lane.ts';
-import { standing } from '../lane/hidden/votes.ts';
-import { laneTable } from '../lane/lane.ts';
-import { currentWave, type LaneState, slotVotes, type Wave } from '../lane/revealed/lane.ts';
-import { leadingClaim } from '../lane/revealed/votes.ts';
+} from '../lane/lane.ts';
+import { currentWave, type LaneState, slotVotes, type Wave } from '../lane/legacy/lane.ts';
+import { leadingClaim } from '../lane/legacy/votes.ts';
+import { standing } from '../lane/votes.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { rulesOfLane } from '../ledger/jobs/order.ts';
 import { hiddenRules, hidesClaims, type JobRecord } from '../ledger/jobs/record.ts';

@@ -1,6 +1,6 @@
 /** The mempool: a bounded set of jobs, transactions and statements that no final block has ordered yet. */
 import { mark } from '../assert.ts';
-import { type Hex, hex } from '../brand.ts';
+import { type Hex, hex } from '../bytes.ts';
 import { jobId, type SignedJob } from '../job/job.ts';
 import { messageHash, type SignedStatement } from '../job/statement.ts';
 import { emptyTransactions, type TransactionPool } from './transactions.ts';

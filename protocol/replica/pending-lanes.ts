@@ -1,9 +1,9 @@
 /** Hidden lanes as they will be once the statements in the mempool are ordered. */
-import { hex, unhex } from '../brand.ts';
+import { hex, unhex } from '../bytes.ts';
 import type { SignedStatement } from '../job/statement.ts';
-import type { HiddenLane, HiddenRules } from '../lane/hidden/lane.ts';
-import { type OrderedAt, orderHidden } from '../lane/hidden/order.ts';
-import { awaitsDraw, endHidden, isComplete } from '../lane/hidden/phases.ts';
+import type { HiddenLane, HiddenRules } from '../lane/lane.ts';
+import { type OrderedAt, orderHidden } from '../lane/order.ts';
+import { awaitsDraw, endHidden, isComplete } from '../lane/phases.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import type { NetworkParameters } from '../ledger/genesis.ts';
 import { unlessFault } from '../ledger/item-fault.ts';

@@ -2,7 +2,7 @@
 
 import { transactionId } from '../account/transaction.ts';
 import { assert, mark } from '../assert.ts';
-import { hex } from '../brand.ts';
+import { hex } from '../bytes.ts';
 import { type BlockRef, certificateId } from '../consensus/message.ts';
 import type { EngineEffect } from '../consensus/state.ts';
 import type { Digest } from '../crypto/hash.ts';

@@ -16,7 +16,7 @@
  */
 import { type SignedTransaction, signedTransactionCodec } from '../account/transaction.ts';
 import { assert, mark, unreachable } from '../assert.ts';
-import { type Hex, hex, sameBytes } from '../brand.ts';
+import { type Hex, hex, sameBytes } from '../bytes.ts';
 import { follows, parentOf } from '../consensus/chain.ts';
 import { step as stepEngine } from '../consensus/engine.ts';
 import type { EngineInput } from '../consensus/state.ts';

@@ -1,5 +1,5 @@
 /** The state of a replica. */
-import type { Hex } from '../brand.ts';
+import type { Hex } from '../bytes.ts';
 import type { BlockRef, Certificate } from '../consensus/message.ts';
 import type { EngineEffect, EngineRules, EngineState } from '../consensus/state.ts';
 import type { SeatKeys } from '../crypto/suite.ts';

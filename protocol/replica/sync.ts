@@ -1,6 +1,6 @@
 /** Validates the blocks and certificates that peers send on request, and serves the requests of peers. */
 import { mark } from '../assert.ts';
-import { hex, sameBytes } from '../brand.ts';
+import { hex, sameBytes } from '../bytes.ts';
 import { type Certificate, certificateId, checkCertificate } from '../consensus/message.ts';
 import { headerHash } from '../ledger/header.ts';
 import { blockBytesMax } from '../params.ts';

@@ -13,7 +13,7 @@
  */
 import { type SignedTransaction, transactionId } from '../account/transaction.ts';
 import { mark } from '../assert.ts';
-import { type Hex, hex } from '../brand.ts';
+import { type Hex, hex } from '../bytes.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { presentPrice } from '../ledger/accounts/price.ts';
 import { applyTransaction, chargeTransaction } from '../ledger/accounts/transactions.ts';

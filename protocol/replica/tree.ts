@@ -1,6 +1,6 @@
 /** The tree of blocks above the last final one: headers, bodies and applied chains. */
 import { mark } from '../assert.ts';
-import { type Hex, hex, sameBytes, unhex } from '../brand.ts';
+import { type Hex, hex, sameBytes, unhex } from '../bytes.ts';
 import type { BlockRef } from '../consensus/message.ts';
 import { blocksKeptMax, named, windowViews } from '../consensus/state.ts';
 import type { Digest } from '../crypto/hash.ts';

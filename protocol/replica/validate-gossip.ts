@@ -7,7 +7,7 @@ import {
   transactionCodec,
 } from '../account/transaction.ts';
 import { mark } from '../assert.ts';
-import { sameBytes } from '../brand.ts';
+import { sameBytes } from '../bytes.ts';
 import { tryDecode } from '../codec/codec.ts';
 import { checkCertificate, voteMessage, wellFormed } from '../consensus/message.ts';
 import { leaderOf } from '../consensus/seats.ts';

@@ -1,6 +1,6 @@
 /** Draws seats: the permutation of a block and wave, and how it is cut into lanes. */
 import { assert, mark } from '../assert.ts';
-import { compareBytes } from '../brand.ts';
+import { compareBytes } from '../bytes.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 
 /** The inputs of a permutation. Neither a submitter nor a leader can choose them freely. */

@@ -1,6 +1,6 @@
 /** One call of a table's program: builds its input lines and interprets its output. */
 import { mark } from '../assert.ts';
-import { hex } from '../brand.ts';
+import { hex } from '../bytes.ts';
 import type { StepReply } from '../machine/turn.ts';
 import { fuelCallMax } from '../params.ts';
 import { TableFault, tableFailure, tableReasonLengthMax } from './failure.ts';

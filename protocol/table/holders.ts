@@ -1,6 +1,6 @@
 /** Which seats store a page: each of 64 buckets is held by the seats whose keys rank highest for it. */
 import { mark } from '../assert.ts';
-import { compareBytes, hex } from '../brand.ts';
+import { compareBytes, hex } from '../bytes.ts';
 import { hash } from '../crypto/hash.ts';
 import { recent } from '../lru.ts';
 

@@ -1,6 +1,6 @@
 /** Pages: each holds the rows whose paths share a prefix. A table's rows alone determine its pages. */
 import { mark } from '../assert.ts';
-import { sameBytes } from '../brand.ts';
+import { sameBytes } from '../bytes.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import { CodecError } from '../codec/error.ts';
 import { fixedBytes, type Shape, type ShapeOf, struct, text, uint } from '../codec/schema.ts';

@@ -1,7 +1,7 @@
 /** The keys and values of a table, and the lines in which they are written. */
 
 import { mark } from '../assert.ts';
-import { utf8 } from '../brand.ts';
+import { utf8 } from '../bytes.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 import { parseJson, textEnd } from '../json.ts';
 import type { TableFailure } from './failure.ts';

@@ -1,6 +1,6 @@
 /** Admission of programs: decides from the bytes alone whether seats may run them. */
 import { mark } from '../assert.ts';
-import { compareBytes } from '../brand.ts';
+import { compareBytes } from '../bytes.ts';
 import { largeRewriterVersion, rewriterVersion } from '../params.ts';
 import {
   abiMarker,

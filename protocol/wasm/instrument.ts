@@ -16,7 +16,7 @@
  * the cost table.
  */
 import { mark } from '../assert.ts';
-import { utf8 } from '../brand.ts';
+import { utf8 } from '../bytes.ts';
 import { programBytesMax } from '../params.ts';
 import { depthExport, fuelExport, startExport } from './abi.ts';
 import { planCalls, summarize } from './call-graph.ts';

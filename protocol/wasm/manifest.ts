@@ -1,6 +1,6 @@
 /** The manifest inside a program: its name, its version and its rule for cutting inputs. */
 import { assert, mark } from '../assert.ts';
-import { concatBytes, sameBytes, utf8 } from '../brand.ts';
+import { concatBytes, sameBytes, utf8 } from '../bytes.ts';
 import { itemBytesMax } from '../params.ts';
 import { ProgramError } from './error.ts';
 import { type CustomSection, readModule } from './outline.ts';

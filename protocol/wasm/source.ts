@@ -4,7 +4,7 @@
  * The author of a program can embed any text. Only a build that reproduces the same bytes proves that
  * the text is the real source.
  */
-import { concatBytes, utf8 } from '../brand.ts';
+import { concatBytes, utf8 } from '../bytes.ts';
 import { programBytesMax } from '../params.ts';
 import { readModule } from './outline.ts';
 

@@ -3,8 +3,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { callFuel } from '../../protocol/execution/fuel.ts';
 import { running } from '../fixtures/hostile/running.ts';
 import { harmlessProgram, programs } from '../fixtures/programs/hostile.ts';
-import { moduleOf } from '../support/modules.ts';
-import { bodyOf, localCount, makeUp } from '../support/small-code.ts';
+import { moduleOf } from '../support/execution/modules.ts';
+import { bodyOf, localCount, makeUp } from '../support/execution/random-functions.ts';
 import { type EngineCase, kernels } from './kernels.ts';
 
 const root = new URL('../../programs/', import.meta.url);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import type { Instrumented } from '../../protocol/wasm/instrument.ts';
 import { depthLimit } from '../../protocol/wasm/outcome.ts';
-import { moduleOf } from '../support/modules.ts';
+import { moduleOf } from '../support/execution/modules.ts';
 import { plainCases } from './cases.ts';
 import { differences } from './differences.ts';
 import { fuzz, seeds } from './fuzz.ts';

@@ -2,7 +2,7 @@
  * Small functions whose results are known to differ between engines, or that end with each possible outcome.
  */
 import { op, unsigned } from '../fixtures/programs/assemble.ts';
-import { f32, f64, i32, i64, moduleOf, type Source, v128 } from '../support/modules.ts';
+import { f32, f64, i32, i64, moduleOf, type Source, v128 } from '../support/execution/modules.ts';
 
 /** One call. Each byte argument is allocated and copied into memory; the numeric arguments follow. */
 export type EngineCase = {

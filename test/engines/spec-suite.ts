@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { type Exports, engine } from '../../node/executor/engine.ts';
 import { instrument } from '../../protocol/wasm/instrument.ts';
 import { depthLimit, type RunOutcome, runOutcome } from '../../protocol/wasm/outcome.ts';
-import { wide } from '../support/modules.ts';
+import { wide } from '../support/execution/modules.ts';
 import { type Callee, callExactly, gave, type NanCount, type SpecValue } from './spec-values.ts';
 
 type Action = {

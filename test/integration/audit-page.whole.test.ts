@@ -22,21 +22,26 @@ import { bundledProgram } from '../../node/authoring/load-program.ts';
 import { runSql } from '../../node/client/index.ts';
 import { startNetwork } from '../../node/embedded/embedded.ts';
 import { auditPageText } from '../../packaging/bundle.ts';
-import { utf8 } from '../../protocol/brand.ts';
+import { utf8 } from '../../protocol/bytes.ts';
 import { developmentSentence } from '../../protocol/receipt/signers.ts';
-import { checkpointOf, devPolicy, formatTrust, type Policy } from '../../protocol/receipt/trust.ts';
+import {
+  checkpointOf,
+  devPolicy,
+  formatTrust,
+  type Policy,
+} from '../../protocol/receipt/trust/trust.ts';
 import { type Browser, chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
 import { flipped } from '../fixtures/browser/mutants.ts';
 import { program } from '../fixtures/programs/assemble.ts';
 import { unpackRelease } from '../fixtures/released-3/unpack.ts';
-import { packageRoot } from '../support/anwansi-process.ts';
-import { ask } from '../support/api.ts';
-import { impostor } from '../support/impostor.ts';
-import { devWorld } from '../support/ledger-world.ts';
-import { scene } from '../support/receipt-scene.ts';
-import { fixtures } from '../support/released.ts';
-import { renewalScene } from '../support/renewal-scene.ts';
-import { tableScene } from '../support/table-scene.ts';
+import { packageRoot } from '../support/cli/anwansi-process.ts';
+import { devWorld } from '../support/ledger/world.ts';
+import { ask } from '../support/nodes/api.ts';
+import { impostor } from '../support/receipt/impostor.ts';
+import { renewalScene } from '../support/receipt/renewal-scene.ts';
+import { scene } from '../support/receipt/scene.ts';
+import { fixtures } from '../support/released/released.ts';
+import { tableScene } from '../support/tables/scene.ts';
 
 /**
  * Limit on the compressed page, which includes all input readers, the SQL parser, the command linker

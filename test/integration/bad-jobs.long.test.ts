@@ -4,7 +4,7 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { programs } from '../fixtures/programs/hostile.ts';
-import { anwansi, documentOf, newPlace } from '../support/anwansi-process.ts';
+import { anwansi, documentOf, newPlace } from '../support/cli/anwansi-process.ts';
 
 test('a program that never returns fails with the default fuel limit', async () => {
   const place = newPlace();

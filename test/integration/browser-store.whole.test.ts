@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { buildSync } from 'esbuild';
 import { expect, onTestFinished, test } from 'vitest';
 import { chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
-import { packageRoot } from '../support/anwansi-process.ts';
+import { packageRoot } from '../support/cli/anwansi-process.ts';
 
 const contents = `
   import { browserStore, latest, openPeer } from 'anwansi/replicate';

@@ -17,7 +17,7 @@ import { nativeSuite } from '../../node/crypto.ts';
 import { type ChildPool, createExecutor } from '../../node/executor/pool.ts';
 import { folderFiles } from '../../node/program/files.ts';
 import { foldWork } from '../../node/program/result.ts';
-import { hex, utf8 } from '../../protocol/brand.ts';
+import { hex, utf8 } from '../../protocol/bytes.ts';
 import { genesisCodec } from '../../protocol/ledger/genesis.ts';
 import {
   type Audit,
@@ -25,9 +25,14 @@ import {
   concludeAudit,
   type FoldOutcome,
   type FoldWork,
-} from '../../protocol/receipt/audit.ts';
-import { parseReceipt } from '../../protocol/receipt/receipt.ts';
-import { checkpointOf, devTrust, formatTrust, parseTrust } from '../../protocol/receipt/trust.ts';
+} from '../../protocol/receipt/job/audit.ts';
+import { parseReceipt } from '../../protocol/receipt/job/receipt.ts';
+import {
+  checkpointOf,
+  devTrust,
+  formatTrust,
+  parseTrust,
+} from '../../protocol/receipt/trust/trust.ts';
 import { type Browser, chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
 import { auditPage, bundle, bundleVerifier, bundleWorker } from '../fixtures/browser/document.ts';
 import {

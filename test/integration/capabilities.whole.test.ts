@@ -4,28 +4,28 @@
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { addressCommands } from '../../node/cli/commands/address.ts';
-import { machineCommands } from '../../node/cli/commands/machine.ts';
-import { machineSeal } from '../../node/cli/commands/machine-seal.ts';
-import { programBuild, programTest } from '../../node/cli/commands/program.ts';
+import { addressCommands } from '../../node/cli/account/address.ts';
+import { machineCommands } from '../../node/cli/machine/machine.ts';
+import { machineSeal } from '../../node/cli/machine/seal.ts';
+import { programBuild, programTest } from '../../node/cli/program/program.ts';
 import {
   type Delivery,
   findAddress,
   openAccount,
   publishAddress,
 } from '../../node/client/index.ts';
-import { parseInvitation } from '../../node/client/invitation.ts';
-import { peerWatch } from '../../node/client/peer-watch.ts';
+import { parseInvitation } from '../../node/client/machines/invitation.ts';
+import { peerWatch } from '../../node/client/machines/peer-watch.ts';
 import { nativeKeys } from '../../node/crypto.ts';
 import { endpointOf } from '../../node/program/machine.ts';
-import { hex, utf8 } from '../../protocol/brand.ts';
+import { hex, utf8 } from '../../protocol/bytes.ts';
 import { emptyUpdate, jsonValue } from '../../protocol/machine/value.ts';
-import { devAccount } from '../../protocol/receipt/dev.ts';
+import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
 import { usualRules } from '../../protocol/versions.ts';
-import { newPlace, packageRoot } from '../support/anwansi-process.ts';
-import { runWords } from '../support/command-line.ts';
-import { type Fleet, startFleet } from '../support/fleet.ts';
-import { wordsOf } from '../support/page-commands.ts';
+import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { type Fleet, startFleet } from '../support/nodes/process-network.ts';
+import { wordsOf } from '../support/pages/commands.ts';
 
 const slow = { timeout: 400_000 };
 const place = newPlace();

@@ -15,7 +15,7 @@ import {
   type Place,
   type Started,
   startAnwansi,
-} from '../support/anwansi-process.ts';
+} from '../support/cli/anwansi-process.ts';
 
 const inputBytes = 1_000_000_000;
 const memoryMbMax = 400;

@@ -8,9 +8,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
-import { run } from '../../node/cli/commands/run.ts';
+import { run } from '../../node/cli/job/run.ts';
 import type { AnwansiNode } from '../../node/runtime/node-interface.ts';
-import { unhex } from '../../protocol/brand.ts';
+import { unhex } from '../../protocol/bytes.ts';
 import {
   anwansi,
   documentOf,
@@ -18,11 +18,11 @@ import {
   type Place,
   packageRoot,
   startAnwansi,
-} from '../support/anwansi-process.ts';
-import { testApi } from '../support/api.ts';
-import { runWords } from '../support/command-line.ts';
-import { createMachines, type Machines } from '../support/nodes.ts';
-import { countedWords, readmeScript } from '../support/readme.ts';
+} from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { testApi } from '../support/nodes/api.ts';
+import { createMachines, type Machines } from '../support/nodes/in-process.ts';
+import { countedWords, readmeScript } from '../support/pages/readme.ts';
 
 let machines: Machines;
 let nodes: readonly AnwansiNode[];

@@ -15,12 +15,12 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { collectionCommands } from '../../node/cli/commands/collection.ts';
-import { folderCommands } from '../../node/cli/commands/folder.ts';
-import { servePeer } from '../../node/replicate/node.ts';
-import { script } from '../support/anwansi-process.ts';
-import { runWords } from '../support/command-line.ts';
-import { testFolder, testPeer } from '../support/peers.ts';
+import { collectionCommands } from '../../node/cli/collection/collection.ts';
+import { folderCommands } from '../../node/cli/collection/folder.ts';
+import { servePeer } from '../../node/collections/node.ts';
+import { script } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { testFolder, testPeer } from '../support/network/collection-peers.ts';
 
 function shell() {
   const directory = testFolder();
@@ -212,7 +212,7 @@ test.skipIf(!canMount)(
     write(
       'steps.mjs',
       `import { execSync } from 'node:child_process';
-    import { files, openNodePeer, syncFolder } from '${new URL('../../node/replicate/node.ts', import.meta.url)}';
+    import { files, openNodePeer, syncFolder } from '${new URL('../../node/collections/node.ts', import.meta.url)}';
     const collection = openNodePeer().collection('f', files);
     for (const [command, root, acceptDisks] of JSON.parse(process.argv[2])) {
       execSync(command);

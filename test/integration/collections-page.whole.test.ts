@@ -11,7 +11,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { wait } from '../../node/async.ts';
 import { freePort } from '../../node/operator/dev.ts';
 import { chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
-import { newPlace, packageRoot, script } from '../support/anwansi-process.ts';
+import { newPlace, packageRoot, script } from '../support/cli/anwansi-process.ts';
 
 const place = newPlace();
 const { directory } = place;

@@ -6,25 +6,25 @@ import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { bundledProgram } from '../../node/authoring/load-program.ts';
-import { collectionCommands } from '../../node/cli/commands/collection.ts';
-import { collectionCut, collectionProve } from '../../node/cli/commands/collection-prove.ts';
-import { folderCommands } from '../../node/cli/commands/folder.ts';
+import { collectionCommands } from '../../node/cli/collection/collection.ts';
+import { folderCommands } from '../../node/cli/collection/folder.ts';
+import { collectionCut, collectionProve } from '../../node/cli/collection/prove.ts';
 import { openAccount } from '../../node/client/index.ts';
-import { latest, putBlob, webSocket } from '../../node/replicate/index.ts';
+import { latest, putBlob, webSocket } from '../../node/collections/index.ts';
 import {
   guessResult,
   machineOrder,
   program,
   prove,
   provedResults,
-} from '../../node/replicate/prove.ts';
-import { makeCut, readCuts } from '../../node/replicate/react.ts';
-import { checkpointOf, devPolicy, devTrust as trust } from '../../protocol/receipt/trust.ts';
-import { keepDraft } from '../../protocol/replication/verbs.ts';
-import { anwansi, newPlace, packageRoot } from '../support/anwansi-process.ts';
-import { runWords } from '../support/command-line.ts';
-import { type Fleet, startFleet } from '../support/fleet.ts';
-import { meet, testPeer } from '../support/peers.ts';
+} from '../../node/collections/prove.ts';
+import { makeCut, readCuts } from '../../node/collections/react.ts';
+import { keepDraft } from '../../protocol/collections/verbs.ts';
+import { checkpointOf, devPolicy, devTrust as trust } from '../../protocol/receipt/trust/trust.ts';
+import { anwansi, newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { meet, testPeer } from '../support/network/collection-peers.ts';
+import { type Fleet, startFleet } from '../support/nodes/process-network.ts';
 
 const msMax = 300_000;
 const place = newPlace();

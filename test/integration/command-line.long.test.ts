@@ -2,8 +2,8 @@
 // nothing behind.
 // Method: run the real command line in an empty directory, and signal it during an endless job.
 import { test } from 'vitest';
-import { newPlace } from '../support/anwansi-process.ts';
-import { expectLeavesNothing } from '../support/interrupted-run.ts';
+import { newPlace } from '../support/cli/anwansi-process.ts';
+import { expectLeavesNothing } from '../support/cli/interrupted-run.ts';
 
 test.each([
   ['SIGINT', 130],

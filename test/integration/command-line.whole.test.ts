@@ -8,12 +8,12 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { explain } from '../../node/cli/commands/explain.ts';
-import { verify as verifyCommand } from '../../node/cli/commands/verify.ts';
+import { explain } from '../../node/cli/help/explain.ts';
+import { verify as verifyCommand } from '../../node/cli/verify/verify.ts';
 import { codeCatalogue } from '../../node/codes.ts';
 import { genesisCodec } from '../../protocol/ledger/genesis.ts';
-import { parseReceipt, receiptMagic } from '../../protocol/receipt/receipt.ts';
-import { checkpointOf, devPolicy, formatTrust } from '../../protocol/receipt/trust.ts';
+import { parseReceipt, receiptMagic } from '../../protocol/receipt/job/receipt.ts';
+import { checkpointOf, devPolicy, formatTrust } from '../../protocol/receipt/trust/trust.ts';
 import {
   anwansi,
   documentOf,
@@ -22,9 +22,9 @@ import {
   type Place,
   packageRoot,
   startAnwansi,
-} from '../support/anwansi-process.ts';
-import { runWords } from '../support/command-line.ts';
-import { expectLeavesNothing } from '../support/interrupted-run.ts';
+} from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { expectLeavesNothing } from '../support/cli/interrupted-run.ts';
 
 const patienceMs = 240_000;
 const primes = ['primes', '--params', '{"from":0,"to":1000000}'];

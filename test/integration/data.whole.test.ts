@@ -8,14 +8,20 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { verifierText } from '../../packaging/bundle.ts';
-import { hex } from '../../protocol/brand.ts';
-import { encodeBundle, readBundle } from '../../protocol/receipt/bundle.ts';
-import { devAccount } from '../../protocol/receipt/dev.ts';
-import { anwansi, documentOf, newPlace, packageRoot, script } from '../support/anwansi-process.ts';
-import { lacksChromium, pageReports } from '../support/audit-page.ts';
-import { type Fleet, startFleet } from '../support/fleet.ts';
-import { lacksS3, type S3Server, startS3 } from '../support/s3.ts';
-import { catGuest } from '../support/wasi-guests.ts';
+import { hex } from '../../protocol/bytes.ts';
+import { encodeBundle, readBundle } from '../../protocol/receipt/job/bundle.ts';
+import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
+import {
+  anwansi,
+  documentOf,
+  newPlace,
+  packageRoot,
+  script,
+} from '../support/cli/anwansi-process.ts';
+import { catGuest } from '../support/execution/wasi-guests.ts';
+import { type Fleet, startFleet } from '../support/nodes/process-network.ts';
+import { lacksS3, type S3Server, startS3 } from '../support/object-store/s3.ts';
+import { lacksChromium, pageReports } from '../support/pages/audit-page.ts';
 
 // These tests need rclone.
 describe.skipIf(lacksS3)('data sets in S3', { timeout: 300_000 }, () => {

@@ -3,8 +3,8 @@
 // process. Commands that need no process of their own run in this one.
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { dev } from '../../node/cli/commands/dev.ts';
-import { verify } from '../../node/cli/commands/verify.ts';
+import { dev } from '../../node/cli/network/dev.ts';
+import { verify } from '../../node/cli/verify/verify.ts';
 import {
   anwansi,
   descendants,
@@ -13,9 +13,9 @@ import {
   newPlace,
   type Started,
   startAnwansi,
-} from '../support/anwansi-process.ts';
-import { runWords } from '../support/command-line.ts';
-import { until } from '../support/nodes.ts';
+} from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { until } from '../support/nodes/in-process.ts';
 
 const msMax = 120_000;
 const place = newPlace();

@@ -9,8 +9,14 @@ import { afterAll, expect, test } from 'vitest';
 import { buildCmark, buildTally, hasCmark, hasWasiC, markdown } from '../../bench/real-commands.ts';
 import { verifierText } from '../../packaging/bundle.ts';
 import { buildShim } from '../../programs/wasi/build.ts';
-import { anwansi, documentOf, newPlace, packageRoot, script } from '../support/anwansi-process.ts';
-import { catGuest, linked, resultOn } from '../support/wasi-guests.ts';
+import {
+  anwansi,
+  documentOf,
+  newPlace,
+  packageRoot,
+  script,
+} from '../support/cli/anwansi-process.ts';
+import { catGuest, linked, resultOn } from '../support/execution/wasi-guests.ts';
 
 const msMax = 300_000;
 const place = newPlace();

@@ -3,8 +3,8 @@
 // result.
 // Method: run the real command line several times, and read the counted seats from its output.
 import { expect, test } from 'vitest';
-import { anwansi, documentOf, newPlace } from '../support/anwansi-process.ts';
-import { expectNamed, startFaulty } from '../support/faults.ts';
+import { anwansi, documentOf, newPlace } from '../support/cli/anwansi-process.ts';
+import { expectNamed, startFaulty } from '../support/nodes/faulty-seats.ts';
 
 type Seat = { readonly lane: number; readonly seat: number; readonly verdict: string };
 

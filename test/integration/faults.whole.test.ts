@@ -3,8 +3,8 @@
 // Method: run the real command line with real networks, and audit each receipt again here. Two silent
 // or equivocating validators, and three liars, are tested in faults.long.test.ts.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { documentOf, type Ended, newPlace, type Started } from '../support/anwansi-process.ts';
-import { expectNamed, startFaulty } from '../support/faults.ts';
+import { documentOf, type Ended, newPlace, type Started } from '../support/cli/anwansi-process.ts';
+import { expectNamed, startFaulty } from '../support/nodes/faulty-seats.ts';
 
 /** Waves are drawn by chain time, so a busy computer may need several. */
 const patienceMs = 300_000;

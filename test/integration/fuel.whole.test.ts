@@ -6,17 +6,17 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
-import { jobResult, jobShow, jobWatch } from '../../node/cli/commands/job.ts';
-import { quote } from '../../node/cli/commands/quote.ts';
-import { runOn } from '../../node/cli/commands/run.ts';
-import { verify } from '../../node/cli/commands/verify.ts';
+import { jobResult, jobShow, jobWatch } from '../../node/cli/job/job.ts';
+import { quote } from '../../node/cli/job/quote.ts';
+import { runOn } from '../../node/cli/job/run.ts';
+import { verify } from '../../node/cli/verify/verify.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
-import { utf8 } from '../../protocol/brand.ts';
+import { utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { endlessAbove, programs } from '../fixtures/programs/hostile.ts';
-import { newPlace } from '../support/anwansi-process.ts';
-import { testApi } from '../support/api.ts';
-import { runWords } from '../support/command-line.ts';
+import { newPlace } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { testApi } from '../support/nodes/api.ts';
 
 /** Long windows avoid a second wave on a busy computer, and close early once all seats respond. */
 const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };

@@ -2,8 +2,8 @@
 // acknowledged is lost, every receipt verifies, no seat signs twice and the chain does not fork.
 // Method: a longer version of havoc.whole.test.ts. ROUNDS and SEED change the schedule.
 import { expect, test } from 'vitest';
-import { inspect, startFleet } from '../support/fleet.ts';
-import { endsOf, wreakHavoc } from '../support/havoc.ts';
+import { inspect, startFleet } from '../support/nodes/process-network.ts';
+import { endsOf, wreakHavoc } from '../support/nodes/random-kills.ts';
 
 const rounds = Number(process.env.ROUNDS ?? 100);
 const seed = Number(process.env.SEED ?? 1);

@@ -3,8 +3,8 @@
 // and 200 kills.
 // Method: kill -9 real processes (`node start`) while submitting jobs over HTTP, then read all logs.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Fleet, inspect, startFleet } from '../support/fleet.ts';
-import { endsOf, wreakHavoc } from '../support/havoc.ts';
+import { type Fleet, inspect, startFleet } from '../support/nodes/process-network.ts';
+import { endsOf, wreakHavoc } from '../support/nodes/random-kills.ts';
 
 const msMax = 240_000;
 let fleet: Fleet;

@@ -5,14 +5,14 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { accountSend, accountShow } from '../../node/cli/commands/account.ts';
-import { addressCommands } from '../../node/cli/commands/address.ts';
-import { collectionCommands } from '../../node/cli/commands/collection.ts';
-import { dataGet } from '../../node/cli/commands/data.ts';
-import { jobShow } from '../../node/cli/commands/job.ts';
-import { machineCommands } from '../../node/cli/commands/machine.ts';
-import { nodeEntrust } from '../../node/cli/commands/node-seat.ts';
-import { tableCommands } from '../../node/cli/commands/table.ts';
+import { accountSend, accountShow } from '../../node/cli/account/account.ts';
+import { addressCommands } from '../../node/cli/account/address.ts';
+import { collectionCommands } from '../../node/cli/collection/collection.ts';
+import { dataGet } from '../../node/cli/data/data.ts';
+import { jobShow } from '../../node/cli/job/job.ts';
+import { machineCommands } from '../../node/cli/machine/machine.ts';
+import { nodeEntrust } from '../../node/cli/node/seat.ts';
+import { tableCommands } from '../../node/cli/table/table.ts';
 import {
   addressOfKey,
   type Client,
@@ -25,19 +25,19 @@ import {
 } from '../../node/client/index.ts';
 import { noticeOf } from '../../node/program/machine.ts';
 import { type Action, transactionMessage } from '../../protocol/account/transaction.ts';
-import { hex, unhex, utf8 } from '../../protocol/brand.ts';
+import { hex, unhex, utf8 } from '../../protocol/bytes.ts';
 import { sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { portableKeys, validPublicKey } from '../../protocol/crypto/signature.ts';
 import { networkId } from '../../protocol/ledger/genesis.ts';
 import { jsonValue } from '../../protocol/machine/value.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { formatCid } from '../../protocol/merkle/cid.ts';
-import { devAccount, devSeatKeys, devSeatSeed } from '../../protocol/receipt/dev.ts';
+import { devAccount, devSeatKeys, devSeatSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import { tableAddress } from '../../protocol/table/change.ts';
 import { commandLine, type Network } from '../fixtures/released-2/checkout.ts';
-import { newPlace, packageRoot } from '../support/anwansi-process.ts';
-import { runWords } from '../support/command-line.ts';
-import { buildMachine } from '../support/machine-programs.ts';
+import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { buildMachine } from '../support/machines/programs.ts';
 
 const commands = [
   accountSend,

@@ -3,15 +3,15 @@
 // assertion.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
-import { jobResult, jobShow, jobWatch } from '../../node/cli/commands/job.ts';
-import { runOn } from '../../node/cli/commands/run.ts';
+import { jobResult, jobShow, jobWatch } from '../../node/cli/job/job.ts';
+import { runOn } from '../../node/cli/job/run.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
 import { AssertionError, observeMarks } from '../../protocol/assert.ts';
-import { unhex, utf8 } from '../../protocol/brand.ts';
+import { unhex, utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
-import { newPlace } from '../support/anwansi-process.ts';
-import { testApi } from '../support/api.ts';
-import { runWords } from '../support/command-line.ts';
+import { newPlace } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { testApi } from '../support/nodes/api.ts';
 
 /** Long windows avoid a second wave on a busy computer. */
 const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };

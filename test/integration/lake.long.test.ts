@@ -6,12 +6,12 @@ import { appendFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { checkSame, queryOf, writeTable } from '../../bench/sql-job.ts';
-import { hex } from '../../protocol/brand.ts';
-import { devAccount } from '../../protocol/receipt/dev.ts';
-import { anwansi, documentOf, newPlace, startAnwansi } from '../support/anwansi-process.ts';
-import { startFleet } from '../support/fleet.ts';
-import { lacksNats, startNats } from '../support/nats.ts';
-import { lacksS3, startS3 } from '../support/s3.ts';
+import { hex } from '../../protocol/bytes.ts';
+import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
+import { anwansi, documentOf, newPlace, startAnwansi } from '../support/cli/anwansi-process.ts';
+import { lacksNats, startNats } from '../support/fleet/nats.ts';
+import { startFleet } from '../support/nodes/process-network.ts';
+import { lacksS3, startS3 } from '../support/object-store/s3.ts';
 
 const fileCount = 10;
 const fileBytes = 500_000_000;

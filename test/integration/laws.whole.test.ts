@@ -5,16 +5,16 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { runOn } from '../../node/cli/commands/run.ts';
+import { runOn } from '../../node/cli/job/run.ts';
 import { readLawReport } from '../../node/program/laws/report.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
 import { nameBlob } from '../../node/storage/blob-files.ts';
-import { utf8 } from '../../protocol/brand.ts';
+import { utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { formatCid } from '../../protocol/merkle/cid.ts';
 import { eightByteProgram } from '../fixtures/programs/lawless.ts';
-import { newPlace } from '../support/anwansi-process.ts';
-import { runWords } from '../support/command-line.ts';
+import { newPlace } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
 
 // A wave with a missing seat lasts its full window, so keep the windows short. Later waves are longer,
 // which helps on a slow computer.

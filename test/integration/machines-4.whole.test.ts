@@ -2,12 +2,12 @@
 // in its block is reported as failed, and deleting a machine removes everything it holds.
 // Method: the client library on an embedded network, with the example programs.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type MachineAccount, openAccount } from '../../node/client/machines.ts';
-import { transact } from '../../node/client/transaction.ts';
+import { transact } from '../../node/client/accounts/transaction.ts';
+import { type MachineAccount, openAccount } from '../../node/client/machines/machines.ts';
 import { startNetwork } from '../../node/embedded/embedded.ts';
-import { unhex } from '../../protocol/brand.ts';
-import { devAccount } from '../../protocol/receipt/dev.ts';
-import { buildMachine } from '../support/machine-programs.ts';
+import { unhex } from '../../protocol/bytes.ts';
+import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
+import { buildMachine } from '../support/machines/programs.ts';
 
 let network: Awaited<ReturnType<typeof startNetwork>>;
 let account: MachineAccount;

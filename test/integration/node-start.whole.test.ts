@@ -8,16 +8,16 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { wait } from '../../node/async.ts';
-import { genesisNew } from '../../node/cli/commands/genesis.ts';
-import { nodeInit } from '../../node/cli/commands/node.ts';
+import { genesisNew } from '../../node/cli/network/genesis.ts';
+import { nodeInit } from '../../node/cli/node/node.ts';
 import {
   documentOf,
   type Ended,
   newPlace,
   type Started,
   startAnwansi,
-} from '../support/anwansi-process.ts';
-import { runWords } from '../support/command-line.ts';
+} from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
 
 const waitMsMax = 60_000;
 // Generous timeouts, so that a busy computer does not fail the tests.

@@ -8,10 +8,10 @@ import { randomBytes } from 'node:crypto';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { genesisNew } from '../../node/cli/commands/genesis.ts';
-import { nodeInit } from '../../node/cli/commands/node.ts';
-import { verify } from '../../node/cli/commands/verify.ts';
-import type { EpochView } from '../../node/client/http.ts';
+import { genesisNew } from '../../node/cli/network/genesis.ts';
+import { nodeInit } from '../../node/cli/node/node.ts';
+import { verify } from '../../node/cli/verify/verify.ts';
+import type { EpochView } from '../../node/client/http/http.ts';
 import {
   anwansi,
   type Ended,
@@ -19,9 +19,9 @@ import {
   packageRoot,
   type Started,
   startAnwansi,
-} from '../support/anwansi-process.ts';
-import { runWords } from '../support/command-line.ts';
-import { layCable } from '../support/namespaces.ts';
+} from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { layCable } from '../support/network/namespaces.ts';
 
 const msMax = 180_000;
 const page = readFileSync(join(packageRoot, 'docs', 'operating.md'), 'utf8');

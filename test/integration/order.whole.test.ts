@@ -6,16 +6,16 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { runOn } from '../../node/cli/commands/run.ts';
-import { verify } from '../../node/cli/commands/verify.ts';
+import { runOn } from '../../node/cli/job/run.ts';
+import { verify } from '../../node/cli/verify/verify.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
 import { foldPlan, noiseSeed } from '../../protocol/algebra/execution-order.ts';
-import { utf8 } from '../../protocol/brand.ts';
+import { utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { eightByteProgram } from '../fixtures/programs/lawless.ts';
-import { newPlace } from '../support/anwansi-process.ts';
-import { runWords } from '../support/command-line.ts';
-import { openSandbox } from '../support/sandbox.ts';
+import { newPlace } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { openSandbox } from '../support/execution/sandbox.ts';
 
 const patienceMs = 240_000;
 const place = newPlace();

@@ -12,8 +12,8 @@ import {
   newPlace,
   type Started,
   startAnwansi,
-} from '../support/anwansi-process.ts';
-import { until } from '../support/nodes.ts';
+} from '../support/cli/anwansi-process.ts';
+import { until } from '../support/nodes/in-process.ts';
 
 const timeout = 1_200_000;
 const place = newPlace();

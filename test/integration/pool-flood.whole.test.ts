@@ -3,11 +3,11 @@
 // Method: run four real nodes in one process, and a peer without a seat that keeps refilling the pools.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
-import { accountSend } from '../../node/cli/commands/account.ts';
-import { createClient } from '../../node/client/http.ts';
-import { transact } from '../../node/client/transaction.ts';
+import { accountSend } from '../../node/cli/account/account.ts';
+import { transact } from '../../node/client/accounts/transaction.ts';
+import { createClient } from '../../node/client/http/http.ts';
 import { nativeKeys } from '../../node/crypto.ts';
-import type { Network } from '../../node/ports.ts';
+import type { Network } from '../../node/interfaces.ts';
 import { type AnwansiNode, startNode } from '../../node/runtime/node.ts';
 import {
   type Action,
@@ -17,15 +17,15 @@ import {
 import { hash } from '../../protocol/crypto/hash.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
-import { devAccount, devGenesis, devSeatSeed } from '../../protocol/receipt/dev.ts';
+import { devAccount, devGenesis, devSeatSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import { pooledTransactionCountMax } from '../../protocol/replica/transactions.ts';
 import { tableAddress } from '../../protocol/table/change.ts';
-import { testApi } from '../support/api.ts';
-import { runWords } from '../support/command-line.ts';
-import { createMemoryNetworks } from '../support/memory-network.ts';
-import { createMachines, type Machines, until } from '../support/nodes.ts';
-import { accountsBatch, recordAt, tableOwner } from '../support/table-owner.ts';
-import { signedTransfer } from '../support/transactions.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { signedTransfer } from '../support/ledger/transactions.ts';
+import { createMemoryNetworks } from '../support/network/memory-network.ts';
+import { testApi } from '../support/nodes/api.ts';
+import { createMachines, type Machines, until } from '../support/nodes/in-process.ts';
+import { accountsBatch, recordAt, tableOwner } from '../support/tables/owner.ts';
 
 const timeoutMs = 240_000;
 const floodPrice = 20n;

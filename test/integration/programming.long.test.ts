@@ -10,8 +10,8 @@ import { findAssemblyScript } from '../../node/authoring/languages/assemblyscrip
 import { hasClang } from '../../node/authoring/languages/c.ts';
 import { hasRust } from '../../node/authoring/languages/rust.ts';
 import { engine } from '../../node/executor/engine.ts';
-import { anwansi, type Ended, newPlace, packageRoot } from '../support/anwansi-process.ts';
-import { wordsOf } from '../support/page-commands.ts';
+import { anwansi, type Ended, newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
+import { wordsOf } from '../support/pages/commands.ts';
 
 const msMax = 900_000;
 /** In this order, since later pages use the files of earlier ones. */

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { countFile, writeWords } from '../fixtures/programs/words.ts';
-import { anwansi, type Ended, newPlace } from '../support/anwansi-process.ts';
+import { anwansi, type Ended, newPlace } from '../support/cli/anwansi-process.ts';
 
 const patienceMs = 600_000;
 const place = newPlace();

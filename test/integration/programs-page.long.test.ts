@@ -1,8 +1,8 @@
 // Goal: the commands in docs/programs.md, copied unchanged, print what the page says.
 // Method: run each block with a real shell and the real command line, on an embedded network.
 import { afterAll, expect, test } from 'vitest';
-import { anwansi, newPlace } from '../support/anwansi-process.ts';
-import { pageCommands, wordsOf } from '../support/page-commands.ts';
+import { anwansi, newPlace } from '../support/cli/anwansi-process.ts';
+import { pageCommands, wordsOf } from '../support/pages/commands.ts';
 
 const place = newPlace();
 afterAll(() => place.remove());

@@ -4,7 +4,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { countFile, writeWords } from '../fixtures/programs/words.ts';
-import { anwansi, newPlace } from '../support/anwansi-process.ts';
+import { anwansi, newPlace } from '../support/cli/anwansi-process.ts';
 
 /** The peak memory limit for the process, which runs all seven nodes. */
 const residentMegabytesMax = 800;

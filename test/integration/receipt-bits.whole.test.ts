@@ -2,7 +2,7 @@
 // Method: flip every 64th bit of a real network's receipt, for up to 20 s. receipt-bits.long.test.ts
 // flips every bit.
 import { beforeAll, expect, test } from 'vitest';
-import { smallReceipt, turnBits, verdictOf } from '../support/receipt-bits.ts';
+import { smallReceipt, turnBits, verdictOf } from '../support/receipt/bit-flips.ts';
 
 const patienceMs = 240_000;
 let receipt: Uint8Array;

@@ -5,15 +5,15 @@
 import { readFile } from 'node:fs/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { wait } from '../../node/async.ts';
-import { accountSend } from '../../node/cli/commands/account.ts';
-import { nodeInit } from '../../node/cli/commands/node.ts';
-import { nodeJoin, nodeLeave } from '../../node/cli/commands/node-seat.ts';
+import { accountSend } from '../../node/cli/account/account.ts';
+import { nodeInit } from '../../node/cli/node/node.ts';
+import { nodeJoin, nodeLeave } from '../../node/cli/node/seat.ts';
 import { nativeSuite } from '../../node/crypto.ts';
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { auditReceipt, concludeAudit, parseReceipt, parseTrust } from '../../protocol/verify.ts';
-import { runWords } from '../support/command-line.ts';
-import { type Fleet, inspect, startFleet } from '../support/fleet.ts';
-import { rendered } from '../support/receipt-scene.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { type Fleet, inspect, startFleet } from '../support/nodes/process-network.ts';
+import { rendered } from '../support/receipt/scene.ts';
 
 const seats = 7;
 const patience = { timeout: 180_000, interval: 500 };

@@ -17,10 +17,15 @@ import {
   newPlace,
   type Started,
   startAnwansi,
-} from '../support/anwansi-process.ts';
-import { primesProgram } from '../support/nodes.ts';
-import { type Internet, lacksRouters, openInternet, type Wrapper } from '../support/routers.ts';
-import { catGuest } from '../support/wasi-guests.ts';
+} from '../support/cli/anwansi-process.ts';
+import { catGuest } from '../support/execution/wasi-guests.ts';
+import {
+  type Internet,
+  lacksRouters,
+  openInternet,
+  type Wrapper,
+} from '../support/network/routers.ts';
+import { primesProgram } from '../support/nodes/in-process.ts';
 
 const timeout = 300_000;
 /** Seats 0 to 2 only dial out, and seat 3 has a forwarded port. */

@@ -4,13 +4,13 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { jobView } from '../../node/api/job-view.ts';
-import { runOn } from '../../node/cli/commands/run.ts';
-import { verify } from '../../node/cli/commands/verify.ts';
+import { runOn } from '../../node/cli/job/run.ts';
+import { verify } from '../../node/cli/verify/verify.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
-import { utf8 } from '../../protocol/brand.ts';
+import { utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
-import { newPlace } from '../support/anwansi-process.ts';
-import { runWords } from '../support/command-line.ts';
+import { newPlace } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
 
 const patienceMs = 120_000;
 const place = newPlace();

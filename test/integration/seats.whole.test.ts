@@ -8,21 +8,21 @@ import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { wait } from '../../node/async.ts';
-import { accountSend, accountShow } from '../../node/cli/commands/account.ts';
-import { nodeInit, nodeStatus } from '../../node/cli/commands/node.ts';
+import { accountSend, accountShow } from '../../node/cli/account/account.ts';
+import { nodeInit, nodeStatus } from '../../node/cli/node/node.ts';
 import {
   nodeEntrust,
   nodeJoin,
   nodeLeave,
   nodeOffer,
   nodeRekey,
-} from '../../node/cli/commands/node-seat.ts';
-import { nodeStart } from '../../node/cli/commands/node-start.ts';
-import type { EpochView } from '../../node/client/http.ts';
-import { hex } from '../../protocol/brand.ts';
-import { packageRoot } from '../support/anwansi-process.ts';
-import { runWords } from '../support/command-line.ts';
-import { type Fleet, inspect, startFleet } from '../support/fleet.ts';
+} from '../../node/cli/node/seat.ts';
+import { nodeStart } from '../../node/cli/node/start.ts';
+import type { EpochView } from '../../node/client/http/http.ts';
+import { hex } from '../../protocol/bytes.ts';
+import { packageRoot } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { type Fleet, inspect, startFleet } from '../support/nodes/process-network.ts';
 
 const msMax = 170_000;
 const epochMs = 10_000;

@@ -9,20 +9,26 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startApi } from '../../node/api/server.ts';
 import { type Client, compareNodes, createClient, openAccount } from '../../node/client/index.ts';
-import { cutItems } from '../../node/replicate/cut-input.ts';
-import { makeCut } from '../../node/replicate/cuts.ts';
-import { duplexPair, latest, openPeer } from '../../node/replicate/index.ts';
-import { cutInput } from '../../node/replicate/prove.ts';
-import { hex, unhex } from '../../protocol/brand.ts';
+import { cutItems } from '../../node/collections/cut-input.ts';
+import { makeCut } from '../../node/collections/cuts.ts';
+import { duplexPair, latest, openPeer } from '../../node/collections/index.ts';
+import { cutInput } from '../../node/collections/prove.ts';
+import { hex, unhex } from '../../protocol/bytes.ts';
+import type { CollectionCut } from '../../protocol/collections/cut.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
 import { formatCid } from '../../protocol/merkle/cid.ts';
-import { devGenesis } from '../../protocol/receipt/dev.ts';
-import { devTrust as trust } from '../../protocol/receipt/trust.ts';
-import type { CollectionCut } from '../../protocol/replication/cut.ts';
-import { anwansi, documentOf, newPlace, packageRoot, script } from '../support/anwansi-process.ts';
-import { testApi } from '../support/api.ts';
-import { createMachines, type Machines, primesJob } from '../support/nodes.ts';
+import { devGenesis } from '../../protocol/receipt/trust/dev-keys.ts';
+import { devTrust as trust } from '../../protocol/receipt/trust/trust.ts';
+import {
+  anwansi,
+  documentOf,
+  newPlace,
+  packageRoot,
+  script,
+} from '../support/cli/anwansi-process.ts';
+import { testApi } from '../support/nodes/api.ts';
+import { createMachines, type Machines, primesJob } from '../support/nodes/in-process.ts';
 
 const msMax = 600_000;
 const patient = { timeout: 120_000 };

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { eightByteProgram } from '../fixtures/programs/lawless.ts';
-import { descendants, newPlace, startAnwansi } from '../support/anwansi-process.ts';
+import { descendants, newPlace, startAnwansi } from '../support/cli/anwansi-process.ts';
 
 // Only Linux lists the descendants of a process.
 test.runIf(process.platform === 'linux').each([0, 300, 1_500])(

@@ -6,17 +6,17 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { wait } from '../../node/async.ts';
-import { createClient } from '../../node/client/http.ts';
-import { unhex } from '../../protocol/brand.ts';
+import { createClient } from '../../node/client/http/http.ts';
+import { unhex } from '../../protocol/bytes.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';
 import { jobCodec } from '../../protocol/job/job.ts';
 import { genesisCodec, networkId } from '../../protocol/ledger/genesis.ts';
-import { devAccount } from '../../protocol/receipt/dev.ts';
-import { parseReceipt } from '../../protocol/receipt/receipt.ts';
-import { checkpointOf, devPolicy, formatTrust } from '../../protocol/receipt/trust.ts';
-import { anwansi } from '../support/anwansi-process.ts';
+import { parseReceipt } from '../../protocol/receipt/job/receipt.ts';
+import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
+import { checkpointOf, devPolicy, formatTrust } from '../../protocol/receipt/trust/trust.ts';
+import { anwansi } from '../support/cli/anwansi-process.ts';
 
-import { releasedPlace, words } from '../support/released-place.ts';
+import { releasedPlace, words } from '../support/released/second-release.ts';
 import { until } from '../support/until.ts';
 
 const { place, directory, bytesOf, command, start, startDev } = releasedPlace();
@@ -143,7 +143,10 @@ test.each([2, 3])(
     if (rules === 3) return;
 
     // In a release without rules 4, the verifier cannot tell and the node stops.
-    const earlier = { place, script: join(import.meta.dirname, '../support/earlier-release.ts') };
+    const earlier = {
+      place,
+      script: join(import.meta.dirname, '../support/released/earlier-release.ts'),
+    };
     expect(
       (await anwansi(words('verify across.receipt --trust first.json'), earlier)).exitCode,
     ).toBe(5);

@@ -5,13 +5,13 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { createClient } from '../../node/client/http.ts';
+import { createClient } from '../../node/client/http/http.ts';
 import { startNetwork } from '../../node/embedded/embedded.ts';
 import { genesisCodec } from '../../protocol/ledger/genesis.ts';
-import { anwansi } from '../support/anwansi-process.ts';
-import { runWords } from '../support/command-line.ts';
+import { anwansi } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
 
-import { commands, releasedPlace, words } from '../support/released-place.ts';
+import { commands, releasedPlace, words } from '../support/released/second-release.ts';
 import { until } from '../support/until.ts';
 
 const { place, directory, bytesOf, command, startDev } = releasedPlace();

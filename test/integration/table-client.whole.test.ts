@@ -8,17 +8,17 @@ import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import { loadProgram } from '../../node/authoring/load-program.ts';
-import { type Client, createClient } from '../../node/client/http.ts';
+import { type Client, createClient } from '../../node/client/http/http.ts';
 import type { BatchTicket } from '../../node/client/tables/follow.ts';
-import { openTables, type TableAccount } from '../../node/client/tables.ts';
+import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
-import { devAccount } from '../../protocol/receipt/dev.ts';
-import { parseTrust } from '../../protocol/receipt/trust.ts';
+import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
+import { parseTrust } from '../../protocol/receipt/trust/trust.ts';
 import { chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
-import { type Document, deviations, testApi } from '../support/api.ts';
-import { all as allOf } from '../support/client-answers.ts';
+import { type Document, deviations, testApi } from '../support/nodes/api.ts';
+import { all as allOf } from '../support/nodes/client-answers.ts';
 
 const slow = { timeout: 240_000 };
 const oddKeys = [

@@ -4,9 +4,9 @@
 import { afterAll, expect, test } from 'vitest';
 import { wait } from '../../node/async.ts';
 import { loadProgram } from '../../node/authoring/load-program.ts';
-import { openTables } from '../../node/client/tables.ts';
-import { all } from '../support/client-answers.ts';
-import { type Fleet, startFleet } from '../support/fleet.ts';
+import { openTables } from '../../node/client/tables/tables.ts';
+import { all } from '../support/nodes/client-answers.ts';
+import { type Fleet, startFleet } from '../support/nodes/process-network.ts';
 
 const count = 5_000;
 const delaysMs = [100, 400, 700, 1_000, 1_400];

@@ -9,21 +9,22 @@ import { afterEach, expect, test } from 'vitest';
 import { wait } from '../../node/async.ts';
 import { loadProgram } from '../../node/authoring/load-program.ts';
 import { nativeKeys } from '../../node/crypto.ts';
-import type { Executor } from '../../node/ports.ts';
+import type { Executor } from '../../node/interfaces.ts';
 import { driveTable, TableBlobs } from '../../node/program/table.ts';
 import { type AnwansiNode, type NodeOptions, startNode } from '../../node/runtime/node.ts';
-import { concatBytes, hex, utf8 } from '../../protocol/brand.ts';
+import { concatBytes, hex, utf8 } from '../../protocol/bytes.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
 import { tableHolders } from '../../protocol/ledger/tables/storing.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
-import { devGenesis, devSeatSeed } from '../../protocol/receipt/dev.ts';
+import { devGenesis, devSeatSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import { bucketOf } from '../../protocol/table/holders.ts';
 import { runTransition } from '../../protocol/table/table.ts';
 import { usualRules } from '../../protocol/versions.ts';
-import { createMemoryNetworks } from '../support/memory-network.ts';
-import { createMachines, until } from '../support/nodes.ts';
+import { signedTransfer } from '../support/ledger/transactions.ts';
+import { createMemoryNetworks } from '../support/network/memory-network.ts';
+import { createMachines, until } from '../support/nodes/in-process.ts';
 import {
   accountsBatch,
   applyAt,
@@ -36,8 +37,7 @@ import {
   tablesAt,
   transfersBatch,
   untilHeld,
-} from '../support/table-owner.ts';
-import { signedTransfer } from '../support/transactions.ts';
+} from '../support/tables/owner.ts';
 
 const patienceMs = 180_000;
 const rows = 6_000;

@@ -11,10 +11,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { tableCommands } from '../../node/cli/commands/table.ts';
-import { newPlace, packageRoot, startAnwansi } from '../support/anwansi-process.ts';
-import { runWords } from '../support/command-line.ts';
-import { wordsOf } from '../support/page-commands.ts';
+import { tableCommands } from '../../node/cli/table/table.ts';
+import { newPlace, packageRoot, startAnwansi } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
+import { wordsOf } from '../support/pages/commands.ts';
 import { until } from '../support/until.ts';
 
 const slow = { timeout: 300_000 };

@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { bundledProgram } from '../../node/authoring/load-program.ts';
 import { verifierText } from '../../packaging/bundle.ts';
-import { newPlace, script } from '../support/anwansi-process.ts';
-import { impostor, impostorInput, writeImpostor } from '../support/impostor.ts';
-import { fixtures } from '../support/released.ts';
+import { newPlace, script } from '../support/cli/anwansi-process.ts';
+import { impostor, impostorInput, writeImpostor } from '../support/receipt/impostor.ts';
+import { fixtures } from '../support/released/released.ts';
 
 const patience = { timeout: 300_000 };
 const { directory, remove } = newPlace();

@@ -16,7 +16,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { packageRoot, script } from '../support/anwansi-process.ts';
+import { packageRoot, script } from '../support/cli/anwansi-process.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'anwansi-launcher-'));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));

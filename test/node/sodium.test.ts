@@ -1,7 +1,7 @@
 // Goal: a node produces the same bytes and verdicts with and without libsodium.
 // Method: use the RFC 9381 test vectors, a prover that knows its secret and tampers with each part of a
 // proof, and addons that are missing or too lenient. Signatures are tested in
-// test/protocol/crypto-suites.test.ts.
+// test/protocol/crypto/suites.test.ts.
 import { readFileSync } from 'node:fs';
 import { ED25519_TORSION_SUBGROUP, ed25519 } from '@noble/curves/ed25519.js';
 import { numberToBytesLE } from '@noble/curves/utils.js';
@@ -9,7 +9,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hostLibrary } from '../../node/crypto.ts';
 import { openSodium, requireSodium, type SodiumAddon } from '../../node/sodium.ts';
-import { concatBytes, hex, unhex, utf8 } from '../../protocol/brand.ts';
+import { concatBytes, hex, unhex, utf8 } from '../../protocol/bytes.ts';
 import {
   Curve,
   decodePoint,

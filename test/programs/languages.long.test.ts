@@ -17,7 +17,7 @@ import { buildProgram, programPath, twins } from '../../programs/build.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { evaluatePlan } from '../../protocol/execution/evaluate.ts';
 import { leftPlan, shuffledPlan } from '../fixtures/programs/plan.ts';
-import { type OpenProgram, openProgram, outcomeOf } from '../support/open-program.ts';
+import { type OpenProgram, openProgram, outcomeOf } from '../support/execution/open-program.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 

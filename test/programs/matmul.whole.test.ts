@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { programPath } from '../../programs/build.ts';
-import { groundOf, jobOn } from '../support/kit-ground.ts';
-import { openProgram, outcomeOf } from '../support/open-program.ts';
+import { openProgram, outcomeOf } from '../support/execution/open-program.ts';
+import { groundOf, jobOn } from '../support/programs/sandboxed-program.ts';
 
 const matmul = openProgram(programPath('matmul'));
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);

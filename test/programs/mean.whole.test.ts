@@ -4,7 +4,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { programPath } from '../../programs/build.ts';
-import { openProgram } from '../support/open-program.ts';
+import { openProgram } from '../support/execution/open-program.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 

@@ -16,8 +16,8 @@ import { openProgram } from '../../node/executor/program.ts';
 import { programs } from '../../programs/build.ts';
 import { fuelCallMax, valueBytesMax } from '../../protocol/params.ts';
 import { admitProgram } from '../../protocol/wasm/admit.ts';
-import { groundOf, resultOf } from '../support/kit-ground.ts';
-import { pageCommands, wordsOf } from '../support/page-commands.ts';
+import { pageCommands, wordsOf } from '../support/pages/commands.ts';
+import { groundOf, resultOf } from '../support/programs/sandboxed-program.ts';
 
 const page = readFileSync(new URL('../../docs/programs.md', import.meta.url), 'utf8');
 const source = /^```ts\n([\s\S]*?)^```$/m.exec(page)![1]!;

@@ -10,7 +10,7 @@ import { validateModule } from '../../node/executor/engine.ts';
 import { callProgram } from '../../node/executor/instance.ts';
 import { type ChildPool, createExecutor } from '../../node/executor/pool.ts';
 import { count as countOf, openProgram, sample as sampleOf } from '../../node/executor/program.ts';
-import type { ItemSource } from '../../node/ports.ts';
+import type { ItemSource } from '../../node/interfaces.ts';
 import { buildProgram, hasClang, type ProgramName, programPath } from '../../programs/build.ts';
 import { cutInput } from '../../protocol/input/cut.ts';
 import { fuelCallMax, fuelFoldMax, valueBytesMax } from '../../protocol/params.ts';

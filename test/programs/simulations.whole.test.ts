@@ -10,7 +10,7 @@ import * as article from '../../programs/article/simulation.ts';
 import * as feed from '../../programs/feed/simulation.ts';
 import * as nested from '../../programs/nested/simulation.ts';
 import * as tally from '../../programs/tally/simulation.ts';
-import { packageRoot } from '../support/anwansi-process.ts';
+import { packageRoot } from '../support/cli/anwansi-process.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-simulations-'));
 afterAll(() => rmSync(directory, { recursive: true }));

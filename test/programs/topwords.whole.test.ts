@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { programPath } from '../../programs/build.ts';
 import { countWords } from '../fixtures/programs/words.ts';
-import { openProgram, outcomeOf } from '../support/open-program.ts';
+import { openProgram, outcomeOf } from '../support/execution/open-program.ts';
 
 const topwords = openProgram(programPath('topwords'));
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);

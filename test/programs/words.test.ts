@@ -6,12 +6,12 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { writeSpecification } from '../../node/cli/commands/demo.ts';
+import { writeSpecification } from '../../node/cli/job/demo.ts';
 import { programPath } from '../../programs/build.ts';
 import { letterTable, letterTablePath } from '../../programs/letters.ts';
 import { cutInput } from '../../protocol/input/cut.ts';
 import { countWords } from '../fixtures/programs/words.ts';
-import { openProgram } from '../support/open-program.ts';
+import { openProgram } from '../support/execution/open-program.ts';
 
 const wordcount = openProgram(programPath('wordcount'));
 const topwords = openProgram(programPath('topwords'));

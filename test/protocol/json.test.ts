@@ -4,7 +4,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseJsonText, valueText } from '../../protocol/table/row.ts';
-import { builtIn, logging, MachineWorld } from '../support/machine-world.ts';
+import { builtIn, logging, MachineWorld } from '../support/machines/world.ts';
 
 test('a key with an escape is not confused with a key seen earlier', () => {
   for (const name of ['\\', '\n', '"', '\0']) {

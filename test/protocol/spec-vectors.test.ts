@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
-import { makeSpecVectors } from '../support/spec-vectors.ts';
+import { makeSpecVectors } from '../support/spec/vectors.ts';
 
 const fileOf = (name: string): URL => new URL(`../../spec/vectors/${name}.json`, import.meta.url);
 let found: ReturnType<typeof makeSpecVectors>;

@@ -1,5 +1,5 @@
 /** Plays the faulty seats of a simulated world, using only their own keys. */
-import { type Hex, hex } from '../../protocol/brand.ts';
+import { type Hex, hex } from '../../protocol/bytes.ts';
 import { type VoteKind, voteMessage } from '../../protocol/consensus/message.ts';
 import { type Digest, hash, zeroDigest } from '../../protocol/crypto/hash.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';

@@ -1,5 +1,5 @@
 /** Counts all votes in a simulated world, honest or not, and detects quorums that must never form. */
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { type Certificate, type Vote, voteMessage } from '../../protocol/consensus/message.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 import type { SimulatedNetwork } from './network.ts';

@@ -1,7 +1,7 @@
 /** Derives a world from a seed, runs it, and reports the violations. */
 
 import { type Job, jobId, type SignedJob } from '../../protocol/job/job.ts';
-import { sameClaim } from '../../protocol/lane/revealed/lane.ts';
+import { sameClaim } from '../../protocol/lane/legacy/lane.ts';
 import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import { usualRules } from '../../protocol/versions.ts';
 import type { Role } from './adversaries.ts';

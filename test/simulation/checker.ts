@@ -1,10 +1,10 @@
 /** Watches a simulated world and reports anything that the theorems forbid. */
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
 import type { Effect, Notice } from '../../protocol/replica/effect.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
-import { tokenChange } from '../support/tokens.ts';
+import { tokenChange } from '../support/ledger/tokens.ts';
 import { ballots } from './ballots.ts';
 import type { SimulatedNetwork } from './network.ts';
 import { oaths, type Violate } from './oaths.ts';

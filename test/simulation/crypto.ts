@@ -1,6 +1,6 @@
 /** Fast substitute cryptography for a simulated world: keyed hashes that only the world can compute. */
 import { assert } from '../../protocol/assert.ts';
-import { concatBytes, sameBytes, utf8 } from '../../protocol/brand.ts';
+import { concatBytes, sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { hmacSha256 } from '../../protocol/crypto/hash.ts';
 import type { CryptoSuite, SeatKeys } from '../../protocol/crypto/suite.ts';
 import {

@@ -1,6 +1,6 @@
 /** A simulated disk, which holds exactly the data that survives a crash of its node. */
 
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import type { Certificate, Vote } from '../../protocol/consensus/message.ts';
 import { jobId, type SignedJob } from '../../protocol/job/job.ts';
 import type { SignedStatement } from '../../protocol/job/statement.ts';

@@ -1,5 +1,5 @@
 /** Checks every final state of a world against the rules of epochs. */
-import { hex, sameBytes } from '../../protocol/brand.ts';
+import { hex, sameBytes } from '../../protocol/bytes.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
 import type { Seat } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';

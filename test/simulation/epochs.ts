@@ -3,7 +3,7 @@
 import { offerSeat } from '../../protocol/account/seat.ts';
 import type { Action, Transaction } from '../../protocol/account/transaction.ts';
 import { transactionMessage } from '../../protocol/account/transaction.ts';
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Topic } from '../../protocol/replica/input.ts';

@@ -3,8 +3,8 @@
 // Method: seeded worlds in which owners request seat changes, seats lie and machines crash. Planted
 // faults must be caught.
 import { expect, test } from 'vitest';
-import { linesElsewhere } from '../support/line-shares.ts';
-import { reachEveryLine } from '../support/lines.ts';
+import { linesElsewhere } from '../support/spec/line-shares.ts';
+import { reachEveryLine } from '../support/spec/lines.ts';
 import {
   convictionsFor,
   crashAtBoundary,

@@ -4,8 +4,8 @@
 import { describe, expect, test } from 'vitest';
 import { jobId } from '../../protocol/job/job.ts';
 import { usualRules } from '../../protocol/versions.ts';
-import { linesElsewhere } from '../support/line-shares.ts';
-import { reachEveryLine } from '../support/lines.ts';
+import { linesElsewhere } from '../support/spec/line-shares.ts';
+import { reachEveryLine } from '../support/spec/lines.ts';
 import { type Case, caseOf, faultsOf } from './campaign.ts';
 import { simulatedJob } from './network.ts';
 import { weathers } from './weather.ts';

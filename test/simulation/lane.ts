@@ -8,7 +8,7 @@ import type { AbstainClass, LaneClaim } from '../../protocol/job/statement.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
-import { laneTranscript, subtaskWork } from '../support/work.ts';
+import { laneTranscript, subtaskWork } from '../support/lane/work-commitments.ts';
 
 /** The value of an item of a simulated job. */
 export function simulatedValue(item: number): number {

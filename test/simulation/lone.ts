@@ -1,7 +1,7 @@
 /** Runs a single replica in a test harness that holds the keys of every seat. */
 
 import { nativeSha256 } from '../../node/crypto.ts';
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import {
   type Certificate,
   certificateId,
@@ -30,7 +30,7 @@ import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { ballotCodec, type SealedBlock, type SyncResponse } from '../../protocol/replica/wire.ts';
 import { beaconInput, nextBeacon } from '../../protocol/sampling/beacon.ts';
 import { usualRules } from '../../protocol/versions.ts';
-import { specLines } from '../support/lines.ts';
+import { specLines } from '../support/spec/lines.ts';
 import type { Machine } from './machine.ts';
 import { type SimulatedNetwork, simulatedNetwork } from './network.ts';
 

@@ -3,7 +3,7 @@
  *
  *     node test/simulation/mixed-campaign.ts FIRST COUNT
  */
-import { failOnItemFaults } from '../support/item-faults.ts';
+import { failOnItemFaults } from '../support/ledger/item-faults.ts';
 import { runMixedSeeds, smallPoolBuild } from './mixed.ts';
 
 const chunk = 100;

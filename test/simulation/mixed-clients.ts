@@ -7,7 +7,7 @@ import {
   signedTransactionCodec,
   type Transaction,
 } from '../../protocol/account/transaction.ts';
-import { concatBytes, hex, sameBytes, utf8 } from '../../protocol/brand.ts';
+import { concatBytes, hex, sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { zeroDigest } from '../../protocol/crypto/hash.ts';
 import { priceCount } from '../../protocol/ledger/accounts/price.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
@@ -20,10 +20,10 @@ import { seatIndex } from '../../protocol/replica/epoch.ts';
 import { isWaiting } from '../../protocol/replica/transactions.ts';
 import { tableAddress } from '../../protocol/table/change.ts';
 import { featuresOf, type RulesFeatures, versionAt } from '../../protocol/versions.ts';
-import { builtIn } from '../support/machine-world.ts';
-import type { Asked, BatchLine, TableHost } from '../support/table-model.ts';
-import { bankId } from '../support/table-world.ts';
-import { signedTransfer } from '../support/transactions.ts';
+import { signedTransfer } from '../support/ledger/transactions.ts';
+import { builtIn } from '../support/machines/world.ts';
+import type { Asked, BatchLine, TableHost } from '../support/tables/model.ts';
+import { bankId } from '../support/tables/world.ts';
 import type { SimNode } from './machine.ts';
 import type { MixedLaws } from './mixed-laws.ts';
 import type { Chance } from './random.ts';

@@ -1,22 +1,22 @@
 /** Compares each final state of a mixed world with sequential models of its tokens, tables and machines. */
 import { type Transaction, transactionId } from '../../protocol/account/transaction.ts';
-import { type Hex, hex, sameBytes } from '../../protocol/brand.ts';
+import { type Hex, hex, sameBytes } from '../../protocol/bytes.ts';
 import { transactionsIn } from '../../protocol/ledger/block.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { type TransitionRecord, tableStore } from '../../protocol/ledger/tables/store.ts';
 import { builtInAt } from '../../protocol/machine/capability.ts';
-import { outerCodes, textOf } from '../support/table-laws.ts';
+import { tokenChange } from '../support/ledger/tokens.ts';
+import { outerCodes, textOf } from '../support/tables/laws.ts';
 import {
   type Asked,
   interpret,
   type Rows,
   rootOf,
   type TableHost,
-} from '../support/table-model.ts';
-import { endOf, smallPages } from '../support/table-world.ts';
-import { tokenChange } from '../support/tokens.ts';
+} from '../support/tables/model.ts';
+import { endOf, smallPages } from '../support/tables/world.ts';
 import type { Finalized } from './checker.ts';
 import type { World } from './world.ts';
 

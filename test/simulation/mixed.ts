@@ -11,7 +11,7 @@ import { type NetworkParameters, quickParameters } from '../../protocol/ledger/g
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import { usualRules } from '../../protocol/versions.ts';
-import { TableHost } from '../support/table-model.ts';
+import { TableHost } from '../support/tables/model.ts';
 import type { Role } from './adversaries.ts';
 import { epochLaws } from './epoch-laws.ts';
 import type { Machine } from './machine.ts';

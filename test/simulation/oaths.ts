@@ -1,5 +1,5 @@
 /** Records everything that honest seats sign, across restarts, and whether they have persisted it. */
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import type { Vote } from '../../protocol/consensus/message.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { type SignedStatement, signedStatementCodec } from '../../protocol/job/statement.ts';

@@ -6,7 +6,7 @@
 import { expect, test } from 'vitest';
 import { jobId } from '../../protocol/job/job.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
-import { reachEveryLine } from '../support/lines.ts';
+import { reachEveryLine } from '../support/spec/lines.ts';
 import { linesBut } from './lone.ts';
 import { loadMachine } from './mutant.ts';
 import { simulatedJob } from './network.ts';

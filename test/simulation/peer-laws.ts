@@ -1,13 +1,13 @@
 /** Checks the laws of collections in one seeded world, against a model of what each writer had seen. */
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
+import { guessOf, sum } from '../../protocol/collections/algebras.ts';
+import type { EntryDraft } from '../../protocol/collections/collection.ts';
+import type { CollectionCut } from '../../protocol/collections/cut.ts';
+import { stampsPerMs } from '../../protocol/collections/entry.ts';
+import type { ReactionRule } from '../../protocol/collections/rules.ts';
+import { type HeldEntry, openSeal } from '../../protocol/collections/seal.ts';
+import { addDraft, putDraft } from '../../protocol/collections/verbs.ts';
 import { sha256, uint64 } from '../../protocol/crypto/hash.ts';
-import { guessOf, sum } from '../../protocol/replication/algebras.ts';
-import type { EntryDraft } from '../../protocol/replication/collection.ts';
-import type { CollectionCut } from '../../protocol/replication/cut.ts';
-import { stampsPerMs } from '../../protocol/replication/entry.ts';
-import type { ReactionRule } from '../../protocol/replication/rules.ts';
-import { type HeldEntry, openSeal } from '../../protocol/replication/seal.ts';
-import { addDraft, putDraft } from '../../protocol/replication/verbs.ts';
 import { type PeerCore, PeerWorld, realCore, type SimulatedPeer } from './peers.ts';
 
 export const average: ReactionRule = {

@@ -1,15 +1,15 @@
 /** Peers of one collection in virtual time, on a network that loses, duplicates and reorders messages. */
 import { transactOn } from '../../node/simulate/replica.ts';
-import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
+import { concatBytes, hex, sameBytes } from '../../protocol/bytes.ts';
+import * as collection from '../../protocol/collections/collection.ts';
+import * as cut from '../../protocol/collections/cut.ts';
+import { collectionId, type Definition } from '../../protocol/collections/entry.ts';
+import { type PeerMessage, peerFrameCodec } from '../../protocol/collections/message.ts';
+import * as reconcile from '../../protocol/collections/reconcile.ts';
+import type { RecordWork } from '../../protocol/collections/records.ts';
+import * as rules from '../../protocol/collections/rules.ts';
+import type { HeldEntry } from '../../protocol/collections/seal.ts';
 import { sha256, uint64 } from '../../protocol/crypto/hash.ts';
-import * as collection from '../../protocol/replication/collection.ts';
-import * as cut from '../../protocol/replication/cut.ts';
-import { collectionId, type Definition } from '../../protocol/replication/entry.ts';
-import { type PeerMessage, peerFrameCodec } from '../../protocol/replication/message.ts';
-import * as reconcile from '../../protocol/replication/reconcile.ts';
-import type { RecordWork } from '../../protocol/replication/records.ts';
-import * as rules from '../../protocol/replication/rules.ts';
-import type { HeldEntry } from '../../protocol/replication/seal.ts';
 import { type Cut, loadTwin } from './mutant.ts';
 import { type Chance, chance } from './random.ts';
 

@@ -4,8 +4,8 @@
 // wiped and cloned disks, and a liar. Each planted bug must break its law.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
+import { putDraft } from '../../protocol/collections/verbs.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
-import { putDraft } from '../../protocol/replication/verbs.ts';
 import { violationsOf } from './peer-laws.ts';
 import { coreWithout, type PeerCore, PeerWorld, realCore } from './peers.ts';
 

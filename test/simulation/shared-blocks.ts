@@ -2,7 +2,7 @@
  * Lets the replicas of a world share the result of applying a block, which is a pure function.
  * The leader's draft and one full check still have to agree on the state root of every block.
  */
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { itemsRoot } from '../../protocol/ledger/block.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
 import { type Applied, applyBlock } from '../../protocol/ledger/transition.ts';

@@ -1,5 +1,5 @@
 /** Every lie that a peer can tell a syncing replica without holding the keys of a quorum. */
-import { type Hex, hex, sameBytes } from '../../protocol/brand.ts';
+import { type Hex, hex, sameBytes } from '../../protocol/bytes.ts';
 import type { Certificate } from '../../protocol/consensus/message.ts';
 import { hash, sha256 } from '../../protocol/crypto/hash.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';

@@ -1,6 +1,6 @@
 /** Runs the lanes that the ledger orders for machines and tables, without a sandbox. */
-import { taskOutcome } from '../../node/runtime/ledger-task.ts';
-import { utf8 } from '../../protocol/brand.ts';
+import { taskOutcome } from '../../node/runtime/machines/ledger-task.ts';
+import { utf8 } from '../../protocol/bytes.ts';
 import { laneInput } from '../../protocol/ledger/machines/shared-turns.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { turnInput } from '../../protocol/ledger/machines/turns.ts';
@@ -10,9 +10,9 @@ import { encodedTurns } from '../../protocol/machine/shared-lane.ts';
 import { textOf } from '../../protocol/machine/value.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
-import { logging, type Step } from '../support/machine-world.ts';
-import { bankProgram, type TableHost } from '../support/table-model.ts';
-import { smallPages } from '../support/table-world.ts';
+import { logging, type Step } from '../support/machines/world.ts';
+import { bankProgram, type TableHost } from '../support/tables/model.ts';
+import { smallPages } from '../support/tables/world.ts';
 import type { Lie } from './lane.ts';
 
 /** What a seat reports for a duty that has a task. */

@@ -1,5 +1,5 @@
 /** Carries messages and requests between simulated machines: late, twice, out of order, or never. */
-import { hex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/bytes.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import type { SyncRequest, SyncResponse } from '../../protocol/replica/wire.ts';
 import type { Machine, SimNode } from './machine.ts';

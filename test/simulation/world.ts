@@ -2,7 +2,7 @@
 import { nativeSha256 } from '../../node/crypto.ts';
 import { queue } from '../../node/simulate/queue.ts';
 import type { SignedTransaction } from '../../protocol/account/transaction.ts';
-import { type Hex, hex } from '../../protocol/brand.ts';
+import { type Hex, hex } from '../../protocol/bytes.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { jobId, type SignedJob } from '../../protocol/job/job.ts';
 import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';

@@ -2,7 +2,7 @@
 import { sha256 } from '@noble/hashes/sha2.js';
 import fc from 'fast-check';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
-import { failOnItemFaults } from './item-faults.ts';
+import { failOnItemFaults } from './ledger/item-faults.ts';
 
 // Property tests try the same values in every run. SEED=N selects other values.
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) });

@@ -1,5 +1,5 @@
 /**
- * Takes a batch from its writer to its transition record. The public API is in `../tables.ts`.
+ * Takes a batch from its writer to its transition record. The public API is in `./tables.ts`.
  *
  * 1. `batch.ts` checks every line, before anything is paid.
  * 2. `sample.ts` runs a few messages locally, and `budget.ts` derives fuel and budget from them.
@@ -12,7 +12,7 @@
  *
  * The rules are in spec/protocol/table.md.
  */
-import { hex, unhex } from '../../../protocol/brand.ts';
+import { hex, unhex } from '../../../protocol/bytes.ts';
 import { machinePrice } from '../../../protocol/ledger/pricing.ts';
 import { mayWrite } from '../../../protocol/ledger/tables/run.ts';
 import {
@@ -27,8 +27,8 @@ import { eachBytesMax, messageFuelMax, roundCountMax } from '../../../protocol/t
 import { bytesOfLines } from '../../../protocol/table/row.ts';
 import { cidView, type TransitionView, transitionView } from '../../api-schema/table-views.ts';
 import { ApiError, ClientError } from '../../program/error.ts';
-import type { Client } from '../http.ts';
-import { freshNonce } from '../job.ts';
+import type { Client } from '../http/http.ts';
+import { freshNonce } from '../jobs/prepare.ts';
 import { checkedValue, type TableBatch } from './batch.ts';
 import { budgetFor, fuelFor, withReserve } from './budget.ts';
 import { quoted, TableError } from './error.ts';

@@ -1,5 +1,5 @@
 /** Validates messages and rows as the seats will, and encodes them as batches. */
-import { joinBytes } from '../../../protocol/brand.ts';
+import { joinBytes } from '../../../protocol/bytes.ts';
 import { roundBytesMax } from '../../../protocol/table/round.ts';
 import {
   bytesOfLines,

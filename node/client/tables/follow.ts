@@ -1,5 +1,5 @@
 /** Follows a batch until it has a record, or until there is proof that it was never ordered. */
-import { hex, sameBytes, unhex } from '../../../protocol/brand.ts';
+import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import {
   type TransitionRequest,
@@ -8,10 +8,10 @@ import {
   transitionCountMax,
 } from '../../../protocol/ledger/tables/store.ts';
 import { emptyMap, mapUpdate } from '../../../protocol/merkle/map.ts';
-import { auditStateProof, type ProvedEntry } from '../../../protocol/receipt/state-audit.ts';
+import { auditStateProof, type ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
 import { awakeTimer, wait } from '../../async.ts';
-import { retryWhileDown } from '../retry.ts';
+import { retryWhileDown } from '../http/retry.ts';
 import { TableError } from './error.ts';
 import { type ProvedRecord, provedRecord, wrongAnswer } from './read.ts';
 import type { TableSession } from './session.ts';

@@ -16,7 +16,7 @@ import {
 import { textEnd } from '../../../protocol/json.ts';
 import { listBlob, listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { frontVersion } from '../../../protocol/receipt/magic.ts';
-import { tableProofCodec } from '../../../protocol/receipt/table-proof.ts';
+import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import {
   pageCodec,
   pageLimits,

@@ -1,7 +1,7 @@
 /** The HTTP requests for tables. Responses are checked against their schemas, but not verified. */
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
-import { tableProofCodec } from '../../../protocol/receipt/table-proof.ts';
+import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import { pageLimits } from '../../../protocol/table/page.ts';
 import { roundBytesMax } from '../../../protocol/table/round.ts';
 import {
@@ -10,9 +10,9 @@ import {
   tableSchema,
   transitionSchema,
 } from '../../api-schema/table-views.ts';
-import type { Client } from '../http.ts';
-import { get, type PageOptions, page } from '../json-request.ts';
-import { type Asking, transportOf } from '../transport.ts';
+import type { Client } from '../http/http.ts';
+import { get, type PageOptions, page } from '../http/json-request.ts';
+import { type Asking, transportOf } from '../http/transport.ts';
 
 /** `since` is the lowest transition number; `version` is the table's version before the transition. */
 export type TransitionFilter = Partial<

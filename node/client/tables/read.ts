@@ -1,8 +1,8 @@
 /** Reads the rows, versions and records of a table, and accepts only what is proved. */
-import { sameBytes } from '../../../protocol/brand.ts';
+import { sameBytes } from '../../../protocol/bytes.ts';
 import type { TableHead, TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
-import { auditTableProof, type ProvedOfTable } from '../../../protocol/receipt/table-audit.ts';
+import { auditTableProof, type ProvedOfTable } from '../../../protocol/receipt/table/audit.ts';
 import { pageFinder, pagesOfList, type TablePage } from '../../../protocol/table/page.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { cidView } from '../../api-schema/table-views.ts';

@@ -1,5 +1,5 @@
 /** Re-executes a whole transition locally and compares the result with its record. */
-import { hex, joinBytes } from '../../../protocol/brand.ts';
+import { hex, joinBytes } from '../../../protocol/bytes.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { type Cid, listBlob } from '../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
@@ -8,10 +8,10 @@ import type { TableFailure } from '../../../protocol/table/failure.ts';
 import { pageCodec } from '../../../protocol/table/page.ts';
 import { runTransition, type TransitionResult } from '../../../protocol/table/table.ts';
 import { cidView } from '../../api-schema/table-views.ts';
-import type { Executor, Files } from '../../ports.ts';
+import type { Executor, Files } from '../../interfaces.ts';
 import { ApiError, ClientError } from '../../program/error.ts';
 import { driveTable, TableBlobs, TableHostError, type TableRead } from '../../program/table.ts';
-import type { Client } from '../http.ts';
+import type { Client } from '../http/http.ts';
 import { TableError } from './error.ts';
 import { pagesOf } from './pages.ts';
 import { tableQuestions } from './questions.ts';

@@ -1,6 +1,6 @@
 /** Runs a few messages of a batch on their rows, to estimate the fuel and rounds of the transition. */
 
-import { joinBytes } from '../../../protocol/brand.ts';
+import { joinBytes } from '../../../protocol/bytes.ts';
 import { textEnd } from '../../../protocol/json.ts';
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';

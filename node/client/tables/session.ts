@@ -1,12 +1,12 @@
 /** The state that all table operations share (node, account, trust), and how a change is ordered. */
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import type { Trust } from '../../../protocol/receipt/trust.ts';
+import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
 import type { FiledExecutor } from '../../executor/thread.ts';
 import { ApiError } from '../../program/error.ts';
-import type { Client } from '../http.ts';
-import { type TransactionRequest, transact } from '../transaction.ts';
+import { type TransactionRequest, transact } from '../accounts/transaction.ts';
+import type { Client } from '../http/http.ts';
 import { TableError } from './error.ts';
 import type { TableQuestions } from './questions.ts';
 

@@ -1,18 +1,18 @@
 /** Reads the proof of a machine's answer. The file has no answer in it: the verifier runs the step. */
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import type { Message } from '../../../protocol/machine/value.ts';
+import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/finding.ts';
+import { identify, type ProgramIdentity } from '../../../protocol/receipt/job/question.ts';
+import { frontVersion } from '../../../protocol/receipt/magic.ts';
 import {
   type AnswerProof,
   answerProofCodec,
   answerProofMagic,
   answerProofVersion,
-} from '../../../protocol/receipt/answer-proof.ts';
-import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/finding.ts';
-import { frontVersion } from '../../../protocol/receipt/magic.ts';
-import { identify, type ProgramIdentity } from '../../../protocol/receipt/question.ts';
-import { auditStateProof } from '../../../protocol/receipt/state-audit.ts';
-import type { StateTerms } from '../../../protocol/receipt/terms.ts';
+} from '../../../protocol/receipt/state/answer-proof.ts';
+import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
+import type { StateTerms } from '../../../protocol/receipt/state/terms.ts';
 import { MachineError } from '../../program/machine-error.ts';
 import { oneLine } from '../../text.ts';
 import {
@@ -22,7 +22,7 @@ import {
   type StepAnswer,
   type StepParts,
   UndecidedStep,
-} from '../answer-step.ts';
+} from '../machines/answer-step.ts';
 import {
   type Fact,
   type FileEvidence,

@@ -9,14 +9,14 @@ import {
   smaller,
   zero,
 } from '../../../protocol/ratio.ts';
+import { type CheckOutcome, untold } from '../../../protocol/receipt/finding.ts';
 import {
   type Assurance,
   checkPolicy,
   plainAssurance,
-} from '../../../protocol/receipt/assurance.ts';
-import { type CheckOutcome, untold } from '../../../protocol/receipt/finding.ts';
-import { checkTerms, termsSentence } from '../../../protocol/receipt/terms.ts';
-import { type Policy, policyLoss } from '../../../protocol/receipt/trust.ts';
+} from '../../../protocol/receipt/job/assurance.ts';
+import { checkTerms, termsSentence } from '../../../protocol/receipt/state/terms.ts';
+import { type Policy, policyLoss } from '../../../protocol/receipt/trust/trust.ts';
 import type { ErrorBound } from './evidence.ts';
 import { sentence } from './words.ts';
 

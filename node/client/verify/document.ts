@@ -1,13 +1,13 @@
 /** The JSON form of a report, which `--json` prints. Its fields are public, so they are only ever added. */
 import { unreachable } from '../../../protocol/assert.ts';
-import { byteText, hex } from '../../../protocol/brand.ts';
+import { byteText, hex } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { formatStateKey } from '../../../protocol/ledger/state-entry.ts';
-import { assuranceSentence } from '../../../protocol/receipt/assurance.ts';
-import type { Question } from '../../../protocol/receipt/question.ts';
+import { assuranceSentence } from '../../../protocol/receipt/job/assurance.ts';
+import type { Question } from '../../../protocol/receipt/job/question.ts';
 import type { Signers } from '../../../protocol/receipt/signers.ts';
-import type { ProvedEntry } from '../../../protocol/receipt/state-audit.ts';
+import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import type { SqlQuestion } from '../../sql/question.ts';
 import { commandDocument } from '../../wasi/rows.ts';
 import type { ProvedAnswer } from './answer.ts';

@@ -1,11 +1,11 @@
 /** Cuts the reader's copy of an input into items as the job's program does, and compares them. */
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { InputError } from '../../../protocol/input/error.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { claimedJob, readBundle } from '../../../protocol/receipt/bundle.ts';
-import { type InputCopy, isInputOf } from '../../../protocol/receipt/question.ts';
-import { receiptCodec } from '../../../protocol/receipt/receipt.ts';
+import { claimedJob, readBundle } from '../../../protocol/receipt/job/bundle.ts';
+import { type InputCopy, isInputOf } from '../../../protocol/receipt/job/question.ts';
+import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { ProgramError } from '../../../protocol/wasm/error.ts';
 import { ClientError } from '../../program/error.ts';
 import type { InputOf, JobInput } from '../../program/input.ts';

@@ -1,6 +1,6 @@
 /** Compares all of the reader's copies with what a receipt or bundle claims, before it is audited. */
 import { untold } from '../../../protocol/receipt/finding.ts';
-import type { InputCopy } from '../../../protocol/receipt/question.ts';
+import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
 import { filesInput, type InputFile } from '../../program/input.ts';
 import { takesFiles } from '../../program/output.ts';
 import { type SqlQuestion, sqlQuestionOf } from '../../sql/question.ts';

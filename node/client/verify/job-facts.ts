@@ -1,7 +1,7 @@
 /** The rows of a report that say what a job was asked, and what its result depends on. */
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
-import type { Audit } from '../../../protocol/receipt/audit.ts';
-import type { Question } from '../../../protocol/receipt/question.ts';
+import type { Audit } from '../../../protocol/receipt/job/audit.ts';
+import type { Question } from '../../../protocol/receipt/job/question.ts';
 import { oneLine } from '../../text.ts';
 import { commandRows } from '../../wasi/rows.ts';
 import type { CopyComparison, Dependency, Fact } from './evidence.ts';

@@ -1,5 +1,5 @@
 /** Reads the receipt of a job, or a bundle of receipts. */
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import {
   type Audit,
   type AuditOptions,
@@ -8,8 +8,8 @@ import {
   type FoldOutcome,
   failureSentence,
   type JobFailure,
-} from '../../../protocol/receipt/audit.ts';
-import { auditJobs, isBundle, readBundle } from '../../../protocol/receipt/bundle.ts';
+} from '../../../protocol/receipt/job/audit.ts';
+import { auditJobs, isBundle, readBundle } from '../../../protocol/receipt/job/bundle.ts';
 import { summedFiles } from '../../program/kept-outputs.ts';
 import { hasFiles } from '../../program/output.ts';
 import { tableOf } from '../../sql/format.ts';

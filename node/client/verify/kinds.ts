@@ -1,8 +1,9 @@
 /** The kinds of files that can be verified, and how to recognize each by its first bytes. */
-import { isAnswerProof } from '../../../protocol/receipt/answer-proof.ts';
-import { isBundle } from '../../../protocol/receipt/bundle.ts';
+
+import { isBundle } from '../../../protocol/receipt/job/bundle.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
-import { isTableProof } from '../../../protocol/receipt/table-proof.ts';
+import { isAnswerProof } from '../../../protocol/receipt/state/answer-proof.ts';
+import { isTableProof } from '../../../protocol/receipt/table/proof.ts';
 
 export type FileKind = 'receipt' | 'bundle' | 'state-proof' | 'table-proof' | 'answer-proof';
 

@@ -1,5 +1,5 @@
 /** The function `verify` of `anwansi/client`: the verifier for programs, in Node and in web pages. */
-import { devTrust, parseTrust, type Trust } from '../../../protocol/receipt/trust.ts';
+import { devTrust, parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { type FiledExecutor, threadExecutor } from '../../executor/thread.ts';
 import { type InputData, type InputFile, memoryFile } from '../../program/input.ts';
 import { savedText } from '../../saved-text.ts';

@@ -1,5 +1,5 @@
 /** Compares the files that are linked into a command (`exec --file`) with the reader's copies. */
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { ProgramError } from '../../../protocol/wasm/error.ts';
 import { type HashedFile, hashedFile } from '../../outputs/compare.ts';

@@ -1,7 +1,7 @@
 /** Finds the program that a job ran, and compares it with the reader's copy. */
-import { sameBytes } from '../../../protocol/brand.ts';
-import { claimedJob } from '../../../protocol/receipt/bundle.ts';
-import { compareProgram, type ProgramIdentity } from '../../../protocol/receipt/question.ts';
+import { sameBytes } from '../../../protocol/bytes.ts';
+import { claimedJob } from '../../../protocol/receipt/job/bundle.ts';
+import { compareProgram, type ProgramIdentity } from '../../../protocol/receipt/job/question.ts';
 import { keptLike } from '../../outputs/link.ts';
 import { programOutput } from '../../program/output.ts';
 import { linkedAgain } from '../../wasi/link.ts';

@@ -4,8 +4,8 @@
  * A table of the network is the one of its name in the side file. Files that have the name of a table are
  * that table, whatever they contain. The remaining files are told apart by their content.
  */
-import { sameBytes } from '../../../protocol/brand.ts';
-import type { InputCopy } from '../../../protocol/receipt/question.ts';
+import { sameBytes } from '../../../protocol/bytes.ts';
+import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
 import { type InputFile, pathsOf } from '../../program/input.ts';
 import type { TableOptions } from '../../sql/input/read-table.ts';
 import { knownOptions, smallTable, sqlInput } from '../../sql/job.ts';

@@ -1,10 +1,10 @@
 /** What a front end gives the verifier: the reader's trust and copies, and the means of the host. */
 import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
-import type { Audit, FoldOutcome, FoldWork } from '../../../protocol/receipt/audit.ts';
 import type { CheckOutcome } from '../../../protocol/receipt/finding.ts';
-import type { ReexecutedSubtask } from '../../../protocol/receipt/reexecution.ts';
-import type { Trust } from '../../../protocol/receipt/trust.ts';
+import type { Audit, FoldOutcome, FoldWork } from '../../../protocol/receipt/job/audit.ts';
+import type { ReexecutedSubtask } from '../../../protocol/receipt/job/reexecution.ts';
+import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { OutputCopy } from '../../outputs/compare.ts';
 import type { InputFile } from '../../program/input.ts';
 import type { StepExecutor } from '../../program/machine.ts';

@@ -1,5 +1,5 @@
 /** Describes a state entry, for people and for programs. */
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { readStateEntry, type StateReading } from '../../../protocol/ledger/state-entry.ts';
 import { oneLine } from '../../text.ts';
 

@@ -1,11 +1,11 @@
 /** Reads a state proof: the value under one key at a final block. */
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { formatStateKey } from '../../../protocol/ledger/state-entry.ts';
 import {
   auditStateProof,
   type ProvedEntry,
   type StateAudit,
-} from '../../../protocol/receipt/state-audit.ts';
+} from '../../../protocol/receipt/state/audit.ts';
 import { oneLine } from '../../text.ts';
 import type { Dependency, FileEvidence, ProvedOutcome, SignedPart } from './evidence.ts';
 import type { VerifyRequest } from './request.ts';

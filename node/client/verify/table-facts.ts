@@ -1,9 +1,9 @@
 /** The rows of a report about a table's row or transition. */
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { formatCid, isCid } from '../../../protocol/merkle/cid.ts';
-import type { ProvedEntry } from '../../../protocol/receipt/state-audit.ts';
-import type { ProvedOfTable } from '../../../protocol/receipt/table-audit.ts';
+import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
+import type { ProvedOfTable } from '../../../protocol/receipt/table/audit.ts';
 import { oneLine } from '../../text.ts';
 import type { Fact } from './evidence.ts';
 import { counted, dateText } from './words.ts';

@@ -1,14 +1,14 @@
 /** Reads the proof of a table's row, or the receipt of a transition. */
-import { sameBytes } from '../../../protocol/brand.ts';
+import { sameBytes } from '../../../protocol/bytes.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { holds } from '../../../protocol/receipt/finding.ts';
-import type { ProvedEntry } from '../../../protocol/receipt/state-audit.ts';
+import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import {
   auditTableProof,
   type ProvedOfTable,
   tableTerms,
-} from '../../../protocol/receipt/table-audit.ts';
+} from '../../../protocol/receipt/table/audit.ts';
 import { oneBatch } from '../tables/batch.ts';
 import { messagesIn } from '../tables/json-file.ts';
 import { VerifyError } from './error.ts';

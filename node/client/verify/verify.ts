@@ -12,7 +12,7 @@
  * 3. `conclude.ts` applies the rules that are common to all kinds, and gives the verdict.
  *
  * `document.ts` has the JSON form of a report. A new kind needs an entry in `kinds.ts`, a reader, and a
- * row in the matrix of test/node/client/verify-matrix.whole.test.ts.
+ * row in the matrix of test/node/client/verify/matrix.whole.test.ts.
  */
 import { unreachable } from '../../../protocol/assert.ts';
 import { untold } from '../../../protocol/receipt/finding.ts';

@@ -20,7 +20,7 @@
  * spec/protocol/laws.md.
  */
 import { mark } from '../../../protocol/assert.ts';
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import type { Stream } from '../../../protocol/crypto/stream.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
 import { costTableVersion, rewriterVersion } from '../../../protocol/params.ts';

@@ -1,6 +1,6 @@
 /** Generates test data for the laws: items, samples and values, with many edge cases. */
 import { hash } from 'node:crypto';
-import { concatBytes } from '../../../protocol/brand.ts';
+import { concatBytes } from '../../../protocol/bytes.ts';
 import { type Stream, stream } from '../../../protocol/crypto/stream.ts';
 import { programForm } from '../../../protocol/input/form.ts';
 import { titleBytes } from '../../../protocol/input/input.ts';

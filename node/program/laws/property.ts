@@ -1,6 +1,6 @@
 /** The laws that `combine` must obey, as pairs of trees that must give the same bytes. */
 
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import type { Stream } from '../../../protocol/crypto/stream.ts';
 import type { CutRule } from '../../../protocol/wasm/manifest.ts';
 import { utf8Text } from '../../text.ts';

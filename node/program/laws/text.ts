@@ -1,6 +1,6 @@
 /** Prints the outcome of a check, as text and as JSON. */
 import { isUtf8 } from 'node:buffer';
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { nativeSha256 } from '../../crypto.ts';
 import type { SandboxedProgram } from '../program.ts';

@@ -1,5 +1,5 @@
 /** Decodes a text file to UTF-8, interpreting bytes that are not valid UTF-8 as Windows-1252. */
-import { utf8 } from '../../../protocol/brand.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import { TextReader } from '../../../protocol/input/text.ts';
 
 /** The Windows-1252 characters 0x80 to 0x9f. All others are the same as in Latin-1. */

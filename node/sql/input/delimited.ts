@@ -1,5 +1,5 @@
 /** Reads CSV and other delimited text into rows, and collects column statistics in the same pass. */
-import { joinBytes, sameBytes, utf8 } from '../../../protocol/brand.ts';
+import { joinBytes, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { type DecimalSign, readDecimal } from '../../../protocol/input/decimal.ts';
 import { RecordFilter, titleCount } from '../../../protocol/input/records.ts';
 import { escapedLineEnds, TableReader } from '../../../protocol/input/table.ts';

@@ -1,6 +1,6 @@
 /** Reads JSON Lines, or a single JSON array of any length, into one row per object. */
 
-import { concatBytes, utf8 } from '../../../protocol/brand.ts';
+import { concatBytes, utf8 } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
 import { SqlError } from '../error.ts';

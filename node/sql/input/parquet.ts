@@ -2,7 +2,7 @@
 import type { SchemaElement } from 'hyparquet';
 import { parquetMetadataAsync, parquetRead, parquetSchema } from 'hyparquet';
 import { compressors } from 'hyparquet-compressors';
-import { hex, utf8 } from '../../../protocol/brand.ts';
+import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { ClientError } from '../../program/error.ts';
 import { SqlError } from '../error.ts';
 import type { ColumnTally } from './columns.ts';

@@ -11,7 +11,7 @@
  * The items that a file produces must never change, because verifiers compare a receipt with their own
  * copy of the file.
  */
-import { joinBytes } from '../../../protocol/brand.ts';
+import { joinBytes } from '../../../protocol/bytes.ts';
 import { InputError } from '../../../protocol/input/error.ts';
 import { itemBytesMax, itemBytesTarget } from '../../../protocol/params.ts';
 import { counted, fewNotes, type InputFile, type InputOf, naming } from '../../program/input.ts';

@@ -2,7 +2,7 @@
 
 import { isFree, type Transaction } from '../../account/transaction.ts';
 import { code, mark } from '../../assert.ts';
-import { utf8 } from '../../brand.ts';
+import { utf8 } from '../../bytes.ts';
 import { codec } from '../../codec/codec.ts';
 import { uint } from '../../codec/schema.ts';
 import { weightOfPrice } from '../../machine/weight.ts';

@@ -24,7 +24,7 @@ import {
   transactionCodec,
 } from '../../account/transaction.ts';
 import { code, mark } from '../../assert.ts';
-import type { OrderedAt } from '../../lane/hidden/order.ts';
+import type { OrderedAt } from '../../lane/order.ts';
 import {
   blockTransactionCountMax,
   jobLifeMsMax,

@@ -1,7 +1,7 @@
 /** Admission of new seats, in networks where a quorum of the members must approve each newcomer. */
 import type { ActionOf } from '../../account/transaction.ts';
 import { code, mark } from '../../assert.ts';
-import { type Hex, hex, sameBytes, utf8 } from '../../brand.ts';
+import { type Hex, hex, sameBytes, utf8 } from '../../bytes.ts';
 import { codec } from '../../codec/codec.ts';
 import { fixedBytes, list, struct } from '../../codec/schema.ts';
 import { quorum } from '../../consensus/seats.ts';

@@ -1,6 +1,6 @@
 /** Tracks epochs in the state: which seats a block has, and what changes when an epoch begins. */
 import { assert, mark } from '../../assert.ts';
-import { type Hex, hex, sameBytes } from '../../brand.ts';
+import { type Hex, hex, sameBytes } from '../../bytes.ts';
 import { leaderOf } from '../../consensus/seats.ts';
 import type { Digest } from '../../crypto/hash.ts';
 import { versionAt } from '../../versions.ts';

@@ -1,7 +1,7 @@
 /** Verifies evidence: two conflicting messages signed by the same seat. */
 import type { ActionOf } from '../../account/transaction.ts';
 import { mark } from '../../assert.ts';
-import { sameBytes } from '../../brand.ts';
+import { sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
 import { checkEquivocation } from '../../consensus/evidence.ts';
 import { voteCodec, voteMessage } from '../../consensus/message.ts';

@@ -1,7 +1,7 @@
 /** Chooses the members of an epoch from the previous members and the pending changes. */
 import type { Seat } from '../../account/seat.ts';
 import { mark } from '../../assert.ts';
-import { type Hex, hex, sameBytes } from '../../brand.ts';
+import { type Hex, hex, sameBytes } from '../../bytes.ts';
 import { quorum } from '../../consensus/seats.ts';
 import { seatCountMax, seatCountMin } from '../../params.ts';
 import { type Member, type SeatChange, standInEpochCount } from './epoch.ts';

@@ -1,5 +1,5 @@
 /** What seats sign to change their network's rules: a readiness message, and a certificate of enough of them. */
-import { concatBytes } from '../../brand.ts';
+import { concatBytes } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { fixedBytes, list, type ShapeOf, struct, uint } from '../../codec/schema.ts';
 import { quorum } from '../../consensus/seats.ts';

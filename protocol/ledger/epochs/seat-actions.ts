@@ -2,7 +2,7 @@
 
 import type { ActionOf } from '../../account/transaction.ts';
 import { code, mark } from '../../assert.ts';
-import { sameBytes } from '../../brand.ts';
+import { sameBytes } from '../../bytes.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { Seat } from '../genesis.ts';
 import { pricingOf } from '../pricing.ts';

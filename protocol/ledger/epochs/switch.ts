@@ -1,6 +1,6 @@
 /** Changes the rules of a running network at the first block of an epoch. */
 import { code, mark } from '../../assert.ts';
-import { utf8 } from '../../brand.ts';
+import { utf8 } from '../../bytes.ts';
 import { codec } from '../../codec/codec.ts';
 import { uint } from '../../codec/schema.ts';
 import { epochMax } from '../../params.ts';

@@ -1,6 +1,6 @@
 /** The agenda in the state of version 2 networks: which lanes to check, and when. */
-import { hex } from '../../brand.ts';
-import { type HiddenLane, lastWave } from '../../lane/hidden/lane.ts';
+import { hex } from '../../bytes.ts';
+import { type HiddenLane, lastWave } from '../../lane/lane.ts';
 import type { LaneRef, StateCursor } from '../state.ts';
 import { behind } from '../weight.ts';
 

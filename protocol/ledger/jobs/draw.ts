@@ -2,8 +2,8 @@
 
 import { assert, mark } from '../../assert.ts';
 import { adversaryDenominator } from '../../job/job.ts';
-import { currentWave, emptyLane } from '../../lane/revealed/lane.ts';
-import { awaitsWave, drawWave } from '../../lane/revealed/phases.ts';
+import { currentWave, emptyLane } from '../../lane/legacy/lane.ts';
+import { awaitsWave, drawWave } from '../../lane/legacy/phases.ts';
 import { jobLaneCountMax } from '../../params.ts';
 import { cutLane, drawId, drawSeats, laneCut } from '../../sampling/draw.ts';
 import {

@@ -3,9 +3,9 @@
 import type { JobEnd, Settlement } from '../../../contracts-sim/contracts.ts';
 import { assert, mark } from '../../assert.ts';
 import type { AbstainClass } from '../../job/statement.ts';
-import type { HiddenLane } from '../../lane/hidden/lane.ts';
-import { type LaneState, type Slot, slotVotes } from '../../lane/revealed/lane.ts';
-import { abstainedClass, endBlock, laneFuel } from '../../lane/revealed/phases.ts';
+import type { HiddenLane } from '../../lane/lane.ts';
+import { type LaneState, type Slot, slotVotes } from '../../lane/legacy/lane.ts';
+import { abstainedClass, endBlock, laneFuel } from '../../lane/legacy/phases.ts';
 import { mapGet, type StateMap } from '../../merkle/map.ts';
 import { type MapProof, proveKey } from '../../merkle/proof.ts';
 import type { LedgerRules } from '../chain.ts';

@@ -13,13 +13,13 @@
  */
 
 import { code, mark } from '../../assert.ts';
-import { sameBytes } from '../../brand.ts';
+import { sameBytes } from '../../bytes.ts';
 import { admitJob, lifeFits } from '../../job/admit.ts';
 import { itemCount, type Job, jobId, type SignedJob } from '../../job/job.ts';
 import { escrowFuel } from '../../job/paid-fuel.ts';
 import { messageHash, type SignedStatement, statementMessage } from '../../job/statement.ts';
-import { orderHidden } from '../../lane/hidden/order.ts';
-import { orderStatement } from '../../lane/revealed/order.ts';
+import { orderStatement } from '../../lane/legacy/order.ts';
+import { orderHidden } from '../../lane/order.ts';
 import { blockJobCountMax, openJobCountMax } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';

@@ -19,9 +19,9 @@ import { faultyMax } from '../../consensus/seats.ts';
 import { adversaryWords, itemCount, type Job, tiers } from '../../job/job.ts';
 import { paidFuelOf } from '../../job/paid-fuel.ts';
 import { laneClaimShape } from '../../job/statement.ts';
-import { acceptedClaim, type HiddenLane, type HiddenRules } from '../../lane/hidden/lane.ts';
-import { commitWindowMs, type LaneRules, laneOutcomes, logEntryCodec } from '../../lane/lane.ts';
-import type { LaneState } from '../../lane/revealed/lane.ts';
+import { commitWindowMs, type LaneRules, laneOutcomes, logEntryCodec } from '../../lane/common.ts';
+import { acceptedClaim, type HiddenLane, type HiddenRules } from '../../lane/lane.ts';
+import type { LaneState } from '../../lane/legacy/lane.ts';
 import { listRoot } from '../../merkle/list.ts';
 import {
   digestBytes,

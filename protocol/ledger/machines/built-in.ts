@@ -1,6 +1,6 @@
 /** The machines implemented by the ledger itself: `create`, `admin`, `compute`, `clock`, `random`, `null`. */
 import { mark } from '../../assert.ts';
-import { hex, sameBytes, unhex, utf8 } from '../../brand.ts';
+import { hex, sameBytes, unhex, utf8 } from '../../bytes.ts';
 import { hash } from '../../crypto/hash.ts';
 import { adversaryWords, type Job, jobId } from '../../job/job.ts';
 import { type BuiltInName, builtInAddress, madeBy } from '../../machine/capability.ts';
@@ -33,6 +33,7 @@ import {
 import { type Cid, cidCodec, cidDigest, listCodec, parseCid } from '../../merkle/cid.ts';
 import { itemCountMax, lossExponentMax, timeMsMax } from '../../params.ts';
 import { jobEscrow } from '../jobs/order.ts';
+import { batchMs, finishing, taskJob } from '../tasks/task.ts';
 import {
   changeMachine,
   enqueue,
@@ -41,7 +42,6 @@ import {
   revoke,
   waitingCountMax,
 } from './store.ts';
-import { batchMs, finishing, taskJob } from './task.ts';
 
 /** The deposit for a machine's record and program, which every node stores, in units of price. */
 const machineDepositPrices = 1_024n;

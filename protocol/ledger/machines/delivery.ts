@@ -1,6 +1,6 @@
 /** Applies updates, and delivers their batches or returns them to their senders. */
 import { mark } from '../../assert.ts';
-import { hex, sameBytes } from '../../brand.ts';
+import { hex, sameBytes } from '../../bytes.ts';
 import { allows, type BuiltInName, builtInAt, publicContext } from '../../machine/capability.ts';
 import { Unexpected } from '../../machine/json.ts';
 import { accountFor, depositOf, type Received, reserveOf } from '../../machine/update.ts';

@@ -1,6 +1,6 @@
 /** A machine's inbox: where its waiting batches are stored, and in which order they run. */
 import { mark } from '../../assert.ts';
-import { byteText, sameBytes } from '../../brand.ts';
+import { byteText, sameBytes } from '../../bytes.ts';
 import { turnBatchCountMax } from '../../machine/turn.ts';
 import {
   changeMachine,

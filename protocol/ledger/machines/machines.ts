@@ -18,7 +18,7 @@
  */
 
 import { mark } from '../../assert.ts';
-import { hex, utf8 } from '../../brand.ts';
+import { hex, utf8 } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
 import { faultyMax } from '../../consensus/seats.ts';
 import { hash } from '../../crypto/hash.ts';
@@ -32,11 +32,12 @@ import { type BlockContext, leadersSince } from '../context.ts';
 import { seatsOf } from '../epochs/epoch-change.ts';
 import { planOf } from '../jobs/draw.ts';
 import type { EndedJob } from '../jobs/end.ts';
-import { paidHiddenSlots } from '../jobs/hidden-jobs.ts';
+import { paidHiddenSlots } from '../jobs/jobs.ts';
 import { jobEscrow, openJob } from '../jobs/order.ts';
 import { hiddenRules } from '../jobs/record.ts';
 import { pricingOf } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
+import { computeLossExponent, finishing, taskJob, turnLossExponent } from '../tasks/task.ts';
 import { deliver, failureOf } from './delivery.ts';
 import {
   type ComputeTask,
@@ -48,7 +49,6 @@ import {
   takeBatch,
   waitingCountMax,
 } from './store.ts';
-import { computeLossExponent, finishing, taskJob, turnLossExponent } from './task.ts';
 import { closeTurn, openTurn } from './turns.ts';
 
 /** The maximum number of concurrent turns. Even with computations, too few to raise the fee of jobs. */

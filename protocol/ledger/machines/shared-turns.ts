@@ -1,6 +1,6 @@
 /** Begins turns in shared lanes, and applies the result of a shared lane. */
 import { mark } from '../../assert.ts';
-import { hex } from '../../brand.ts';
+import { hex } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
 import { jobId } from '../../job/job.ts';
 import {
@@ -27,6 +27,7 @@ import { jobFaultCode, survives } from '../item-fault.ts';
 import { planOf } from '../jobs/draw.ts';
 import { openJob } from '../jobs/order.ts';
 import type { JobRecord } from '../jobs/record.ts';
+import { batchMs, taskJob, turnLossExponent } from '../tasks/task.ts';
 import { failureOf } from './delivery.ts';
 import { failAtFault } from './faults.ts';
 import { inTurnOrder, removeWaiting, waitingAt, waitingCount } from './inbox.ts';
@@ -39,7 +40,6 @@ import {
   type TurnTask,
   takeBatch,
 } from './store.ts';
-import { batchMs, taskJob, turnLossExponent } from './task.ts';
 import {
   type AnyOutcome,
   applyOutcome,

@@ -1,6 +1,6 @@
 /** What the state stores about machines, and under which keys. */
 
-import { concatBytes, utf8 } from '../../brand.ts';
+import { concatBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import {
   bool,

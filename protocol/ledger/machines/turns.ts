@@ -10,6 +10,7 @@ import {
 } from '../../machine/turn.ts';
 import { costOf, spendable } from '../../machine/update.ts';
 import type { Batch } from '../../machine/value.ts';
+import { taskJob } from '../tasks/task.ts';
 import { accessFailure, applyUpdate, failureOf, giveBack } from './delivery.ts';
 import { inTurnOrder, waitingCount } from './inbox.ts';
 import {
@@ -21,7 +22,6 @@ import {
   type TurnTask,
   takeBatch,
 } from './store.ts';
-import { taskJob } from './task.ts';
 
 /**
  * Begins a turn of a machine that was taken from the queue; null if none of its first batches may run.

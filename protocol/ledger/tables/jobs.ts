@@ -1,6 +1,6 @@
 /** Chains the jobs of a transition: orders each job, and creates the next one from its result. */
 import { mark } from '../../assert.ts';
-import { sameBytes } from '../../brand.ts';
+import { sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
 import { jobId } from '../../job/job.ts';
 import { countMax, type Gathered, gatheredCodec } from '../../table/round.ts';
@@ -9,7 +9,7 @@ import { jobFaultCode, survives } from '../item-fault.ts';
 import { jobEscrow, openJob } from '../jobs/order.ts';
 import type { JobRecord } from '../jobs/record.ts';
 import type { MachineLedger, TableTask } from '../machines/store.ts';
-import { turnLossExponent } from '../machines/task.ts';
+import { turnLossExponent } from '../tasks/task.ts';
 import { dropTask } from './places.ts';
 import { endRun, failRun, goOn, requestFault } from './run.ts';
 import { type TableHead, type TableRun, tableStore } from './store.ts';

@@ -1,6 +1,6 @@
 /** Begins and ends transitions, and computes the deposit of a table. */
 import { mark } from '../../assert.ts';
-import { sameBytes } from '../../brand.ts';
+import { sameBytes } from '../../bytes.ts';
 import { jobId } from '../../job/job.ts';
 import { tableFailure } from '../../table/failure.ts';
 import { emptyTableList } from '../../table/page.ts';

@@ -1,5 +1,5 @@
 /** What the state stores about tables, and under which keys. */
-import { concatBytes, utf8 } from '../../brand.ts';
+import { concatBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { bool, list, nullable, type ShapeOf, struct, uint, union } from '../../codec/schema.ts';
 import { uint64 } from '../../crypto/hash.ts';

@@ -1,6 +1,6 @@
 /** The last stage of a transition: the head advances only once honest seats have all the new pages. */
 import { code, mark } from '../../assert.ts';
-import { hex, sameBytes } from '../../brand.ts';
+import { hex, sameBytes } from '../../bytes.ts';
 import { adversaryDenominator } from '../../job/job.ts';
 import { tolerableSeats } from '../../sampling/plan.ts';
 import type { TableChangeOf } from '../../table/change.ts';

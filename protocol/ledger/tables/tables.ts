@@ -16,7 +16,7 @@
  * `store.ts` defines the state. The rules are in spec/protocol/table.md.
  */
 import { code, mark } from '../../assert.ts';
-import { sameBytes, utf8 } from '../../brand.ts';
+import { sameBytes, utf8 } from '../../bytes.ts';
 import { builtInAddress } from '../../machine/capability.ts';
 import { lesser } from '../../machine/value.ts';
 import { cidCodec, isCid, listCodec } from '../../merkle/cid.ts';

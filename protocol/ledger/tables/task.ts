@@ -16,7 +16,7 @@ import {
   roundBytesMax,
 } from '../../table/round.ts';
 import type { MachineLedger, TableTask } from '../machines/store.ts';
-import { batchMs, taskJob } from '../machines/task.ts';
+import { batchMs, taskJob } from '../tasks/task.ts';
 import type { TableHead, TableRun } from './store.ts';
 
 /** The placeholder program id for jobs that run no program. */

@@ -12,7 +12,7 @@ import { blobSetCountMax, joinBlobs } from '../../../node/api-schema/blob-set.ts
 import { blobSchema, cborType, type JobView, jobSchema } from '../../../node/api-schema/schemas.ts';
 import { nativeSuite } from '../../../node/crypto.ts';
 import { type Embedded, startEmbedded } from '../../../node/runtime/embedded.ts';
-import { hex, sameBytes, utf8 } from '../../../protocol/brand.ts';
+import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { jobId, type SignedJob, signedJobCodec } from '../../../protocol/job/job.ts';
 import { genesisCodec, networkId } from '../../../protocol/ledger/genesis.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
@@ -24,9 +24,9 @@ import {
   verifyListBlob,
 } from '../../../protocol/merkle/blob.ts';
 import { smallBlobBytesMax } from '../../../protocol/params.ts';
-import { auditReceipt } from '../../../protocol/receipt/audit.ts';
-import { auditStateProof } from '../../../protocol/receipt/state-audit.ts';
-import { devTrust, parseTrust } from '../../../protocol/receipt/trust.ts';
+import { auditReceipt } from '../../../protocol/receipt/job/audit.ts';
+import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
+import { devTrust, parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import {
   ask,
   type Document,
@@ -34,8 +34,8 @@ import {
   eventsOf,
   testApi,
   undocumented,
-} from '../../support/api.ts';
-import { primesJob } from '../../support/nodes.ts';
+} from '../../support/nodes/api.ts';
+import { primesJob } from '../../support/nodes/in-process.ts';
 
 const bytesBody = { 'content-type': 'application/octet-stream' };
 const cborBody = { 'content-type': cborType };

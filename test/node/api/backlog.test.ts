@@ -3,7 +3,7 @@
 // Method: synthetic replica states, one block after another.
 import { expect, test } from 'vitest';
 import { createBacklog } from '../../../node/api/backlog.ts';
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import type { JobRecord } from '../../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';

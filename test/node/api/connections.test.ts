@@ -10,11 +10,11 @@ import { createMetrics, createMetricsApp } from '../../../node/api/metrics.ts';
 import { type Listening, type ServerLimits, startApi } from '../../../node/api/server.ts';
 import { wait } from '../../../node/async.ts';
 import type { AnwansiNode } from '../../../node/runtime/node-interface.ts';
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { type Cid, formatCid } from '../../../protocol/merkle/blob.ts';
-import { testApi } from '../../support/api.ts';
-import { createMachines, type Machines, primesJob } from '../../support/nodes.ts';
+import { testApi } from '../../support/nodes/api.ts';
+import { createMachines, type Machines, primesJob } from '../../support/nodes/in-process.ts';
 
 let machines: Machines;
 let node: AnwansiNode;

@@ -6,17 +6,17 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { bondsOf, epochOf, seatsOwnedBy } from '../../../node/api/epoch-view.ts';
 import type { EpochView } from '../../../node/api-schema/schemas.ts';
-import { epochLines, ownState, turnText } from '../../../node/cli/print/seats.ts';
+import { epochLines, ownState, turnText } from '../../../node/cli/connection/print-seats.ts';
 import { openLog } from '../../../node/operator/log.ts';
 import { seatWords } from '../../../node/operator/seat-log.ts';
 import type { Action } from '../../../protocol/account/transaction.ts';
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { usualRules } from '../../../protocol/versions.ts';
-import { join, keyOf, rekey } from '../../support/changing-world.ts';
-import { hiddenWorld, type LedgerWorld } from '../../support/ledger-world.ts';
-import { signedTransfer } from '../../support/transactions.ts';
-import { viewNode } from '../../support/view-node.ts';
+import { join, keyOf, rekey } from '../../support/ledger/changing-world.ts';
+import { signedTransfer } from '../../support/ledger/transactions.ts';
+import { hiddenWorld, type LedgerWorld } from '../../support/ledger/world.ts';
+import { viewNode } from '../../support/nodes/view-node.ts';
 
 // Long enough for each seat to have a block in every epoch.
 const epochMs = 30_000;

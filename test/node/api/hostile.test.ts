@@ -14,10 +14,10 @@ import { problemSchema, type Status } from '../../../node/api-schema/schemas.ts'
 import { wait } from '../../../node/async.ts';
 import type { AnwansiNode } from '../../../node/runtime/node-interface.ts';
 import { StorageError } from '../../../node/storage/error.ts';
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { jobId, type SignedJob, signedJobCodec } from '../../../protocol/job/job.ts';
-import { ask, type Document, deviations, eventsOf, testApi } from '../../support/api.ts';
-import { createMachines, type Machines, primesJob } from '../../support/nodes.ts';
+import { ask, type Document, deviations, eventsOf, testApi } from '../../support/nodes/api.ts';
+import { createMachines, type Machines, primesJob } from '../../support/nodes/in-process.ts';
 
 const bytesBody = { 'content-type': 'application/octet-stream' };
 const cborBody = { 'content-type': 'application/vnd.ipld.dag-cbor' };

@@ -7,20 +7,20 @@ import { awaitedText, jobView } from '../../../node/api/job-view.ts';
 import { type JobView, jobSchema } from '../../../node/api-schema/schemas.ts';
 import { codeEntry } from '../../../node/codes.ts';
 import { nativeSha256 } from '../../../node/crypto.ts';
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { jobId, type SignedJob } from '../../../protocol/job/job.ts';
 import type { Statement } from '../../../protocol/job/statement.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { describeJob } from '../../../protocol/replica/job-progress.ts';
-import { type ChainRun, runOf, saidIn } from '../../support/duty-oracle.ts';
 import {
   fakeWorld,
   type LedgerWorld,
   type SeatRole,
   smallProgram,
-} from '../../support/ledger-world.ts';
-import { type NodeWish, viewNode } from '../../support/view-node.ts';
+} from '../../support/ledger/world.ts';
+import { type ChainRun, runOf, saidIn } from '../../support/nodes/duty-oracle.ts';
+import { type NodeWish, viewNode } from '../../support/nodes/view-node.ts';
 
 installSha256(nativeSha256);
 

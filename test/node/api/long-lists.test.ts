@@ -2,10 +2,10 @@
 // Method: run the real routes over indexes that repeat one real entry 10,000 times, and count the reads.
 import { expect, test } from 'vitest';
 import { serialOf } from '../../../node/program/machine.ts';
-import { hex } from '../../../protocol/brand.ts';
-import { ask, testApi } from '../../support/api.ts';
-import { builtIn, logging, MachineWorld } from '../../support/machine-world.ts';
-import { TableWorld } from '../../support/table-world.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import { builtIn, logging, MachineWorld } from '../../support/machines/world.ts';
+import { ask, testApi } from '../../support/nodes/api.ts';
+import { TableWorld } from '../../support/tables/world.ts';
 
 const tableWorld = new TableWorld();
 const table = hex(tableWorld.create());

@@ -1,13 +1,13 @@
 // Goal: requests that wait for a batch that nobody has do not keep other clients out of a node.
 // Method: the real routes and backlog, over a node whose fetches of batches never succeed.
 import { expect, test } from 'vitest';
-import { batchMissingCode } from '../../../node/runtime/batch-gate.ts';
+import { batchMissingCode } from '../../../node/runtime/tables/batch-gate.ts';
 import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
 import { reject } from '../../../protocol/errors.ts';
-import { ask, testApi } from '../../support/api.ts';
-import { TableWorld } from '../../support/table-world.ts';
+import { ask, testApi } from '../../support/nodes/api.ts';
+import { viewNode } from '../../support/nodes/view-node.ts';
+import { TableWorld } from '../../support/tables/world.ts';
 import { until } from '../../support/until.ts';
-import { viewNode } from '../../support/view-node.ts';
 
 test('80 requests that wait for their batches leave room for the next request', async () => {
   const world = new TableWorld();

@@ -2,12 +2,12 @@
 // Requests from older clients are held instead, and no acknowledged job is lost.
 // Method: four nodes that order nothing while their gossip is dropped, and in-process requests.
 import { afterAll, expect, test } from 'vitest';
-import { createClient } from '../../../node/client/http.ts';
-import { hex } from '../../../protocol/brand.ts';
+import { createClient } from '../../../node/client/http/http.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { jobId, type SignedJob, signedJobCodec } from '../../../protocol/job/job.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
-import { ask, type Document, deviations, testApi } from '../../support/api.ts';
-import { createMachines, primesJob, signPrimes, until } from '../../support/nodes.ts';
+import { ask, type Document, deviations, testApi } from '../../support/nodes/api.ts';
+import { createMachines, primesJob, signPrimes, until } from '../../support/nodes/in-process.ts';
 
 let isCut = true;
 const machines = await createMachines(4, { faults: { loses: () => isCut } });

@@ -7,25 +7,25 @@ import { describe, expect, test } from 'vitest';
 import { jobView } from '../../../node/api/job-view.ts';
 import { revealedValues } from '../../../node/api/results.ts';
 import { type JobView, jobSchema } from '../../../node/api-schema/schemas.ts';
-import { guessText, jobLines } from '../../../node/cli/print/job.ts';
+import { guessText, jobLines } from '../../../node/cli/job/print-job.ts';
 import { nativeSha256 } from '../../../node/crypto.ts';
 import type { AnwansiNode, FinalBlock } from '../../../node/runtime/node-interface.ts';
-import { hex, sameBytes } from '../../../protocol/brand.ts';
+import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { blobCid, formatCid, parseCid } from '../../../protocol/merkle/blob.ts';
-import { ask, type Document, deviations, testApi } from '../../support/api.ts';
-import { type ChainRun, runOf, saidIn } from '../../support/duty-oracle.ts';
 import {
   fakeWorld,
   type LedgerWorld,
   type SeatRole,
   smallProgram,
   type WorldProgram,
-} from '../../support/ledger-world.ts';
-import { openMemoryBlobs } from '../../support/memory-blobs.ts';
-import { viewNode } from '../../support/view-node.ts';
+} from '../../support/ledger/world.ts';
+import { ask, type Document, deviations, testApi } from '../../support/nodes/api.ts';
+import { type ChainRun, runOf, saidIn } from '../../support/nodes/duty-oracle.ts';
+import { viewNode } from '../../support/nodes/view-node.ts';
+import { openMemoryBlobs } from '../../support/storage/memory-blobs.ts';
 
 installSha256(nativeSha256);
 

@@ -7,9 +7,9 @@ import { statusOf } from '../../../node/api/status-view.ts';
 import { readinessTexts } from '../../../node/api-schema/readiness-text.ts';
 import { findingsOf } from '../../../node/operator/health-checks.ts';
 import { hearReady } from '../../../protocol/replica/readiness.ts';
-import { changing } from '../../support/changing-world.ts';
-import { hiddenWorld } from '../../support/ledger-world.ts';
-import { viewNode } from '../../support/view-node.ts';
+import { changing } from '../../support/ledger/changing-world.ts';
+import { hiddenWorld } from '../../support/ledger/world.ts';
+import { viewNode } from '../../support/nodes/view-node.ts';
 
 /** @param versions - The version that each seat is ready for, or 0 for none. */
 async function seen(versions: readonly number[], world = changing(7, 3, 2)) {

@@ -21,15 +21,15 @@ import { findingsOf } from '../../../node/operator/health-checks.ts';
 import type { AnwansiNode } from '../../../node/runtime/node-interface.ts';
 import { StorageError } from '../../../node/storage/error.ts';
 import { seatsText } from '../../../node/text.ts';
-import { hex, utf8 } from '../../../protocol/brand.ts';
+import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { mapEntries } from '../../../protocol/merkle/map.ts';
 import type { ReplicaState } from '../../../protocol/replica/state.ts';
-import { runOf } from '../../support/duty-oracle.ts';
-import { busy } from '../../support/ledger-steps.ts';
-import { hiddenWorld, smallProgram } from '../../support/ledger-world.ts';
-import { type NodeWish, viewNode } from '../../support/view-node.ts';
+import { busy } from '../../support/ledger/steps.ts';
+import { hiddenWorld, smallProgram } from '../../support/ledger/world.ts';
+import { runOf } from '../../support/nodes/duty-oracle.ts';
+import { type NodeWish, viewNode } from '../../support/nodes/view-node.ts';
 
 installSha256(nativeSha256);
 

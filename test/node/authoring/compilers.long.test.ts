@@ -9,9 +9,9 @@ import { buildProgram } from '../../../node/authoring/build.ts';
 import { findToolsOfC, hasClang, systemFolder } from '../../../node/authoring/languages/c.ts';
 import { findRust, hasRust } from '../../../node/authoring/languages/rust.ts';
 import { openProject } from '../../../node/authoring/project.ts';
-import { programBuild, programNew } from '../../../node/cli/commands/program.ts';
+import { programBuild, programNew } from '../../../node/cli/program/program.ts';
 import { buildProgram as buildExample, programPath } from '../../../programs/build.ts';
-import { runWords } from '../../support/command-line.ts';
+import { runWords } from '../../support/cli/command-line.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-kit-compilers-'));
 afterAll(() => rmSync(directory, { recursive: true }));

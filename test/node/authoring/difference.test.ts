@@ -8,11 +8,11 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
 import { differenceText, firstDifference } from '../../../node/authoring/test-case.ts';
-import { resultLines } from '../../../node/cli/print/report.ts';
+import { resultLines } from '../../../node/cli/verify/print-report.ts';
 import { provedResult } from '../../../node/client/verify/document.ts';
 import { program } from '../../fixtures/programs/assemble.ts';
-import { openKit } from '../../support/kit-project.ts';
-import { bytes } from '../../support/sandbox.ts';
+import { bytes } from '../../support/execution/sandbox.ts';
+import { openKit } from '../../support/programs/project.ts';
 
 const { directory, project, remove, run } = openKit();
 afterAll(remove);

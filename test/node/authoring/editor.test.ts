@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { editorSettings } from '../../../node/authoring/languages/assemblyscript.ts';
 import { beginProject } from '../../../node/authoring/project.ts';
-import { packageRoot } from '../../support/anwansi-process.ts';
+import { packageRoot } from '../../support/cli/anwansi-process.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-kit-editor-'));
 afterAll(() => rmSync(directory, { recursive: true }));

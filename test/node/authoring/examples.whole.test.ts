@@ -7,11 +7,16 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasClang } from '../../../node/authoring/languages/c.ts';
-import { programCheck } from '../../../node/cli/commands/program-check.ts';
+import { programCheck } from '../../../node/cli/program/check.ts';
 import { ClientError } from '../../../node/program/error.ts';
 import { buildProgram, programPath, programs } from '../../../programs/build.ts';
-import { runWords } from '../../support/command-line.ts';
-import { groundOf, jobOn, type OpenGround, resultOf } from '../../support/kit-ground.ts';
+import { runWords } from '../../support/cli/command-line.ts';
+import {
+  groundOf,
+  jobOn,
+  type OpenGround,
+  resultOf,
+} from '../../support/programs/sandboxed-program.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-kit-programs-'));
 afterAll(() => rmSync(directory, { recursive: true }));

@@ -12,7 +12,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { buildProgram } from '../../../node/authoring/build.ts';
 import { combine, mapItem, openProgram } from '../../../node/executor/program.ts';
-import { utf8 } from '../../../protocol/brand.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import type { InputForm } from '../../../protocol/input/form.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-apis-'));

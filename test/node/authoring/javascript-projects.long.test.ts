@@ -6,10 +6,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { programBuild, programNew, programTest } from '../../../node/cli/commands/program.ts';
-import { programCheck } from '../../../node/cli/commands/program-check.ts';
-import { anwansi, newPlace } from '../../support/anwansi-process.ts';
-import { runWords } from '../../support/command-line.ts';
+import { programCheck } from '../../../node/cli/program/check.ts';
+import { programBuild, programNew, programTest } from '../../../node/cli/program/program.ts';
+import { anwansi, newPlace } from '../../support/cli/anwansi-process.ts';
+import { runWords } from '../../support/cli/command-line.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-javascript-'));
 afterAll(() => rmSync(directory, { recursive: true }));

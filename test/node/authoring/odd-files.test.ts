@@ -8,7 +8,7 @@ import { afterAll, beforeEach, describe, expect, test } from 'vitest';
 import { openProject, readCases } from '../../../node/authoring/project.ts';
 import { builtModule, sourcesHash, stampPath, stampText } from '../../../node/authoring/stamp.ts';
 import { program } from '../../fixtures/programs/assemble.ts';
-import { openKit } from '../../support/kit-project.ts';
+import { openKit } from '../../support/programs/project.ts';
 
 const { directory, project, remove } = openKit();
 afterAll(remove);

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { hasClang } from '../../../node/authoring/languages/c.ts';
 import { lowLevelProgram } from '../../fixtures/programs/low-level.ts';
-import { openKit } from '../../support/kit-project.ts';
+import { openKit } from '../../support/programs/project.ts';
 
 const { directory, project, remove, run } = openKit();
 afterAll(remove);

@@ -9,7 +9,7 @@ import { openProject } from '../../../node/authoring/project.ts';
 import { sourcesHash, stampPath, stampText } from '../../../node/authoring/stamp.ts';
 import { op, program } from '../../fixtures/programs/assemble.ts';
 import { combines, eightByteProgram } from '../../fixtures/programs/lawless.ts';
-import { openKit } from '../../support/kit-project.ts';
+import { openKit } from '../../support/programs/project.ts';
 
 const { directory, project, remove, run } = openKit();
 afterAll(remove);

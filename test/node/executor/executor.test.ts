@@ -17,11 +17,18 @@ import {
   probeHardening,
 } from '../../../node/executor/sandbox.ts';
 import { placeStates } from '../../../node/executor/task.ts';
-import type { SubtaskOutcome } from '../../../node/ports.ts';
+import type { SubtaskOutcome } from '../../../node/interfaces.ts';
 import { fuelCallMax, fuelFoldMax } from '../../../protocol/params.ts';
 import { i32, i64, op, program } from '../../fixtures/programs/assemble.ts';
 import { leftPlan } from '../../fixtures/programs/plan.ts';
-import { bytes, hashed, never, openSandbox, parameters, plenty } from '../../support/sandbox.ts';
+import {
+  bytes,
+  hashed,
+  never,
+  openSandbox,
+  parameters,
+  plenty,
+} from '../../support/execution/sandbox.ts';
 
 const { directory, pool: executor, file, run, expectHealthy } = openSandbox();
 

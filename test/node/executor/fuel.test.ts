@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type ChildPool, createExecutor } from '../../../node/executor/pool.ts';
-import type { ItemSource, SubtaskOutcome } from '../../../node/ports.ts';
+import type { ItemSource, SubtaskOutcome } from '../../../node/interfaces.ts';
 import { programPath } from '../../../programs/build.ts';
 import { fuelCallMax, fuelFoldMax } from '../../../protocol/params.ts';
 

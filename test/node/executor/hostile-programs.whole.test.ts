@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type ChildPool, createExecutor } from '../../../node/executor/pool.ts';
-import type { SubtaskOutcome } from '../../../node/ports.ts';
+import type { SubtaskOutcome } from '../../../node/interfaces.ts';
 import { belowLargeCaps, refused } from '../../fixtures/hostile/refused.ts';
 import { type Fate, running } from '../../fixtures/hostile/running.ts';
 import { program } from '../../fixtures/programs/assemble.ts';

@@ -8,7 +8,7 @@ import { childCommand, probeHardening } from '../../../node/executor/sandbox.ts'
 import { placeStates } from '../../../node/executor/task.ts';
 import { fuelCallMax, fuelFoldMax } from '../../../protocol/params.ts';
 import { i32, i64, op, program, unsigned } from '../../fixtures/programs/assemble.ts';
-import { bytes, never, openSandbox, parameters, plenty } from '../../support/sandbox.ts';
+import { bytes, never, openSandbox, parameters, plenty } from '../../support/execution/sandbox.ts';
 
 const { directory, pool: executor, file, run, expectHealthy } = openSandbox();
 

@@ -7,7 +7,7 @@ import { engine } from '../../../node/executor/engine.ts';
 import { type CallResult, callProgram } from '../../../node/executor/instance.ts';
 import { renewable, renewalOf, renewInstances } from '../../../node/executor/instance-reset.ts';
 import { judgeProgram, type OpenedProgram, openProgram } from '../../../node/executor/program.ts';
-import { utf8 } from '../../../protocol/brand.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import { op, program } from '../../fixtures/programs/assemble.ts';
 import {
   exampleNames,
@@ -16,7 +16,7 @@ import {
   i32,
   moduleOf,
   rewritten,
-} from '../../support/modules.ts';
+} from '../../support/execution/modules.ts';
 
 const fuel = 2n ** 33n;
 const load = (address: number) => [...op.i32(address), 0x2d, 0, 0];

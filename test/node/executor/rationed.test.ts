@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { fuelCallMax } from '../../../protocol/params.ts';
 import { op, program } from '../../fixtures/programs/assemble.ts';
-import { bytes, never, openSandbox, parameters, plenty } from '../../support/sandbox.ts';
+import { bytes, never, openSandbox, parameters, plenty } from '../../support/execution/sandbox.ts';
 
 const sandbox = openSandbox();
 

@@ -11,15 +11,15 @@ import { serveEntries } from '../../../node/executor/entry-channel.ts';
 import { answers } from '../../../node/executor/outcome.ts';
 import { createExecutor } from '../../../node/executor/pool.ts';
 import type { Task } from '../../../node/executor/task.ts';
-import type { Executor } from '../../../node/ports.ts';
+import type { Executor } from '../../../node/interfaces.ts';
 import { replyTo } from '../../../node/program/machine.ts';
-import { turnOutcome } from '../../../node/runtime/ledger-task.ts';
+import { turnOutcome } from '../../../node/runtime/machines/ledger-task.ts';
 import { madeBy } from '../../../protocol/machine/capability.ts';
 import { type TurnInput, turnResultCodec } from '../../../protocol/machine/turn.ts';
 import { jsonValue, type OwnedEntry, plainMessage } from '../../../protocol/machine/value.ts';
 import { ledgerValueBytesMax } from '../../../protocol/params.ts';
-import { buildMachine } from '../../support/machine-programs.ts';
-import { never, openSandbox } from '../../support/sandbox.ts';
+import { never, openSandbox } from '../../support/execution/sandbox.ts';
+import { buildMachine } from '../../support/machines/programs.ts';
 
 const { directory, pool, file } = openSandbox();
 const source = `

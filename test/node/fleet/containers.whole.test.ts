@@ -11,8 +11,8 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { freePort } from '../../../node/operator/dev.ts';
 import { addWorker, createFleet } from '../../../node/operator/fleet-files.ts';
-import { newPlace, packageRoot, script } from '../../support/anwansi-process.ts';
-import { lacksNats } from '../../support/nats.ts';
+import { newPlace, packageRoot, script } from '../../support/cli/anwansi-process.ts';
+import { lacksNats } from '../../support/fleet/nats.ts';
 
 const isInstalled = (name: string): boolean =>
   (process.env.PATH ?? '').split(delimiter).some((folder) => existsSync(join(folder, name)));

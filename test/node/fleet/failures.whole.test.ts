@@ -12,19 +12,19 @@ import { dial, listen, pullSubject } from '../../../node/fleet/connection.ts';
 import { openFleet } from '../../../node/fleet/fleet.ts';
 import { encodeAnswer, fleetVersions } from '../../../node/fleet/messages.ts';
 import { readSource } from '../../../node/fleet/task.ts';
-import type { Executor, FileSource, SubtaskOutcome, SubtaskRun } from '../../../node/ports.ts';
+import type { Executor, FileSource, SubtaskOutcome, SubtaskRun } from '../../../node/interfaces.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { valueBytesMax } from '../../../protocol/params.ts';
+import { lacksNats, startNats, type TestFleet } from '../../support/fleet/nats.ts';
 import {
   type FleetScene,
   honest,
   indexOf,
   openScene,
   outcomeOf,
-} from '../../support/fleet-scene.ts';
-import { lacksNats, startNats, type TestFleet } from '../../support/nats.ts';
-import { until } from '../../support/nodes.ts';
+} from '../../support/fleet/scene.ts';
+import { until } from '../../support/nodes/in-process.ts';
 
 type Sandbox = Executor['runSubtask'];
 

@@ -6,13 +6,13 @@ import { appendFileSync, cpSync, readFileSync, symlinkSync, writeFileSync } from
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, expect, test, vi } from 'vitest';
-import { fleetCommands } from '../../../node/cli/commands/fleet.ts';
+import { fleetCommands } from '../../../node/cli/fleet/fleet.ts';
 import { configSchema } from '../../../node/operator/config.ts';
 import { freePort } from '../../../node/operator/dev.ts';
-import { newPlace, packageRoot, script } from '../../support/anwansi-process.ts';
-import { runWords } from '../../support/command-line.ts';
-import { startFleet } from '../../support/fleet.ts';
-import { lacksNats } from '../../support/nats.ts';
+import { newPlace, packageRoot, script } from '../../support/cli/anwansi-process.ts';
+import { runWords } from '../../support/cli/command-line.ts';
+import { lacksNats } from '../../support/fleet/nats.ts';
+import { startFleet } from '../../support/nodes/process-network.ts';
 
 const page = readFileSync(join(packageRoot, 'docs/fleets.md'), 'utf8');
 const blocks = [...page.matchAll(/^```(.+)\n([\s\S]*?)^```$/gm)].map(([, kind, text]) => ({

@@ -11,9 +11,14 @@ import {
   newPlace,
   packageRoot,
   startAnwansi,
-} from '../../support/anwansi-process.ts';
-import { type Fleet, startFleet } from '../../support/fleet.ts';
-import { lacksNats, startNats, type TestFleet, type TestProcess } from '../../support/nats.ts';
+} from '../../support/cli/anwansi-process.ts';
+import {
+  lacksNats,
+  startNats,
+  type TestFleet,
+  type TestProcess,
+} from '../../support/fleet/nats.ts';
+import { type Fleet, startFleet } from '../../support/nodes/process-network.ts';
 
 const place = newPlace();
 afterAll(() => place.remove());
@@ -23,7 +28,7 @@ describe.skipIf(lacksNats)('a seat with a fleet', { timeout: 180_000 }, () => {
   let network: Fleet;
   let nats: TestFleet;
   const patiently = { timeout: 60_000, interval: 200 };
-  const odd = (kind: string) => [join(packageRoot, 'test/support/odd-worker.ts'), kind];
+  const odd = (kind: string) => [join(packageRoot, 'test/support/fleet/faulty-worker.ts'), kind];
   const ready = async (worker: TestProcess) => worker.says('ready worker').then(() => worker);
   const findings = async () =>
     (await network.client(0).health()).findings.filter(({ name }) => name === 'fleet');

@@ -3,6 +3,7 @@
 // Method: in-memory networks and stores; property tests of the request and its answer.
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { NetworkHandlers } from '../../../node/interfaces.ts';
 import {
   answerBatch,
   batchCountMax,
@@ -12,15 +13,14 @@ import {
 } from '../../../node/network/blob-batch.ts';
 import { blobRequestCodec } from '../../../node/network/blob-codec.ts';
 import { answerBlob, fetchBlob } from '../../../node/network/blob-fetch.ts';
-import type { NetworkHandlers } from '../../../node/ports.ts';
 import { observeMarks } from '../../../protocol/assert.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { accept } from '../../../protocol/errors.ts';
 import { blobCid, cidDigest } from '../../../protocol/merkle/blob.ts';
 import { smallBlobBytesMax } from '../../../protocol/params.ts';
-import { pattern } from '../../ports/blobs.ts';
-import { openMemoryBlobs } from '../../support/memory-blobs.ts';
-import { createMemoryNetworks } from '../../support/memory-network.ts';
+import { createMemoryNetworks } from '../../support/network/memory-network.ts';
+import { openMemoryBlobs } from '../../support/storage/memory-blobs.ts';
+import { pattern } from '../interfaces/blobs.ts';
 
 const reached = new Set<string>();
 beforeAll(() => observeMarks((line) => reached.add(line)));

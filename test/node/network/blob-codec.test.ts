@@ -11,7 +11,7 @@ import {
 } from '../../../node/network/blob-codec.ts';
 import { answerBlob } from '../../../node/network/blob-fetch.ts';
 import { observeMarks } from '../../../protocol/assert.ts';
-import { utf8 } from '../../../protocol/brand.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import {
   type Cid,
@@ -21,8 +21,8 @@ import {
   rawCid,
 } from '../../../protocol/merkle/blob.ts';
 import { blobBlockBytes } from '../../../protocol/params.ts';
-import { pattern } from '../../ports/blobs.ts';
-import { openMemoryBlobs } from '../../support/memory-blobs.ts';
+import { openMemoryBlobs } from '../../support/storage/memory-blobs.ts';
+import { pattern } from '../interfaces/blobs.ts';
 
 const reached = new Set<string>();
 beforeAll(() => observeMarks((line) => reached.add(line)));

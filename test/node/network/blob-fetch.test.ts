@@ -4,6 +4,7 @@
 import { hash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { nativeSha256 } from '../../../node/crypto.ts';
+import type { Network, NetworkHandlers } from '../../../node/interfaces.ts';
 import {
   type BlobRequest,
   blobRequestCodec,
@@ -17,17 +18,16 @@ import {
   putBlock,
 } from '../../../node/network/blob-fetch.ts';
 import { createLibp2pNetwork } from '../../../node/network/network.ts';
-import type { Network, NetworkHandlers } from '../../../node/ports.ts';
-import { utf8 } from '../../../protocol/brand.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import { installSha256, sha256 } from '../../../protocol/crypto/hash.ts';
 import { accept } from '../../../protocol/errors.ts';
 import { listBlob, manifestCodec, rawCid } from '../../../protocol/merkle/blob.ts';
 import { cidOf, manifestBlockCodec } from '../../../protocol/merkle/cid.ts';
 import { blobBlockBytes, blobBytesMax } from '../../../protocol/params.ts';
-import { eventually } from '../../ports/network.ts';
-import { reachEveryLine, specLines } from '../../support/lines.ts';
-import { type MemoryBlobs, openMemoryBlobs } from '../../support/memory-blobs.ts';
-import { createMemoryNetworks } from '../../support/memory-network.ts';
+import { createMemoryNetworks } from '../../support/network/memory-network.ts';
+import { reachEveryLine, specLines } from '../../support/spec/lines.ts';
+import { type MemoryBlobs, openMemoryBlobs } from '../../support/storage/memory-blobs.ts';
+import { eventually } from '../interfaces/network.ts';
 
 installSha256(nativeSha256);
 

@@ -2,7 +2,7 @@
 // and expires permanently.
 // Method: in-memory directories on a seeded graph, with a fake clock; then real hosts.
 import { expect, test } from 'vitest';
-import { addressOfKey } from '../../../node/client/addresses.ts';
+import { addressOfKey } from '../../../node/client/accounts/addresses.ts';
 import { nativeKeys } from '../../../node/crypto.ts';
 import { addressCheckCountMax, addressDirectory } from '../../../node/network/directory.ts';
 import {
@@ -13,10 +13,10 @@ import {
   type SignedAddress,
   signedAddressCodec,
 } from '../../../protocol/account/address-record.ts';
-import { hex, utf8 } from '../../../protocol/brand.ts';
+import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
-import { eventually } from '../../ports/network.ts';
-import { reachEveryLine, specLines } from '../../support/lines.ts';
+import { reachEveryLine, specLines } from '../../support/spec/lines.ts';
+import { eventually } from '../interfaces/network.ts';
 import { addressOf, bare, networkId, ours, quiet } from './hosts.ts';
 
 const others = specLines('network').filter((line) => !/^W7[6-9]$/.test(line));

@@ -15,10 +15,10 @@ import {
   wantedPeerCountMax,
 } from '../../../node/network/limits.ts';
 import { createRedial, type Redial } from '../../../node/network/peers.ts';
-import { hex, utf8 } from '../../../protocol/brand.ts';
+import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
-import { eventually } from '../../ports/network.ts';
-import { reachEveryLine, specLines } from '../../support/lines.ts';
+import { reachEveryLine, specLines } from '../../support/spec/lines.ts';
+import { eventually } from '../interfaces/network.ts';
 import { logged, names, networkId, type Ours, ours, quiet } from './hosts.ts';
 
 // This file covers peer discovery; test/node/network/network.whole.test.ts lists where the other spec

@@ -15,7 +15,7 @@ import {
   repeatMs,
   topics,
 } from '../../../node/network/limits.ts';
-import { hex, utf8 } from '../../../protocol/brand.ts';
+import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { gossipBytesMax } from '../../../protocol/params.ts';
 

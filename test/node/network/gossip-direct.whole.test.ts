@@ -5,11 +5,11 @@ import { expect, onTestFinished, test } from 'vitest';
 import { wait } from '../../../node/async.ts';
 import { startGossip } from '../../../node/network/gossip.ts';
 import type { GossipInternals } from '../../../node/network/gossip-patches.ts';
-import { utf8 } from '../../../protocol/brand.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import { accept } from '../../../protocol/errors.ts';
-import { eventually } from '../../ports/network.ts';
-import { linesElsewhere } from '../../support/line-shares.ts';
-import { reachEveryLine } from '../../support/lines.ts';
+import { linesElsewhere } from '../../support/spec/line-shares.ts';
+import { reachEveryLine } from '../../support/spec/lines.ts';
+import { eventually } from '../interfaces/network.ts';
 import { bare, names } from './hosts.ts';
 
 reachEveryLine('network', linesElsewhere('network', [[63, 64]]));

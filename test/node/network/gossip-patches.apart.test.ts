@@ -12,8 +12,8 @@ import {
   repairGossip,
 } from '../../../node/network/gossip-patches.ts';
 import { gossipFrameBytesMax } from '../../../node/network/limits.ts';
-import { utf8 } from '../../../protocol/brand.ts';
-import { eventually, listen } from '../../ports/network.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
+import { eventually, listen } from '../interfaces/network.ts';
 import { addressOf, bare, names, ours } from './hosts.ts';
 
 const topic = names.topic('jobs');

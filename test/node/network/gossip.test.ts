@@ -5,11 +5,11 @@
 import { gossipsub } from '@chainsafe/libp2p-gossipsub';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import type { NetworkHandlers } from '../../../node/interfaces.ts';
 import { gossipOptions, meshShape } from '../../../node/network/gossip.ts';
-import type { NetworkHandlers } from '../../../node/ports.ts';
-import { utf8 } from '../../../protocol/brand.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import { ignore } from '../../../protocol/errors.ts';
-import { eventually, hears, listen } from '../../ports/network.ts';
+import { eventually, hears, listen } from '../interfaces/network.ts';
 import { names, ours } from './hosts.ts';
 
 describe('the mesh parameters', () => {

@@ -12,11 +12,11 @@ import { yamux } from '@libp2p/yamux';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { afterEach } from 'vitest';
+import type { NetworkHandlers } from '../../../node/interfaces.ts';
 import type { NetworkEvent } from '../../../node/network/limits.ts';
 import { networkNames, topics } from '../../../node/network/limits.ts';
 import { createLibp2pNetwork, type Libp2pNetwork } from '../../../node/network/network.ts';
-import type { NetworkHandlers } from '../../../node/ports.ts';
-import { utf8 } from '../../../protocol/brand.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { accept } from '../../../protocol/errors.ts';
 

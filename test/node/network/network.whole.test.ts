@@ -7,6 +7,7 @@ import type { Connection, Stream } from '@libp2p/interface';
 import { lpStream } from '@libp2p/utils';
 import { describe, expect, test } from 'vitest';
 import { wait } from '../../../node/async.ts';
+import type { NetworkHandlers } from '../../../node/interfaces.ts';
 import { wrapMessage } from '../../../node/network/gossip.ts';
 import {
   gossipFrameBytesMax,
@@ -16,13 +17,12 @@ import {
   responseBytesMax,
   topics,
 } from '../../../node/network/limits.ts';
-import type { NetworkHandlers } from '../../../node/ports.ts';
-import { utf8 } from '../../../protocol/brand.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { accept, ignore, reject } from '../../../protocol/errors.ts';
 import { gossipBytesMax } from '../../../protocol/params.ts';
-import { eventually, listen } from '../../ports/network.ts';
-import { reachEveryLine } from '../../support/lines.ts';
+import { reachEveryLine } from '../../support/spec/lines.ts';
+import { eventually, listen } from '../interfaces/network.ts';
 import { addressOf, bare, logged, names, ours, quiet, soon } from './hosts.ts';
 
 const blobs = 'test/node/blobs-fetch*.test.ts reach every line about blobs';
@@ -38,7 +38,7 @@ const judgeLines = [
   ['W42', 'test/node/network/gossip-certificates.test.ts'],
   ...['W48', 'W49'].map((line) => [line, 'test/node/network/blob-batch.test.ts']),
   ...[56, 57, 58, 59, 60, 61].map((line) => [`W${line}`, 'test/node/stores/']),
-  ...['W73', 'W74', 'W75'].map((line) => [line, 'test/node/runtime/table-pages.test.ts']),
+  ...['W73', 'W74', 'W75'].map((line) => [line, 'test/node/runtime/tables/pages.test.ts']),
   ...['W63', 'W64'].map((line) => [line, 'test/node/network/gossip-direct.whole.test.ts']),
   ...['W52', 'W53', 'W54', 'W55', 'W62'].map((line) => [
     line,

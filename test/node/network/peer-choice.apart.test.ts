@@ -4,6 +4,7 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { wait } from '../../../node/async.ts';
 import { nativeSha256 } from '../../../node/crypto.ts';
+import type { NetworkHandlers } from '../../../node/interfaces.ts';
 import { answerBlob, fetchBlob } from '../../../node/network/blob-fetch.ts';
 import { NetworkError } from '../../../node/network/error.ts';
 import {
@@ -12,13 +13,12 @@ import {
   peerSelector,
   standing,
 } from '../../../node/network/peer-choice.ts';
-import type { NetworkHandlers } from '../../../node/ports.ts';
-import { sameBytes, utf8 } from '../../../protocol/brand.ts';
+import { sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { accept } from '../../../protocol/errors.ts';
 import { blobBlockBytes } from '../../../protocol/params.ts';
-import { eventually } from '../../ports/network.ts';
-import { type MemoryBlobs, openMemoryBlobs } from '../../support/memory-blobs.ts';
+import { type MemoryBlobs, openMemoryBlobs } from '../../support/storage/memory-blobs.ts';
+import { eventually } from '../interfaces/network.ts';
 import { type Ours, ours, soon } from './hosts.ts';
 
 installSha256(nativeSha256);

@@ -2,18 +2,18 @@
 // forwards nothing else and enforces quotas.
 // Method: in-memory networks with chosen links; the periodic peer checks run on a fake clock.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import type { Network, NetworkHandlers } from '../../../node/interfaces.ts';
 import { fetchBatch } from '../../../node/network/blob-batch.ts';
 import { answerBlob, fetchBlob } from '../../../node/network/blob-fetch.ts';
 import { encodePageRequest } from '../../../node/network/page-requests.ts';
 import { withRelays } from '../../../node/network/relay.ts';
 import { isRoute } from '../../../node/network/route.ts';
-import type { Network, NetworkHandlers } from '../../../node/ports.ts';
-import { concatBytes, utf8 } from '../../../protocol/brand.ts';
+import { concatBytes, utf8 } from '../../../protocol/bytes.ts';
 import type { Digest } from '../../../protocol/crypto/hash.ts';
 import { accept } from '../../../protocol/errors.ts';
 import { type Cid, rawCid } from '../../../protocol/merkle/cid.ts';
-import { openMemoryBlobs } from '../../support/memory-blobs.ts';
-import { createMemoryNetworks } from '../../support/memory-network.ts';
+import { createMemoryNetworks } from '../../support/network/memory-network.ts';
+import { openMemoryBlobs } from '../../support/storage/memory-blobs.ts';
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] }));
 afterEach(() => void vi.useRealTimers());

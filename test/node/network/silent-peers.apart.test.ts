@@ -11,7 +11,7 @@ import { banList } from '../../../node/network/bans.ts';
 import { createHost, stopHost } from '../../../node/network/host.ts';
 import { dialMsMax } from '../../../node/network/limits.ts';
 import { createRedial } from '../../../node/network/peers.ts';
-import { eventually } from '../../ports/network.ts';
+import { eventually } from '../interfaces/network.ts';
 import { addressOf, bare, logged, names, ours, quiet } from './hosts.ts';
 
 vi.mock('../../../node/network/limits.ts', async (original) => ({

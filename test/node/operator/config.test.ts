@@ -18,7 +18,7 @@ import {
 } from '../../../node/operator/config.ts';
 import { OperatorError } from '../../../node/operator/error.ts';
 import { operatorPaths } from '../../../node/operator/files.ts';
-import { packageRoot } from '../../support/anwansi-process.ts';
+import { packageRoot } from '../../support/cli/anwansi-process.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-config-'));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));

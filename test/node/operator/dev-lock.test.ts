@@ -9,10 +9,10 @@ import { layDevNetwork, startDevProcesses, startDevTogether } from '../../../nod
 import { OperatorError } from '../../../node/operator/error.ts';
 import { lockKey } from '../../../node/operator/key-lock.ts';
 import { openLog } from '../../../node/operator/log.ts';
-import { concatBytes } from '../../../protocol/brand.ts';
+import { concatBytes } from '../../../protocol/bytes.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
-import { devSeatSeed } from '../../../protocol/receipt/dev.ts';
-import { descendants, isRunning } from '../../support/anwansi-process.ts';
+import { devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { descendants, isRunning } from '../../support/cli/anwansi-process.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'anwansi-dev-lock-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

@@ -6,7 +6,7 @@ import { mkdtempSync, rmdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { packageRoot } from '../../support/anwansi-process.ts';
+import { packageRoot } from '../../support/cli/anwansi-process.ts';
 
 const apart = ['--map-root-user', '--mount'];
 const mayMount = spawnSync('unshare', [...apart, 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt']).status;

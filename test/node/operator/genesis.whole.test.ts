@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { genesisNew } from '../../../node/cli/commands/genesis.ts';
-import { nodeInit } from '../../../node/cli/commands/node.ts';
-import { nodeStart } from '../../../node/cli/commands/node-start.ts';
+import { genesisNew } from '../../../node/cli/network/genesis.ts';
+import { nodeInit } from '../../../node/cli/node/node.ts';
+import { nodeStart } from '../../../node/cli/node/start.ts';
 import { nativeKeys } from '../../../node/crypto.ts';
 import { OperatorError } from '../../../node/operator/error.ts';
 import { operatorPaths } from '../../../node/operator/files.ts';
@@ -17,16 +17,16 @@ import {
   readGenesis,
   readValidator,
 } from '../../../node/operator/genesis.ts';
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import {
   devParameters,
   genesisCodec,
   networkId,
   quickParameters,
 } from '../../../protocol/ledger/genesis.ts';
-import { devAccountSeed } from '../../../protocol/receipt/dev.ts';
-import { checkpointOf, parseTrust } from '../../../protocol/receipt/trust.ts';
-import { runWords } from '../../support/command-line.ts';
+import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { checkpointOf, parseTrust } from '../../../protocol/receipt/trust/trust.ts';
+import { runWords } from '../../support/cli/command-line.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-genesis-'));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));

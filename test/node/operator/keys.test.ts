@@ -28,8 +28,8 @@ import {
   writeWhole,
 } from '../../../node/operator/files.ts';
 import { type LockMethod, lockKey } from '../../../node/operator/key-lock.ts';
-import { hex } from '../../../protocol/brand.ts';
-import { packageRoot } from '../../support/anwansi-process.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import { packageRoot } from '../../support/cli/anwansi-process.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-keys-'));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));

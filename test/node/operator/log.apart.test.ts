@@ -21,9 +21,9 @@ import { StorageError } from '../../../node/storage/error.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { genesisChain, ledgerRules } from '../../../protocol/ledger/chain.ts';
 import { contractsOf } from '../../../protocol/ledger/pricing.ts';
-import { devGenesis } from '../../../protocol/receipt/dev.ts';
+import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { usualRules } from '../../../protocol/versions.ts';
-import { runWords } from '../../support/command-line.ts';
+import { runWords } from '../../support/cli/command-line.ts';
 
 function recording(level = 'debug', isTTY = false) {
   const lines: string[] = [];

@@ -5,7 +5,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { readTokenFile } from '../../../node/api/app.ts';
-import { accountNew, accountPublicKey } from '../../../node/cli/commands/account.ts';
+import { accountNew, accountPublicKey } from '../../../node/cli/account/account.ts';
 import { settleConfig } from '../../../node/operator/config.ts';
 import { readAccountKey } from '../../../node/operator/files.ts';
 import {
@@ -15,11 +15,11 @@ import {
   seatOf,
 } from '../../../node/operator/genesis.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/temporary.ts';
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { genesisCodec } from '../../../protocol/ledger/genesis.ts';
-import { devGenesis } from '../../../protocol/receipt/dev.ts';
-import { runWords } from '../../support/command-line.ts';
-import { savedForms } from '../../support/saved-forms.ts';
+import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { runWords } from '../../support/cli/command-line.ts';
+import { savedForms } from '../../support/programs/text-encodings.ts';
 
 const folder = temporaryFolder('saved');
 afterAll(() => removeTemporaryFolder(folder));

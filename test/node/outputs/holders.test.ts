@@ -11,7 +11,7 @@ import { peerKeys, peerSeats, seatProof } from '../../../node/network/seat-peers
 import { nodeOutputs } from '../../../node/runtime/outputs.ts';
 import { outputTag } from '../../../node/storage/kept-outputs.ts';
 import { publicSeat } from '../../../protocol/account/seat.ts';
-import { concatBytes, sameBytes, utf8 } from '../../../protocol/brand.ts';
+import { concatBytes, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 

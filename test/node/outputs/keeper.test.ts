@@ -16,8 +16,8 @@ import { readKeeper } from '../../../node/program/linked-modules.ts';
 import type { Measured } from '../../../node/program/measure.ts';
 import { programOutput } from '../../../node/program/output.ts';
 import { commandProgram } from '../../../node/wasi/command.ts';
-import { utf8 } from '../../../protocol/brand.ts';
-import { catGuest, resultOn, usualSetting } from '../../support/wasi-guests.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
+import { catGuest, resultOn, usualSetting } from '../../support/execution/wasi-guests.ts';
 
 const keeper = await readKeeper();
 const setting = { ...usualSetting, combine: 'files', cut: 'each' } as const;

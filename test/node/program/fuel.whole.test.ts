@@ -9,9 +9,9 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { spread } from '../../../node/authoring/bench.ts';
 import { openItems, sizedItems } from '../../../node/authoring/workspace.ts';
-import { programBench } from '../../../node/cli/commands/program-bench.ts';
-import { quote } from '../../../node/cli/commands/quote.ts';
-import { measureWarnings } from '../../../node/cli/print/forecast.ts';
+import { measureWarnings } from '../../../node/cli/job/print-forecast.ts';
+import { quote } from '../../../node/cli/job/quote.ts';
+import { programBench } from '../../../node/cli/program/bench.ts';
 import { ClientError } from '../../../node/program/error.ts';
 import {
   type FuelLimits,
@@ -31,9 +31,9 @@ import {
 } from '../../../node/program/measure.ts';
 import { fuelCallMax, fuelFoldMax } from '../../../protocol/params.ts';
 import { programs } from '../../fixtures/programs/hostile.ts';
-import { newPlace } from '../../support/anwansi-process.ts';
-import { runWords } from '../../support/command-line.ts';
-import { groundOf, type OpenGround } from '../../support/kit-ground.ts';
+import { newPlace } from '../../support/cli/anwansi-process.ts';
+import { runWords } from '../../support/cli/command-line.ts';
+import { groundOf, type OpenGround } from '../../support/programs/sandboxed-program.ts';
 
 const all = 2n ** 33n;
 const given: FuelLimits = { item: all, combine: all, fold: all, render: all };

@@ -10,9 +10,9 @@ import { afterAll, expect, test } from 'vitest';
 import { bundledProgram } from '../../../node/authoring/load-program.ts';
 import { defineCommand } from '../../../node/cli/frame/command.ts';
 import { findFiles } from '../../../node/program/find-files.ts';
-import { utf8 } from '../../../protocol/brand.ts';
-import { runWords } from '../../support/command-line.ts';
-import { inputAt } from '../../support/inputs.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
+import { runWords } from '../../support/cli/command-line.ts';
+import { inputAt } from '../../support/programs/inputs.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'anwansi-in[put]s-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

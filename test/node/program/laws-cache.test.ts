@@ -14,7 +14,7 @@ import type { Items } from '../../../node/program/laws/runner.ts';
 import { nameBlob, nameText } from '../../../node/storage/blob-files.ts';
 import { rawCid } from '../../../protocol/merkle/cid.ts';
 import { type CombineName, eightByteProgram } from '../../fixtures/programs/lawless.ts';
-import { floatItems, lawSubject } from '../../support/law-subject.ts';
+import { floatItems, lawSubject } from '../../support/programs/law-subject.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-remembered-'));
 let pool: ChildPool;

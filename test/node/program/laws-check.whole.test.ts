@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { sandboxProgram } from '../../../node/authoring/workspace.ts';
-import { programCheck } from '../../../node/cli/commands/program-check.ts';
+import { programCheck } from '../../../node/cli/program/check.ts';
 import { codeEntry } from '../../../node/codes.ts';
 import { type ChildPool, createExecutor } from '../../../node/executor/pool.ts';
 import { checkLaws } from '../../../node/program/laws/check.ts';
@@ -45,8 +45,8 @@ import {
   griddedFloatSum,
   sampledProgram,
 } from '../../fixtures/programs/lawless.ts';
-import { runWords } from '../../support/command-line.ts';
-import { lawSubject } from '../../support/law-subject.ts';
+import { runWords } from '../../support/cli/command-line.ts';
+import { lawSubject } from '../../support/programs/law-subject.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-kit-'));
 afterAll(() => rmSync(directory, { recursive: true }));

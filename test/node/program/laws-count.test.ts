@@ -9,7 +9,7 @@ import { type ChildPool, createExecutor } from '../../../node/executor/pool.ts';
 import { forgetful, lawsBefore } from '../../../node/program/laws/cache.ts';
 import { itemCountMax } from '../../../protocol/params.ts';
 import { i32, i64, op, program } from '../../fixtures/programs/assemble.ts';
-import { lawSubject } from '../../support/law-subject.ts';
+import { lawSubject } from '../../support/programs/law-subject.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-laws-count-'));
 let executor: ChildPool;

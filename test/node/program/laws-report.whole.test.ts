@@ -37,15 +37,15 @@ import {
   griddedFloatSum,
   sampledProgram,
 } from '../../fixtures/programs/lawless.ts';
-import { floatItems, lawSubject } from '../../support/law-subject.ts';
-import { reachEveryLine } from '../../support/lines.ts';
+import { floatItems, lawSubject } from '../../support/programs/law-subject.ts';
+import { reachEveryLine } from '../../support/spec/lines.ts';
 
-const folds = 'test/node/runtime/order-check.test.ts';
+const folds = 'test/node/runtime/lanes/order-check.test.ts';
 reachEveryLine('laws', {
   T8: folds,
   T9: folds,
   T10: folds,
-  T15: 'test/node/cli/program-advice.whole.test.ts',
+  T15: 'test/node/cli/program/advice.whole.test.ts',
 });
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-laws-'));

@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { bundledProgram, loadProgram, programFile } from '../../../node/authoring/load-program.ts';
-import { programBench } from '../../../node/cli/commands/program-bench.ts';
-import { programCheck } from '../../../node/cli/commands/program-check.ts';
-import { quote } from '../../../node/cli/commands/quote.ts';
-import { runWords } from '../../support/command-line.ts';
+import { quote } from '../../../node/cli/job/quote.ts';
+import { programBench } from '../../../node/cli/program/bench.ts';
+import { programCheck } from '../../../node/cli/program/check.ts';
+import { runWords } from '../../support/cli/command-line.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-program-file-'));
 afterAll(() => rmSync(directory, { recursive: true }));

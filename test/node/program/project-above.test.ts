@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { projectAbove } from '../../../node/authoring/project-folder.ts';
-import { programBuild } from '../../../node/cli/commands/program.ts';
-import { programCheck } from '../../../node/cli/commands/program-check.ts';
+import { programCheck } from '../../../node/cli/program/check.ts';
+import { programBuild } from '../../../node/cli/program/program.ts';
 import { program } from '../../fixtures/programs/assemble.ts';
-import { runWords } from '../../support/command-line.ts';
+import { runWords } from '../../support/cli/command-line.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-above-'));
 afterAll(() => rmSync(directory, { recursive: true }));

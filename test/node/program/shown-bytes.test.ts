@@ -5,7 +5,7 @@ import { isUtf8 } from 'node:buffer';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { shownBytes, wholeLetters } from '../../../node/program/laws/property.ts';
-import { bytes } from '../../support/sandbox.ts';
+import { bytes } from '../../support/execution/sandbox.ts';
 
 test('text is shown quoted and escaped, and other bytes in hexadecimal', () => {
   expect(shownBytes(bytes('0\n株式会社'))).toBe('"0\\n株式会社"');

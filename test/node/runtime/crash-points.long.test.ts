@@ -3,7 +3,7 @@
 // Method: the same nodes. One of them is stopped before and after each batch that it writes, with and
 // without a power loss. SEED=… runs a single seed.
 import { expect, test } from 'vitest';
-import { crashFaults, crashRun, cutEverywhere } from '../../support/crash-run.ts';
+import { crashFaults, crashRun, cutEverywhere } from '../../support/nodes/crash-run.ts';
 
 const first = Number(process.env.SEED ?? 1);
 const seeds = Array.from({ length: process.env.SEED === undefined ? 12 : 1 }, (_, i) => first + i);

@@ -3,8 +3,8 @@
 // Method: four drivers with in-memory stores in virtual time. The invariants are checked on every prefix
 // of one node's writes, and that node is also stopped at some batches and restarted.
 import { expect, test } from 'vitest';
-import type { Bucket } from '../../../node/ports.ts';
-import { crashFaults, crashRun, cutEverywhere } from '../../support/crash-run.ts';
+import type { Bucket } from '../../../node/interfaces.ts';
+import { crashFaults, crashRun, cutEverywhere } from '../../support/nodes/crash-run.ts';
 
 const plans = [
   { seed: 1, lossPercent: 0 },

@@ -5,17 +5,17 @@
 import { expect, test } from 'vitest';
 import { immediate } from '../../../node/async.ts';
 import { nativeKeys, nativeSha256 } from '../../../node/crypto.ts';
-import type { StoreChange } from '../../../node/ports.ts';
+import type { StoreChange } from '../../../node/interfaces.ts';
 import { drive } from '../../../node/runtime/driver.ts';
 import { suite } from '../../../node/runtime/resources.ts';
 import { StorageError } from '../../../node/storage/error.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { ledgerRules } from '../../../protocol/ledger/chain.ts';
 import { contractsOf } from '../../../protocol/ledger/pricing.ts';
-import { devGenesis, devSeatSeed } from '../../../protocol/receipt/dev.ts';
+import { devGenesis, devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { boot, nothingKept } from '../../../protocol/replica/boot.ts';
 import { usualRules } from '../../../protocol/versions.ts';
-import { openMemoryStore } from '../../support/memory-store.ts';
+import { openMemoryStore } from '../../support/storage/memory-store.ts';
 
 installSha256(nativeSha256);
 const change: StoreChange = { bucket: 'meta', key: Uint8Array.of(1), value: Uint8Array.of(1) };

@@ -13,9 +13,9 @@ import { boot, nothingKept } from '../../../protocol/replica/boot.ts';
 import { judgeGossip } from '../../../protocol/replica/validate-gossip.ts';
 import { laboratory, lone } from '../../simulation/lone.ts';
 import { simulatedJob, simulatedNetwork, strangerJob } from '../../simulation/network.ts';
-import { linesElsewhere } from '../../support/line-shares.ts';
-import { reachEveryLine } from '../../support/lines.ts';
-import { signedTransfer } from '../../support/transactions.ts';
+import { signedTransfer } from '../../support/ledger/transactions.ts';
+import { linesElsewhere } from '../../support/spec/line-shares.ts';
+import { reachEveryLine } from '../../support/spec/lines.ts';
 
 installSha256(nativeSha256);
 reachEveryLine(

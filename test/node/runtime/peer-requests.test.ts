@@ -3,8 +3,8 @@
 // Method: peers with scripted answers are asked many times, in random order.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../../node/crypto.ts';
+import type { Network } from '../../../node/interfaces.ts';
 import { NetworkError } from '../../../node/network/error.ts';
-import type { Network } from '../../../node/ports.ts';
 import { askPeers, type RequestEffect } from '../../../node/runtime/sync.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { type SyncResponse, syncResponseCodec } from '../../../protocol/replica/wire.ts';

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { MerkleTree } from 'merkletreejs';
 import { describe, expect, test } from 'vitest';
 import { proveWithMerkletreejs, rootWithMerkletreejs } from '../../../node/runtime/receipts.ts';
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { inclusionProof, listRoot, verifyInclusion } from '../../../protocol/merkle/list.ts';
 
 const leaves = Array.from({ length: 130 }, (_, i) => Uint8Array.of(i, i >> 1));

@@ -4,7 +4,7 @@
 // log's rows; block reads are counted.
 import { beforeAll, describe, expect, test } from 'vitest';
 import { nativeSha256 } from '../../../node/crypto.ts';
-import type { Store } from '../../../node/ports.ts';
+import type { Store } from '../../../node/interfaces.ts';
 import { makeReceipt } from '../../../node/runtime/receipts.ts';
 import { appendHashes } from '../../../node/storage/history.ts';
 import { endedChanges, jobLogChanges, readJobLog } from '../../../node/storage/jobs.ts';
@@ -14,14 +14,14 @@ import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { type EndedJob, proveEnd } from '../../../protocol/ledger/jobs/end.ts';
 import { emptyFrontier } from '../../../protocol/merkle/list.ts';
-import { neededHeights } from '../../../protocol/receipt/heights.ts';
-import { issueReceipt } from '../../../protocol/receipt/issue.ts';
-import { receiptCodec } from '../../../protocol/receipt/receipt.ts';
+import { neededHeights } from '../../../protocol/receipt/job/heights.ts';
+import { issueReceipt } from '../../../protocol/receipt/job/issue.ts';
+import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import type { SealedBlock } from '../../../protocol/replica/wire.ts';
-import { fakeWorld, type LedgerWorld, smallProgram } from '../../support/ledger-world.ts';
-import { openMemoryBlobs } from '../../support/memory-blobs.ts';
-import { openMemoryStore } from '../../support/memory-store.ts';
-import { codeOf } from '../../support/receipt-scene.ts';
+import { fakeWorld, type LedgerWorld, smallProgram } from '../../support/ledger/world.ts';
+import { codeOf } from '../../support/receipt/scene.ts';
+import { openMemoryBlobs } from '../../support/storage/memory-blobs.ts';
+import { openMemoryStore } from '../../support/storage/memory-store.ts';
 
 installSha256(nativeSha256);
 

@@ -3,39 +3,39 @@
 // Method: four real nodes with real stores and sandboxes, stopped and restarted on their directories.
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { nativeKeys, nativeSha256, nativeSuite } from '../../../node/crypto.ts';
-import type { Bucket } from '../../../node/ports.ts';
+import type { Bucket } from '../../../node/interfaces.ts';
 import type { AnwansiNode } from '../../../node/runtime/node.ts';
 import { storeDirectoryOf } from '../../../node/runtime/resources.ts';
 import { openLevelStore } from '../../../node/storage/level.ts';
 import { readKept } from '../../../node/storage/recovery.ts';
-import { concatBytes, hex } from '../../../protocol/brand.ts';
+import { concatBytes, hex } from '../../../protocol/bytes.ts';
 import { voteCodec, voteMessage } from '../../../protocol/consensus/message.ts';
 import { type Digest, uint64 } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { mapRoot } from '../../../protocol/merkle/map.ts';
-import { auditReceipt } from '../../../protocol/receipt/audit.ts';
-import { devSeatSeed } from '../../../protocol/receipt/dev.ts';
-import { devTrust } from '../../../protocol/receipt/trust.ts';
+import { auditReceipt } from '../../../protocol/receipt/job/audit.ts';
+import { devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { sealedBlockCodec } from '../../../protocol/replica/wire.ts';
-import { reachEveryLine } from '../../support/lines.ts';
-import { createMachines, type Machines, primesJob, until } from '../../support/nodes.ts';
+import { createMachines, type Machines, primesJob, until } from '../../support/nodes/in-process.ts';
+import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('storage', {
   B11: 'test/node/storage/prune.test.ts',
-  B12: 'test/ports/blobs.test.ts',
-  B15: 'test/ports/blobs.test.ts',
+  B12: 'test/node/interfaces/blobs.test.ts',
+  B15: 'test/node/interfaces/blobs.test.ts',
   B17: 'test/node/runtime/node-failure.whole.test.ts',
   B18: 'test/integration/rules-2.whole.test.ts',
-  B21: 'test/node/runtime/machine-index.test.ts',
-  B22: 'test/node/runtime/machine-index.test.ts',
+  B21: 'test/node/runtime/machines/machine-index.test.ts',
+  B22: 'test/node/runtime/machines/machine-index.test.ts',
   B19: 'test/node/storage/handovers.test.ts',
-  B20: 'test/node/runtime/execute.test.ts',
+  B20: 'test/node/runtime/lanes/execute.test.ts',
   B23: 'test/integration/table-seats.whole.test.ts',
   B24: 'test/integration/table-seats.whole.test.ts',
-  B26: 'test/node/runtime/batch-gate.test.ts',
-  B25: 'test/node/runtime/table-pages.test.ts',
+  B26: 'test/node/runtime/tables/batch-gate.test.ts',
+  B25: 'test/node/runtime/tables/pages.test.ts',
 });
 
 const seats = [0, 1, 2, 3];

@@ -3,20 +3,20 @@
 // Method: one real node without peers, with a real store and correctly signed jobs.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { nativeKeys, nativeSha256 } from '../../../node/crypto.ts';
-import type { Store } from '../../../node/ports.ts';
+import type { Store } from '../../../node/interfaces.ts';
 import type { AnwansiNode } from '../../../node/runtime/node-interface.ts';
 import type { Submission } from '../../../node/storage/jobs.ts';
 import { readSubmissionsSince, submissionChanges } from '../../../node/storage/jobs.ts';
-import { concatBytes, utf8 } from '../../../protocol/brand.ts';
+import { concatBytes, utf8 } from '../../../protocol/bytes.ts';
 import type { Digest } from '../../../protocol/crypto/hash.ts';
 import { uint64 } from '../../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../../protocol/crypto/signature.ts';
 import { type Job, jobCodec, jobId, type SignedJob } from '../../../protocol/job/job.ts';
 import { jobLifeMsMax, timeMsMax } from '../../../protocol/params.ts';
-import { devAccountSeed } from '../../../protocol/receipt/dev.ts';
+import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { pooledJobCountMax } from '../../../protocol/replica/mempool.ts';
-import { openMemoryStore } from '../../support/memory-store.ts';
-import { createMachines, type Machines, primesJob } from '../../support/nodes.ts';
+import { createMachines, type Machines, primesJob } from '../../support/nodes/in-process.ts';
+import { openMemoryStore } from '../../support/storage/memory-store.ts';
 
 const keys = nativeKeys(devAccountSeed(0));
 let machines: Machines;

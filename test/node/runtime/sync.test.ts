@@ -3,13 +3,13 @@
 // Method: a real store with the blocks of a node that has run; requests of every kind, and a malformed
 // one.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Store } from '../../../node/ports.ts';
+import type { Store } from '../../../node/interfaces.ts';
 import type { AnwansiNode } from '../../../node/runtime/node.ts';
 import { storeDirectoryOf } from '../../../node/runtime/resources.ts';
 import { answerSync } from '../../../node/runtime/sync.ts';
 import { openLevelStore } from '../../../node/storage/level.ts';
 import { readBlock, readCertificate } from '../../../node/storage/records.ts';
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { sha256, uint64 } from '../../../protocol/crypto/hash.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { headerHash } from '../../../protocol/ledger/header.ts';
@@ -19,8 +19,8 @@ import {
   syncRequestCodec,
   syncResponseCodec,
 } from '../../../protocol/replica/wire.ts';
-import { reachEveryLine } from '../../support/lines.ts';
-import { createMachines, type Machines, until } from '../../support/nodes.ts';
+import { createMachines, type Machines, until } from '../../support/nodes/in-process.ts';
+import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('sync');
 

@@ -11,7 +11,7 @@ import {
   simulate,
 } from '../../../node/simulate/index.ts';
 import { gossip, handshake } from '../../../programs/people/simulation.ts';
-import { latest, sum } from '../../../protocol/replication/algebras.ts';
+import { latest, sum } from '../../../protocol/collections/algebras.ts';
 
 /**
  * Three hosts increment a counter in a collection, either with `add` or by reading and writing it back.

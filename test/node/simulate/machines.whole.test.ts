@@ -15,15 +15,15 @@ import {
   type SimulatedWorld,
   simulate,
 } from '../../../node/simulate/index.ts';
-import { packageRoot } from '../../support/anwansi-process.ts';
+import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import {
   brokenRules,
   loadProbe,
   type Order,
   probesIn,
   recordedSchedule,
-} from '../../support/batching.ts';
-import { simulatorPage } from '../../support/readme.ts';
+} from '../../support/machines/batching.ts';
+import { simulatorPage } from '../../support/pages/readme.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-simulate-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -37,7 +37,7 @@ beforeAll(async () => {
 const node = async (...words: string[]): Promise<string> =>
   (await promisify(execFile)(process.execPath, words, { cwd: directory })).stdout;
 const script = (text: string): Promise<string> => node('--input-type=module', '--eval', text);
-const support = JSON.stringify(join(packageRoot, 'test/support/batching.ts'));
+const support = JSON.stringify(join(packageRoot, 'test/support/machines/batching.ts'));
 
 describe('the batching rules', () => {
   test('hold in every schedule, even when turns fail', async () => {

@@ -8,7 +8,7 @@ import { wholeSteps, writeParameters } from '../../../node/sql/parameters.ts';
 import { planQuery } from '../../../node/sql/plan.ts';
 import { parseQuery } from '../../../node/sql/query.ts';
 import { readSqlResult } from '../../../node/sql/result.ts';
-import { utf8 } from '../../../protocol/brand.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { drawing } from './generated.ts';

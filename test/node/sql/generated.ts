@@ -4,7 +4,7 @@ import type { OpenedProgram } from '../../../node/executor/program.ts';
 import { planQuery } from '../../../node/sql/plan.ts';
 import { parseQuery } from '../../../node/sql/query.ts';
 import type { SqlResult, SqlValue } from '../../../node/sql/result.ts';
-import { sameBytes } from '../../../protocol/brand.ts';
+import { sameBytes } from '../../../protocol/bytes.ts';
 import { sqliteAnswer } from './oracle.ts';
 import { type Rows, rowBytes, runItems, type Table, table } from './run-query.ts';
 

@@ -10,9 +10,9 @@ import { describe, expect, test } from 'vitest';
 import { type InputFile, memoryFile } from '../../../node/program/input.ts';
 import { type ColumnUse, checkColumn } from '../../../node/sql/input/columns.ts';
 import { readTable, type TableOptions } from '../../../node/sql/input/read-table.ts';
-import { utf8 } from '../../../protocol/brand.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import { itemBytesTarget } from '../../../protocol/params.ts';
-import { cellsOfRows } from '../../support/sql-rows.ts';
+import { cellsOfRows } from '../../support/programs/sql-rows.ts';
 
 type Content = string | Uint8Array;
 

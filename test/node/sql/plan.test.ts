@@ -7,7 +7,7 @@ import { SqlError } from '../../../node/sql/error.ts';
 import { allowedFunctions } from '../../../node/sql/functions.ts';
 import { planQuery, type SqlPlan } from '../../../node/sql/plan.ts';
 import { parseQuery } from '../../../node/sql/query.ts';
-import { hex, joinBytes } from '../../../protocol/brand.ts';
+import { hex, joinBytes } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { drawing, generatedPlan, linkedTables } from './generated.ts';
 import { table } from './run-query.ts';

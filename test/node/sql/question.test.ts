@@ -9,7 +9,7 @@ import { withTables } from '../../../node/sql/linked-tables.ts';
 import { planQuery } from '../../../node/sql/plan.ts';
 import { parseQuery } from '../../../node/sql/query.ts';
 import { sqlQuestionOf } from '../../../node/sql/question.ts';
-import { utf8 } from '../../../protocol/brand.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { drawing } from './generated.ts';
 import { linkedTable, openEngine, runQuery, table } from './run-query.ts';

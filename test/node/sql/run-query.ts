@@ -14,7 +14,7 @@ import { planQuery } from '../../../node/sql/plan.ts';
 import { parseQuery } from '../../../node/sql/query.ts';
 import { readSqlResult, type SqlResult, type SqlValue } from '../../../node/sql/result.ts';
 import type { LinkedTable, SqlTable, SqlType } from '../../../node/sql/table.ts';
-import { utf8 } from '../../../protocol/brand.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import { fuelCallMax } from '../../../protocol/params.ts';
 
 export type Rows = readonly (readonly SqlValue[])[];

@@ -10,7 +10,7 @@ import { isClosed, rulesOnParent } from '../../../protocol/ledger/epochs/epoch-c
 import { headerHash } from '../../../protocol/ledger/header.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { draftBlock } from '../../../protocol/ledger/transition.ts';
-import { issueStateProof } from '../../../protocol/receipt/state-proof.ts';
+import { issueStateProof } from '../../../protocol/receipt/state/proof.ts';
 import type { SealedBlock } from '../../../protocol/replica/wire.ts';
 import {
   acts,
@@ -20,10 +20,10 @@ import {
   keyOf,
   nextEpoch,
   order,
-} from '../../support/changing-world.ts';
-import type { LedgerWorld } from '../../support/ledger-world.ts';
-import { openMemoryStore } from '../../support/memory-store.ts';
-import { auditOf, piecesOf } from '../../support/state-proof-scene.ts';
+} from '../../support/ledger/changing-world.ts';
+import type { LedgerWorld } from '../../support/ledger/world.ts';
+import { auditOf, piecesOf } from '../../support/receipt/state-proof-scene.ts';
+import { openMemoryStore } from '../../support/storage/memory-store.ts';
 
 /** A block after the end of an epoch, and the votes that make both blocks final. */
 function overrunOf(world: LedgerWorld, height: number) {

@@ -7,7 +7,7 @@ import { appendHashes, readFrontier, readHistory } from '../../../node/storage/h
 import { sha256, uint64 } from '../../../protocol/crypto/hash.ts';
 import { emptyFrontier, frontierOf, inclusionProof } from '../../../protocol/merkle/list.ts';
 import { historyProofs } from '../../../protocol/receipt/inclusion.ts';
-import { openMemoryStore } from '../../support/memory-store.ts';
+import { openMemoryStore } from '../../support/storage/memory-store.ts';
 
 const hashes = Array.from({ length: 80 }, (_, height) => sha256(uint64(height)));
 

@@ -2,11 +2,11 @@
 // Method: the rows of a submission and of a block with the same job, at different time offsets.
 import { expect, test } from 'vitest';
 import { orderedChanges, readJobs, submissionChanges } from '../../../node/storage/jobs.ts';
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { type BlockItem, blockItemCodec } from '../../../protocol/ledger/block.ts';
-import { fakeWorld, smallProgram } from '../../support/ledger-world.ts';
-import { openMemoryStore } from '../../support/memory-store.ts';
+import { fakeWorld, smallProgram } from '../../support/ledger/world.ts';
+import { openMemoryStore } from '../../support/storage/memory-store.ts';
 
 test.each([-1, 0, 1])('a job ordered %i ms after its submission is listed once', async (after) => {
   const world = fakeWorld(4, 3);

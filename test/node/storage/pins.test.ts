@@ -10,7 +10,7 @@ import type { AnwansiNode } from '../../../node/runtime/node-interface.ts';
 import type { Blobs } from '../../../node/storage/blobs.ts';
 import { StorageError } from '../../../node/storage/error.ts';
 import { jobPins } from '../../../node/storage/retention.ts';
-import { hex } from '../../../protocol/brand.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import type { Digest } from '../../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../../protocol/crypto/signature.ts';
 import { type Job, jobCodec, jobId, type SignedJob } from '../../../protocol/job/job.ts';
@@ -18,12 +18,12 @@ import type { ChainState } from '../../../protocol/ledger/chain.ts';
 import { listBlob } from '../../../protocol/merkle/blob.ts';
 import { cidDigest } from '../../../protocol/merkle/cid.ts';
 import { jobLifeMsMax } from '../../../protocol/params.ts';
-import { devAccountSeed } from '../../../protocol/receipt/dev.ts';
-import { pattern } from '../../ports/blobs.ts';
-import { finished } from '../../support/ledger-steps.ts';
-import { fakeWorld, smallProgram } from '../../support/ledger-world.ts';
-import { openMemoryBlobs } from '../../support/memory-blobs.ts';
-import { createMachines, primesJob } from '../../support/nodes.ts';
+import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { finished } from '../../support/ledger/steps.ts';
+import { fakeWorld, smallProgram } from '../../support/ledger/world.ts';
+import { createMachines, primesJob } from '../../support/nodes/in-process.ts';
+import { openMemoryBlobs } from '../../support/storage/memory-blobs.ts';
+import { pattern } from '../interfaces/blobs.ts';
 
 const itemBytes = 1_000;
 /** Evicts every blob that can be evicted. */

@@ -3,12 +3,12 @@
 import { expect, test, vi } from 'vitest';
 import { jobNameChange, submissionChanges } from '../../../node/storage/jobs.ts';
 import { prune } from '../../../node/storage/retention.ts';
-import { concatBytes } from '../../../protocol/brand.ts';
+import { concatBytes } from '../../../protocol/bytes.ts';
 import { sha256, uint64 } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
-import { busy, finished } from '../../support/ledger-steps.ts';
-import { fakeWorld, smallProgram } from '../../support/ledger-world.ts';
-import { openMemoryStore } from '../../support/memory-store.ts';
+import { busy, finished } from '../../support/ledger/steps.ts';
+import { fakeWorld, smallProgram } from '../../support/ledger/world.ts';
+import { openMemoryStore } from '../../support/storage/memory-store.ts';
 
 test('deletes votes and blocks far below the final view, and none near or above it', async () => {
   const { parent } = busy();

@@ -8,7 +8,7 @@ import { WASI } from 'node:wasi';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { engine } from '../../../node/executor/engine.ts';
-import { utf8 } from '../../../protocol/brand.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import {
   callsGuest,
   far,
@@ -18,7 +18,7 @@ import {
   resultOn,
   slotsOf,
   type WasiCall,
-} from '../../support/wasi-guests.ts';
+} from '../../support/execution/wasi-guests.ts';
 
 const errno = {
   ...{ ok: 0, badf: 8, exist: 20, fbig: 22, inval: 28, isdir: 31, nametoolong: 37, noent: 44 },

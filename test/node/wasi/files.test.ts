@@ -7,16 +7,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, expect, test } from 'vitest';
-import { checkFolder, writeFolder } from '../../../node/cli/shared/result-folder.ts';
+import { checkFolder, writeFolder } from '../../../node/cli/job/result-folder.ts';
 import { refuseOverflow } from '../../../node/program/forecast.ts';
 import { filesInput, memoryFile } from '../../../node/program/input.ts';
 import type { Measured } from '../../../node/program/measure.ts';
 import { commandProgram } from '../../../node/wasi/command.ts';
 import type { CommandSetting } from '../../../node/wasi/origin.ts';
-import { utf8 } from '../../../protocol/brand.ts';
-import { linesBut } from '../../support/execution-lines.ts';
-import { reachEveryLine } from '../../support/lines.ts';
-import { catGuest, usualSetting } from '../../support/wasi-guests.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
+import { catGuest, usualSetting } from '../../support/execution/wasi-guests.ts';
+import { linesBut } from '../../support/spec/execution-lines.ts';
+import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('execution', linesBut([127, 129]));
 

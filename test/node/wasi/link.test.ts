@@ -11,8 +11,8 @@ import { commandProgram } from '../../../node/wasi/command.ts';
 import { linkedAgain } from '../../../node/wasi/link.ts';
 import { programOrigin } from '../../../node/wasi/origin.ts';
 import { commandRows } from '../../../node/wasi/rows.ts';
-import { utf8 } from '../../../protocol/brand.ts';
-import { f64, i32, i64 } from '../../support/modules.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
+import { f64, i32, i64 } from '../../support/execution/modules.ts';
 import {
   callsGuest,
   catGuest,
@@ -25,7 +25,7 @@ import {
   usualSetting,
   type WasiCall,
   writes,
-} from '../../support/wasi-guests.ts';
+} from '../../support/execution/wasi-guests.ts';
 
 const start = (...body: number[]) => ({ name: '_start', body });
 const times = (count: number, code: readonly number[]) => Array(count).fill(code).flat();

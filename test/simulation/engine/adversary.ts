@@ -1,5 +1,5 @@
 /** A faulty seat that signs arbitrary messages and sends them to arbitrary seats. */
-import { type Hex, hex, unhex } from '../../../protocol/brand.ts';
+import { type Hex, hex, unhex } from '../../../protocol/bytes.ts';
 import {
   type BlockRef,
   type Certificate,

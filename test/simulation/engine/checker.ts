@@ -1,5 +1,5 @@
 /** Watches everything that is signed and finalized, and reports what must never happen. */
-import { type Hex, hex } from '../../../protocol/brand.ts';
+import { type Hex, hex } from '../../../protocol/bytes.ts';
 import type { BlockRef, Vote } from '../../../protocol/consensus/message.ts';
 
 /** Derived from the theorems. It uses neither the engine's predicates nor its quorum size. */

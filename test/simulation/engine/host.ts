@@ -1,6 +1,6 @@
 /** Hosts one engine on a simulated machine that may crash between any two effects. */
 import { unreachable } from '../../../protocol/assert.ts';
-import { type Hex, hex } from '../../../protocol/brand.ts';
+import { type Hex, hex } from '../../../protocol/bytes.ts';
 import type { Boot } from '../../../protocol/consensus/engine.ts';
 import type { BlockRef, Certificate, Vote } from '../../../protocol/consensus/message.ts';
 import type {

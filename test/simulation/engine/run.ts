@@ -1,7 +1,7 @@
 /** Runs one seed: a period of chaos, a period of healing, and then the verdict. */
 
 import { queue } from '../../../node/simulate/queue.ts';
-import { type Hex, hex, utf8 } from '../../../protocol/brand.ts';
+import { type Hex, hex, utf8 } from '../../../protocol/bytes.ts';
 import type { BlockRef } from '../../../protocol/consensus/message.ts';
 import { faultyMax, leaderOf } from '../../../protocol/consensus/seats.ts';
 import type { EngineRules } from '../../../protocol/consensus/state.ts';

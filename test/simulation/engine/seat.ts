@@ -1,5 +1,5 @@
 /** Drives one engine manually: feeds it votes and certificates of any seat, and returns its effects. */
-import { type Hex, hex, unhex, utf8 } from '../../../protocol/brand.ts';
+import { type Hex, hex, unhex, utf8 } from '../../../protocol/bytes.ts';
 import { type Boot, start, step } from '../../../protocol/consensus/engine.ts';
 import {
   type BlockRef,

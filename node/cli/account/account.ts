@@ -1,0 +1,205 @@
+/** The commands under `account`: new, key, show, send. */
+import { hex } from '../../../protocol/bytes.ts';
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { parseCid } from '../../../protocol/merkle/cid.ts';
+import { publicKeyBytes } from '../../../protocol/params.ts';
+import { shellWord } from '../../text.ts';
+import { askNode, nodeOptions, shortened } from '../connection/connect.ts';
+import { bondText, turnText } from '../connection/print-seats.ts';
+import { catalogued, costText, orderActions } from '../connection/transaction.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { checkTarget } from '../frame/options.ts';
+
+export const keyFile = {
+  kind: 'source',
+  placeholder: 'FILE',
+  describe: 'Key of your account. Default on development networks: dev0.',
+} as const;
+
+/** The ways to specify an account on the command line. */
+export const keyForms = '64 hexadecimal digits, or dev0 to dev9 on development networks';
+
+/** The prefix of a printed address, which keeps it from being mistaken for a key. */
+export const addressPrefix = 'address:';
+
+export const accountNew = defineCommand({
+  name: 'account new',
+  summary: 'Make the key of a new account, and print its public key. Needs no network.',
+  examples: [['anwansi account new --key-file owner.key', 'Only you can read the file.']],
+  options: {
+    keyFile: { kind: 'target', placeholder: 'FILE', describe: 'New file for the secret key.' },
+  },
+  run: async ({ output }, values) => {
+    const file = namedKeyFile(values.keyFile);
+    await checkTarget(file);
+    const { makeKey } = await import('../../operator/files.ts');
+    if (!(await makeKey(file)))
+      throw catalogued(
+        'OUTPUT_EXISTS',
+        `${file} is there already, and is left as it is`,
+        `Name another file, or print its public key: anwansi account key --key-file ${shellWord(file)}`,
+      );
+    const key = hex((await keysIn(file)).publicKey);
+    output.note(`made ${file}: keep it secret, with a copy in a safe place. Its public key:`);
+    output.result({ key, file }, key);
+  },
+});
+
+export const accountPublicKey = defineCommand({
+  name: 'account key',
+  summary: 'Print the public key of a key file. Needs no network.',
+  examples: [['anwansi account key --key-file owner.key', 'For `--to`, and for a genesis.']],
+  options: { keyFile: { ...keyFile, describe: 'Key of an account, or keys/seat.key of a node.' } },
+  run: async ({ output }, values) => {
+    const key = hex((await keysIn(namedKeyFile(values.keyFile))).publicKey);
+    output.result({ key }, key);
+  },
+});
+
+function namedKeyFile(file: string | undefined): string {
+  if (file === undefined) throw usageError('missing --key-file', 'Add --key-file FILE.');
+  return file;
+}
+
+export const accountShow = defineCommand({
+  name: 'account show',
+  summary: 'Show the tokens, seats and bonds of an account.',
+  examples: [
+    ['anwansi account show dev1', 'A public account of a development network.'],
+    ['anwansi account show --key-file owner.key', 'Your own.'],
+  ],
+  arguments: {
+    key: { kind: 'text', optional: true, describe: `Public key: ${keyForms}. Default: your own.` },
+  },
+  options: { ...nodeOptions, keyFile },
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      if (values.key !== undefined && values.keyFile !== undefined)
+        throw usageError('a KEY and --key-file exclude each other', 'Name one account.');
+      const genesis = await client.genesis({ signal: context.signal }).catch((error: unknown) => {
+        if (values.keyFile !== undefined)
+          context.output.note('`anwansi account key` prints the public key without a network');
+        throw error;
+      });
+      const key =
+        values.key === undefined
+          ? (await ownKeys(genesis, values.keyFile, context)).publicKey
+          : await accountKey(values.key, genesis);
+      if (values.key !== undefined) {
+        const { checkOwner } = await import('../../client/accounts/identifiers.ts');
+        await checkOwner(key, { node: client, signal: context.signal });
+      }
+      const account = await client.account(key, { signal: context.signal });
+      const { tokens, seats, owns = [], bonds = [] } = account;
+      const lines = [`account  ${account.key}`, `tokens   ${tokens}`];
+      if (seats.length > 0) lines.push(`seats    ${seats.join(', ')}`);
+      for (const { key: seat, joins } of owns)
+        if (joins !== null) lines.push(`joins    ${shortened(seat)}: ${turnText(joins)}`);
+      for (const bond of bonds) lines.push(`bond     ${bondText(bond)}`);
+      context.output.result(account, lines.join('\n'));
+      return undefined;
+    }),
+});
+
+export const accountSend = defineCommand({
+  name: 'account send',
+  summary: 'Send tokens to an account, and wait until that is final.',
+  examples: [
+    ['anwansi account send --to dev1 --tokens 1000', 'From dev0, on a development network.'],
+    [
+      'anwansi account send --to 2f… --tokens 1000 --key-file owner.key',
+      'From your own account. Networks of rules 1 have no transactions.',
+    ],
+  ],
+  options: {
+    ...nodeOptions,
+    to: { kind: 'text', placeholder: 'KEY', describe: `Who gets them: ${keyForms}.` },
+    tokens: { kind: 'text', placeholder: 'N', describe: 'How many, a whole number.' },
+    keyFile,
+  },
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      const tokens = parseTokens(values.tokens);
+      if (values.to === undefined) throw usageError('missing --to', `Add --to KEY: ${keyForms}.`);
+      const genesis = await client.genesis({ signal: context.signal });
+      const to = await accountKey(values.to, genesis);
+      const keys = await ownKeys(genesis, values.keyFile, context);
+      const transfer = { kind: 'transfer', to, tokens } as const;
+      const outcome = await orderActions(client, keys, [transfer], context);
+      const { id, height, price } = outcome;
+      const document = {
+        transaction: id,
+        height,
+        from: hex(keys.publicKey),
+        to: hex(to),
+        tokens: String(tokens),
+        price: String(price),
+      };
+      const place = height === null ? '' : ` in block ${height}`;
+      const sent = `sent ${tokens} to ${hex(to)}${place}; ${costText(outcome)}`;
+      context.output.result(document, sent);
+      return undefined;
+    }),
+});
+
+/** @throws OperatorError KEY_MISSING, KEY_MODE, KEY_MALFORMED */
+export async function keysIn(file: string): Promise<SeatKeys> {
+  const [{ readAccountKey }, { nativeKeys }] = await Promise.all([
+    import('../../operator/files.ts'),
+    import('../../crypto.ts'),
+  ]);
+  return nativeKeys(await readAccountKey(file));
+}
+
+export async function ownKeys(genesis: Genesis, file: string | undefined, context: Context) {
+  if (file !== undefined) return keysIn(file);
+  const { submitterKeys } = await import('../job/remote-job.ts');
+  return submitterKeys(genesis, file, context);
+}
+
+/**
+ * Parses an account key.
+ * @throws CliError USAGE, including for a key that nobody can own, since tokens sent to it would be
+ * lost
+ */
+export async function accountKey(text: string, genesis: Genesis): Promise<Uint8Array> {
+  const [, index] = /^dev(\d)$/.exec(text) ?? [];
+  if (index !== undefined) {
+    const [{ devAccount }, { isDevGenesis }] = await Promise.all([
+      import('../../../protocol/receipt/trust/dev-keys.ts'),
+      import('../../../protocol/receipt/trust/trust.ts'),
+    ]);
+    // The private key of a dev account is public, so on other networks anyone could take its tokens.
+    if (!isDevGenesis(genesis))
+      throw usageError(`${text} is an account of development networks`, 'Give a public key.');
+    return devAccount(Number(index)).publicKey;
+  }
+  const { savedBytes } = await import('../../saved-text.ts');
+  const key = savedBytes(text, publicKeyBytes);
+  if (key === null) throw usageError(notAKey(text), `Expected ${keyForms}.`);
+  const { nativeSuite } = await import('../../crypto.ts');
+  if (nativeSuite.validKey(key)) return key;
+  throw usageError(
+    `${text} is the key of nobody`,
+    'A digit is wrong, or this is an address or id and not the key of an account. Copy it again.',
+  );
+}
+
+/** Explains why a string is not a key. An invitation is a secret, so it is not echoed. */
+function notAKey(text: string): string {
+  if (text.includes('anwansi:')) return 'expected a public key, but this is an invitation';
+  if (text.startsWith(addressPrefix))
+    return `${text} is a published address, not a public key; \`anwansi address find\` shows the key of its owner`;
+  return `${text} is ${parseCid(text) === null ? 'no' : 'a content id, not a'} public key`;
+}
+
+export function parseTokens(text: string | undefined, option = '--tokens'): bigint {
+  const tokens = /^[1-9]\d{0,19}$/.test(text ?? '') ? BigInt(text!) : 0n;
+  if (tokens > 0n && tokens < 2n ** 64n) return tokens;
+  throw usageError(
+    text === undefined ? `missing ${option}` : `${option} ${text}: no number of tokens`,
+    `Give a whole number from 1 on, without separators: ${option} 1000.`,
+  );
+}

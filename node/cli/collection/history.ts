@@ -1,0 +1,144 @@
+/** The commands `collection log`, `collection diff` and `collection patch`. */
+import type { LoggedEntry } from '../../collections/history.ts';
+import { catalogued } from '../connection/transaction.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import {
+  asJson,
+  key,
+  local,
+  name,
+  openNamed,
+  parseValue,
+  printLines,
+  shownValue,
+  trustOption,
+} from './collection.ts';
+
+const options = { ...local, trust: trustOption } as const;
+/**
+ * A value is limited to 32 KiB, but a patch can be larger because it includes the path of each part.
+ */
+const patchBytesMax = 2 ** 24;
+
+/** The short id of an entry: the first digits of its digest. */
+const idOf = (entry: LoggedEntry): string => entry.name.slice(16, 24);
+
+async function logOf(
+  context: Context,
+  values: { dataDir: string | undefined; name: string; key: string; trust: string | undefined },
+): Promise<LoggedEntry[]> {
+  const [{ keyLog }, { readTrust }, { machineOrder }] = await Promise.all([
+    import('../../collections/history.ts'),
+    import('../verify/audit-files.ts'),
+    import('../../collections/machine-order.ts'),
+  ]);
+  const collection = await openNamed(context, values);
+  const trust = await readTrust(values.trust ?? null, context);
+  const log = await keyLog(
+    collection,
+    values.key,
+    trust === null ? undefined : machineOrder(trust),
+  );
+  if (log.length === 0) throw catalogued('COLLECTION_NO_VALUE', `${values.key} has no entries`);
+  return log;
+}
+
+const collectionLog = defineCommand({
+  name: 'collection log',
+  summary: 'List the entries of a key that count or are in a cut, and which came after which.',
+  examples: [['anwansi collection log todos milk', 'Oldest first; * marks those that count.']],
+  arguments: { name, key },
+  options,
+  run: async (context, values) => {
+    const log = await logOf(context, values);
+    const { compareEntries } = await import('../../collections/history.ts');
+    const entries = log.map((entry) => {
+      const all = (order: string): LoggedEntry[] =>
+        log.filter((other) => compareEntries(entry, other) === order);
+      // List only direct predecessors; earlier entries follow by transitivity.
+      const nearest: LoggedEntry[] = [];
+      for (const one of all('after').reverse())
+        if (nearest.every((later) => compareEntries(one, later) !== 'before')) nearest.push(one);
+      return {
+        id: idOf(entry),
+        writer: entry.author.slice(0, 64),
+        time: new Date(entry.stamp / 1_024).toISOString(),
+        cut: entry.cut,
+        counts: entry.counts,
+        after: nearest.map(idOf),
+        concurrent: all('concurrent').map(idOf),
+        ...(entry.written === undefined ? { removed: true } : { value: asJson(entry.written) }),
+      };
+    });
+    const lines = entries.map((one, at) =>
+      [
+        `${one.counts ? '*' : ' '} ${one.id}`,
+        one.time,
+        `by ${one.writer.slice(0, 8)}`,
+        'removed' in one ? 'removed' : shownValue(log[at]!.written),
+        ...(one.cut === null ? [] : [`in cut ${one.cut}`]),
+        ...(one.after.length > 0 ? [`after ${one.after.join(' ')}`] : []),
+        ...(one.concurrent.length > 0 ? [`concurrent with ${one.concurrent.join(' ')}`] : []),
+      ].join('  '),
+    );
+    return printLines(context, { key: values.key, entries }, lines);
+  },
+});
+
+const collectionDiff = defineCommand({
+  name: 'collection diff',
+  summary: 'Print the difference of two entries of a key, as a JSON Patch.',
+  examples: [
+    ['anwansi collection diff todos milk', 'Of the last two in its log.'],
+    ['anwansi collection diff todos milk 1a2b3c4d', 'From that entry to the last.'],
+  ],
+  arguments: {
+    name,
+    key,
+    from: { kind: 'text', optional: true, describe: 'Id from `collection log`.' },
+    to: { kind: 'text', optional: true, describe: 'Another. Default: the last.' },
+  },
+  options,
+  run: async (context, values) => {
+    const log = await logOf(context, values);
+    const { compareEntries, diffValues } = await import('../../collections/history.ts');
+    const [from, to] = [values.from, values.to].map((id, at) => {
+      const entry = id === undefined ? log.at(at - 2) : log.find((one) => idOf(one) === id);
+      if (entry !== undefined) return entry;
+      throw catalogued(
+        'COLLECTION_NO_VALUE',
+        id === undefined ? `${values.key} has only one entry` : `${values.key} has no entry ${id}`,
+        'See `collection log`. A replaced entry is kept only if a cut has it.',
+      );
+    }) as [LoggedEntry, LoggedEntry];
+    const order = compareEntries(from, to);
+    const patch = diffValues(from.written ?? null, to.written ?? null);
+    const word = { same: 'the same as', concurrent: 'concurrent with' }[order as string] ?? order;
+    context.output.note(`${idOf(from)} is ${word} ${idOf(to)}`);
+    return printLines(context, { from: idOf(from), to: idOf(to), order, patch }, [
+      shownValue(patch),
+    ]);
+  },
+});
+
+const collectionPatch = defineCommand({
+  name: 'collection patch',
+  summary: 'Apply a JSON Patch to the value of a key, and put the result.',
+  examples: [['anwansi collection patch todos milk change.json', 'From `collection diff`.']],
+  arguments: { name, key, file: { kind: 'source', describe: 'The patch.' } },
+  options: local,
+  run: async (context, values) => {
+    const [{ patchValue }, { readFile, stat }] = await Promise.all([
+      import('../../collections/history.ts'),
+      import('node:fs/promises'),
+    ]);
+    const file = await stat(values.file);
+    if (!file.isFile() || file.size > patchBytesMax)
+      throw catalogued('COLLECTION_PATCH', `a patch is a file of at most ${patchBytesMax} bytes`);
+    const patch = parseValue(await readFile(values.file, 'utf8'));
+    await patchValue(await openNamed(context, values), values.key, patch);
+    return printLines(context, { key: values.key }, []);
+  },
+});
+
+export const collectionHistoryCommands = [collectionLog, collectionDiff, collectionPatch];

@@ -1,0 +1,122 @@
+/** The commands for a collection's owner, and `collection writers`. */
+import type { Collection } from '../../collections/collection.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { local, name, openNamed, printLines } from './collection.ts';
+
+const owner = () => import('../../collections/owner.ts');
+
+function warnIfOpen({ output }: Context, { definition }: Collection): void {
+  if (definition.writers === null)
+    output.warn(`${definition.name} has no writers: whoever is connected may write with a new key`);
+}
+
+const collectionForget = defineCommand({
+  name: 'collection forget',
+  summary: 'Have all peers delete the history up to a cut, for good. Values stay.',
+  examples: [
+    ['anwansi collection forget readings', 'Up to a new cut of all that is here.'],
+    ['anwansi collection forget readings --cut 7 --blobs', 'With the blobs that no value names.'],
+  ],
+  arguments: { name },
+  options: {
+    ...local,
+    cut: {
+      kind: 'integer',
+      placeholder: 'N',
+      min: 1,
+      max: 2 ** 21,
+      describe: 'Default: a new one.',
+    },
+    blobs: { kind: 'flag', describe: 'Also the blobs whose id is in no JSON value.' },
+    facts: {
+      kind: 'flag',
+      describe:
+        'Also replaced and removed facts, although that can change what rules have settled.',
+    },
+    keys: {
+      kind: 'flag',
+      describe: 'Also the list of keys forgotten before. Writes that are not here yet can be lost.',
+    },
+    takeOver: {
+      kind: 'flag',
+      describe:
+        'Forget in a restored, copied or second store. Synchronize it first, and never forget in the other store again.',
+    },
+  },
+  run: async (context, values) => {
+    const collection = await openNamed(context, values);
+    const { bytes: before } = await collection.status();
+    const cut = await (await owner()).forget(collection, values);
+    const { bytes } = await collection.status();
+    const line = `forgot up to cut ${cut}: about ${bytes} bytes, ${before} before`;
+    return printLines(context, { cut, bytes, before }, [line]);
+  },
+});
+
+const collectionRevoke = defineCommand({
+  name: 'collection revoke',
+  summary: 'Take back for good that a key may write. Its entries that are here stay.',
+  examples: [['anwansi collection revoke votes 2f…', '`collection writers` lists the keys.']],
+  arguments: { name, key: { kind: 'text', describe: 'Public key.' } },
+  options: local,
+  run: async (context, values) => {
+    const collection = await openNamed(context, values);
+    const key = values.key.toLowerCase();
+    const { readCharter, revoke } = await owner();
+    const { writers } = await readCharter(collection);
+    await revoke(collection, key);
+    if (!Object.hasOwn(writers, key))
+      context.output.warn('this key had no grant and no entry here');
+    warnIfOpen(context, collection);
+    return printLines(context, { key }, [`revoked ${key}`]);
+  },
+});
+
+const collectionQuota = defineCommand({
+  name: 'collection quota',
+  summary: "Limit the bytes that each key but the owner's may use.",
+  examples: [['anwansi collection quota votes 1000000', 'An entry takes about 200 and its value.']],
+  arguments: { name, bytes: { kind: 'text', describe: 'For each key.' } },
+  options: local,
+  run: async (context, values) => {
+    if (!/^\d{1,15}$/.test(values.bytes) || Number(values.bytes) < 1_024)
+      throw usageError(
+        'expected a number of bytes, at least 1024',
+        'Write it in digits, like 1000000.',
+      );
+    const collection = await openNamed(context, values);
+    const quota = Number(values.bytes);
+    await (await owner()).setQuota(collection, quota);
+    warnIfOpen(context, collection);
+    return printLines(context, { quota }, [`each writer has ${quota} bytes`]);
+  },
+});
+
+const collectionWriters = defineCommand({
+  name: 'collection writers',
+  summary: 'List who writes to a collection, what each uses, and what its owner has said.',
+  examples: [['anwansi collection writers votes', 'As far as this peer knows.']],
+  arguments: { name },
+  options: local,
+  run: async (context, values) => {
+    const summary = await (await owner()).readCharter(await openNamed(context, values));
+    const { quota, forgotten, revoked } = summary;
+    const state = (key: string): string =>
+      key === summary.owner ? '  owner' : revoked.includes(key) ? '  revoked' : '';
+    return printLines(context, summary, [
+      ...Object.entries(summary.writers).map(
+        ([key, bytes]) => `${key}  ${bytes} bytes${state(key)}`,
+      ),
+      `quota      ${quota === null ? 'none' : `${quota} bytes`}`,
+      `forgotten  ${forgotten === 0 ? 'nothing' : `up to cut ${forgotten}`}`,
+    ]);
+  },
+});
+
+export const collectionOwnerCommands = [
+  collectionWriters,
+  collectionRevoke,
+  collectionQuota,
+  collectionForget,
+];

@@ -1,0 +1,81 @@
+/** Submits a transaction for a command, and prints its outcome. */
+import type { Action } from '../../../protocol/account/transaction.ts';
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import { ProtocolError } from '../../../protocol/errors.ts';
+import type { TransactionOutcome } from '../../client/accounts/transaction.ts';
+import type { Client } from '../../client/http/http.ts';
+import { codeEntry } from '../../codes.ts';
+import type { Context } from '../frame/command.ts';
+import { CliError, exitCodes } from '../frame/error.ts';
+import { toldAway } from '../job/print-job.ts';
+import { shortened } from './connect.ts';
+
+/**
+ * Signs and submits a transaction, and waits until it is final.
+ * @param otherwise - An alternative to suggest if the account has too few tokens.
+ * @throws CliError if the transaction does not become final
+ */
+export async function orderActions(
+  client: Client,
+  keys: SeatKeys,
+  actions: readonly Action[],
+  context: Context,
+  otherwise = '',
+): Promise<TransactionOutcome> {
+  const { output, signal } = context;
+  const { transact } = await import('../../client/accounts/transaction.ts');
+  let price = 0n;
+  try {
+    const outcome = await transact({
+      node: client,
+      keys,
+      signal,
+      actions,
+      patience: { away: toldAway(client.url, context) },
+      sending: (sent) => {
+        const raised = price > 0n && sent.price > price;
+        price = sent.price;
+        const bid = raised ? `the network is busy; bidding ${price} tokens and ` : '';
+        output.note(`transaction ${shortened(sent.id)}: ${bid}waiting for its block`);
+      },
+    });
+    const { id, state, reason } = outcome;
+    if (state === 'ordered') return outcome;
+    const code = reason ?? 'TRANSACTION_FATE_UNKNOWN';
+    throw catalogued(code, `transaction ${shortened(id)}: ${codeEntry(code)?.meaning}`);
+  } catch (error) {
+    if (!(error instanceof ProtocolError) || error.code !== 'TRANSACTION_TOKENS') throw error;
+    const { key, tokens } = await client.account(keys.publicKey, { signal });
+    const needed = actions.reduce((sum, action) => sum + spentBy(action), price);
+    if (BigInt(tokens) >= needed) throw error;
+    throw catalogued(
+      error.code,
+      `account ${key} has ${tokens} tokens and needs ${needed}, of which the transaction costs ${price}`,
+      `Any account can send it some: anwansi account send --to ${key} --tokens ${needed - BigInt(tokens) + spareTokens(price)} --key-file FILE\nThen run this command again.${otherwise && `\n${otherwise}`}`,
+    );
+  }
+}
+
+/** A margin to add to the suggested amount, because the price rises with the load. */
+const spareTokens = (price: bigint): bigint => 9n * price;
+
+function spentBy(action: Action): bigint {
+  if (action.kind === 'transfer') return action.tokens;
+  return action.kind === 'join' ? action.bond : 0n;
+}
+
+/** Creates the error for a code in the catalog, with a custom message and optionally a custom hint. */
+export function catalogued(code: string, message: string, hint?: string): CliError {
+  const entry = codeEntry(code);
+  return new CliError({
+    code,
+    message,
+    hint: `${hint ?? entry?.remedy ?? ''}\nMore: anwansi explain ${code}`,
+    exitCode: entry?.exitCode ?? exitCodes.network,
+  });
+}
+
+/** Formats the price of a transaction. */
+export function costText({ price }: Pick<TransactionOutcome, 'price'>): string {
+  return `that cost ${price} ${price === 1n ? 'token' : 'tokens'}`;
+}

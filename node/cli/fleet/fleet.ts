@@ -1,0 +1,181 @@
+/** The commands `fleet init`, `fleet add`, `fleet status` and `worker start`. */
+import { availableParallelism } from 'node:os';
+import type { FleetStatus } from '../../fleet/messages.ts';
+import { OperatorError } from '../../operator/error.ts';
+import { plainText, shellWord } from '../../text.ts';
+import { dataDirectory, dataDirOption } from '../connection/connect.ts';
+import { defineCommand } from '../frame/command.ts';
+import { CliError, exitCodes, usageError } from '../frame/error.ts';
+import { table } from '../frame/output.ts';
+import { orphaned } from '../node/start.ts';
+
+/** Milliseconds that tasks may keep running after SIGTERM. Kubernetes kills a pod after 30 s. */
+const drainMs = 20_000;
+
+const defaultFolder = 'fleet';
+
+const dir = {
+  kind: 'path',
+  placeholder: 'DIR',
+  describe: `Folder of the fleet. Default: ${defaultFolder}.`,
+} as const;
+
+/**
+ * Replaces the default hint for an unusable folder, which mentions --data-dir. These commands do not
+ * have that option.
+ */
+function withHint(hint: string): (error: unknown) => never {
+  return (cause) => {
+    if (!(cause instanceof OperatorError) || cause.detail.code !== 'DIRECTORY_UNUSABLE')
+      throw cause;
+    const { detail, message } = cause;
+    throw new CliError({ code: detail.code, message, hint, exitCode: exitCodes.usage }, { cause });
+  };
+}
+
+const fleetInit = defineCommand({
+  name: 'fleet init',
+  summary: 'Create the settings, the certificate and the seat’s password for a NATS server.',
+  examples: [['anwansi fleet init --host queue.example.org', 'Writes the folder `fleet`.']],
+  options: {
+    host: {
+      kind: 'text',
+      placeholder: 'HOST',
+      describe: 'Name or address under which the seat and the workers reach the server.',
+    },
+    port: {
+      kind: 'integer',
+      placeholder: 'PORT',
+      describe: 'Port of the server.',
+      min: 1,
+      max: 65_535,
+      default: 4_222,
+    },
+    dir,
+  },
+  run: async ({ output, resolvePath }, values) => {
+    const { createFleet, hostFault, tomlLines } = await import('../../operator/fleet-files.ts');
+    const host = values.host?.replace(/^\[(.*)\]$/, '$1');
+    const fault = host === undefined ? 'it is missing' : hostFault(host);
+    if (host === undefined || fault !== null)
+      throw usageError(
+        `--host: ${fault}`,
+        'Name the machine of the NATS server as the others reach it, and its port with --port.',
+      );
+    const directory = values.dir ?? resolvePath(defaultFolder);
+    const settings = await createFleet(directory, host, values.port).catch(
+      withHint('Correct what the message names, or choose another folder with --dir.'),
+    );
+    const place = values.dir === undefined ? '' : ` --dir ${shellWord(directory)}`;
+    output.note(`made ${directory}`);
+    output.note(`add workers: anwansi fleet add NAME${place}`);
+    output.note(`start the server: cd ${shellWord(directory)} && nats-server -c nats.conf`);
+    output.note('put these lines under [fleet] in config.toml of the node, and restart it:');
+    output.result({ directory, settings }, tomlLines(settings), true);
+    return undefined;
+  },
+});
+
+const fleetAdd = defineCommand({
+  name: 'fleet add',
+  summary: 'Give a worker a user of its own, and write its settings.',
+  examples: [['anwansi fleet add rack1', 'Writes fleet/rack1.toml; then reload the server.']],
+  arguments: { name: { kind: 'text', describe: 'Name of the worker.' } },
+  options: { dir },
+  run: async ({ output, resolvePath }, { name, dir: given }) => {
+    const { addWorker, workerNameFault } = await import('../../operator/fleet-files.ts');
+    const fault = workerNameFault(name);
+    if (fault !== null) throw usageError(`name of the worker: ${fault}`, 'Choose another name.');
+    const directory = given ?? resolvePath(defaultFolder);
+    const file = await addWorker(directory, name).catch(
+      withHint(
+        'Correct what the message names. A name is free once its file and its line in users.conf are gone.',
+      ),
+    );
+    const reload = `nats-server --signal reload=${shellWord(`${directory}/nats.pid`)}`;
+    output.note(`if the server runs, let it read its users again: ${reload}`);
+    output.note(
+      `copy this file to the worker, and run: anwansi worker start --config ${name}.toml`,
+    );
+    output.result({ name, file }, file, true);
+    return undefined;
+  },
+});
+
+const fleetStatus = defineCommand({
+  name: 'fleet status',
+  summary: 'Show the workers of a running node, its tasks, repeats and wrong answers.',
+  examples: [['anwansi fleet status', 'Of the node on this machine.']],
+  options: { dataDir: dataDirOption },
+  run: async (context, { dataDir }) => {
+    const [{ askFleet }, { operatorPaths }, { settingsOf }] = await Promise.all([
+      import('../../operator/fleet-seat.ts'),
+      import('../../operator/files.ts'),
+      import('../connection/own-node.ts'),
+    ]);
+    const directory = dataDirectory(context, dataDir);
+    const config = await settingsOf(directory, context.environment);
+    const { cores, tasks, workers } = await askFleet({
+      config,
+      paths: await operatorPaths(directory),
+    });
+    const counts = Object.entries(tasks).map(([what, count]) => `${count} ${what}`);
+    const list = workers.length === 0 ? 'no worker has connected' : workerTable(workers);
+    const lines = [`cores  ${cores}`, `tasks  ${counts.join(', ')}`, '', list];
+    context.output.result({ cores, tasks, workers }, lines.join('\n'), true);
+    return undefined;
+  },
+});
+
+function workerTable(workers: FleetStatus['workers']): string {
+  const noteOf = ({ ignored, lastFailure }: FleetStatus['workers'][number]): string =>
+    ignored === null ? (lastFailure ?? '') : `ignored: wrong answer for ${ignored}`;
+  return table([
+    ['worker', 'processes', 'cores', 'done', 'failed', 'note'],
+    ...workers.map((worker) => [
+      plainText(worker.name, 48),
+      ...[worker.processes, worker.cores, worker.done, worker.failed].map(String),
+      plainText(noteOf(worker), 240),
+    ]),
+  ]);
+}
+
+const workerStart = defineCommand({
+  name: 'worker start',
+  summary: 'Run the subtasks of a seat on this machine, until you stop it.',
+  examples: [['anwansi worker start --config rack1.toml', 'With the file of `fleet add`.']],
+  options: {
+    config: { kind: 'path', placeholder: 'FILE', describe: 'Settings of the worker.' },
+    cores: {
+      kind: 'integer',
+      placeholder: 'N',
+      describe: 'Tasks that run at once. Default: the cores of this machine.',
+      min: 1,
+      max: 4_096,
+    },
+  },
+  stopMsMax: drainMs + 5_000,
+  run: async ({ output, signal }, { config, cores = availableParallelism() }) => {
+    if (config === undefined)
+      throw usageError('--config is missing', 'Name the file that `anwansi fleet add` has made.');
+    const [{ readWorkerSettings, startWorker }, { openLog }] = await Promise.all([
+      import('../../operator/fleet-worker.ts'),
+      import('../../operator/log.ts'),
+    ]);
+    const settings = await readWorkerSettings(config);
+    const { user: name, url } = settings.login;
+    const alone = new AbortController();
+    void orphaned().then(() => alone.abort());
+    let isReady = false;
+    const joined = (): void => {
+      if (!isReady)
+        output.event({ event: 'ready', name, cores, url }, `ready worker ${name} at ${url}`);
+      isReady = true;
+    };
+    const options = { cores, drainMs, joined, log: openLog('info', process.stderr) };
+    await startWorker(settings, options, AbortSignal.any([signal, alone.signal]));
+    return undefined;
+  },
+});
+
+export const fleetCommands = [fleetInit, fleetAdd, fleetStatus, workerStart];

@@ -1,0 +1,351 @@
+/** The commands under `job`: list, show, watch, result, receipt, cancel. */
+import { jobStates } from '../../../protocol/ledger/jobs/record.ts';
+import type { Client, JobEvent, JobView } from '../../client/http/http.ts';
+import { plainText } from '../../text.ts';
+import {
+  agoText,
+  askNode,
+  everyJob,
+  findJob,
+  nodeOptions,
+  shortened,
+} from '../connection/connect.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
+import { checkTarget, writeTarget } from '../frame/options.ts';
+import { table } from '../frame/output.ts';
+import type { FailureWords } from './print-fuel.ts';
+import {
+  badEnd,
+  guessText,
+  jobLines,
+  leaving,
+  programText,
+  progressView,
+  toldAway,
+} from './print-job.ts';
+
+export const jobList = defineCommand({
+  name: 'job list',
+  summary: 'List the jobs that a node knows, newest first.',
+  examples: [
+    ['anwansi job list', 'On the node of this machine.'],
+    ['anwansi job list --state running --limit 5', 'The latest five running jobs.'],
+  ],
+  options: {
+    ...nodeOptions,
+    state: {
+      kind: 'text',
+      placeholder: 'STATE',
+      describe: 'Only jobs in this state.',
+      choices: ['pending', 'cancelled', ...jobStates],
+    },
+    limit: {
+      kind: 'integer',
+      placeholder: 'N',
+      describe: 'Maximum number of jobs.',
+      min: 1,
+      max: 10_000,
+      default: 20,
+    },
+  },
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      const { output, signal } = context;
+      const jobs: JobView[] = [];
+      let more = false;
+      for await (const job of everyJob(client, signal, values.state)) {
+        more = jobs.length === values.limit;
+        if (more) break;
+        jobs.push(job);
+      }
+      if (more) output.note(`the latest ${jobs.length}; more with --limit`);
+      if (jobs.length === 0) output.note('no jobs; submit one: anwansi run --help');
+      output.result({ jobs, more }, jobTable(jobs));
+      return undefined;
+    }),
+});
+
+/** Width of the column that shows a program and its parameters. */
+const programLengthMax = 48;
+
+function jobTable(jobs: readonly JobView[]): string {
+  return table([
+    ['job', 'state', 'items', 'ordered', 'ended', 'reason', 'submitted', 'program', 'name'],
+    ...jobs.map((job) => [
+      shortened(job.id),
+      job.state,
+      String(job.items ?? ''),
+      String(job.includedHeight ?? ''),
+      String(job.endedHeight ?? ''),
+      job.reason?.code ?? '',
+      job.submittedAt ? agoText(Date.parse(job.submittedAt)) : '',
+      plainText([programText(job), job.parameters ?? ''].join(' '), programLengthMax),
+      plainText(job.name ?? '', programLengthMax),
+    ]),
+  ]);
+}
+
+/** The argument that identifies a job. */
+const jobArgument = {
+  kind: 'text',
+  describe: 'Id of the job, its first digits, or its name if no other job has it.',
+} as const;
+
+export const jobShow = defineCommand({
+  name: 'job show',
+  summary: 'Show the state of a job, and what it waits for.',
+  examples: [['anwansi job show 1a2b3c4d', 'The first digits of the id are enough.']],
+  arguments: { job: jobArgument },
+  options: nodeOptions,
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      const { output, signal } = context;
+      const job = await client.job(await findJob(client, values.job, signal), { signal });
+      const failure = job.state === 'failed' ? await failureOf(client, job.id, context) : null;
+      const lines = failure === null ? [] : failureLines(failure);
+      output.result({ ...job, failure }, [...jobLines(job, client.url), ...lines].join('\n'));
+      return undefined;
+    }),
+});
+
+/** The failure of a job according to its receipt; null if the node has no receipt. */
+async function failureOf(client: Client, id: string, { signal, output }: Context) {
+  const { receiptFailure } = await import('./remote-job.ts');
+  return receiptFailure(client, id, signal).catch((error: unknown) => {
+    signal.throwIfAborted();
+    output.detail(`its receipt does not tell why: ${(error as Error).message}`);
+    return null;
+  });
+}
+
+function failureLines({ message, hint }: FailureWords): readonly string[] {
+  return [`failed    ${message}`, `remedy    ${hint.replaceAll('\n', ' ')}`];
+}
+
+export const jobWatch = defineCommand({
+  name: 'job watch',
+  summary: 'Follow a job until it has ended.',
+  examples: [
+    [
+      'anwansi job watch 1a2b3c4d',
+      'Ctrl+C stops watching, not the job, and prints how to watch it again.',
+    ],
+    ['anwansi job watch 1a2b3c4d --json', 'One JSON value per line, for scripts.'],
+  ],
+  arguments: { job: jobArgument },
+  options: nodeOptions,
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      const { signal } = context;
+      const id = await findJob(client, values.job, signal);
+      const first = await client.job(id, { signal });
+      const leave = leaving(client.url, context);
+      leave.following(id);
+      const code = await leave.during(
+        watch(sightings(client, first, context), client.url, context),
+      );
+      leave.over();
+      return code;
+    }),
+});
+
+/**
+ * Yields the state of a job and then its changes, even across restarts of the node. Each event stream
+ * starts with the current state; duplicates are skipped.
+ */
+async function* sightings(
+  client: Client,
+  first: JobView,
+  context: Context,
+): AsyncGenerator<JobEvent, void, undefined> {
+  const [{ isEnd }, { retryStreamWhileDown }] = await Promise.all([
+    import('../../client/jobs/gateway.ts'),
+    import('../../client/http/retry.ts'),
+  ]);
+  if (isEnd(first)) return yield { kind: 'ended', job: first };
+  yield { kind: 'seen', job: first };
+  const { signal } = context;
+  let last = first;
+  let isFirst = true;
+  const open = (): AsyncIterable<JobEvent> => {
+    isFirst = true;
+    return client.events(first.id, { signal });
+  };
+  const retryOptions = { signal, away: toldAway(client.url, context) };
+  for await (const event of retryStreamWhileDown(open, retryOptions)) {
+    const again = isFirst && event.kind === 'seen' && isSameView(event.job, last);
+    isFirst = false;
+    last = event.job;
+    if (!again) yield event;
+  }
+}
+
+/** Whether two views are equal except for their height. */
+function isSameView(a: JobView, b: JobView): boolean {
+  return JSON.stringify({ ...a, at: 0 }) === JSON.stringify({ ...b, at: 0 });
+}
+
+async function watch(
+  events: AsyncIterable<JobEvent>,
+  url: string,
+  { output }: Context,
+): Promise<number> {
+  const { seenJob } = await import('../../client/jobs/gateway.ts');
+  const startedAt = Date.now();
+  const progress = output.progress();
+  let last: JobView | null = null;
+  try {
+    for await (const event of events) {
+      last = event.job;
+      if (output.json) output.event(event, '');
+      const { items, subtasks } = event.job;
+      const elapsedMs = Date.now() - startedAt;
+      const terms = { items, subtasks, loss: null };
+      const seen = progressView({ job: seenJob(event.job), elapsedMs }, terms);
+      progress.show({ ...seen, guess: guessText(event.job) });
+    }
+  } finally {
+    progress.end();
+  }
+  if (last === null) throw new Error('events end with an end');
+  const { id, state, reason } = last;
+  if (state !== 'settled' && state !== 'failed') {
+    output.result(last, jobLines(last, url).join('\n'));
+    throw badEnd(id, state, reason?.code ?? 'NOT_INCLUDED');
+  }
+  output.note(`get it, audited here: anwansi job result ${id} --api ${url}`);
+  output.result(last, jobLines(last, url).join('\n'));
+  return state === 'settled' ? exitCodes.done : exitCodes.jobFailed;
+}
+
+export const jobResult = defineCommand({
+  name: 'job result',
+  summary: 'Get the result of a job; its receipt is verified on this machine.',
+  examples: [
+    ['anwansi job result 1a2b3c4d', 'Print the result to standard output.'],
+    [
+      'anwansi job result 1a2b3c4d --out words.json --trust trust.json',
+      'Write it to a file, and use your own trust file.',
+    ],
+    [
+      'anwansi job result 1a2b3c4d --out html/',
+      'Fetch the files of the job that the folder lacks.',
+    ],
+  ],
+  arguments: { job: jobArgument },
+  options: {
+    ...nodeOptions,
+    out: {
+      kind: 'target',
+      orOutput: true,
+      orStore: true,
+      placeholder: 'PATH',
+      describe: 'File for the result; a folder or s3://PREFIX for files. Default: standard output.',
+    },
+    trust: {
+      kind: 'text',
+      placeholder: 'FILE|dev',
+      orSource: true,
+      describe: 'Trust file for the audit (default: that of the node).',
+    },
+  },
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      const { output, signal } = context;
+      const { auditRemote, receiptBill, resultOf } = await import('./remote-job.ts');
+      const id = await findJob(client, values.job, signal);
+      const audited = await auditRemote(client, id, values.trust, context);
+      const result = resultOf(audited);
+      const out = values.out ?? null;
+      const { resultDocument } = await import('../../client/verify/document.ts');
+      const { refusePrefix, writeFiles } = await import('./result-files.ts');
+      const { hasFiles } = await import('../../program/output.ts');
+      const { audit } = audited;
+      const fuel = receiptBill(audit);
+      const document = { job: id, result: resultDocument(result, out), fuel, verdict: 'verified' };
+      if (out !== null && hasFiles(audit.receipt!.program)) {
+        const job = { audit, node: client, url: client.url };
+        const { shown, fields } = await writeFiles(out, result, job, context);
+        output.result({ ...document, ...fields }, shown);
+        return undefined;
+      }
+      if (out !== null) {
+        refusePrefix(out);
+        await checkTarget(out);
+        await writeTarget(out, result);
+      }
+      output.result(document, out === null ? result : `result ${out}`);
+      return undefined;
+    }),
+});
+
+export const jobReceipt = defineCommand({
+  name: 'job receipt',
+  summary: 'Save the receipt of a job, which anyone can verify offline.',
+  examples: [
+    ['anwansi job receipt 1a2b3c4d --out job.receipt', 'It is verified before it is written.'],
+  ],
+  arguments: { job: jobArgument },
+  options: {
+    ...nodeOptions,
+    out: {
+      kind: 'target',
+      placeholder: 'FILE',
+      describe: 'Output file for the receipt (required).',
+    },
+    trust: {
+      kind: 'text',
+      placeholder: 'FILE|dev',
+      orSource: true,
+      describe: 'Trust file for the audit (default: that of the node).',
+    },
+  },
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      const { out } = values;
+      const { output, signal } = context;
+      if (out === undefined)
+        throw usageError('no file for the receipt was given', 'Add --out FILE.');
+      await checkTarget(out);
+      const { auditRemote, checkVerified, trustWord } = await import('./remote-job.ts');
+      const { tellCertainty } = await import('./print-question.ts');
+      const id = await findJob(client, values.job, signal);
+      const audited = await auditRemote(client, id, values.trust, context);
+      const { receipt, audit, trust } = audited;
+      // A receipt that does not verify is saved too, because it is evidence.
+      await writeTarget(out, receipt);
+      const { saveProgram, verifyLine } = await import('./saved-program.ts');
+      await saveProgram(out, audit);
+      checkVerified(audited, out);
+      tellCertainty(audit, output);
+      const again = verifyLine(out, trustWord(trust, values.trust), audit);
+      output.note(`check it offline: ${again}`);
+      const document = {
+        job: id,
+        verdict: 'verified',
+        receipt: { file: out, bytes: receipt.length },
+      };
+      output.result(document, `receipt ${out}`);
+      return undefined;
+    }),
+});
+
+export const jobCancel = defineCommand({
+  name: 'job cancel',
+  summary: 'Withdraw a job that no block has ordered yet.',
+  examples: [
+    ['anwansi job cancel 1a2b3c4d', 'Once a job is ordered, it can no longer be cancelled.'],
+  ],
+  arguments: { job: jobArgument },
+  options: nodeOptions,
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      const { output, signal } = context;
+      const job = await findJob(client, values.job, signal);
+      await client.cancel(job, { signal });
+      output.note('nodes that have already received it may still order it before its deadline');
+      output.result({ job, state: 'cancelled' }, `cancelled ${job}`);
+      return undefined;
+    }),
+});

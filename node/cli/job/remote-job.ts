@@ -1,0 +1,213 @@
+/** Runs a job through a node: selects the key and the trust file, and audits the receipt locally. */
+
+import { hex } from '../../../protocol/bytes.ts';
+import { tryDecode } from '../../../protocol/codec/codec.ts';
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import { type Genesis, genesisCodec } from '../../../protocol/ledger/genesis.ts';
+import type { Audit, JobFailure } from '../../../protocol/receipt/job/audit.ts';
+import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { isDevGenesis, parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts';
+import type { Client } from '../../client/http/http.ts';
+import { remoteGateway } from '../../client/jobs/gateway.ts';
+import { fetchProgram } from '../../client/jobs/named-program.ts';
+import { nativeKeys, nativeSuite } from '../../crypto.ts';
+import { createExecutor } from '../../executor/pool.ts';
+import { readAccountKey } from '../../operator/files.ts';
+import { folderFiles } from '../../program/files.ts';
+import { auditSupplied, type SettledReceipt, settleReceipt } from '../../program/result.ts';
+import { scratchFolder } from '../connection/connect.ts';
+import type { Context } from '../frame/command.ts';
+import { CliError, exitCodes } from '../frame/error.ts';
+import { readTrust } from '../verify/audit-files.ts';
+import {
+  type Bill,
+  billOf,
+  type FailureWords,
+  failedJob,
+  failureWords,
+  unrenderableJob,
+} from './print-fuel.ts';
+import { toldAway } from './print-job.ts';
+import type { JobConnection } from './run-job.ts';
+
+/** The user's options for a job that runs through a node. */
+export type RemoteValues = {
+  readonly keyFile: string | undefined;
+  readonly trust: string | undefined;
+  /** The name of the job in job lists. */
+  readonly name: string | undefined;
+  /** Whether the command exits before there is a receipt to audit. */
+  readonly detach: boolean;
+};
+
+/**
+ * Connects to a node's network for running jobs. @throws if the key, trust file or node is unavailable
+ */
+export async function remoteConnection(
+  client: Client,
+  values: RemoteValues,
+  context: Context,
+): Promise<JobConnection> {
+  const { signal } = context;
+  const scratch = scratchFolder(context);
+  const patience = { away: toldAway(client.url, context) };
+  const files = folderFiles(scratch);
+  const gateway = await remoteGateway(client, {
+    files,
+    signal,
+    patience,
+    jobName: values.name,
+  });
+  const keys = await submitterKeys(gateway.genesis, values.keyFile, context);
+  const note = values.detach ? () => undefined : context.output.note;
+  const trust = await chosenTrust(client, values.trust, context, note);
+  const executor = await createExecutor({ readable: [scratch], children: 1 });
+  context.onExit(() => executor.close());
+  return {
+    gateway,
+    executor,
+    scratch,
+    files,
+    keys,
+    trust,
+    suite: nativeSuite,
+    signal,
+    node: client,
+    url: client.url,
+    executed: null,
+  };
+}
+
+/** The keys of the paying account: from a file, or the public dev0 on a development network. */
+export async function submitterKeys(
+  genesis: Genesis,
+  file: string | undefined,
+  { output }: Pick<Context, 'output'>,
+): Promise<SeatKeys> {
+  if (file !== undefined) return nativeKeys(await readAccountKey(file));
+  if (isDevGenesis(genesis)) {
+    output.detail('a development network: the public account dev0 pays');
+    return nativeKeys(devAccountSeed(0));
+  }
+  throw new CliError({
+    code: 'ACCOUNT_KEY_NEEDED',
+    message: 'this is not a development network: name the key of an account',
+    hint: 'Add --key-file FILE; `anwansi account new` makes one. A job can also be tried with --api embedded.',
+    exitCode: exitCodes.keys,
+  });
+}
+
+/** Loads the user's trust file, or else the node's own. `note` reports which one is used. */
+export async function chosenTrust(
+  client: Client,
+  name: string | undefined,
+  context: Context,
+  note: (note: string) => void = context.output.note,
+): Promise<Trust> {
+  const { signal } = context;
+  if (name !== undefined) {
+    const trust = (await readTrust(name, context))!;
+    if (name !== 'dev') note(`audited by the trust file ${context.resolvePath(name)}`);
+    return trust;
+  }
+  const trust = parseTrust(await client.trust({ signal }));
+  note(
+    `audited by the trust file of the node itself, network ${hex(trust.network).slice(0, 12)}: ` +
+      'to depend on nobody, give your own with --trust',
+  );
+  return trust;
+}
+
+/** The value of `--trust` with which the user can repeat the audit. */
+export function trustWord(trust: Trust, name: string | undefined): string {
+  if (name !== undefined) return name;
+  return trust.kind === 'dev' || isDevGenesis(trust) ? 'dev' : 'TRUST.json';
+}
+
+/** A receipt from a node, with the outcome of its local audit. */
+export type AuditedReceipt = SettledReceipt & {
+  readonly receipt: Uint8Array;
+  readonly trust: Trust;
+};
+
+/** Fetches and audits a job's receipt, then folds and renders the result in a local sandbox. */
+export async function auditRemote(
+  client: Client,
+  job: string,
+  trustName: string | undefined,
+  context: Context,
+): Promise<AuditedReceipt> {
+  const { signal, onExit } = context;
+  const trust = await chosenTrust(client, trustName, context);
+  const receipt = await client.receipt(job, { signal });
+  const scratch = scratchFolder(context);
+  const executor = await createExecutor({ readable: [scratch], children: 1 });
+  onExit(() => executor.close());
+  const parts = { executor, files: folderFiles(scratch), suite: nativeSuite, signal };
+  const settled = await settleReceipt(receipt, trust, {
+    ...parts,
+    programOf: (cid) => fetchProgram(client, cid, signal),
+  });
+  if (settled.audit.jobId !== null && hex(settled.audit.jobId) !== job)
+    throw new CliError({
+      code: 'CLIENT_RECEIPT_OTHER',
+      message: `the node gave the receipt of another job, ${hex(settled.audit.jobId)}`,
+      hint: 'Ask another node; this one is at fault.',
+      exitCode: exitCodes.refuted,
+    });
+  return { receipt, trust, ...settled };
+}
+
+/**
+ * Explains why a job failed, from its receipt, which is audited with the node's own trust file.
+ * Returns null if the job did not fail or the receipt does not prove the failure.
+ */
+export async function receiptFailure(
+  client: Client,
+  job: string,
+  signal: AbortSignal,
+): Promise<(FailureWords & JobFailure) | null> {
+  const trust = parseTrust(await client.trust({ signal }));
+  const receipt = await client.receipt(job, { signal });
+  const { failure, job: terms } = await auditSupplied(receipt, trust, {
+    suite: nativeSuite,
+    programOf: (cid) => fetchProgram(client, cid, signal),
+  });
+  if (failure === null || terms === null) return null;
+  return { ...failure, ...failureWords(failure, terms, null) };
+}
+
+/** The bill according to an audited receipt; null if its lanes could not be checked. */
+export function receiptBill({ receipt, ...audit }: Audit): Bill | null {
+  const genesis = receipt === null ? null : tryDecode(genesisCodec, receipt.genesis);
+  return genesis === null ? null : billOf(audit, genesis);
+}
+
+/**
+ * @param file - The path of the saved receipt; null if it was not saved.
+ * @throws CliError if the receipt does not verify
+ */
+export function checkVerified({ conclusion }: AuditedReceipt, file: string | null): void {
+  const { verdict, code, findings } = conclusion;
+  if (verdict === 'verified') return;
+  const deciding = findings.find((finding) => finding.code === code);
+  throw new CliError({
+    code: code ?? 'RECEIPT_UNVERIFIED',
+    message: `the receipt of the job does not verify: ${deciding?.because ?? verdict}`,
+    hint:
+      file === null
+        ? 'See all findings: `anwansi job receipt JOB --out FILE` keeps it, `anwansi verify FILE --trust TRUST.json` tells them.'
+        : `Kept in ${file}. See all findings: anwansi verify ${file} --trust TRUST.json`,
+    exitCode: verdict === 'refuted' ? exitCodes.refuted : exitCodes.inconclusive,
+  });
+}
+
+/** The rendered result of a verified receipt. @throws CliError if there is no result */
+export function resultOf(audited: AuditedReceipt): Uint8Array {
+  checkVerified(audited, null);
+  const { audit, fold } = audited;
+  const { failure, result } = audited.conclusion;
+  if (failure !== null) throw failedJob(failure, audit.job!, null);
+  if (result !== null) return result;
+  throw unrenderableJob(fold, audit.job);
+}

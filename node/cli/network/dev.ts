@@ -1,0 +1,163 @@
+/** The command `dev`: runs a development network. */
+
+import { randomBytes } from 'node:crypto';
+import { hex, utf8 } from '../../../protocol/bytes.ts';
+import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
+import { networkId } from '../../../protocol/ledger/genesis.ts';
+import { devEpochMs } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
+import { fired } from '../../async.ts';
+import { defaultHost, defaultPorts, defaultSeatCount } from '../../defaults.ts';
+import type { DevLayout } from '../../operator/dev.ts';
+import { shellWord } from '../../text.ts';
+import { scratchFolder } from '../connection/connect.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { parseEpoch } from '../frame/options.ts';
+import { orphaned } from '../node/start.ts';
+
+/** Timeout for stopping all validators, in milliseconds. */
+const stopMsMax = 30_000;
+
+export const dev = defineCommand({
+  name: 'dev',
+  summary: 'Run a development network on this machine, until you stop it.',
+  examples: [
+    [
+      'anwansi dev',
+      `${defaultSeatCount} validators in one process, with an API at ${defaultHost}:${defaultPorts.api}.`,
+    ],
+    [
+      'anwansi dev --processes --data-dir net',
+      'One process per validator; the next start continues the chain.',
+    ],
+    [
+      'anwansi run primes --params \'{"from":0,"to":1000}\'',
+      'Run a job on it, from another terminal.',
+    ],
+  ],
+  options: {
+    nodes: {
+      kind: 'integer',
+      placeholder: 'N',
+      describe: `Number of validators. Default: ${defaultSeatCount}, or that of the existing network.`,
+      min: 4,
+      max: 31,
+    },
+    processes: { kind: 'flag', describe: 'Run each validator in a process of its own.' },
+    dataDir: {
+      kind: 'path',
+      placeholder: 'DIR',
+      describe: 'Folder for the data of the network; an existing network continues.',
+    },
+    rules: {
+      kind: 'integer',
+      placeholder: 'N',
+      describe: `Version of the rules. Default: ${usualRules}, or that of the existing network.`,
+      min: 1,
+      max: latestRules(),
+    },
+    upgrade: {
+      kind: 'flag',
+      describe: 'Change the network in --data-dir to the latest rules, when its next epoch begins.',
+    },
+    epoch: {
+      kind: 'text',
+      placeholder: 'TIME',
+      describe: `Time after which validators can join and leave, such as 10min (default: ${devEpochMs / 1_000}s). New networks only.`,
+    },
+    stores: {
+      kind: 'path',
+      placeholder: 'FILE',
+      describe: 'TOML file with the [[stores]] from which the validators may read items.',
+    },
+    seed: { kind: 'text', placeholder: 'S', describe: 'Create the same new network each time.' },
+    apiPort: {
+      kind: 'integer',
+      placeholder: 'PORT',
+      describe:
+        'API port of validator 0; its port for peers is two lower, and the ports of each further validator are ten higher. 0 selects free ports.',
+      min: 0,
+      max: 65_000,
+      default: defaultPorts.api,
+    },
+    logLevel: {
+      kind: 'text',
+      placeholder: 'LEVEL',
+      describe: 'Minimum log level.',
+      default: 'warn',
+      choices: ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'],
+    },
+  },
+  stopMsMax,
+  run: async (context, values) => {
+    const { output, signal, onExit } = context;
+    if (values.upgrade && values.dataDir === undefined)
+      throw usageError(
+        '--upgrade needs --data-dir',
+        'Name the folder of the network, or start a new one with --rules N.',
+      );
+    const [{ layDevNetwork, startDevProcesses, startDevTogether, upgradeDevNetwork }, { openLog }] =
+      await Promise.all([import('../../operator/dev.ts'), import('../../operator/log.ts')]);
+    const root = values.dataDir ?? scratchFolder(context);
+    const nonce = values.seed === undefined ? randomBytes(32) : sha256(utf8(values.seed));
+    if (values.epoch !== undefined && !featuresOf(values.rules ?? usualRules).epochs)
+      throw usageError('--epoch needs --rules 2 or later', 'Leave out --rules 1, or --epoch.');
+    const layout = await layDevNetwork({
+      root,
+      seats: values.nodes ?? null,
+      nonce,
+      apiPort: values.apiPort,
+      storesFile: values.stores,
+      ...(values.rules === undefined ? {} : { rules: values.rules }),
+      ...(values.epoch === undefined ? {} : { epochMs: parseEpoch(values.epoch) }),
+    });
+    const { version } = layout.genesis;
+    if (values.rules !== undefined && values.rules !== version)
+      throw usageError(
+        `the network in ${root} began with rules of version ${version}`,
+        'Omit --rules to continue it, and add --upgrade for later rules; or choose another folder with --data-dir.',
+      );
+    if (values.upgrade) {
+      await upgradeDevNetwork(layout);
+      output.note(
+        `the network gets rules ${latestRules()} with its next epoch, unless it has them: see \`anwansi node rules\``,
+      );
+    }
+    output.note(
+      `starting ${layout.seats.length} validators with public keys, for development only` +
+        (values.dataDir === undefined ? '; deleted at the end (--data-dir keeps the data)' : ''),
+    );
+    const log = openLog(values.logLevel, process.stderr);
+    const start = values.processes ? startDevProcesses : startDevTogether;
+    const network = await start(layout, log, signal);
+    onExit(() => network.stop());
+    if (!signal.aborted) sayReady(context, layout, network.api);
+    await Promise.race([fired(signal), orphaned(), network.failed]);
+    return undefined;
+  },
+});
+
+/** Prints how to use this network, and how to join it. */
+function sayReady({ output }: Context, layout: DevLayout, api: string): void {
+  const { genesis, genesisFile, trustFile, seats } = layout;
+  const network = hex(networkId(genesis));
+  // If the network has epochs, the new node can request a seat later.
+  const role = hasEpochs({ genesis }) ? '' : '--observer ';
+  const join =
+    `anwansi node init --data-dir joined && anwansi node start --data-dir joined ${role}` +
+    `--genesis ${shellWord(genesisFile)} --peer ${seats[0]!.address} ` +
+    '--listen /ip4/127.0.0.1/tcp/0 --api-port 0 --metrics-port 0';
+  output.event(
+    { event: 'ready', network, seats: seats.length, api, trust: trustFile, join },
+    [
+      `ready network ${network}, ${seats.length} validators; Ctrl+C stops it`,
+      `api    ${api}`,
+      `open   ${api} in a browser shows the network and runs jobs`,
+      `audit  ${api}/audit in a browser verifies receipts`,
+      `trust  ${trustFile}`,
+      `join   ${output.typed(join)}`,
+    ].join('\n'),
+  );
+}

@@ -1,0 +1,287 @@
+/** The command `genesis new`: creates the genesis of a network from its validators' public keys. */
+
+import { randomBytes } from 'node:crypto';
+import { basename } from 'node:path';
+import { hex } from '../../../protocol/bytes.ts';
+import { quorum } from '../../../protocol/consensus/seats.ts';
+import {
+  contractNames,
+  defaultTableBytes,
+  type Genesis,
+  genesisCodec,
+  networkId,
+} from '../../../protocol/ledger/genesis.ts';
+import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
+import { defaultFee } from '../../program/fuel.ts';
+import { defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { checkAbsent, checkTarget, parseEpoch, writeNew, writeTarget } from '../frame/options.ts';
+
+/** The only version of the rules that accepts jobs from anyone without a fee. */
+const freeRules = 1;
+const defaultEpoch = '1d';
+const defaultFiles = { genesis: 'genesis.cbor', trust: 'trust.json' } as const;
+
+export const genesisNew = defineCommand({
+  name: 'genesis new',
+  summary: 'Create the genesis of a network from the public keys of its validators.',
+  examples: [
+    [
+      'anwansi genesis new --validator a.json b.json c.json d.json',
+      'Four validators, each with the validator.json of `anwansi node init`.',
+    ],
+    [
+      'anwansi genesis new --validator v*.json --account carol.json=1000000',
+      'With tokens for whoever submits jobs, by a public part or a public key in hexadecimal.',
+    ],
+    [
+      'anwansi genesis new --validator v*.json --account carol.json=100000 --epoch 1h',
+      'Validators can join and leave from hour to hour.',
+    ],
+    ['anwansi genesis new --validator v*.json --epoch none', 'The validators never change.'],
+  ],
+  options: {
+    validator: {
+      kind: 'sources',
+      placeholder: 'FILE',
+      describe: 'The validator.json files, at least four, in the order of the seats.',
+    },
+    account: {
+      kind: 'texts',
+      placeholder: 'KEY=TOKENS',
+      describe: 'Accounts with initial tokens; KEY may be a validator.json file.',
+    },
+    contracts: {
+      kind: 'text',
+      placeholder: 'NAME',
+      describe: 'Contract that defines what jobs cost and validators earn.',
+      choices: contractNames,
+      default: 'fees',
+    },
+    rules: {
+      kind: 'integer',
+      placeholder: 'N',
+      describe: `Version of the rules (default: ${usualRules}; with --contracts none and no --account, ${freeRules}).`,
+      min: 1,
+      max: latestRules(),
+    },
+    leastFee: {
+      kind: 'text',
+      placeholder: 'TOKENS',
+      describe: `Minimum price of a million units of fuel, which rises with the load (default: ${defaultFee}; free with --contracts none).`,
+    },
+    epoch: {
+      kind: 'text',
+      placeholder: 'TIME',
+      describe: `Time after which validators can join and leave; \`none\` if they never do (default: ${defaultEpoch}; with --rules 1 or --contracts none, none).`,
+    },
+    leastBond: {
+      kind: 'text',
+      placeholder: 'TOKENS',
+      describe:
+        'Tokens that whoever joins has to stake at least (default: so many that all tokens together buy less than a third of the seats).',
+    },
+    admit: {
+      kind: 'flag',
+      describe: 'A newcomer can join only once a quorum of the seats has admitted it (rules 4).',
+    },
+    tableBytes: {
+      kind: 'integer',
+      placeholder: 'BYTES',
+      describe: `Most bytes of all tables together; 0 allows no rows (rules 4; default: ${defaultTableBytes / 2 ** 30} GiB).`,
+      min: 0,
+      max: 2 ** 50,
+    },
+    parameters: {
+      kind: 'source',
+      placeholder: 'FILE',
+      describe: 'TOML file that overrides network parameters, such as heartbeatMs = 5000.',
+    },
+    begin: {
+      kind: 'text',
+      placeholder: 'TIME',
+      describe: 'Start time of the network, such as 2031-05-01T12:00:00Z (default: now).',
+    },
+    out: {
+      kind: 'target',
+      placeholder: 'FILE',
+      describe: `Output file for the genesis (default: ${defaultFiles.genesis}).`,
+    },
+    trust: {
+      kind: 'target',
+      placeholder: 'FILE',
+      describe: `Output file for the trust file of auditors (default: ${defaultFiles.trust}).`,
+    },
+    force: { kind: 'flag', describe: 'Overwrite existing files; their network becomes unusable.' },
+  },
+  run: async ({ output, resolvePath }, values) => {
+    if (values.validator.length === 0)
+      throw usageError('no validator', 'Name their files: --validator a.json b.json c.json d.json');
+    const { makeGenesis, readParameters, readValidator, safeBond, trustOf, defaultPolicy } =
+      await import('../../operator/genesis.ts');
+    const isFree = values.contracts === 'none' && values.account.every((one) => /=0+$/.test(one));
+    const rules = values.rules ?? (isFree ? freeRules : usualRules);
+    const leastFee = readLeastFee(values.leastFee, rules);
+    const epochs = readEpochs({ ...values, rules });
+    if (values.admit) checkAdmits(rules, 'epochMs' in epochs);
+    const { tableBytes } = values;
+    if (tableBytes !== undefined && !featuresOf(rules).tables)
+      throw usageError(
+        `--table-bytes is not possible with rules ${rules}`,
+        'Tables need rules 4: add --rules 4, or leave it out.',
+      );
+    const out = values.out ?? resolvePath(defaultFiles.genesis);
+    const trust = values.trust ?? resolvePath(defaultFiles.trust);
+    if (out === trust)
+      throw usageError(`--out and --trust name one file, ${out}`, 'Name two: both are written.');
+    for (const file of [out, trust]) await checkTarget(file);
+    // Accepts a validator.json file in place of a 64-digit key.
+    const keyedAccount = async (account: string): Promise<string> => {
+      const [, file, tokens] = /^(.+)=(\d{1,20})$/.exec(account) ?? [];
+      if (file === undefined || !/\.json$/i.test(file)) return account;
+      const { seat } = await readValidator(resolvePath(file));
+      return `${hex(seat.publicKey)}=${tokens}`;
+    };
+    const seats: { name: string; seat: Awaited<ReturnType<typeof readValidator>>['seat'] }[] = [];
+    for (const file of values.validator)
+      seats.push({ name: basename(file), seat: (await readValidator(file)).seat });
+    const genesis = makeGenesis({
+      seats,
+      accounts: await Promise.all(values.account.map(keyedAccount)),
+      contracts: values.contracts,
+      parameters: await readParameters(values.parameters ?? null, rules),
+      version: rules,
+      ...(leastFee === undefined ? {} : { leastFee }),
+      ...epochs,
+      admits: values.admit,
+      ...(tableBytes === undefined ? {} : { tableBytes }),
+      nonce: new Uint8Array(randomBytes(32)),
+      timeMs: readTime(values.begin),
+    });
+    const isFunded = genesis.accounts.some(({ tokens }) => tokens > 0n);
+    if (featuresOf(rules).entryFees && values.contracts === 'none' && !isFunded)
+      throw usageError(
+        'nobody could submit jobs: from --rules 2 on, with --contracts none, only accounts with tokens can',
+        'List each submitter with --account KEY=1.',
+      );
+    // Check both files before writing either.
+    if (!values.force) for (const file of [out, trust]) await checkAbsent(file);
+    const write = values.force ? writeTarget : writeNew;
+    await write(out, genesisCodec.encode(genesis));
+    await write(trust, new TextEncoder().encode(trustOf(genesis)));
+    const network = hex(networkId(genesis));
+    output.note(`made ${out}`);
+    output.note(`made ${trust}: ${policyText(defaultPolicy)}`);
+    if (values.contracts === 'fees' && !isFunded)
+      output.note('no account has tokens to pay for jobs: name one with --account KEY=TOKENS');
+    if (isFree) output.note('anybody may submit jobs for nothing, by rules of version 1');
+    if (values.admit) for (const note of admissionNotes(genesis)) output.note(note);
+    else if ('epochMs' in epochs)
+      output.note(
+        `any account that stakes ${genesis.leastBond} tokens can add a validator; --least-bond sets that price, --epoch none forbids it`,
+      );
+    const safe = safeBond(genesis.accounts, seats.length);
+    if ('epochMs' in epochs && !values.admit && isFunded && genesis.leastBond! < safe)
+      output.warn(
+        `the tokens of this genesis can buy more seats than may be faulty, and with these the whole network; --least-bond ${safe} prevents that`,
+      );
+    output.result(
+      { network, genesis: out, trust, seats: seats.length, contracts: genesis.contracts, rules },
+      [
+        `network ${network}`,
+        '',
+        'Give the genesis to every validator, and compare the network id with each:',
+        `  anwansi node start --genesis ${basename(out)} --peer ADDR`,
+      ].join('\n'),
+    );
+  },
+});
+
+/** @throws CliError USAGE */
+function checkAdmits(rules: number, hasEpochs: boolean): void {
+  if (!featuresOf(rules).guardedSeats)
+    throw usageError(
+      `--admit is not possible with rules ${rules}`,
+      'It needs rules 4. With earlier ones, --epoch none or a high --least-bond keeps strangers out.',
+    );
+  if (!hasEpochs)
+    throw usageError(
+      '--admit needs validators that can change',
+      'Leave it out, or leave out --epoch none and --contracts none.',
+    );
+}
+
+function admissionNotes({ seats, accounts, leastBond }: Genesis): readonly string[] {
+  const funded = new Set(accounts.filter(({ tokens }) => tokens > 0n).map(({ key }) => hex(key)));
+  const poor =
+    '`node admit` costs a validator a few tokens, and some have none: add --account FILE=TOKENS for them, or send them some later';
+  return [
+    `a newcomer can join once ${quorum(seats.length)} seats have admitted it, and stakes ${leastBond} tokens; --least-bond sets that`,
+    ...(seats.every(({ publicKey }) => funded.has(hex(publicKey))) ? [] : [poor]),
+  ];
+}
+
+/** @throws CliError for an invalid time */
+function readTime(text: string | undefined): number {
+  if (text === undefined) return Date.now();
+  const timeMs = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d)?Z$/.test(text) ? Date.parse(text) : Number.NaN;
+  if (Number.isNaN(timeMs) || timeMs < 0)
+    throw usageError(`${text} is no time`, 'Write it like 2031-05-01T12:00:00Z, in UTC.');
+  return timeMs;
+}
+
+function policyText({ loss, adversary }: { loss: string; adversary: string }): string {
+  return `it asks for a loss of at most ${loss} against ${adversary} of the seats; edit it to ask for more`;
+}
+
+type EpochValues = {
+  readonly epoch: string | undefined;
+  readonly leastBond: string | undefined;
+  readonly rules: number;
+  readonly contracts: string;
+};
+
+/** Parses the epoch settings; empty if the seats never change. @throws CliError USAGE */
+function readEpochs({ epoch, leastBond, rules, contracts }: EpochValues) {
+  const canChange = featuresOf(rules).epochs && contracts !== 'none';
+  if (epoch === 'none' || (epoch === undefined && !canChange)) {
+    if (leastBond === undefined) return {};
+    throw usageError(
+      '--least-bond needs validators that can change',
+      'Leave it out, or leave out --epoch none, --rules 1 and --contracts none.',
+    );
+  }
+  if (!featuresOf(rules).epochs)
+    throw usageError('--epoch needs --rules 2 or later', 'Use --rules 4, or leave --epoch out.');
+  if (contracts === 'none')
+    throw usageError(
+      '--epoch needs tokens that validators can stake',
+      'Leave out --contracts none, or --epoch.',
+    );
+  return {
+    epochMs: parseEpoch(epoch ?? defaultEpoch),
+    ...(leastBond === undefined ? {} : { leastBond: readTokens('--least-bond', leastBond) }),
+  };
+}
+
+/**
+ * Parses `--least-fee`; undefined if it was not given.
+ * @throws CliError if it is not a number, or if the rules have no minimum fee
+ */
+function readLeastFee(text: string | undefined, rules: number): bigint | undefined {
+  if (text === undefined) return undefined;
+  if (!featuresOf(rules).entryFees)
+    throw usageError(
+      '--least-fee needs --rules 2 or later',
+      'Use --rules 4, or leave --least-fee out.',
+    );
+  return readTokens('--least-fee', text);
+}
+
+function readTokens(option: string, text: string): bigint {
+  if (/^\d{1,15}$/.test(text)) return BigInt(text);
+  throw usageError(
+    `${option} ${text}: expected a whole number of tokens of at most 15 digits`,
+    `Write it like ${option} 10.`,
+  );
+}

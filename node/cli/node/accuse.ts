@@ -1,0 +1,90 @@
+/** Submits the votes in a receipt or proof as evidence, if they are for an epoch that has not begun. */
+import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import { ProtocolError } from '../../../protocol/errors.ts';
+import { ledgerRules } from '../../../protocol/ledger/chain.ts';
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { contractsOf } from '../../../protocol/ledger/pricing.ts';
+import { earlyVotes } from '../../../protocol/receipt/early-votes.ts';
+import { parseReceipt } from '../../../protocol/receipt/job/receipt.ts';
+import { proofKindOf } from '../../../protocol/receipt/kind.ts';
+import { parseStateProof } from '../../../protocol/receipt/state/proof.ts';
+import { featuresOf } from '../../../protocol/versions.ts';
+import type { Client, EpochView } from '../../client/http/http.ts';
+import { rulesOf } from '../../client/jobs/gateway.ts';
+import { nativeSuite } from '../../crypto.ts';
+import { shortened } from '../connection/connect.ts';
+import { catalogued, orderActions } from '../connection/transaction.ts';
+import type { Context } from '../frame/command.ts';
+import { readProof } from '../verify/audit-files.ts';
+
+type Accuser = {
+  readonly client: Client;
+  readonly context: Context;
+  readonly genesis: Genesis;
+  readonly owner: SeatKeys;
+  readonly epoch: EpochView;
+};
+
+/**
+ * @throws CliError TRANSACTION_UNSUPPORTED, EVIDENCE_INVALID, EVIDENCE_KNOWN; errors from reading the
+ * file
+ */
+export async function accuseSigners(file: string, accuser: Accuser): Promise<void> {
+  const { client, context, genesis, owner } = accuser;
+  const rules = rulesOf(await client.status({ signal: context.signal }), genesis);
+  if (!featuresOf(rules).guardedSeats)
+    throw catalogued(
+      'TRANSACTION_UNSUPPORTED',
+      `this network has rules ${rules}, under which such votes are no evidence`,
+      'Keep the file, and show it to the owners of the other seats.',
+    );
+  const actions = accusations(file, await readProof(file), accuser);
+  // Send one transaction per seat. In a single transaction, one seat that was already slashed would
+  // invalidate all the accusations.
+  const outcomes = await Promise.allSettled(
+    actions.map((action) => orderActions(client, owner, [action], context)),
+  );
+  const convicted: string[] = [];
+  const known: string[] = [];
+  for (const [at, outcome] of outcomes.entries()) {
+    if (outcome.status === 'rejected' && !isKnown(outcome.reason)) throw outcome.reason;
+    (outcome.status === 'fulfilled' ? convicted : known).push(hex(actions[at]!.second));
+  }
+  if (convicted.length === 0)
+    throw catalogued('EVIDENCE_KNOWN', `all signers of ${file} are convicted, or have left`);
+  context.output.result(
+    { convicted, known },
+    [
+      ...convicted.map(
+        (key) => `seat ${shortened(key)} is convicted: it loses its bond and its seat`,
+      ),
+      ...known.map((key) => `seat ${shortened(key)} was convicted before, or has left`),
+    ].join('\n'),
+  );
+}
+
+function isKnown(error: unknown): boolean {
+  return error instanceof ProtocolError && error.code === 'EVIDENCE_KNOWN';
+}
+
+function accusations(file: string, bytes: Uint8Array, { genesis, epoch }: Accuser) {
+  const proof = proofKindOf(bytes) === 'state-proof' ? parseStateProof(bytes) : parseReceipt(bytes);
+  const rules = ledgerRules(genesis, nativeSuite, contractsOf(genesis));
+  const invalid = (why: string, hint: string) =>
+    catalogued('EVIDENCE_INVALID', `${file} ${why}`, hint);
+  if (!sameBytes(proof.final.network, rules.network))
+    throw invalid('is of another network', 'Name a node of its network with --api URL.');
+  const present = epoch.seats.flatMap(({ seat, key }) => (seat === null ? [] : [unhex(key)!]));
+  const actions = earlyVotes(proof, rules, epoch.number, present);
+  if (actions.length > 0) return actions;
+  throw proof.final.epoch > epoch.number
+    ? invalid(
+        'has no vote that a seat has signed',
+        'Anybody could have made it: no auditor takes it.',
+      )
+    : invalid(
+        `is of epoch ${proof.final.epoch}, which has begun`,
+        `Only votes for an epoch after the present one, ${epoch.number}, convict by themselves.`,
+      );
+}

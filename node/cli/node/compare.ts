@@ -1,0 +1,71 @@
+/** The command `node compare`: queries several nodes and reports any that are wrong or behind. */
+
+import { openClient } from '../connection/connect.ts';
+import { defineCommand } from '../frame/command.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
+import { table } from '../frame/output.ts';
+
+const nodeCountMax = 32;
+
+export const nodeCompare = defineCommand({
+  name: 'node compare',
+  summary: 'Ask several nodes, check their proofs, and name those that are wrong or behind.',
+  examples: [
+    [
+      'anwansi node compare --api https://a.example --api https://b.example --trust trust.json',
+      'Do they have the same chain? Add --job ID for the result of a job.',
+    ],
+  ],
+  options: {
+    api: { kind: 'repeated', placeholder: 'URL', describe: 'A node; give it once for each.' },
+    trust: {
+      kind: 'text',
+      placeholder: 'FILE|dev',
+      orSource: true,
+      describe: 'Your trust file (required).',
+    },
+    job: { kind: 'text', placeholder: 'ID', describe: 'The whole id of a job that has ended.' },
+    tokenFile: {
+      kind: 'source',
+      placeholder: 'FILE',
+      describe: 'File with the API token of the first node. The others get none.',
+    },
+  },
+  run: async (context, { api, trust: trustName, job, tokenFile }) => {
+    const { output, signal } = context;
+    if (api.length < 2 || api.length > nodeCountMax)
+      throw usageError(`expected 2 to ${nodeCountMax} nodes`, 'Give --api URL for each.');
+    if (trustName === undefined)
+      throw usageError('missing --trust', 'No node is believed: add --trust FILE, or --trust dev.');
+    if (job !== undefined && !/^[0-9a-f]{64}$/.test(job))
+      throw usageError('--job is no whole id', '`anwansi job show JOB` prints its 64 digits.');
+    const [{ compareNodes }, { createClient }, { readTrust }, { sandboxFor }, { resultDocument }] =
+      await Promise.all([
+        import('../../client/verify/compare-nodes.ts'),
+        import('../../client/http/http.ts'),
+        import('../verify/audit-files.ts'),
+        import('../connection/sandbox.ts'),
+        import('../../client/verify/document.ts'),
+      ]);
+    const clients = [
+      await openClient({ api: api[0], tokenFile }, context),
+      ...api.slice(1).map((url) => createClient({ url, retries: 1 })),
+    ];
+    const trust = (await readTrust(trustName, context))!;
+    const sandbox = job === undefined ? {} : { executor: await sandboxFor(context) };
+    const found = await compareNodes(clients, { trust, job, signal, ...sandbox });
+    const { nodes, block } = found;
+    const result = found.job?.result ? resultDocument(found.job.result, null) : null;
+    const lines = [
+      table([
+        ['node', 'height', 'verdict', 'why'],
+        ...nodes.map((one) => [one.url, `${one.height ?? ''}`, one.verdict, one.reason ?? '']),
+      ]),
+      ...(block === null ? [] : [`state root ${block.stateRoot} at height ${block.height}`]),
+      ...(found.job === null ? [] : [`job root   ${found.job.root}`]),
+    ];
+    output.result({ nodes, block, job: found.job && { ...found.job, result } }, lines.join('\n'));
+    if (nodes.some(({ verdict }) => verdict === 'wrong')) return exitCodes.refuted;
+    return nodes.every(({ verdict }) => verdict === 'agrees') ? undefined : exitCodes.inconclusive;
+  },
+});

@@ -1,0 +1,284 @@
+/** The commands `node init`, `node status`, `node peers`, `node duties` and `node doctor`. */
+import { hex } from '../../../protocol/bytes.ts';
+import { dissentTexts } from '../../api-schema/dissent-view.ts';
+import type { Client, DutyView, Finding, Peer, Status } from '../../client/http/http.ts';
+import { defaultConfigFile, defaultPorts } from '../../defaults.ts';
+import { ApiError } from '../../program/error.ts';
+import { plainText, shellWord } from '../../text.ts';
+import {
+  agoText,
+  askNode,
+  dataDirectory,
+  dataDirOption,
+  everyPage,
+  nodeOptions,
+  openClient,
+  shortened,
+} from '../connection/connect.ts';
+import { epochLines, ownState } from '../connection/print-seats.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { exitCodes } from '../frame/error.ts';
+import { table } from '../frame/output.ts';
+
+export const nodeInit = defineCommand({
+  name: 'node init',
+  summary: 'Create keys and settings for a node; existing ones are kept.',
+  examples: [
+    ['anwansi node init', 'In the standard folders of this system.'],
+    ['anwansi node init --data-dir /data', 'All in one folder, as for containers.'],
+  ],
+  options: { dataDir: dataDirOption },
+  run: async (context, { dataDir }) => {
+    const [{ operatorPaths }, keys, files, validator, { configTemplate }, { peerIdOf }] =
+      await Promise.all([
+        import('../../operator/files.ts'),
+        import('../../operator/files.ts'),
+        import('../../operator/files.ts'),
+        import('../../operator/genesis.ts'),
+        import('../../operator/config.ts'),
+        import('../../network/peers.ts'),
+      ]);
+    const directory = dataDirectory(context, dataDir);
+    const paths = await operatorPaths(directory);
+    const done = await keys.makeKeys(paths);
+    const seat = validator.seatOf(await keys.readKey(paths, paths.seatKey));
+    const peerId = await peerIdOf(await keys.readKey(paths, paths.peerKey));
+    await files.writeWhole(paths.validator, validator.formatValidator({ seat, peerId }));
+    const fresh = await files.writeOnce(paths.config, configTemplate());
+    const made = fresh ? [...done.made, paths.config] : done.made;
+    const kept = fresh ? done.kept : [...done.kept, paths.config];
+
+    const { output } = context;
+    for (const file of kept) output.note(`kept ${file}`);
+    for (const file of made) output.note(`made ${file}`);
+    const publicKey = hex(seat.publicKey);
+    const place = directory === null ? '' : ` --data-dir ${shellWord(directory)}`;
+    output.result(
+      { publicKey, peerId, validator: paths.validator, config: paths.config, made, kept },
+      [
+        `public key  ${publicKey}`,
+        `peer id     ${peerId}`,
+        `public part ${paths.validator}`,
+        '',
+        'Keep the folder keys/ to yourself, with a copy in a safe place.',
+        'Send the public part to whoever makes the genesis. With genesis.cbor in this folder:',
+        `  anwansi node start --genesis genesis.cbor${place}`,
+        `All but the first node also need the address of another one: --peer HOST:${defaultPorts.peers}`,
+      ].join('\n'),
+    );
+  },
+});
+
+export const nodeStatus = defineCommand({
+  name: 'node status',
+  summary: 'Show the status of a node: last final block, sync, and problems.',
+  examples: [
+    ['anwansi node status', 'The node on this machine.'],
+    ['anwansi node status --api https://node.example --json', 'Another node, as JSON.'],
+  ],
+  options: nodeOptions,
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      const { output, signal } = context;
+      const status = await client.status({ signal });
+      const epoch = await unlessOlder(client.epoch({ signal }));
+      const dissent = await unlessOlder(client.dissent({ signal }));
+      const lines = [
+        ...statusLines(status, client.url),
+        ...(epoch === null ? [] : epochLines(epoch)),
+        ...(dissent === null ? [] : dissentTexts(dissent)).map(
+          (text, at) => `${(at === 0 ? 'dissent' : '').padEnd(10)}${plainText(text, 160)}`,
+        ),
+      ];
+      const now = epoch === null ? {} : { epoch: { ...epoch, state: ownState(epoch).state } };
+      output.result({ api: client.url, ...status, ...now, dissent }, lines.join('\n'));
+      return undefined;
+    }),
+});
+
+/** Returns null if the node is too old to have the route. */
+async function unlessOlder<T>(answer: Promise<T>): Promise<T | null> {
+  try {
+    return await answer;
+  } catch (error) {
+    if (error instanceof ApiError && error.detail.status === 404) return null;
+    throw error;
+  }
+}
+
+function statusLines(status: Status, url: string): readonly string[] {
+  const { final, sync, reason, heard, quorum, seats, seat, clock, warnings = [] } = status;
+  const missing = Array.from({ length: Math.min(seats, 4_096) }, (_, index) => index).filter(
+    (index) => !heard.includes(index),
+  );
+  const silent = missing.length === 0 ? '' : `, missing ${missing.slice(0, 16).join(', ')}`;
+  return [
+    `node      ${url}, ${plainText(status.software, 60)}`,
+    `network   ${status.network}`,
+    ...(status.rules === undefined ? [] : [`rules     ${status.rules}`]),
+    `sync      ${sync}${reason === null ? '' : `: ${plainText(reason.meaning, 160)}`}`,
+    ...(reason === null ? [] : [`          ${plainText(reason.remedy, 160)}`]),
+    `final     height ${final.height}, ${agoText(final.timeMs)}, ${final.hash}`,
+    `seat      ${seat === null ? 'none: an observer' : seat}, of ${seats}`,
+    `heard     ${heard.length} seats${silent}; a quorum takes ${quorum}`,
+    ...(clock?.text ? [`clock     ${plainText(clock.text, 300)}`] : []),
+    `peers     ${status.peers}`,
+    ...warnings.flatMap(({ meaning, remedy }) => [
+      `warning   ${plainText(meaning, 160)}`,
+      `          ${plainText(remedy, 300)}`,
+    ]),
+    `jobs      ${status.openJobs} open`,
+    `started   ${status.startedAt}`,
+  ];
+}
+
+// Lists the peers that a node knows, and why some are not connected.
+
+/** Maximum number of listed peers. */
+const peerCountMax = 4_096;
+
+export const nodePeers = defineCommand({
+  name: 'node peers',
+  summary: 'List the peers of a node, and why some are not connected.',
+  examples: [['anwansi node peers', 'The node on this machine.']],
+  options: nodeOptions,
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      const { output, signal } = context;
+      const peers = await allPeers(client, signal);
+      if (peers.length === 0) output.note('no peers: `anwansi node doctor` shows the consequences');
+      output.result({ peers }, peerTable(peers));
+      return undefined;
+    }),
+});
+
+async function allPeers(client: Client, signal: AbortSignal): Promise<readonly Peer[]> {
+  const peers: Peer[] = [];
+  for await (const peer of everyPage((page) => client.peers({ ...page, signal }))) {
+    peers.push(peer);
+    if (peers.length === peerCountMax) break;
+  }
+  return peers;
+}
+
+function peerTable(peers: readonly Peer[]): string {
+  return table([
+    ['peer', 'connected', 'score', 'address', 'why not'],
+    ...peers.map(({ id, connected, score, addresses, reason }) => [
+      plainText(id, 60),
+      connected ? 'yes' : 'no',
+      score.toFixed(1),
+      plainText(addresses[0] ?? '', 80),
+      plainText(reason ?? '', 80),
+    ]),
+  ]);
+}
+
+export const nodeDuties = defineCommand({
+  name: 'node duties',
+  summary: 'List the draws of a node’s seat and their outcomes, newest first.',
+  examples: [
+    ['anwansi node duties', 'The latest twenty, on the node of this machine.'],
+    ['anwansi node duties --limit 500 --json', 'More of them, as JSON.'],
+  ],
+  options: {
+    ...nodeOptions,
+    limit: {
+      kind: 'integer',
+      placeholder: 'N',
+      describe: 'Maximum number of draws.',
+      min: 1,
+      max: 10_000,
+      default: 20,
+    },
+  },
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      const { output, signal } = context;
+      const duties: DutyView[] = [];
+      let more = false;
+      for await (const duty of everyPage((page) => client.duties({ ...page, signal }))) {
+        more = duties.length === values.limit;
+        if (more) break;
+        duties.push(duty);
+      }
+      if (more) output.note(`the latest ${duties.length}; more with --limit`);
+      const summary = await client.dutySummary({ signal });
+      output.note(plainText(summary.text, 400));
+      output.result({ duties, more, summary }, dutyTable(duties));
+      return undefined;
+    }),
+});
+
+function dutyTable(duties: readonly DutyView[]): string {
+  return table([
+    ['job', 'lane', 'wave', 'drawn', 'closed', 'state', 'paid', 'why'],
+    ...duties.map((duty) => [
+      shortened(duty.job),
+      String(duty.lane),
+      String(duty.wave),
+      String(duty.drawnHeight),
+      String(duty.closedHeight ?? ''),
+      duty.state,
+      duty.paid,
+      plainText(duty.why, 240),
+    ]),
+  ]);
+}
+
+export const nodeDoctor = defineCommand({
+  name: 'node doctor',
+  summary: 'Diagnose a node: problems, their consequences, and what to do.',
+  examples: [
+    ['anwansi node doctor', 'Clock, ports, peers and quorum of the node on this machine.'],
+    ['anwansi node doctor --data-dir /var/lib/anwansi', 'Also its disk and the lock of its key.'],
+  ],
+  options: {
+    ...nodeOptions,
+    dataDir: {
+      kind: 'path',
+      placeholder: 'DIR',
+      describe: 'Data directory of the node, or ANWANSI_DATA_DIR.',
+    },
+    p2pPort: {
+      kind: 'integer',
+      placeholder: 'PORT',
+      describe: `Port for peers (default: from the running node or its ${defaultConfigFile}).`,
+      min: 1,
+      max: 65_535,
+    },
+  },
+  run: async (context, values) => {
+    const { output, environment } = context;
+    const [{ diagnose }, { settledApi }] = await Promise.all([
+      import('./doctor.ts'),
+      import('../connection/own-node.ts'),
+    ]);
+    const directory = dataDirectory(context, values.dataDir);
+    const api =
+      values.api ?? (directory && (await settledApi(directory, environment))) ?? undefined;
+    const client = await openClient({ ...values, api }, context);
+    const { p2pPort: port = null } = values;
+    const options = { directory, port, environment };
+    const findings = await diagnose(client, options, context.signal);
+    if (directory === null) output.note('disk and key lock: not looked at without --data-dir');
+    const failed = findings.some(({ state }) => state === 'failed');
+    const lines = findings.flatMap((finding) => findingLines(finding, context));
+    output.result({ api: client.url, healthy: !failed, findings }, lines.join('\n'));
+    return failed ? exitCodes.network : exitCodes.done;
+  },
+});
+
+const marks = { ok: 'ok  ', warning: 'WARN', failed: 'FAIL' } as const;
+
+function findingLines(finding: Finding, { output }: Context): readonly string[] {
+  const { name, state, cause, consequence, remedy } = finding;
+  const first = `${marks[state]}  ${plainText(name, 40)}: ${plainText(cause, 300)}`;
+  if (state === 'ok') return [first];
+  output.detail(`${name} is ${state}`);
+  return [
+    first,
+    `      so    ${plainText(consequence, 300)}`,
+    `      do    ${plainText(remedy, 300)}`,
+  ];
+}

@@ -1,0 +1,170 @@
+/** The command `node rules`: shows which seats are ready for new rules, or marks this validator as ready. */
+import { hex } from '../../../protocol/bytes.ts';
+import { ProtocolError } from '../../../protocol/errors.ts';
+import { readinessTexts } from '../../api-schema/readiness-text.ts';
+import { wait } from '../../async.ts';
+import type { Client, EpochView } from '../../client/http/http.ts';
+import {
+  dataDirectory,
+  dataDirOption,
+  nodeOptions,
+  openClient,
+  toldError,
+} from '../connection/connect.ts';
+import { turnText } from '../connection/print-seats.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+
+/**
+ * How many times to poll a running node until it has read the file, and the interval in milliseconds.
+ */
+const polling = { count: 12, ms: 250 };
+
+export const nodeRules = defineCommand({
+  name: 'node rules',
+  summary: 'Show who is ready for other rules, or say that this validator is.',
+  examples: [
+    ['anwansi node rules', 'The version of the rules, and the seats that are ready for another.'],
+    ['anwansi node rules --ready 4', 'On the machine of a validator, while it runs or is stopped.'],
+    ['anwansi node rules --ready none', 'Take that back.'],
+  ],
+  options: {
+    ready: {
+      kind: 'text',
+      placeholder: 'N',
+      describe: 'Version of the rules that this validator is ready for, or `none`.',
+    },
+    ...nodeOptions,
+    dataDir: dataDirOption,
+  },
+  run: async (context, values) => {
+    const { output, signal, environment } = context;
+    const directory = dataDirectory(context, values.dataDir);
+    const requested = values.ready === undefined ? undefined : parseReady(values.ready);
+    const { settledApi } = await import('../connection/own-node.ts');
+    const api = values.api ?? (await settledApi(directory, environment)) ?? undefined;
+    const client = await openClient({ ...values, api }, context);
+    if (requested === undefined) {
+      const seen = await rulesAt(client, signal).catch(async (error: unknown) => {
+        await noteKept(directory, context);
+        throw await toldError(error);
+      });
+      output.result(rulesData(seen), rulesLines(seen).join('\n'));
+      return undefined;
+    }
+    const owner = await keepReady(directory, requested);
+    const seen = await takenUp(client, owner, requested, signal);
+    if (seen === null)
+      output.note(`the node does not answer at ${client.url}; it acts on this whenever it runs`);
+    if (requested === null)
+      output.note('what this seat has signed already still counts for the next epoch');
+    const kept = [`this node ${ownText(requested)}`];
+    output.result(
+      { ...(seen === null ? {} : rulesData(seen)), own: requested },
+      (seen === null ? kept : rulesLines(seen)).join('\n'),
+    );
+    return undefined;
+  },
+});
+
+function parseReady(text: string): number | null {
+  if (text === 'none') return null;
+  if (/^[1-9]\d{0,2}$/.test(text)) return Number(text);
+  throw usageError(
+    `--ready takes a version of the rules or \`none\`, not ${JSON.stringify(text)}`,
+    '`anwansi node rules` shows the versions.',
+  );
+}
+
+/** The key and network of a data directory's validator, in hexadecimal. */
+type ReadyOwner = { readonly key: string; readonly network: string };
+
+/**
+ * Saves the version that the validator is ready for.
+ * @throws OperatorError unless the directory belongs to a validator whose network can switch to it
+ */
+async function keepReady(directory: string | null, version: number | null): Promise<ReadyOwner> {
+  const [{ operatorPaths, readKey }, { genesisOf }, { checkUpgrade, writeReady }, { nativeKeys }] =
+    await Promise.all([
+      import('../../operator/files.ts'),
+      import('../../operator/genesis.ts'),
+      import('../../operator/readiness.ts'),
+      import('../../crypto.ts'),
+    ]);
+  const paths = await operatorPaths(directory);
+  const { publicKey } = nativeKeys(await readKey(paths, paths.seatKey));
+  const { genesis, network } = await genesisOf(paths, null);
+  if (version !== null) checkUpgrade(genesis, version);
+  await writeReady(paths, version);
+  return { key: hex(publicKey), network: hex(network) };
+}
+
+/** Prints the saved readiness of a node that is not responding. */
+async function noteKept(directory: string | null, { output }: Context): Promise<void> {
+  const [{ operatorPaths }, { readReady }] = await Promise.all([
+    import('../../operator/files.ts'),
+    import('../../operator/readiness.ts'),
+  ]);
+  const version = await operatorPaths(directory)
+    .then(readReady)
+    .catch(() => null);
+  if (version !== null) output.note(`the validator of this data directory ${ownText(version)}`);
+}
+
+type SeenRules = { readonly network: string; readonly version: number; readonly epoch: EpochView };
+
+async function rulesAt(client: Client, signal: AbortSignal): Promise<SeenRules> {
+  const [status, epoch] = await Promise.all([client.status({ signal }), client.epoch({ signal })]);
+  const version =
+    epoch.rules?.version ?? status.rules ?? (await client.genesis({ signal })).version;
+  return { network: status.network, version, epoch };
+}
+
+/**
+ * Waits until the node has read the file, and returns its view of the rules. Returns null if the node
+ * is not running or a different node responds.
+ */
+async function takenUp(
+  client: Client,
+  { key, network }: ReadyOwner,
+  requested: number | null,
+  signal: AbortSignal,
+): Promise<SeenRules | null> {
+  for (let attempt = 1; ; attempt++) {
+    const seen = await rulesAt(client, signal).catch((error: unknown) => {
+      if (error instanceof ProtocolError) return null;
+      throw error;
+    });
+    if (seen?.network !== network || seen.epoch.own !== key) return null;
+    if (seen.epoch.rules?.own === requested || attempt === polling.count) return seen;
+    await wait(polling.ms, signal);
+  }
+}
+
+function rulesData({ version, epoch: { rules, ends } }: SeenRules) {
+  return { ...rules, version, begins: ends };
+}
+
+function ownText(version: number | null): string {
+  return version === null ? 'is ready for no other rules' : `is ready for rules ${version}`;
+}
+
+function rulesLines({ version, epoch }: SeenRules): readonly string[] {
+  const { rules, ends, own, seats } = epoch;
+  const first = `rules     ${version}`;
+  if (ends === null) return [`${first}, for good: this network has no epochs`];
+  if (rules === undefined)
+    return [`${first}; this node runs a release that cannot change them: upgrade and restart it`];
+  const texts = readinessTexts(epoch);
+  const nobody = `no seat; ${rules.needed} of ${rules.seats} are needed to change the rules`;
+  const isSeated = seats.some(({ key }) => key === own);
+  const requested = rules.own !== null && rules.own > version ? rules.own : null;
+  const lacks = rules.ready.some((one) => one.version > rules.latest);
+  return [
+    `${first}; the software of the node knows 1 to ${rules.latest}`,
+    ...(texts.length === 0 ? [nobody] : texts).map((text) => `ready     ${text}`),
+    `this node ${isSeated ? ownText(requested) : 'has no seat, and follows what the seats decide'}`,
+    `next      the rules can change ${turnText({ epoch: rules.epoch, time: ends })}`,
+    ...(lacks ? ['warning   this node stops when rules come that it lacks: upgrade it'] : []),
+  ];
+}

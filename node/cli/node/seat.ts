@@ -1,0 +1,499 @@
+/** The commands that owners use to change seats: `node offer`, `join`, `leave`, `rekey` and others. */
+import { basename } from 'node:path';
+import type { Action } from '../../../protocol/account/transaction.ts';
+import { hex, unhex, utf8 } from '../../../protocol/bytes.ts';
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import { ProtocolError } from '../../../protocol/errors.ts';
+import { type Genesis, networkId } from '../../../protocol/ledger/genesis.ts';
+import { wait } from '../../async.ts';
+import type { Client, EpochSeat, EpochView } from '../../client/http/http.ts';
+import type { SeatOffer } from '../../operator/offer.ts';
+import { shellWord } from '../../text.ts';
+import { accountKey, keysIn, parseTokens } from '../account/account.ts';
+import {
+  askNode,
+  dataDirectory,
+  dataDirOption,
+  nodeOptions,
+  shortened,
+} from '../connection/connect.ts';
+import { admissionOf, returnText, turnText } from '../connection/print-seats.ts';
+import { catalogued, costText, orderActions } from '../connection/transaction.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { writeTarget } from '../frame/options.ts';
+
+const seatOptions = {
+  ...nodeOptions,
+  dataDir: dataDirOption,
+  keyFile: {
+    kind: 'source',
+    placeholder: 'FILE',
+    describe: 'Key of the account that owns the seat. Default: the key of this node’s seat.',
+  },
+} as const;
+
+const seatOption = (otherwise: string) =>
+  ({
+    kind: 'text',
+    placeholder: 'SEAT',
+    describe: `Number or public key of the seat, as \`node status\` shows them. Default: ${otherwise}.`,
+  }) as const;
+
+const defaultOfferFile = 'offer.json';
+
+const offerOption = {
+  kind: 'source',
+  placeholder: 'FILE',
+  describe: 'File of `node offer` from the validator’s machine. Default: the keys of this node.',
+} as const;
+
+const defaultSeat = seatOption(
+  'that of this node’s key, or else the only one that the account owns',
+);
+
+type SeatValues = {
+  readonly api: string | undefined;
+  readonly tokenFile: string | undefined;
+  readonly dataDir: string | undefined;
+  readonly keyFile?: string | undefined;
+  readonly offer?: string | undefined;
+};
+
+/** The state that these commands load before they submit a transaction. */
+type SeatGround = {
+  readonly client: Client;
+  readonly context: Context;
+  readonly values: SeatValues;
+  readonly genesis: Genesis;
+  readonly owner: SeatKeys;
+  readonly epoch: EpochView;
+};
+
+/** The keys of the validator on this machine. @throws OperatorError */
+async function localKeys(values: SeatValues, context: Context): Promise<SeatKeys> {
+  const [{ operatorPaths, readKey }, { nativeKeys }] = await Promise.all([
+    import('../../operator/files.ts'),
+    import('../../crypto.ts'),
+  ]);
+  const paths = await operatorPaths(dataDirectory(context, values.dataDir));
+  return nativeKeys(await readKey(paths, paths.seatKey));
+}
+
+/** Like `localKeys`, but returns null on a machine without a validator, such as the owner's. */
+function localKeysIfAny(values: SeatValues, context: Context): Promise<SeatKeys | null> {
+  return localKeys(values, context).catch((error: unknown) => {
+    const isAbsent = error instanceof ProtocolError && /^(KEY|HOME)_MISSING$/.test(error.code);
+    // A data directory that was given explicitly is expected to contain a key.
+    if (isAbsent && dataDirectory(context, values.dataDir) === null) return null;
+    throw error;
+  });
+}
+
+/** @throws CliError SEATS_FIXED; OperatorError for missing keys; others */
+async function withSeats(
+  values: SeatValues,
+  context: Context,
+  act: (session: SeatGround) => Promise<void>,
+): Promise<undefined> {
+  const { keyFile, dataDir } = values;
+  const owner =
+    keyFile === undefined ? await localKeysIfAny(values, context) : await keysIn(keyFile);
+  if (owner === null)
+    throw catalogued(
+      'KEY_MISSING',
+      'this machine has no key of a validator, and no key of an owner was named',
+      'As the owner of a seat, add --key-file FILE. On the machine of a validator, name its --data-dir, or run `anwansi node init`.',
+    );
+  const { settledApi } = await import('../connection/own-node.ts');
+  const api =
+    values.api ??
+    (await settledApi(dataDirectory(context, dataDir), context.environment)) ??
+    undefined;
+  return askNode({ ...values, api }, context, async (client) => {
+    const { signal } = context;
+    await caughtUp(client, context);
+    const [epoch, genesis] = await Promise.all([
+      client.epoch({ signal }),
+      client.genesis({ signal }),
+    ]);
+    if (epoch.ends === null)
+      throw catalogued('SEATS_FIXED', 'the seats of this network never change');
+    await act({ client, context, values, genesis, owner, epoch });
+    return undefined;
+  });
+}
+
+/** The keys that the owner will register: from an offer file, or else from this machine. */
+async function offered({ values, context, genesis, owner }: SeatGround): Promise<SeatOffer> {
+  const [{ readOffer }, { offerSeat }] = await Promise.all([
+    import('../../operator/offer.ts'),
+    import('../../../protocol/account/seat.ts'),
+  ]);
+  const network = networkId(genesis);
+  if (values.offer !== undefined) return readOffer(values.offer, owner.publicKey, network);
+  const keys = await localKeysIfAny(values, context);
+  if (keys !== null) return offerSeat(keys, owner.publicKey, network);
+  throw catalogued(
+    'SEAT_WITHOUT_CONSENT',
+    'this machine has no key of a validator, and no offer of one was named',
+    `On the machine of the validator: anwansi node offer --owner ${hex(owner.publicKey)} --out offer.json\nThen add --offer offer.json here. If this is that machine, name its --data-dir, or run \`anwansi node init\`.`,
+  );
+}
+
+/** The timeout for a node to catch up, and the polling interval, in milliseconds. */
+const catchUpMsMax = 3_600_000;
+const pollMs = 500;
+/** Milliseconds after startup during which a node may not yet know how far ahead its peers are. */
+const startingMs = 60_000;
+/** If the last final block is older than this many milliseconds, peers probably have newer blocks. */
+const oldMs = 10_000;
+
+/** Waits until the node has caught up. A node that has just started has stale balances and seats. */
+async function caughtUp(client: Client, { output, signal }: Context): Promise<void> {
+  const until = performance.now() + catchUpMsMax;
+  let isNoted = false;
+  while (performance.now() < until) {
+    const { sync, final, startedAt } = await client.status({ signal });
+    const isOld = Date.now() - final.timeMs > oldMs;
+    const isNew = Date.now() - Date.parse(startedAt) < startingMs;
+    if (sync !== 'syncing' && !(isOld && isNew)) return;
+    if (!isNoted) output.note('the node has not caught up with the network yet: waiting for it');
+    isNoted = true;
+    await wait(pollMs, signal);
+  }
+}
+
+/** Submits an action. Returns the transaction's JSON fields, its cost, and the updated epoch. */
+async function order({ client, context, owner }: SeatGround, action: Action, otherwise?: string) {
+  const outcome = await orderActions(client, owner, [action], context, otherwise);
+  const { id: transaction, height, price } = outcome;
+  const epoch = await client.epoch({ signal: context.signal });
+  const document = { transaction, height, owner: hex(owner.publicKey), price: String(price) };
+  return { document, cost: costText(outcome), epoch };
+}
+
+const seatWith = ({ seats }: EpochView, key: string): EpochSeat | undefined =>
+  seats.find((one) => one.key === key);
+
+export const nodeOffer = defineCommand({
+  name: 'node offer',
+  summary: 'Let an account on another machine ask for a seat for this node.',
+  examples: [
+    [
+      'anwansi node offer --owner 2f… --out offer.json',
+      'Beside the running node. The file is public; its owner gives it to `node join` or `node rekey`.',
+    ],
+  ],
+  options: {
+    ...nodeOptions,
+    dataDir: dataDirOption,
+    owner: { kind: 'text', placeholder: 'KEY', describe: 'Public key of the account.' },
+    out: {
+      kind: 'target',
+      placeholder: 'FILE',
+      describe: `Output file (default: ${defaultOfferFile}).`,
+    },
+  },
+  run: async (context, values) => {
+    const { owner: named, out = context.resolvePath(defaultOfferFile) } = values;
+    if (named === undefined)
+      throw usageError('missing --owner', 'Add --owner KEY, as `anwansi account key` prints it.');
+    const [{ formatOffer }, { offerSeat }] = await Promise.all([
+      import('../../operator/offer.ts'),
+      import('../../../protocol/account/seat.ts'),
+    ]);
+    const keys = await localKeys(values, context);
+    return withSeats(values, context, async ({ genesis }) => {
+      const owner = await accountKey(named, genesis);
+      const network = networkId(genesis);
+      await writeTarget(out, utf8(formatOffer(offerSeat(keys, owner, network), owner, network)));
+      context.output.result(
+        { offer: out, key: hex(keys.publicKey), owner: hex(owner), network: hex(network) },
+        `made ${out}. With it the owner runs: anwansi node join --offer ${shellWord(basename(out))} --key-file FILE`,
+      );
+    });
+  },
+});
+
+export const nodeJoin = defineCommand({
+  name: 'node join',
+  summary: 'Ask for a seat for this node, stake a bond, and say when it votes.',
+  examples: [
+    ['anwansi node join --bond 1000 --key-file owner.key', 'Beside the running node.'],
+    ['anwansi node join --offer offer.json --key-file owner.key', 'On the owner’s machine.'],
+    ['anwansi node join', 'With the least bond, from the account of the node’s own key.'],
+    ['anwansi node join --replace-keys --key-file owner.key', 'In place of a lost machine.'],
+  ],
+  options: {
+    ...seatOptions,
+    offer: offerOption,
+    bond: {
+      kind: 'text',
+      placeholder: 'TOKENS',
+      describe: 'Tokens to stake until the seat has left (default: the least bond of the network).',
+    },
+    replaceKeys: {
+      kind: 'flag',
+      describe: 'Take over a seat of the owner whose keys were lost, as `node rekey` does.',
+    },
+    seat: seatOption('with --replace-keys, the only one that the account owns'),
+  },
+  run: async (context, values) => {
+    const { bond, seat, replaceKeys: replaces } = values;
+    if (replaces && bond !== undefined)
+      throw usageError('a seat keeps its bond when its keys are replaced', 'Leave out --bond.');
+    if (!replaces && seat !== undefined)
+      throw usageError(
+        'a newcomer cannot choose its seat',
+        'Add --replace-keys, or leave out --seat.',
+      );
+    return withSeats(values, context, (session) =>
+      replaces ? replaceKeys(session, seat) : askForSeat(session, bond),
+    );
+  },
+});
+
+async function askForSeat(session: SeatGround, staked: string | undefined): Promise<void> {
+  const { context, epoch } = session;
+  const { seat, consent } = await offered(session);
+  const key = hex(seat.publicKey);
+  const bond = staked === undefined ? BigInt(epoch.leastBond) : parseTokens(staked, '--bond');
+  const known = seatWith(epoch, key);
+  if (known !== undefined) throw catalogued('SEAT_KEY_USED', seatedText(known));
+  if (bond < BigInt(epoch.leastBond)) {
+    const short = `a bond of ${bond} tokens is too low: this network asks for ${epoch.leastBond}`;
+    throw catalogued('SEAT_BOND_TOO_LOW', short);
+  }
+  const admission = admissionOf(epoch, key);
+  if (admission?.missing)
+    throw catalogued(
+      'SEAT_NOT_ADMITTED',
+      `the key ${shortened(key)} is ${admission.text}`,
+      `Ask the owners of ${admission.missing} more to run: anwansi node admit ${key}\nThen run this command again.`,
+    );
+  const action = { kind: 'join', seat, consent, bond } as const;
+  const otherwise = 'Or let another account own the seat: --key-file FILE.';
+  const { document, cost, epoch: after } = await order(session, action, otherwise);
+  const { joins = null } = seatWith(after, key) ?? {};
+  const text = `seat ${shortened(key)} votes ${joins === null ? 'now' : turnText(joins)}; ${cost}`;
+  context.output.result({ ...document, key, bond: String(bond), joins }, text);
+  warnIfKeyDiffers(after, key, session);
+}
+
+/** Describes the seat that a key already holds or is about to hold. */
+function seatedText({ key, seat, joins }: EpochSeat): string {
+  const what = joins === null ? `has seat ${seat}` : `votes ${turnText(joins)}`;
+  return `the key ${shortened(key)} ${what} already`;
+}
+
+/** Warns if the node does not have the seat's key, because the seat would then be silent. */
+function warnIfKeyDiffers({ own }: EpochView, key: string, { context, values }: SeatGround): void {
+  // With an offer, the owner may be connected to a different node.
+  if (own === key || values.offer !== undefined) return;
+  context.output.warn(
+    `the node that was asked ${own === null ? 'runs as an observer, without a key' : 'has another key'}: ` +
+      'start one with the key of this seat before it votes (`anwansi node start`, without --observer)',
+  );
+}
+
+export const nodeAdmit = defineCommand({
+  name: 'node admit',
+  summary: 'Agree that a newcomer joins, in a network whose genesis asks for that.',
+  examples: [
+    ['anwansi node admit 2f… --key-file owner.key', 'For all seats of this owner.'],
+    ['anwansi node admit validator.json', 'For the seat of this node, which owns itself.'],
+  ],
+  arguments: {
+    key: { kind: 'text', describe: 'Public key of the newcomer’s seat, or its validator.json.' },
+  },
+  options: seatOptions,
+  run: (context, values) =>
+    withSeats(values, context, async (session) => {
+      const { epoch, owner } = session;
+      if (epoch.admissions === undefined)
+        throw catalogued('SEATS_OPEN', 'in this network whoever stakes a bond can join');
+      const bytes = await newcomerKey(values.key, session);
+      const key = hex(bytes);
+      const known = seatWith(epoch, key);
+      if (known !== undefined) throw catalogued('SEAT_KEY_USED', seatedText(known));
+      if (!epoch.seats.some((one) => one.owner === hex(owner.publicKey)))
+        throw catalogued(
+          'SEAT_UNKNOWN',
+          `account ${hex(owner.publicKey)} owns no seat`,
+          'Only owners admit newcomers: name the key of one with --key-file FILE.',
+        );
+      const { document, cost, epoch: after } = await order(session, { kind: 'admit', key: bytes });
+      const { seats, needed, missing, text } = admissionOf(after, key)!;
+      const next = missing === 0 ? ': it can run `anwansi node join`' : '';
+      // If the newcomer joined immediately, its admissions have already been consumed.
+      const now = seatWith(after, key) === undefined ? `is ${text}${next}` : 'has joined';
+      context.output.result(
+        { ...document, key, seats, needed },
+        `the key ${shortened(key)} ${now}; ${cost}`,
+      );
+    }),
+});
+
+async function newcomerKey(named: string, { context, genesis }: SeatGround): Promise<Uint8Array> {
+  if (!/\.json$/i.test(named)) return accountKey(named, genesis);
+  const { readValidator } = await import('../../operator/genesis.ts');
+  return (await readValidator(context.resolvePath(named))).seat.publicKey;
+}
+
+export const nodeAccuse = defineCommand({
+  name: 'node accuse',
+  summary:
+    'Bring a receipt or proof of an epoch that has not begun as evidence against its signers.',
+  examples: [
+    [
+      'anwansi node accuse forged.receipt --key-file owner.key',
+      'Each signer loses its bond and its seat; the account gets a tenth.',
+    ],
+  ],
+  arguments: { file: { kind: 'source', describe: 'A receipt or a state proof.' } },
+  options: {
+    ...seatOptions,
+    keyFile: {
+      ...seatOptions.keyFile,
+      describe: 'Key of any account, which gets the reward. Default: the key of this node’s seat.',
+    },
+  },
+  run: (context, values) =>
+    withSeats(values, context, async (session) => {
+      const { accuseSigners } = await import('./accuse.ts');
+      await accuseSigners(values.file, session);
+    }),
+});
+
+export const nodeLeave = defineCommand({
+  name: 'node leave',
+  summary: 'Give up a seat, and say until when its node has to run.',
+  examples: [
+    [
+      'anwansi node leave --key-file owner.key',
+      'The seat of this node. Its bond comes back later.',
+    ],
+    [
+      'anwansi node leave --seat 3 --key-file owner.key',
+      'On the owner’s machine, which needs no node.',
+    ],
+  ],
+  options: { ...seatOptions, seat: defaultSeat },
+  run: (context, values) =>
+    withSeats(values, context, async (session) => {
+      const { key } = await meantSeat(values.seat, session);
+      const { document, cost, epoch } = await order(
+        session,
+        { kind: 'leave', key: unhex(key)! },
+        'Or only stop its node: a silent seat gives way to the next newcomer, but counts as faulty until then.',
+      );
+      const { leaves = null } = seatWith(epoch, key) ?? {};
+      const { bonds = [] } = await session.client.account(session.owner.publicKey, context);
+      const bond = bonds.find((one) => one.key === key);
+      const when =
+        leaves === null ? 'now' : `${turnText(leaves)}: keep its node running until then`;
+      const back = bond && returnText(bond);
+      context.output.result(
+        { ...document, key, leaves, returns: bond?.returns ?? null },
+        `seat ${shortened(key)} ends ${when}; ${cost}${back ? `\nits bond of ${bond.tokens} comes ${back}` : ''}`,
+      );
+    }),
+});
+
+export const nodeRekey = defineCommand({
+  name: 'node rekey',
+  summary: 'Give a seat that you own the keys of another machine, after the old ones were lost.',
+  examples: [
+    ['anwansi node rekey --key-file owner.key', 'On the new machine: the one seat of this owner.'],
+    [
+      'anwansi node rekey --seat 3 --offer offer.json --key-file owner.key',
+      'On the owner’s machine: one of several.',
+    ],
+  ],
+  options: {
+    ...seatOptions,
+    offer: offerOption,
+    seat: seatOption('the only one that the account owns'),
+  },
+  run: (context, values) =>
+    withSeats(values, context, (session) => replaceKeys(session, values.seat)),
+});
+
+/** Replaces the keys of one of the owner's seats. */
+async function replaceKeys(session: SeatGround, named: string | undefined): Promise<void> {
+  const { context, owner, epoch } = session;
+  const { seat, consent } = await offered(session);
+  const key = hex(seat.publicKey);
+  const known = seatWith(epoch, key);
+  if (known !== undefined) throw catalogued('SEAT_KEY_USED', seatedText(known));
+  const old =
+    named === undefined ? onlySeat(hex(owner.publicKey), epoch) : await chosenSeat(named, epoch);
+  const action = { kind: 'rekey', key: unhex(old.key)!, seat, consent } as const;
+  const { document, cost, epoch: after } = await order(session, action);
+  const { joins = null } = seatWith(after, key) ?? {};
+  const when = joins === null ? 'now' : turnText(joins);
+  const text = `seat ${shortened(old.key)} has the key ${shortened(key)} ${when}; ${cost}`;
+  context.output.result({ ...document, key, replaced: old.key, joins }, text);
+  warnIfKeyDiffers(after, key, session);
+}
+
+export const nodeEntrust = defineCommand({
+  name: 'node entrust',
+  summary: 'Give a seat to another account, which alone may change it from then on.',
+  examples: [
+    [
+      'anwansi node entrust --to 2f…',
+      'A seat of the genesis belongs to its own key: entrust it to one that you keep elsewhere.',
+    ],
+  ],
+  options: {
+    ...seatOptions,
+    seat: defaultSeat,
+    to: { kind: 'text', placeholder: 'KEY', describe: 'Public key of the new owner.' },
+  },
+  run: (context, values) =>
+    withSeats(values, context, async (session) => {
+      if (values.to === undefined) throw usageError('missing --to', 'Add --to KEY, a public key.');
+      const to = await accountKey(values.to, session.genesis);
+      const { key } = await meantSeat(values.seat, session);
+      const { document, cost } = await order(session, { kind: 'entrust', key: unhex(key)!, to });
+      const text = `seat ${shortened(key)} belongs to ${hex(to)}; ${cost}`;
+      context.output.result({ ...document, key, to: hex(to) }, text);
+    }),
+});
+
+/** Selects the given seat, or else the local validator's seat, or else the owner's only seat. */
+async function meantSeat(named: string | undefined, session: SeatGround): Promise<EpochSeat> {
+  const { values, context, owner, epoch } = session;
+  if (named !== undefined) return chosenSeat(named, epoch);
+  const local = await localKeysIfAny(values, context);
+  return local === null
+    ? onlySeat(hex(owner.publicKey), epoch)
+    : chosenSeat(hex(local.publicKey), epoch);
+}
+
+/** A seat by its number in this epoch, or by the first digits of its key. @throws CliError */
+async function chosenSeat(named: string, { seats }: EpochView): Promise<EpochSeat> {
+  const text = (await import('../../saved-text.ts')).bareDigits(named);
+  const isNumber = /^\d{1,4}$/.test(text);
+  const found = seats.filter(({ seat, key }) =>
+    isNumber ? seat === Number(text) : /^[0-9a-f]{8,64}$/.test(text) && key.startsWith(text),
+  );
+  const [only, ...others] = found;
+  if (only !== undefined && others.length === 0) return only;
+  throw catalogued('SEAT_UNKNOWN', `there is no seat ${isNumber ? text : shortened(text)}`);
+}
+
+/** @throws CliError unless the account owns exactly one seat */
+function onlySeat(owner: string, { seats }: EpochView): EpochSeat {
+  const owned = seats.filter((one) => one.owner === owner && one.leaves === null);
+  const [only, ...others] = owned;
+  if (only === undefined) {
+    const leaving = seats.some((one) => one.owner === owner) ? ' but those that leave already' : '';
+    throw catalogued('SEAT_UNKNOWN', `account ${owner} owns no seat${leaving}`);
+  }
+  if (others.length === 0) return only;
+  const named = owned.map(({ seat, key }) => `--seat ${seat ?? key}`).join('\n');
+  throw usageError(`account ${owner} owns ${owned.length} seats`, `Name one of them:\n${named}`);
+}

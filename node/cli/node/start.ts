@@ -1,0 +1,172 @@
+/** The command `node start`: runs a node until it is stopped. */
+import { hex } from '../../../protocol/bytes.ts';
+import { fired } from '../../async.ts';
+import { defaultConfigFile, defaultPorts } from '../../defaults.ts';
+import type { Validator } from '../../operator/start.ts';
+import { shellWord } from '../../text.ts';
+import { dataDirectory, dataDirOption } from '../connection/connect.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+
+/** Timeout for stopping; slightly longer than the timeout of the node's components. */
+const stopMsMax = 22_000;
+
+const port = { kind: 'integer', placeholder: 'PORT', min: 0, max: 65_535 } as const;
+
+export const nodeStart = defineCommand({
+  name: 'node start',
+  summary: 'Run a node: join a network, synchronize and take part, until you stop it.',
+  examples: [
+    [
+      'anwansi node start --genesis genesis.cbor --peer 192.0.2.7:26920',
+      'First start. One peer is enough; the node finds the others through it.',
+    ],
+    [
+      'anwansi node start',
+      'Later starts. The data directory has the genesis; list peers in config.toml.',
+    ],
+    ['anwansi node start --observer --peer 192.0.2.7:26920', 'Follow the chain without a seat.'],
+  ],
+  options: {
+    genesis: { kind: 'source', placeholder: 'FILE', describe: 'Genesis of the network to join.' },
+    listen: {
+      kind: 'texts',
+      placeholder: 'ADDR',
+      describe: `Address for connections of peers: a multiaddr or IP:PORT. Default: all IPv4, port ${defaultPorts.peers}.`,
+    },
+    announce: {
+      kind: 'texts',
+      placeholder: 'ADDR',
+      describe: 'Address that peers are told instead, as IP:PORT: that of a router which forwards.',
+    },
+    peer: {
+      kind: 'texts',
+      placeholder: 'ADDR',
+      describe: 'Peers to connect to: multiaddrs, preferably with /p2p/ID, or HOST:PORT.',
+    },
+    dataDir: dataDirOption,
+    config: {
+      kind: 'source',
+      placeholder: 'FILE',
+      describe: `Settings file. Default: ${defaultConfigFile}.`,
+    },
+    apiHost: {
+      kind: 'text',
+      placeholder: 'HOST',
+      describe: 'Address on which the HTTP API listens.',
+    },
+    apiPort: { ...port, describe: `Port of the HTTP API. Default: ${defaultPorts.api}.` },
+    metricsPort: { ...port, describe: `Port of the metrics. Default: ${defaultPorts.metrics}.` },
+    collectionsServe: {
+      kind: 'flag',
+      describe: `Also replicate the collections of the data directory, on port ${defaultPorts.collections}.`,
+    },
+    logLevel: { kind: 'text', placeholder: 'LEVEL', describe: 'Minimum log level.' },
+    validator: {
+      kind: 'flag',
+      describe: 'Refuse to start unless the key holds a seat, or has asked for one.',
+    },
+    observer: { kind: 'flag', describe: 'Follow the chain only; needs no key of a seat.' },
+  },
+  stopMsMax,
+  run: async (context, values) => {
+    const { output, signal, environment } = context;
+    if (values.validator && values.observer)
+      throw usageError('--validator and --observer exclude each other', 'Use one of them.');
+    const [{ operatorPaths }, { settleConfig }, { openLog }, { startValidator }, { servers }] =
+      await Promise.all([
+        import('../../operator/files.ts'),
+        import('../../operator/config.ts'),
+        import('../../operator/log.ts'),
+        import('../../operator/start.ts'),
+        import('../../operator/servers.ts'),
+      ]);
+    const paths = await operatorPaths(dataDirectory(context, values.dataDir));
+    const settled = await settleConfig({
+      flags: {
+        'network.listen': given(values.listen),
+        'network.announce': given(values.announce),
+        'network.peers': given(values.peer),
+        'api.host': values.apiHost,
+        'api.port': values.apiPort,
+        'metrics.port': values.metricsPort,
+        'collections.serve': values.collectionsServe || undefined,
+        'log.level': values.logLevel,
+      },
+      environment,
+      file: values.config ?? paths.config,
+      fileGiven: values.config !== undefined,
+    });
+    const log = openLog(settled.config.log.level, process.stderr);
+    for (const warning of settled.warnings) log.warn(warning);
+    const validator = await startValidator({
+      paths,
+      config: settled.config,
+      genesisFile: values.genesis ?? null,
+      role: values.observer ? 'observer' : values.validator ? 'validator' : 'any',
+      log,
+      servers: settled.config.collections.serve
+        ? [...servers, (await import('../../collections/host.ts')).collectionsServer]
+        : servers,
+    });
+    context.onExit(() => validator.stop());
+    if (!signal.aborted) sayReady(context, validator, values.genesis ?? paths.genesis);
+    await Promise.race([fired(signal), orphaned(), validator.failed]);
+    log.info(
+      `stopping: ${signal.aborted ? String(signal.reason) : 'the parent process has ended'}`,
+    );
+    await validator.stop();
+    output.detail('stopped');
+    return undefined;
+  },
+});
+
+/** Returns undefined for an omitted option, so that other sources of the setting apply. */
+function given(texts: readonly string[]): readonly string[] | undefined {
+  return texts.length === 0 ? undefined : texts;
+}
+
+/** Resolves when the parent process ends, if it started this one with an IPC channel. */
+export function orphaned(): Promise<void> {
+  return new Promise((resolve) => {
+    if (process.channel !== undefined) process.once('disconnect', () => resolve());
+  });
+}
+
+/** Prints how to reach this node: one line for scripts, or several short lines on a terminal. */
+function sayReady({ output }: Context, validator: Validator, genesisFile: string): void {
+  const { node, network, genesis, servers } = validator;
+  const { seat } = node;
+  const id = hex(genesis.network);
+  const addresses = network.addresses();
+  // Prefer an address that other machines can reach.
+  const address = addresses.find((one) => !/^\/(ip4\/127\.|ip6\/::1\/)/.test(one)) ?? addresses[0]!;
+  const file = shellWord(genesisFile);
+  const join = `anwansi node start --genesis ${file} --peer ${address}`;
+  const served = servers.map(({ name, address: at }) => ({ name, address: at }));
+  const place = seat === null ? 'observer' : `seat ${seat} of ${node.rules.seats.length}`;
+  output.event(
+    { event: 'ready', network: id, seat, addresses, servers: served, join },
+    [
+      `ready network ${id} ${place} at ${addresses.join(' ')}`,
+      ...served.map((server) => `${server.name} ${server.address}`),
+      `join: ${join}`,
+    ].join(' '),
+    [
+      `ready    ${place}; Ctrl+C stops it`,
+      `network  ${id}`,
+      ...served.map((server) => `${server.name.padEnd(7)}  ${server.address}`),
+      `join     ${output.typed('anwansi node start')} \\`,
+      `         --genesis ${file} \\`,
+      `         --peer ${hostAndPort(address)}`,
+    ].join('\n'),
+  );
+}
+
+/** Shortens a multiaddr to `HOST:PORT` to fit a terminal. Other kinds of address are left unchanged. */
+function hostAndPort(address: string): string {
+  const [, kind, host, port] =
+    /^\/(ip4|ip6|dns)\/([^/]+)\/tcp\/(\d+)\/p2p\/\w+$/.exec(address) ?? [];
+  if (host === undefined) return address;
+  return kind === 'ip6' ? `[${host}]:${port}` : `${host}:${port}`;
+}

@@ -1,0 +1,154 @@
+/** The command `program check`: tests the laws of a program and shows the smallest counterexample. */
+import { randomBytes } from 'node:crypto';
+import type { PredictedFailure } from '../../program/failure.ts';
+import { foreseenCode, foreseenSentence } from '../../program/forecast.ts';
+import { isTableProgram } from '../../program/kind.ts';
+import type { Program } from '../../program/program.ts';
+import { shellWord } from '../../text.ts';
+import { defineCommand } from '../frame/command.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
+import { checkTarget, programArgument, writeTarget } from '../frame/options.ts';
+import { checkProgress } from '../job/law-check.ts';
+import {
+  closerLine,
+  failureHints,
+  foreseenDocument,
+  jobWords,
+  type NamedJob,
+} from '../job/print-forecast.ts';
+import { foreseenOf } from '../job/print-fuel.ts';
+
+export const programCheck = defineCommand({
+  name: 'program check',
+  summary: 'Test whether combine is commutative and associative.',
+  examples: [
+    [
+      'anwansi program check my.wasm --input data.csv',
+      'With your data, and values generated from it.',
+    ],
+    [
+      `anwansi program check primes --params '{"from":0,"to":1000000}'`,
+      'A program that generates its items.',
+    ],
+    ['anwansi program check my.wasm --seed 1729 --runs 10000', 'The same check, ten times longer.'],
+    [
+      'anwansi program check my.wasm --seed 1729 --report my.law',
+      'Write the report, which is the same on every machine.',
+    ],
+  ],
+  arguments: {
+    program: { kind: 'text', describe: programArgument },
+  },
+  options: {
+    runs: {
+      kind: 'integer',
+      placeholder: 'N',
+      describe: 'Number of statements to test.',
+      min: 10,
+      max: 10_000_000,
+      default: 1_000,
+    },
+    seed: { kind: 'text', placeholder: 'S', describe: 'Seed that repeats a check.' },
+    input: {
+      kind: 'inputs',
+      placeholder: 'PATH',
+      describe: 'A typical input.',
+    },
+    params: { kind: 'text', placeholder: 'JSON', describe: 'Parameters of the program.' },
+    report: { kind: 'target', placeholder: 'FILE', describe: 'Output file for the report.' },
+  },
+  run: async (context, { program, runs, seed: given, input, params, report: file }) => {
+    // Loaded on demand, so that help is fast.
+    const { sandboxProgram } = await import('../../authoring/workspace.ts');
+    const { openItems } = await import('../../authoring/workspace.ts');
+    const { estimateItems, sizedItems } = await import('../../authoring/workspace.ts');
+    const { checkLaws } = await import('../../program/laws/check.ts');
+    const { rememberCheck } = await import('../job/law-check.ts');
+    const { seedLengthMax } = await import('../../program/laws/report.ts');
+    const { combinesNothing, refusedText, renderValues, reportDocument, reportLines } =
+      await import('../../program/laws/text.ts');
+    const seed = given ?? randomBytes(4).toString('hex');
+    if (seed.length > seedLengthMax || !seed.isWellFormed())
+      throw usageError(`a seed has at most ${seedLengthMax} letters`, 'Choose a shorter one.');
+    if (file !== undefined) await checkTarget(file);
+    const start = await sandboxProgram(context, program, params ?? '');
+    if (isTableProgram(start.program.bytes)) {
+      if (params !== undefined || file !== undefined)
+        throw usageError('the check of a table has no --params or --report', 'Leave them out.');
+      const { checkTableProgram } = await import('./table-check.ts');
+      return checkTableProgram(context, start, { program, input, runs, seed });
+    }
+    const opened = await openItems(start, input);
+    const { sandboxed, items } = opened;
+    if (opened.reading != null) context.output.note(opened.reading);
+    for (const note of opened.notes) context.output.warn(note);
+    const progress = checkProgress(context.output, runs);
+    const { trying, broke } = progress;
+    const options = { runs, seed, warns: true, trying, broke };
+    const check = await checkLaws(sandboxed, items, options).finally(progress.end);
+    context.signal.throwIfAborted();
+    const shown = await renderValues(sandboxed, check);
+    const job = { program, input, params };
+    const drawn = `--seed ${shellWord(seed)} --runs ${runs}`;
+    const again = `anwansi program check ${jobWords(job, drawn)}`;
+    const taken = check.report.input;
+    // The laws do not cover failures, so also check whether the given items fail.
+    const estimate =
+      taken.kind === 'none'
+        ? null
+        : await estimateItems(opened, { ...sizedItems(items), only: taken.places });
+    const failures = estimate === null ? [] : foreseenOf(estimate);
+    const barren = failures.length === 0 && combinesNothing(check.report);
+    if (check.report.verdict === 'refuted' || (failures.length === 0 && !barren))
+      await rememberCheck(check, start.parameters, context);
+    if (file !== undefined && check.blob === null)
+      context.output.warn('no report was written: this machine could not run something');
+    else if (file !== undefined) await writeTarget(file, check.blob!.bytes);
+    const { verdict, pool } = check.report;
+    const valueless = verdict === 'untested' && Object.values(pool).every((count) => count === 0);
+    const { refused } = check;
+    const lines = [
+      ...(valueless && refused !== null && failures.length === 0
+        ? valuelessLines(refusedText(refused), job)
+        : []),
+      ...failedLines(failures, job, sandboxed.program),
+      ...reportLines(check, shown, again, failures.length > 0),
+      ...failures.slice(0, 1).map((one) => `FAILED: ${foreseenCode(one)}, the first line says why`),
+      ...(barren ? ['FAILED: COMBINE_FAILED, on any two values that were tried'] : []),
+    ];
+    const document = reportDocument(check, shown, again);
+    const data = { ...document, failures: failures.map(foreseenDocument) };
+    context.output.result(data, lines.join('\n'));
+    if (verdict === 'refuted') return exitCodes.refuted;
+    if (failures.length > 0 || barren) return exitCodes.jobFailed;
+    return verdict === 'untested' ? exitCodes.inconclusive : exitCodes.done;
+  },
+});
+
+/** Reports that no item gave a value, and what may be missing. */
+function valuelessLines(refused: string, { input, params }: NamedJob): readonly string[] {
+  const missing = [
+    ...(params === undefined ? ['parameters: --params JSON'] : []),
+    ...(input.length === 0 ? ['an input of the kind that it works on: --input FILE'] : []),
+  ];
+  return [
+    `none  no item that was tried gave a value; the first: ${refused}`,
+    ...(missing.length === 0 ? [] : [`      Give it what it takes; ${missing.join('; ')}.`]),
+  ];
+}
+
+/** Reports that the program fails on the given items, and what to check. */
+function failedLines(
+  failures: readonly PredictedFailure[],
+  job: NamedJob,
+  program: Program,
+): readonly string[] {
+  const [first] = failures;
+  if (first === undefined) return [];
+  // For combines, this command already prints all details.
+  const closer = first.what === 'combine' ? [] : [closerLine(first, job)];
+  return [
+    ...failures.map((failure) => `FAIL  ${foreseenSentence(failure)}`),
+    ...[...failureHints(first, program), ...closer].map((hint) => `      ${hint}`),
+  ];
+}

@@ -1,0 +1,99 @@
+/** The code shared by the `table` commands: options, account and output. */
+import { hex } from '../../../protocol/bytes.ts';
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { TableError } from '../../client/tables/error.ts';
+import type { TableAccount } from '../../client/tables/tables.ts';
+import { plainText, withoutControls } from '../../text.ts';
+import { accountKey, keyFile } from '../account/account.ts';
+import { askNode, dataDirOption, nodeOptions, shortened } from '../connection/connect.ts';
+import { catalogued } from '../connection/transaction.ts';
+import type { Context, Values } from '../frame/command.ts';
+import { toldAway } from '../job/print-job.ts';
+import { keysOf } from '../machine/machine.ts';
+
+export const textOption = (placeholder: string, describe: string) =>
+  ({ kind: 'text', placeholder, describe }) as const;
+export const fileOption = (describe: string) =>
+  ({ kind: 'target', placeholder: 'FILE', describe }) as const;
+export const countOption = (placeholder: string, describe: string, min = 0, max = 2 ** 48) =>
+  ({ kind: 'integer', placeholder, describe, min, max }) as const;
+
+export const tableOptions = {
+  ...nodeOptions,
+  keyFile,
+  account: textOption('devN', 'Act as dev0 to dev9 of a development network.'),
+  dataDir: dataDirOption,
+};
+/** Options for the commands that verify the node's responses. */
+export const provingOptions = {
+  ...tableOptions,
+  trust: {
+    ...textOption('FILE|dev', 'Trust file for the proofs (default: that of the node).'),
+    orSource: true,
+  },
+} as const;
+export const tableArgument = {
+  kind: 'text',
+  describe: 'NAME of a table of your own, OWNER/NAME, or an address.',
+} as const;
+
+type TableValues = Values<unknown, typeof tableOptions> & {
+  readonly table?: string;
+  readonly trust?: string | undefined;
+};
+/** `table` is the table argument in the form that the client library expects. */
+type Opened = { readonly tables: TableAccount; readonly table: string; readonly genesis: Genesis };
+
+/** @param isReading - Whether the command only reads. Reading another owner's table needs no key. */
+export function withTables(
+  context: Context,
+  values: TableValues,
+  isReading: boolean,
+  work: (opened: Opened) => Promise<void>,
+): Promise<undefined> {
+  return askNode(values, context, async (node) => {
+    const { signal } = context;
+    const [{ openTables }, { chosenTrust }, genesis] = await Promise.all([
+      import('../../client/tables/tables.ts'),
+      import('../job/remote-job.ts'),
+      node.genesis({ signal }),
+    ]);
+    const { table: given = '' } = values;
+    const { table, isOwn } = await tableOfWord(given, genesis);
+    const needsKey = !isReading || isOwn;
+    const trust = 'trust' in values ? await chosenTrust(node, values.trust, context) : undefined;
+    const tables = await openTables({
+      node,
+      signal,
+      patience: { away: toldAway(node.url, context) },
+      keys: needsKey ? await keysOf(values, genesis, context) : undefined,
+      trust: values.trust === undefined ? undefined : trust,
+      executor: async () => (await import('../connection/sandbox.ts')).sandboxFor(context),
+    });
+    await work({ tables, table, genesis }).catch((error: unknown) => {
+      const isUnknown = error instanceof TableError && error.code === 'TABLE_UNKNOWN';
+      if (!isUnknown || !isOwn) throw error;
+      throw catalogued(
+        error.code,
+        `account ${shortened(hex(tables.account))} has no table ${plainText(given, 80)}`,
+        'That of another account is OWNER/NAME. See what there is: anwansi table list --all',
+      );
+    });
+    return undefined;
+  });
+}
+
+/**
+ * Converts a table argument to the library's form. `isOwn` is set if it is relative to the user's
+ * account.
+ */
+export async function tableOfWord(given: string, genesis: Genesis) {
+  const [, owner, name] = /^([^/]+)\/(.+)$/s.exec(given) ?? [];
+  const table = owner === undefined ? given : `${hex(await accountKey(owner, genesis))}/${name}`;
+  return { table, isOwn: given !== '' && !/^[0-9a-f]{64}(\/|$)/i.test(table) };
+}
+
+/** Prints a result without control characters, since keys, values, names and reasons are untrusted. */
+export function printResult({ output }: Context, data: unknown, lines: readonly string[]): void {
+  output.result(data, lines.map(withoutControls).join('\n'), true);
+}

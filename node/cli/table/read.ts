@@ -1,0 +1,185 @@
+/** The read-only `table` commands. */
+import { createWriteStream } from 'node:fs';
+import { rename, rm } from 'node:fs/promises';
+import { pipeline } from 'node:stream/promises';
+import { ProtocolError } from '../../../protocol/errors.ts';
+import type { TableHoldingView, TableView, TransitionView } from '../../api-schema/table-views.ts';
+import type { TableRow } from '../../client/tables/batch.ts';
+import { batchText, endText, howMany, stageText, versionText } from '../../client/tables/words.ts';
+import { systemCode, systemReason } from '../../system-error.ts';
+import { withoutControls } from '../../text.ts';
+import { everyPage, shortened } from '../connection/connect.ts';
+import { defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { checkTarget, unwritable, writeTarget } from '../frame/options.ts';
+import {
+  countOption,
+  fileOption,
+  printResult,
+  provingOptions,
+  tableArgument as table,
+  tableOptions,
+  textOption,
+  withTables,
+} from './command.ts';
+
+const get = defineCommand({
+  name: 'table get',
+  summary: 'Print a row after checking its proof; null if there is none.',
+  examples: [['anwansi table get bank acct-0001 --proof row.proof', 'For `anwansi verify`.']],
+  arguments: { table, key: { kind: 'text', describe: 'Key of the row.' } },
+  options: { ...provingOptions, proof: fileOption('Output file for the proof.') },
+  run: (context, values) =>
+    withTables(context, values, true, async ({ tables, table }) => {
+      if (values.proof !== undefined) await checkTarget(values.proof);
+      const { proof, ...row } = await tables.get(table, values.key);
+      if (values.proof !== undefined) await writeTarget(values.proof, proof);
+      printResult(context, { key: values.key, ...row }, [JSON.stringify(row.value)]);
+    }),
+});
+
+/** The number of lines per write. */
+const exportedLineCount = 1_024;
+
+async function* linesOf(rows: AsyncIterable<TableRow>): AsyncGenerator<string> {
+  const lines: string[] = [];
+  for await (const row of rows)
+    if (lines.push(withoutControls(JSON.stringify(row))) === exportedLineCount)
+      yield `${lines.splice(0).join('\n')}\n`;
+  if (lines.length > 0) yield `${lines.join('\n')}\n`;
+}
+
+const exportRows = defineCommand({
+  name: 'table export',
+  summary: 'Write all rows of one version as lines of JSON, checked against its root.',
+  examples: [
+    ['anwansi table export bank', 'Lines of {"key":…,"value":…}.'],
+    ['anwansi table export bank --at before --out old.jsonl', 'The version before the latest.'],
+  ],
+  arguments: { table },
+  options: {
+    ...provingOptions,
+    at: textOption('N|before', 'A version that holders still keep. Default: the latest.'),
+    out: { ...fileOption('Output file; it appears only when it is complete.'), orOutput: true },
+  },
+  run: (context, values) => {
+    const { at, out = '-' } = values;
+    if (at !== undefined && !/^(before|\d{1,14})$/.test(at))
+      throw usageError(`--at ${at} is no version`, 'Give a number, or the word before.');
+    return withTables(context, values, true, async ({ tables, table }) => {
+      const { output, signal, onExit } = context;
+      if (out !== '-') await checkTarget(out);
+      const rows = await tables.rows(table, at === undefined || at === 'before' ? at : Number(at));
+      const { version, root, count } = rows;
+      if (out !== '-') {
+        const part = `${out}.${crypto.randomUUID().slice(0, 8)}.part`;
+        onExit(() => rm(part, { force: true }));
+        try {
+          await pipeline(linesOf(rows), createWriteStream(part, { flags: 'wx' }), { signal });
+          await rename(part, out);
+        } catch (error) {
+          if (signal.aborted || error instanceof ProtocolError || !systemCode(error)) throw error;
+          throw unwritable(out, systemReason(error), error as Error);
+        }
+      } else if (output.json) for await (const row of rows) output.event(row, '');
+      else for await (const lines of linesOf(rows)) output.event(null, lines.slice(0, -1));
+      output.note(`${howMany(count, 'row')} of version ${version}, root ${root}`);
+      if (output.json) output.result({ version, root, rows: count }, '');
+    });
+  },
+});
+
+function transitionLine(one: TransitionView): string {
+  const time = new Date(one.timeMs).toISOString().slice(0, 19);
+  return `${one.number}  ${time}Z  ${shortened(one.writer)}  ${batchText(one)}  ${endText(one)}`;
+}
+
+const log = defineCommand({
+  name: 'table log',
+  summary: 'List the transitions of a table, the latest first, or fetch the receipt of one.',
+  examples: [
+    ['anwansi table log bank', 'Also those that failed, and why.'],
+    ['anwansi table log bank --number 1 --receipt day1.receipt', 'For `anwansi verify`.'],
+  ],
+  arguments: { table },
+  options: {
+    ...tableOptions,
+    limit: { ...countOption('N', 'How many.', 1, 8_192), default: 20 },
+    number: countOption('N', 'Only this one, checked by its receipt.'),
+    receipt: fileOption('Output file for that receipt.'),
+  },
+  run: (context, values) =>
+    withTables(context, values, true, async ({ tables, table }) => {
+      const transitions: TransitionView[] = [];
+      if (values.number !== undefined) {
+        const { transition, receipt } = await tables.receipt(table, values.number);
+        if (values.receipt !== undefined) await writeTarget(values.receipt, receipt);
+        transitions.push(transition);
+      } else if (values.receipt !== undefined)
+        throw usageError('--receipt is for one transition', 'Add --number N.');
+      else
+        for await (const one of everyPage((page) => tables.log(table, page)))
+          if (transitions.push(one) === values.limit) break;
+      const lines = transitions.map(transitionLine);
+      printResult(context, { transitions }, lines.length === 0 ? ['no transitions'] : lines);
+    }),
+});
+
+export function tableLines(view: TableView): readonly string[] {
+  const { run, writers } = view;
+  const requestText = (one: TableView['queue'][number]): string =>
+    `${batchText(one)} by ${shortened(one.writer)}, tag ${one.tag}`;
+  return [
+    `table    ${view.name}, ${view.address}`,
+    `owner    ${view.owner}`,
+    `writers  ${writers === null ? 'anybody' : ['the owner', ...writers].join(', ')}`,
+    `program  ${view.program ?? 'none'}, loss ${view.loss}, adversary ${view.adversary}`,
+    `state    ${versionText(view)}, ${howMany(view.bytes, 'byte')}, deposit ${view.deposit}`,
+    `root     ${view.root}`,
+    ...(run === null ? [] : [`running  ${requestText(run)}; ${stageText(run)}`]),
+    ...(run?.job ? [`job      ${run.job}`] : []),
+    ...view.queue.map((one) => `queued   ${requestText(one)}`),
+  ];
+}
+
+function holdingLine({ seat, due, held }: TableHoldingView): string {
+  const has = held === null ? 'does not answer for' : `has ${held} of`;
+  return `holder   seat ${seat} ${has} its ${howMany(due, 'page')}`;
+}
+
+const status = defineCommand({
+  name: 'table status',
+  summary: 'Show a table, its running and queued batches, and which seats have its pages.',
+  examples: [['anwansi table status bank', 'Asks each holder.']],
+  arguments: { table },
+  options: tableOptions,
+  run: (context, values) =>
+    withTables(context, values, true, async ({ tables, table }) => {
+      const view = await tables.status(table);
+      const holdings = await tables.holdings(table).catch((error: unknown) => {
+        if (!(error instanceof ProtocolError) || context.signal.aborted) throw error;
+        context.output.warn(`its holders are not known: ${error.message}`);
+        return null;
+      });
+      const holders = (holdings ?? []).filter(({ due }) => due > 0).map(holdingLine);
+      printResult(context, { ...view, holdings }, [...tableLines(view), ...holders]);
+    }),
+});
+
+const list = defineCommand({
+  name: 'table list',
+  summary: 'List your tables, or all.',
+  examples: [['anwansi table list --all', 'Of every owner.']],
+  options: { ...tableOptions, all: { kind: 'flag', describe: 'Those of every owner.' } },
+  run: (context, values) =>
+    withTables(context, values, values.all, async ({ tables: account }) => {
+      const tables: TableView[] = [];
+      const owner = values.all ? undefined : account.account;
+      for await (const one of everyPage((page) => account.list(owner, { ...page, limit: 100 })))
+        tables.push(one);
+      const lines = tables.map((one) => `${one.address}  ${one.name}  ${versionText(one)}`);
+      printResult(context, { tables }, lines.length === 0 ? ['no tables'] : lines);
+    }),
+});
+
+export const tableReadCommands = [get, exportRows, log, status, list];

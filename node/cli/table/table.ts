@@ -1,0 +1,343 @@
+/** The `table` commands that modify a table; `table-read.ts` has the others. */
+import { hex, utf8 } from '../../../protocol/bytes.ts';
+import { ProtocolError } from '../../../protocol/errors.ts';
+import { adversaryDenominator, adversaryWords } from '../../../protocol/job/job.ts';
+import { parseJson } from '../../../protocol/json.ts';
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { roundCountMax } from '../../../protocol/table/round.ts';
+import { loadProgram } from '../../authoring/load-program.ts';
+import type { AppliedBatch, ApplyProgress } from '../../client/tables/apply.ts';
+import { TableError } from '../../client/tables/error.ts';
+import type { TableSettings } from '../../client/tables/tables.ts';
+import { howMany, stageText, tallyText, versionText } from '../../client/tables/words.ts';
+import { codeEntry } from '../../codes.ts';
+import { defaultLoss } from '../../defaults.ts';
+import { tableProgram } from '../../program/kind.ts';
+import { plainText, shellWord, withoutControls } from '../../text.ts';
+import { accountKey, keyForms, parseTokens } from '../account/account.ts';
+import { dataDirectory } from '../connection/connect.ts';
+import { catalogued } from '../connection/transaction.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { checkTarget, parseAdversary, parseLoss, writeTarget } from '../frame/options.ts';
+import {
+  countOption,
+  fileOption,
+  printResult,
+  provingOptions,
+  tableArgument as table,
+  tableOptions,
+  textOption,
+  withTables,
+} from './command.ts';
+import { tableLines, tableReadCommands } from './read.ts';
+
+/** Limits how many refusals and warnings about a file are printed. */
+const shownCountMax = 5;
+
+const programText = 'Folder of a built program, .wasm file, or none.';
+const writers = {
+  kind: 'texts',
+  placeholder: 'KEY',
+  describe: `Who may write beside you: anybody, nobody, or accounts (${keyForms}).`,
+} as const;
+
+async function programOf(given: string, context: Context): Promise<Uint8Array | null> {
+  if (given === 'none') return null;
+  return tableProgram(await loadProgram(given, context.resolvePath));
+}
+
+async function writersOf(
+  given: readonly string[],
+  genesis: Genesis,
+): Promise<TableSettings['writers']> {
+  const words = given.flatMap((some) => some.split(','));
+  if (words.length === 0) return undefined;
+  if (words.join() === 'anybody') return 'anybody';
+  return words.join() === 'nobody' ? [] : Promise.all(words.map((one) => accountKey(one, genesis)));
+}
+
+/** Loads the file readers and finds the input file. Each distinct warning about it is printed once. */
+async function openFile(path: string, { output, signal }: Context) {
+  const [{ rowsIn }, { messagesIn }, { findFiles }] = await Promise.all([
+    import('./rows-file.ts'),
+    import('../../client/tables/json-file.ts'),
+    import('../../program/find-files.ts'),
+  ]);
+  const [file, another] = await findFiles([path], { mayBeEmpty: true });
+  if (another !== undefined) throw usageError(`${path} is several files`, 'Give one file.');
+  const warned = new Set<string>();
+  const note = (text: string): void => {
+    if (warned.size === 4 * shownCountMax || warned.has(text)) return;
+    warned.add(text);
+    output.warn(`${path}: ${text}`);
+  };
+  return { rowsIn, messagesIn, file: file!, reading: { note, signal } };
+}
+
+function progressText(progress: ApplyProgress): string | null {
+  switch (progress.stage) {
+    case 'resuming':
+      return `this batch was sent before, with the tag ${progress.tag}: looking whether it counted`;
+    case 'sending':
+      return `tag ${progress.tag}, fuel ${progress.fuel} for a message, budget ${progress.budget}`;
+    case 'sent':
+      return null;
+    case 'queued':
+      return `waiting behind ${howMany(progress.ahead, 'batch', 'batches')}`;
+    default:
+      return stageText(progress);
+  }
+}
+
+const create = defineCommand({
+  name: 'table create',
+  summary: 'Create a table, empty or with the rows of a CSV, TSV or JSON file.',
+  examples: [
+    ['anwansi table create bank --from accounts.csv --key id', 'With the program bank.'],
+    ['anwansi table create copy --program none --from rows.jsonl', 'From an export.'],
+  ],
+  arguments: { name: { kind: 'text', describe: 'Your name for the table.' } },
+  options: {
+    ...provingOptions,
+    program: textOption('PROGRAM', `${programText} Default: the name of the table.`),
+    from: { kind: 'source', placeholder: 'FILE', describe: 'Its first rows.' },
+    key: textOption('COLUMN', 'Column or field with the keys. A row is an object of the others.'),
+    text: { kind: 'repeated', placeholder: 'COLUMN', describe: 'A column that stays text.' },
+    headerLine: countOption('N', 'Line with the column titles; 0 for none.'),
+    writers,
+    loss: {
+      ...textOption('P', 'Probability that a wrong state is accepted, over its whole life.'),
+      default: defaultLoss,
+    },
+    adversary: textOption('SHARE', 'Seats that may lie together: 0.05, 0.1, 0.2 or max.'),
+  },
+  run: (context, values) =>
+    withTables(context, values, false, async ({ tables, genesis }) => {
+      const { output } = context;
+      const { name, from, key, text, headerLine } = values;
+      if (from === undefined && (key ?? text[0] ?? headerLine) !== undefined)
+        throw usageError('--key, --text and --header-line are for a file', 'Add --from FILE.');
+      const share = values.adversary === undefined ? null : parseAdversary(values.adversary);
+      const requested = {
+        lossExponent: parseLoss(values.loss),
+        adversary: adversaryWords.find((word) => adversaryDenominator(word) === share),
+        writers: await writersOf(values.writers, genesis),
+        program: await programOf(values.program ?? name, context).catch((error: unknown) => {
+          if (values.program !== undefined || !hasCode(error, 'PROGRAM_NOT_FOUND')) throw error;
+          const hint = 'Name its program with --program, or give --program none.';
+          throw catalogued(error.code, `there is no program ${plainText(name, 80)}`, hint);
+        }),
+      };
+      const source = from === undefined ? undefined : await openFile(from, context);
+      const rows = await source?.rowsIn(source.file, { ...source.reading, key, text, headerLine });
+      const again = `anwansi table delete ${shellWord(name)}, and create it again`;
+      let isLoading = false;
+      context.onExit(() => {
+        if (isLoading && context.signal.aborted) output.warn(`the table may lack rows: ${again}`);
+      });
+      const view = await tables
+        .create(name, {
+          ...requested,
+          rows,
+          onProgress: (progress, { done, total }) => {
+            isLoading = true;
+            if (progress.stage !== 'sending') output.detail(progressText(progress) ?? 'sent');
+            else output.note(`loading: ${done.toLocaleString('en')} of ${howMany(total, 'row')}`);
+          },
+        })
+        .catch((error: unknown) => {
+          if (!hasCode(error, 'TABLE_LOAD_FAILED')) throw error;
+          const remedy = codeEntry((error.cause as ProtocolError).code)?.remedy ?? '';
+          throw catalogued(error.code, error.message, `${remedy}\nThen ${again}.`);
+        });
+      isLoading = false;
+      output.note(`${name}: ${versionText(view)}`);
+      printResult(context, view, [view.address]);
+    }),
+});
+
+function hasCode(error: unknown, code: string): error is ProtocolError {
+  return error instanceof ProtocolError && error.code === code;
+}
+
+function parseEach(text: string | undefined): unknown {
+  try {
+    return text === undefined ? undefined : parseJson(text);
+  } catch {
+    throw usageError(
+      `--each ${plainText(text!, 80)} is not JSON`,
+      `Put it in single quotes: '{"kind":"interest"}'.`,
+    );
+  }
+}
+
+function appliedLines(applied: AppliedBatch): readonly string[] {
+  const { refusals, rounds: round } = applied;
+  const more = applied.refused - Math.min(refusals?.length ?? 0, shownCountMax);
+  return [
+    `${versionText(applied)}: ${tallyText({ ...applied, round })}`,
+    `root ${applied.root}`,
+    ...(refusals ?? [])
+      .slice(0, shownCountMax)
+      .map(
+        ({ key, line, reason }) =>
+          `refused ${line === null ? '' : `line ${line}, `}${JSON.stringify(key)}: ${reason}`,
+      ),
+    ...(more > 0 && refusals !== null ? [`and ${more} more, which --refusals FILE writes`] : []),
+  ];
+}
+
+const apply = defineCommand({
+  name: 'table apply',
+  summary: 'Apply a batch of messages to a table, wholly or not at all.',
+  examples: [
+    ['anwansi table apply bank transfers.jsonl --receipt day1.receipt', 'One transition.'],
+    [`anwansi table apply bank --each '{"kind":"interest"}'`, 'A message for every row.'],
+    ['anwansi table apply bank rows.jsonl --edit', 'As its owner, write rows.'],
+  ],
+  arguments: {
+    table,
+    file: { kind: 'source', optional: true, describe: 'Lines of {"key":…,"message":…}.' },
+  },
+  options: {
+    ...provingOptions,
+    each: textOption('JSON', 'A message for each row that exists, before those of the file.'),
+    edit: { kind: 'flag', describe: 'The lines are {"key":…,"value":…}; null deletes a row.' },
+    expect: countOption('VERSION', 'Fail unless the table has this version.'),
+    receipt: fileOption('Output file for the receipt, also of a failure.'),
+    refusals: fileOption('Output file for the refused messages, as lines of JSON.'),
+    fuel: countOption('N', 'Fuel for each message. Default: measured on a sample.', 1, 2 ** 30),
+    budget: textOption('N', 'The most that it may cost; the rest comes back. Default: computed.'),
+    rounds: countOption(
+      'N',
+      `The most rounds that it may have. Default: ${roundCountMax}.`,
+      1,
+      roundCountMax,
+    ),
+  },
+  run: (context, values) => {
+    const { output } = context;
+    const { receipt: receiptFile, refusals: refusalsFile } = values;
+    if (values.file === undefined && values.each === undefined)
+      throw usageError('there is nothing to apply', 'Give a file of messages, or --each JSON.');
+    const requested = {
+      each: parseEach(values.each),
+      isEdit: values.edit,
+      expected: values.expect,
+      rounds: values.rounds,
+      fuel: values.fuel === undefined ? undefined : BigInt(values.fuel),
+      budget: values.budget === undefined ? undefined : parseTokens(values.budget, '--budget'),
+    };
+    return withTables(context, values, false, async ({ tables, table }) => {
+      for (const file of [receiptFile, refusalsFile])
+        if (file !== undefined) await checkTarget(file);
+      const source = values.file === undefined ? undefined : await openFile(values.file, context);
+      const { ticketFolder } = await import('./tickets.ts');
+      const tickets = await ticketFolder(dataDirectory(context, values.dataDir));
+      let isReported = false;
+      context.onExit(() => {
+        if (isReported || tickets.file() === '') return;
+        output.warn(
+          `run the same command again to learn whether the batch counts: while ${tickets.file()} exists, it is not applied twice`,
+        );
+      });
+      const finish = async (receipt: Uint8Array, print: () => void): Promise<void> => {
+        if (receiptFile !== undefined) await writeTarget(receiptFile, receipt);
+        print();
+        await tickets.forget();
+        isReported = true;
+      };
+      const applied = await tables
+        .apply(table, {
+          ...requested,
+          tickets,
+          messages: source?.messagesIn(
+            source.file,
+            values.edit ? 'value' : 'message',
+            source.reading,
+          ),
+          onProgress: (progress) => {
+            const text = progressText(progress);
+            if (text !== null) output.note(text);
+          },
+        })
+        .catch(async (error: unknown) => {
+          if (!(error instanceof TableError) || error.detail.receipt === undefined) throw error;
+          const { transition, receipt, key, line } = error.detail;
+          await finish(receipt, () => {
+            if (output.json) output.result({ key, line, transition }, '');
+          });
+          throw error;
+        });
+      const { receipt, ...outcome } = applied;
+      if (outcome.resumed)
+        output.warn('an earlier try has applied this batch; run it again to apply it once more');
+      if (outcome.refusals === null)
+        output.warn('the batch counts, but no holder gave its refusals');
+      else if (refusalsFile !== undefined) {
+        const lines = outcome.refusals.map((one) => `${withoutControls(JSON.stringify(one))}\n`);
+        await writeTarget(refusalsFile, utf8(lines.join('')));
+      }
+      await finish(receipt, () => printResult(context, outcome, appliedLines(applied)));
+    });
+  },
+});
+
+const configure = defineCommand({
+  name: 'table configure',
+  summary: 'Replace the program of your table, or say who may write to it.',
+  examples: [
+    ['anwansi table configure bank --program bank', 'After you have built the folder again.'],
+    ['anwansi table configure bank --writers dev1 dev2', 'These in place of the earlier ones.'],
+  ],
+  arguments: { table },
+  options: { ...tableOptions, program: textOption('PROGRAM', programText), writers },
+  run: (context, values) => {
+    const { program } = values;
+    if (program === undefined && values.writers.length === 0)
+      throw usageError('there is nothing to change', 'Give --program or --writers.');
+    return withTables(context, values, false, async ({ tables, table, genesis }) => {
+      const view = await tables.configure(table, {
+        program: program === undefined ? undefined : await programOf(program, context),
+        writers: await writersOf(values.writers, genesis),
+      });
+      printResult(context, view, tableLines(view));
+    });
+  },
+});
+
+const cancel = defineCommand({
+  name: 'table cancel',
+  summary: 'End a batch that waits or runs: your own, or any of your table.',
+  examples: [['anwansi table cancel bank 4711', 'By the tag that `table status` shows.']],
+  arguments: { table, tag: { kind: 'text', describe: 'Tag of the batch.' } },
+  options: tableOptions,
+  run: (context, values) =>
+    withTables(context, values, false, async ({ tables, table, genesis }) => {
+      const { tag } = values;
+      const { run, queue } = await tables.status(table);
+      const meant = [...(run === null ? [] : [run]), ...queue].filter((one) => one.tag === tag);
+      // Prefer the user's own batch, because another writer can use the same tag.
+      const { writer } = meant.find((one) => one.writer === hex(tables.account)) ?? meant[0] ?? {};
+      if (writer === undefined)
+        throw catalogued('TABLE_NOT_WAITING', `no batch with the tag ${plainText(tag, 40)} waits`);
+      await tables.cancel(table, BigInt(tag), await accountKey(writer, genesis));
+      printResult(context, { tag, writer }, [`the batch ${tag} is cancelled`]);
+    }),
+});
+
+const remove = defineCommand({
+  name: 'table delete',
+  summary: 'Delete your table with all its rows, and take back its deposit.',
+  examples: [['anwansi table delete bank', 'Its name can be used again.']],
+  arguments: { table },
+  options: tableOptions,
+  run: (context, values) =>
+    withTables(context, values, false, async ({ tables, table }) => {
+      await tables.delete(table);
+      printResult(context, { address: hex(tables.address(table)) }, [`${values.table} is deleted`]);
+    }),
+});
+
+export const tableCommands = [create, apply, ...tableReadCommands, configure, cancel, remove];

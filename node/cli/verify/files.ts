@@ -1,0 +1,126 @@
+/** The code shared by `anwansi verify` and `anwansi-verify`: reads the user's files and prints the report. */
+import { readFile, stat } from 'node:fs/promises';
+import { utf8 } from '../../../protocol/bytes.ts';
+import { largeProgramBytesMax } from '../../../protocol/params.ts';
+import { claimedJob } from '../../../protocol/receipt/job/bundle.ts';
+import { sourceOf } from '../../../protocol/receipt/job/question.ts';
+import { TableError } from '../../client/tables/error.ts';
+import type { JobReport } from '../../client/verify/chain.ts';
+import { VerifyError } from '../../client/verify/error.ts';
+import { fileKindOf, fileKinds } from '../../client/verify/kinds.ts';
+import type { FileContent, ReaderCopies, VerifyRequest } from '../../client/verify/request.ts';
+import { sideFileCheck } from '../../client/verify/table-input.ts';
+import { type VerifyReport, verifyFile } from '../../client/verify/verify.ts';
+import { findFiles, findLinkedFiles } from '../../program/find-files.ts';
+import { hasFiles } from '../../program/output.ts';
+import { usageError } from '../frame/error.ts';
+import { checkTarget, writeTarget } from '../frame/options.ts';
+import type { Output } from '../frame/output.ts';
+import { checkFolder, writeFolder } from '../job/result-folder.ts';
+import { programBeside } from './audit-files.ts';
+import { printReport } from './print-report.ts';
+
+/**
+ * Reads a file that could be a program; null for a folder, a missing file, or a file that is too
+ * large.
+ */
+export async function readProgramFile(path: string): Promise<Uint8Array | null> {
+  const found = await stat(path).catch(() => null);
+  if (found?.isFile() !== true || found.size > largeProgramBytesMax) return null;
+  return new Uint8Array(await readFile(path));
+}
+
+/** Loads the programs saved next to the receipts that do not include their program. */
+export async function savedPrograms(
+  receipts: readonly FileContent[],
+): Promise<readonly Uint8Array[]> {
+  const lacking = receipts.filter(({ bytes }) => claimedJob(bytes)?.lacking);
+  const found = await Promise.all(lacking.map(({ name }) => readProgramFile(programBeside(name))));
+  return found.filter((program) => program !== null);
+}
+
+export type SideFilePaths = {
+  readonly file: readonly string[];
+  readonly table: string | undefined;
+  readonly rows: readonly string[];
+};
+
+export async function readSideFiles({ file, table, rows }: SideFilePaths): Promise<ReaderCopies> {
+  if (table === undefined && rows.length > 0)
+    throw usageError(
+      '--rows needs --table',
+      'Give --table RECEIPT.table, which was saved beside the receipt.',
+    );
+  return {
+    file: await findLinkedFiles(file),
+    table: table === undefined ? undefined : new Uint8Array(await readFile(table)),
+    rows: rows.length === 0 ? [] : await findFiles(rows, { mayBeEmpty: true }),
+  };
+}
+
+/** The output paths of `--out` and `--source`. */
+export type ResultTargets = { readonly out: string | null; readonly source: string | null };
+
+/**
+ * Verifies a file, saves what it proves, and prints the report.
+ * @param beforePrinting - Called with the report before it is printed.
+ * @throws CliError USAGE; TableError, after printing, if the side file prevented verification
+ */
+export async function verifyAndPrint(
+  bytes: Uint8Array,
+  request: VerifyRequest,
+  targets: ResultTargets,
+  output: Output,
+  beforePrinting: (report: VerifyReport) => Promise<void> = async () => {},
+): Promise<VerifyReport> {
+  await checkTargets({ name: request.name, bytes }, targets);
+  const report = await verifyFile(bytes, request).catch((error: unknown) => {
+    if (!(error instanceof VerifyError)) throw error;
+    throw usageError(error.message, `Correct --${error.detail.option}, or leave it out.`);
+  });
+  await beforePrinting(report);
+  const job = report.kind === 'chain' ? report.steps[0]! : report;
+  if (job.kind === 'receipt' || job.kind === 'bundle') await saveProved(job, targets, output);
+  printReport(report, targets.out, output);
+  // Version 0.2 reported these findings as errors, and scripts may still look for the error codes.
+  const refusal = report.findings.find(({ check }) => check === sideFileCheck);
+  if (refusal !== undefined && report.code === refusal.code)
+    throw new TableError(refusal.code!, refusal.because);
+  return report;
+}
+
+/** Refuses a target that cannot be written, before a large input is read. */
+async function checkTargets(
+  { name, bytes }: FileContent,
+  { out, source }: ResultTargets,
+): Promise<void> {
+  if ((out ?? source) === null) return;
+  const { noun, hasResult } = fileKinds[fileKindOf(bytes)!];
+  if (!hasResult)
+    throw out === null
+      ? usageError(`${name} is ${noun}: it has no source`, 'Leave out --source.')
+      : usageError(`${name} is ${noun}: it has no result`, 'Leave out --out.');
+  const claimed = claimedJob(bytes);
+  // Without the program, it is not known yet whether the result is a folder.
+  if (out !== null && claimed?.lacking === null)
+    await (hasFiles(claimed.program) ? checkFolder(out) : checkTarget(out));
+  if (source !== null) await checkTarget(source);
+}
+
+async function saveProved(
+  { audit, result, proved }: JobReport,
+  { out, source }: ResultTargets,
+  output: Output,
+): Promise<void> {
+  if (out !== null && result === null) output.warn(`${out} was not written: there is no result`);
+  // The file names are untrusted, so they must not overwrite any of the user's files.
+  else if (out !== null)
+    await (proved!.hasFiles ? writeFolder(out, result!, false) : writeTarget(out, result!));
+  if (source === null) return;
+  const carried = audit.question && sourceOf(audit.receipt!.program);
+  if (carried === null)
+    return output.warn(`${source} was not written: the receipt proves no program with a source`);
+  await writeTarget(source, utf8(carried.text));
+  const what = carried.isWhole ? 'the source' : 'the functions, without the other statements,';
+  output.note(`${source} has ${what} inside the program; only --program proves that this ran`);
+}

@@ -1,0 +1,104 @@
+/** The verifier features that only the full CLI provides: sandbox processes, a node, and object stores. */
+import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { installSha256 } from '../../../protocol/crypto/hash.ts';
+import type { SavedVersion } from '../../client/tables/input.ts';
+import type { TableVersion } from '../../client/tables/read.ts';
+import { executorHost } from '../../client/verify/host.ts';
+import { reexecute } from '../../client/verify/reexecute.ts';
+import type { Reexecution, VerifyHost } from '../../client/verify/request.ts';
+import { nativeSha256, nativeSuite } from '../../crypto.ts';
+import type { FiledExecutor } from '../../executor/thread.ts';
+import { type HashedFile, hashedFile, type OutputCopy } from '../../outputs/compare.ts';
+import { isPlainPath } from '../../outputs/files.ts';
+import { ClientError } from '../../program/error.ts';
+import { findFiles } from '../../program/find-files.ts';
+import { type NodeValues, openClient } from '../connection/connect.ts';
+import { sandboxFor } from '../connection/sandbox.ts';
+import type { Context } from '../frame/command.ts';
+import { isPrefix } from '../job/result-folder.ts';
+
+export type CommandHost = VerifyHost & { readonly reexecution: (count: number) => Reexecution };
+
+/** Creates the host. It starts the sandbox and contacts the node only if the file requires it. */
+export function commandHost(node: NodeValues, context: Context): CommandHost {
+  installSha256(nativeSha256);
+  let started: Promise<FiledExecutor> | undefined;
+  const sandbox = (): Promise<FiledExecutor> => (started ??= sandboxFor(context));
+  const opened = new Map<SavedVersion, Promise<TableVersion>>();
+  return {
+    ...executorHost(sandbox, context.signal),
+    suite: nativeSuite,
+    fetchPage: async (version, index) => {
+      if (!opened.has(version)) opened.set(version, openOnNode(version, node, context));
+      return (await opened.get(version)!).page(index);
+    },
+    reexecution: (count) => reexecution(count, sandbox, node, context),
+  };
+}
+
+async function openOnNode(
+  version: SavedVersion,
+  node: NodeValues,
+  context: Context,
+): Promise<TableVersion> {
+  const { tableQuestions } = await import('../../client/tables/questions.ts');
+  const { openVersion } = await import('../../client/tables/read.ts');
+  const ask = tableQuestions(await openClient(node, context), { signal: context.signal });
+  return openVersion({ ask }, version.table, version);
+}
+
+function reexecution(
+  count: number,
+  sandbox: () => Promise<FiledExecutor>,
+  node: NodeValues,
+  context: Context,
+): Reexecution {
+  const { signal } = context;
+  const items: string[] = [];
+  return {
+    count,
+    keep: async (item) => void items.push(await (await sandbox()).files.write(item)),
+    subtasks: async (audit) => {
+      const executor = await sandbox();
+      return reexecute(audit, items, { executor, files: executor.files, signal });
+    },
+    transition: async (table, record, copies) => {
+      const { reexecuteTransition } = await import('../../client/tables/reexecute.ts');
+      const executor = await sandbox();
+      const client = await openClient(node, context);
+      return reexecuteTransition(table, record, {
+        node: client,
+        executor,
+        files: executor.files,
+        copies,
+        signal,
+      });
+    },
+  };
+}
+
+/**
+ * Hashes a folder, a file, or an object store prefix.
+ * @param hidden - Paths to look up explicitly, because a listing of the folder skips them.
+ */
+export async function readOutputCopy(
+  path: string,
+  hidden: ReadonlySet<string>,
+  context: Context,
+): Promise<OutputCopy> {
+  if (isPrefix(path)) return (await import('../../outputs/store.ts')).storedCopy(path, context);
+  const isFolder = (await stat(path).catch(() => null))?.isDirectory() === true;
+  const found = await findFiles([path], { mayBeEmpty: true }).catch((error: unknown) => {
+    if (error instanceof ClientError && error.code === 'INPUT_IS_DIRECTORY') return [];
+    throw error;
+  });
+  const files: HashedFile[] = [];
+  for (const file of found) files.push(await hashedFile(file, context.signal));
+  for (const name of isFolder ? [...hidden].filter(isPlainPath) : []) {
+    if ((await stat(join(path, name)).catch(() => null))?.isFile() !== true) continue;
+    const [file] = await findFiles([join(path, name)], { mayBeEmpty: true });
+    files.push(await hashedFile({ ...file!, name }, context.signal));
+  }
+  return { name: path, isFolder, files };
+}

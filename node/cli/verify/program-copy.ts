@@ -1,0 +1,54 @@
+/** Resolves `verify --program` to an example, a module, a WASI command, or a source folder. */
+import { existsSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { sameBytes } from '../../../protocol/bytes.ts';
+import { compareProgram, isSameExample } from '../../../protocol/receipt/job/question.ts';
+import { buildProgram } from '../../authoring/build.ts';
+import { loadProgram } from '../../authoring/load-program.ts';
+import { openProject } from '../../authoring/project.ts';
+import { isFile, projectFile } from '../../authoring/project-folder.ts';
+import type { FileContent } from '../../client/verify/request.ts';
+import { AuthoringError } from '../../program/error.ts';
+import { readCommand } from '../../wasi/command.ts';
+import { programOrigin } from '../../wasi/origin.ts';
+import type { Context } from '../frame/command.ts';
+
+/**
+ * Loads the user's copy of a program. A project folder is rebuilt, because its existing module may not
+ * match its source. That module is accepted only if the source does not contradict it, and with a
+ * warning.
+ * @param ran - The program in the receipt.
+ * @param asRun - Links a module the same way that `ran` was linked.
+ */
+export async function programCopy(
+  name: string,
+  ran: Uint8Array,
+  asRun: (module: Uint8Array) => Uint8Array,
+  { resolvePath, output, signal }: Context,
+): Promise<FileContent> {
+  const folder = resolvePath(name);
+  if (programOrigin(ran) !== null && (await isFile(folder)))
+    return { name, bytes: asRun(await readCommand(folder, name)) };
+  if (!existsSync(join(folder, projectFile))) {
+    const { bytes, bundled } = await loadProgram(name, resolvePath);
+    return { name, bytes: bundled && isSameExample(bytes, ran) ? ran : asRun(bytes) };
+  }
+  const project = await openProject(folder);
+  const kept = await loadProgram(project.target, resolvePath).catch(() => null);
+  const isKept = kept !== null && sameBytes(asRun(kept.bytes), ran);
+  const module = { name: join(name, relative(folder, project.target)), bytes: ran };
+  const unconfirmed = (why: string): FileContent => {
+    output.warn(`${why}: rely on that source only if you built ${module.name} yourself`);
+    return module;
+  };
+  try {
+    const bytes = asRun(await buildProgram(project.recipe, { signal }));
+    if (isKept && compareProgram(ran, bytes).value === 'other-build')
+      return unconfirmed(`this version builds other bytes from the source in ${name}`);
+    return { name: `a new build of ${name}`, bytes };
+  } catch (error) {
+    if (!(isKept && error instanceof AuthoringError && error.code === 'PROGRAM_TOOL_MISSING'))
+      throw error;
+    return unconfirmed(`the source in ${name} cannot be built here`);
+  }
+}

@@ -1,0 +1,262 @@
+/** Submits a transaction, bids again while it is outbid, and waits until it is final: `transact`. */
+import { type SignedTransaction, transactionId } from '../../../protocol/account/transaction.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { awakeTimer, wait } from '../../async.ts';
+import { ApiError, ClientError } from '../../program/error.ts';
+import type { Client, Status, TransactionView } from '../http/http.ts';
+import { type Retrier, retryWhileDown } from '../http/retry.ts';
+import { isOverload } from '../http/transport.ts';
+import { type Bidder, type BidTerms, createBidder, lifeMs } from './bids.ts';
+import { checkActions } from './identifiers.ts';
+
+/** Polling interval in milliseconds. It starts at about the block time and then grows. */
+const pauseMs = { first: 100, most: 1_000 } as const;
+/** How long to wait for a stalled network, in milliseconds. */
+const waitMsMax = 120_000;
+/** How often a transaction is signed again after it expired at an overloaded node: five minutes in all. */
+const renewalCountMax = 10;
+/** Milliseconds before a bid is raised: longer than the wait at a node that is merely busy. */
+const rebidMs = 3_000;
+const lateCode = 'TRANSACTION_NOT_INCLUDED_IN_TIME';
+
+export type TransactionRequest = BidTerms & {
+  readonly node: Client;
+  /** Stops waiting. A transaction that was submitted may still be ordered. */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Called before the transaction is sent, and for each replacement: a higher bid, or a new transaction
+   * after the old one expired at an overloaded node. `id` has 64 hexadecimal digits.
+   */
+  readonly sending?: (transaction: { readonly id: string; readonly price: bigint }) => void;
+  /** Retry policy for when the node is temporarily down. */
+  readonly patience?: Omit<Retrier, 'signal'>;
+};
+
+/** The outcome of a transaction, as reported by the node. */
+export type TransactionOutcome = {
+  readonly id: string;
+  /**
+   * - `ordered`: the transaction is final.
+   * - `gone`: none of its actions was applied or ever will be. Either it expired, or (from rules 4 on)
+   *   it failed at `height` and paid its price.
+   * - `unknown`: the network stalled, or the node was down for too long. Check the balance.
+   */
+  readonly state: 'ordered' | 'gone' | 'unknown';
+  /** Height of the block that ordered it; null if there is none, or if the node has restarted since. */
+  readonly height: number | null;
+  /** Its cost in tokens if it is ordered, not counting the tokens that it transfers. */
+  readonly price: bigint;
+  /** The error code if the state is `gone`; otherwise null. */
+  readonly reason: string | null;
+};
+
+/**
+ * Signs a transaction, submits it, and waits until it is final or can never be.
+ * @throws ApiError with the code of a refusal; IdentifierError; ClientError; the signal's reason
+ */
+export async function transact(request: TransactionRequest): Promise<TransactionOutcome> {
+  const { node, signal } = request;
+  await checkActions(request.actions, { node, signal, own: request.keys?.publicKey });
+  const [status, genesis] = await Promise.all([node.status({ signal }), node.genesis({ signal })]);
+  return transactOn({ status, genesis }, request);
+}
+
+/** The network information needed to sign a transaction. */
+export type TransactionBasis = {
+  readonly genesis: Genesis;
+  readonly status: Status;
+  /** Milliseconds before the first poll of the transaction's status. */
+  readonly firstPauseMs?: number;
+};
+
+/**
+ * {@link transact} for a caller that already has the genesis and status. A refusal with status 422 is
+ * thrown only if no node can have accepted the transaction, so its actions can safely be signed again.
+ */
+export async function transactOn(
+  { genesis, status: first, firstPauseMs = pauseMs.first }: TransactionBasis,
+  request: TransactionRequest,
+): Promise<TransactionOutcome> {
+  const { node, signal } = request;
+  for (let [status, renewals] = [first, 0]; ; renewals++) {
+    const bidder = createBidder(request, genesis, status);
+    const { isHeldUp, ...outcome } = await follow(bidder, request, status, firstPauseMs);
+    if (!isHeldUp || outcome.reason !== lateCode || renewals === renewalCountMax) return outcome;
+    status = await node.status({ signal });
+  }
+}
+
+type Followed = TransactionOutcome & {
+  /** Whether much or all of the transaction's lifetime passed before the node accepted it. */
+  readonly isHeldUp: boolean;
+};
+
+const idOf = ({ transaction }: SignedTransaction): string => hex(transactionId(transaction));
+
+async function follow(
+  bidder: Bidder,
+  request: TransactionRequest,
+  status: Status,
+  firstPauseMs: number,
+): Promise<Followed> {
+  const { node, signal = new AbortController().signal, patience } = request;
+  const retrier = { ...patience, signal };
+  const bids = trackBids(bidder, request, signal);
+  const signedAt = performance.now();
+  let isKnown = false;
+  let isHeldUp = false;
+  let pause = firstPauseMs;
+  const ended = (state: Followed['state'], reason: string | null = null): Followed => {
+    const { price } = bids.current().transaction;
+    return { id: idOf(bids.current()), state, height: null, price, reason, isHeldUp };
+  };
+  const endedAs = (signed: SignedTransaction, view: TransactionView): Followed => ({
+    id: idOf(signed),
+    state: view.state === 'ordered' ? 'ordered' : 'gone',
+    height: view.height,
+    price: BigInt(view.price ?? signed.transaction.price),
+    reason: view.reason?.code ?? null,
+    isHeldUp,
+  });
+  /** A block may have ordered a bid other than the current one. */
+  const orOtherBid = async (own: Followed): Promise<Followed> => {
+    let isInDoubt = false;
+    for (const other of own.height === null ? bids.others() : []) {
+      const ask = () => node.transaction(idOf(other), { signal });
+      const view = await retryWhileDown(ask, retrier).catch(nullIfUnknown);
+      if (view !== null && view.height !== null) return endedAs(other, view);
+      isInDoubt ||= view === null || view.state === 'pending';
+    }
+    return isInDoubt && own.state === 'gone' ? ended('unknown') : own;
+  };
+  const ask = () => (isKnown ? node.transaction(idOf(bids.current()), { signal }) : bids.submit());
+  let timer = awakeTimer(waitMsMax);
+  let seenHeight = status.final.height;
+  try {
+    for (;;) {
+      try {
+        const view = await retryWhileDown(ask, retrier);
+        if (!isKnown && bids.isFirstSubmission())
+          isHeldUp = performance.now() - signedAt > lifeMs / 2;
+        if (view.state !== 'pending') return await orOtherBid(endedAs(bids.current(), view));
+        isKnown = true;
+      } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        const { code } = error;
+        // A restarted node has forgotten the transaction, but still knows that its nonce was used.
+        if (code === 'TRANSACTION_REPLAYED') return await orOtherBid(ended('ordered'));
+        if (code === lateCode)
+          return bids.isFirstSubmission()
+            ? { ...ended('gone', code), isHeldUp: true }
+            : await orOtherBid(ended('unknown'));
+        // Whatever the reason for this refusal, an earlier submission may still be ordered.
+        const isInDoubt = error.detail.status === 422 && !bids.isFirstSubmission();
+        if (!isInDoubt && code !== 'API_TRANSACTION_UNKNOWN') throw error;
+        isKnown = isInDoubt;
+        if (!isKnown) continue;
+      }
+      await bids.renewIfDue();
+      await wait(pause, signal);
+      pause = Math.min(1.5 * pause, pauseMs.most);
+      if (!timer.isOver()) continue;
+      const { final } = await retryWhileDown(() => node.status({ signal }), retrier);
+      const { latestMs } = bidder.first.transaction;
+      if (final.height <= seenHeight || final.timeMs > latestMs) return ended('unknown');
+      timer = awakeTimer(waitMsMax);
+      seenHeight = final.height;
+    }
+  } finally {
+    timer.clear();
+  }
+}
+
+function nullIfUnknown(error: unknown): null {
+  if (error instanceof ApiError && error.code === 'API_TRANSACTION_UNKNOWN') return null;
+  throw error;
+}
+
+type TrackedBids = {
+  readonly current: () => SignedTransaction;
+  /** The other bids that the node may have accepted. */
+  readonly others: () => readonly SignedTransaction[];
+  /** Whether the last request is the only one that can have delivered a bid to the node. */
+  readonly isFirstSubmission: () => boolean;
+  /** Submits the current bid, and raises it while the node has no room for it. */
+  readonly submit: () => Promise<TransactionView>;
+  /** For a bid that stays pending: raises it, or repeats it in case it was evicted. */
+  readonly renewIfDue: () => Promise<void>;
+};
+
+function trackBids(
+  bidder: Bidder,
+  { node, sending }: TransactionRequest,
+  signal: AbortSignal,
+): TrackedBids {
+  let current = bidder.first;
+  const sent = new Set<SignedTransaction>();
+  let submissions = 0;
+  let dueAt = performance.now() + rebidMs;
+  const announce = (signed: SignedTransaction): void =>
+    sending?.({ id: idOf(signed), price: signed.transaction.price });
+  const isDue = (): boolean => bidder.canRaise && performance.now() >= dueAt;
+  const raised = async (): Promise<SignedTransaction | null> => {
+    dueAt = performance.now() + rebidMs;
+    const account = await node.account(current.transaction.account, { signal }).catch(nullIfFailed);
+    const next = account && bidder.raise(current, account);
+    if (next !== null) announce(next);
+    return next;
+  };
+  const nullIfFailed = (error: unknown): null => {
+    signal.throwIfAborted();
+    if (error instanceof ApiError || error instanceof ClientError) return null;
+    throw error;
+  };
+  const submit = async (): Promise<TransactionView> => {
+    const signed = current;
+    const wasSent = sent.has(signed);
+    const before = submissions++;
+    sent.add(signed);
+    const givesUp = async ({ code }: ApiError): Promise<boolean> => {
+      // A full pool will not make room by itself, so the first bid need not wait.
+      const isShutOut = code === 'POOL_FULL' && bidder.canRaise && signed === bidder.first;
+      if (isShutOut || isDue()) current = (await raised()) ?? current;
+      return current !== signed;
+    };
+    try {
+      return await node.submitTransaction(signed, {
+        signal,
+        repeating: () => submissions++,
+        givesUp,
+      });
+    } catch (error) {
+      if (current === signed || !isOverload(error)) throw error;
+      submissions--;
+      if (!wasSent && submissions === before) sent.delete(signed);
+      return submit();
+    }
+  };
+  announce(current);
+  return {
+    current: () => current,
+    others: () => [...sent].filter((signed) => signed !== current),
+    isFirstSubmission: () => submissions === 1,
+    submit,
+    renewIfDue: async () => {
+      if (!isDue()) return;
+      const next = (await raised()) ?? current;
+      const wasSent = sent.has(next);
+      const before = ++submissions;
+      sent.add(next);
+      try {
+        await node.submitTransaction(next, { signal, repeating: () => submissions++, once: true });
+        current = next;
+      } catch (error) {
+        nullIfFailed(error);
+        const isRefused =
+          isOverload(error) || (error instanceof ApiError && error.detail.status === 422);
+        if (isRefused && !wasSent && submissions === before) sent.delete(next);
+      }
+    },
+  };
+}

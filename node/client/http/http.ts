@@ -1,0 +1,558 @@
+/** The HTTP client of a node, for Node and web pages. */
+import {
+  type SignedTransaction,
+  signedTransactionCodec,
+} from '../../../protocol/account/transaction.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import { tryDecode } from '../../../protocol/codec/codec.ts';
+import { type SignedJob, signedJobCodec } from '../../../protocol/job/job.ts';
+import { type Genesis, genesisCodec } from '../../../protocol/ledger/genesis.ts';
+import { blobCid, type Cid, formatCid, listBlob } from '../../../protocol/merkle/blob.ts';
+import { blobBytesMax, smallBlobBytesMax, valueBytesMax } from '../../../protocol/params.ts';
+import { receiptBytesMax } from '../../../protocol/receipt/job/receipt.ts';
+import { trustTextLengthMax } from '../../../protocol/receipt/trust/trust.ts';
+import { joinBlobs } from '../../api-schema/blob-set.ts';
+import { type DissentView, dissentSchema } from '../../api-schema/dissent-view.ts';
+import type { DutySummaryView, DutyView } from '../../api-schema/duty-view.ts';
+import {
+  type AcceptedJob,
+  type AccountView,
+  acceptedJobSchema,
+  accountSchema,
+  type BlobView,
+  type BlockView,
+  blobSchema,
+  blockSchema,
+  bytesType,
+  cborType,
+  dutySchema,
+  dutySummarySchema,
+  type EntryView,
+  type EpochSeat,
+  type EpochView,
+  entrySchema,
+  epochSchema,
+  type Finding,
+  type HeaderView,
+  type Health,
+  type HolderView,
+  headerSchema,
+  healthSchema,
+  holderSchema,
+  type JobEvent,
+  type JobView,
+  jobSchema,
+  type MachineView,
+  machineSchema,
+  machineTurnSchema,
+  outputsSchema,
+  type Peer,
+  peerSchema,
+  type StateEntry,
+  type Status,
+  stateEntrySchema,
+  statusSchema,
+  type TransactionView,
+  type TurnView,
+  transactionSchema,
+  type WaitingView,
+  waitingSchema,
+} from '../../api-schema/schemas.ts';
+import {
+  ApiError,
+  type ApiErrorDetail,
+  ClientError,
+  type ClientErrorDetail,
+} from '../../program/error.ts';
+import { plainText } from '../../text.ts';
+import { type BlobSource, checkedBlob, mismatch, startUpload } from './blob-transfer.ts';
+import {
+  type BlockName,
+  blockPath,
+  type EventOptions,
+  get,
+  jobEvents,
+  jobPath,
+  json,
+  jsonBytesMax,
+  malformed,
+  type Page,
+  type PageOptions,
+  page,
+  refuseStrangers,
+  shaped,
+  textOf,
+} from './json-request.ts';
+import { refusalPreferred, type Submitting, submissionQueue } from './overload.ts';
+import { type StoreQuestions, storeQuestions } from './store-endpoints.ts';
+import {
+  type Asking,
+  createTransport,
+  type Fetch,
+  isPassing,
+  parseJson,
+  type Transport,
+  type TransportOptions,
+  transportKey,
+} from './transport.ts';
+
+export {
+  type AcceptedJob,
+  type AccountView,
+  ApiError,
+  type ApiErrorDetail,
+  type Asking,
+  type BlobSource,
+  type BlobView,
+  type BlockName,
+  type BlockView,
+  ClientError,
+  type ClientErrorDetail,
+  type DissentView,
+  type DutySummaryView,
+  type DutyView,
+  type EntryView,
+  type EpochSeat,
+  type EpochView,
+  type EventOptions,
+  type Fetch,
+  type Finding,
+  type HeaderView,
+  type Health,
+  type HolderView,
+  type JobEvent,
+  type JobView,
+  type MachineView,
+  type Page,
+  type PageOptions,
+  type Peer,
+  type StateEntry,
+  type Status,
+  type TransactionView,
+  type TurnView,
+  type WaitingView,
+};
+
+/** With `ifLacking`, the client first asks whether the node has the bytes, unless they are small. */
+type Putting = Asking & { readonly ifLacking?: boolean };
+
+export type ClientOptions = TransportOptions;
+
+/**
+ * A client for a node's HTTP API. Every response is checked against its schema, and blobs against their
+ * content id. What the node reports about jobs is not verified: only a receipt is proof.
+ *
+ * Methods reject with {@link ApiError} if the node refuses a request with a reason, with {@link
+ * ClientError} if the server is unreachable or is not a node, and with a signal's reason.
+ */
+export type Client = StoreQuestions & {
+  readonly url: string;
+  readonly status: (asking?: Asking) => Promise<Status>;
+  /** The current and upcoming seats, with their owners and bonds. */
+  readonly epoch: (asking?: Asking) => Promise<EpochView>;
+  /** Also succeeds if the node is not ready. */
+  readonly health: (asking?: Asking) => Promise<Health>;
+  readonly genesis: (asking?: Asking) => Promise<Genesis>;
+  /** The text of the node's own trust file. */
+  readonly trust: (asking?: Asking) => Promise<string>;
+  readonly peers: (options?: PageOptions) => Promise<Page<Peer>>;
+  /**
+   * Submits a job; this is idempotent. Only this node stores the job's name. Waits while the node is
+   * overloaded, and fails with JOB_NOT_INCLUDED_IN_TIME if the job expires in the meantime.
+   */
+  readonly submit: (
+    signed: SignedJob,
+    asking?: Asking & { readonly name?: string | undefined; readonly places?: Cid | undefined },
+  ) => Promise<AcceptedJob>;
+  /** Looks up a job by its id of 64 hexadecimal digits. */
+  readonly job: (id: string, asking?: Asking) => Promise<JobView>;
+  readonly jobs: (options?: PageOptions & { readonly state?: string }) => Promise<Page<JobView>>;
+  /** Streams the events of a job until it has ended. Reconnects automatically. */
+  readonly events: (id: string, options?: EventOptions) => AsyncIterable<JobEvent>;
+  /** The rendered result as reported by the node. To verify it, audit the receipt. */
+  readonly result: (id: string, asking?: Asking) => Promise<Uint8Array>;
+  readonly receipt: (id: string, asking?: Asking) => Promise<Uint8Array>;
+  /** The value of a subtask that holds output files, by its SHA-256 in the receipt. Not checked. */
+  readonly output: (id: string, hash: string, asking?: Asking) => Promise<Uint8Array>;
+  /** Whether the node and its peers are new enough to keep the output files of a job. */
+  readonly keepsOutputs: (asking?: Asking) => Promise<boolean>;
+  /** Stops the node from announcing the job. The job may still be ordered. */
+  readonly cancel: (id: string, asking?: Asking) => Promise<void>;
+  /** Looks up an account and its balance by public key (not verified). */
+  readonly account: (key: Uint8Array, asking?: Asking) => Promise<AccountView>;
+  /** Lists machines by address (not verified). */
+  readonly machines: (options?: PageOptions) => Promise<Page<MachineView>>;
+  readonly machine: (address: Uint8Array, asking?: Asking) => Promise<MachineView>;
+  /** Entries with a capability to use or administer a machine. */
+  readonly holders: (address: Uint8Array, options?: PageOptions) => Promise<Page<HolderView>>;
+  /** Batches in the inbox of a machine. */
+  readonly waiting: (address: Uint8Array, options?: PageOptions) => Promise<Page<WaitingView>>;
+  /** The turns of a machine, newest first. */
+  readonly turns: (address: Uint8Array, options?: PageOptions) => Promise<Page<TurnView>>;
+  /** Entries of an account or machine; optionally by the prefix of their key. */
+  readonly entries: (
+    address: Uint8Array,
+    options?: PageOptions & { readonly prefix?: string },
+  ) => Promise<Page<EntryView>>;
+  /** Messages to an account, oldest first. If there are none, the node may wait `waitMs` for one. */
+  readonly inbox: (
+    address: Uint8Array,
+    options?: PageOptions & {
+      readonly context?: string;
+      readonly from?: string;
+      readonly waitMs?: number;
+    },
+  ) => Promise<Page<EntryView>>;
+  /** Submits a transaction; this is idempotent. Waits under overload, as `submit` does. */
+  readonly submitTransaction: (
+    signed: SignedTransaction,
+    asking?: Submitting,
+  ) => Promise<TransactionView>;
+  /** The status of a transaction, by its id of 64 hexadecimal digits. */
+  readonly transaction: (id: string, asking?: Asking) => Promise<TransactionView>;
+  /** Uploads bytes or a stream. A stream is read once and never fully buffered. */
+  readonly putBlob: (source: BlobSource, asking?: Putting) => Promise<Cid>;
+  /** Uploads many blobs of at most 16 KiB each, in one request if the node supports that. */
+  readonly putBlobs: (blobs: readonly Uint8Array[], asking?: Putting) => Promise<readonly Cid[]>;
+  readonly putList: (entries: readonly Uint8Array[], asking?: Putting) => Promise<Cid>;
+  /** Whether the node has a blob or list. */
+  readonly hasBlob: (cid: Cid, asking?: Asking) => Promise<boolean>;
+  /**
+   * Streams a blob or list. The last chunk is held back until the whole content matches the id, so the
+   * bytes are verified only if you read to the end.
+   * @throws ClientError CLIENT_BLOB_MISMATCH
+   */
+  readonly getBlob: (cid: Cid, asking?: Asking) => AsyncIterable<Uint8Array>;
+  readonly block: (name: BlockName, asking?: Asking) => Promise<BlockView>;
+  /** Final blocks, highest first. The cursor is the height to start from. */
+  readonly blocks: (options?: PageOptions) => Promise<Page<BlockView>>;
+  readonly header: (name: BlockName, asking?: Asking) => Promise<HeaderView>;
+  /** The state value under a key (not verified). */
+  readonly state: (key: Uint8Array, asking?: Asking) => Promise<StateEntry>;
+  /** The node's proof of what the state holds under a key. */
+  readonly stateProof: (key: Uint8Array, asking?: Asking) => Promise<Uint8Array>;
+  readonly duties: (options?: PageOptions) => Promise<Page<DutyView>>;
+  readonly dutySummary: (asking?: Asking) => Promise<DutySummaryView>;
+  /** How often seats and programs have dissented (not verified). `program` is a content id. */
+  readonly dissent: (asking?: Asking & { readonly program?: string }) => Promise<DissentView>;
+};
+
+const proofBytesMax = 16 * 1024 * 1024;
+/** Long, because the node gathers a receipt from its peers before it responds. */
+const receiptAnswerMs = 120_000;
+
+/**
+ * Creates a client for one node. It connects only on the first request.
+ * @throws ClientError CLIENT_URL
+ */
+export function createClient(options: ClientOptions): Client {
+  const transport = createTransport(options);
+  const idleMs = options.answerMs ?? 60_000;
+  const stores = storeQuestions(transport);
+  return {
+    url: transport.url,
+    // A spread, because this key is not part of the public type.
+    ...{ [transportKey]: transport },
+    ...stores,
+    ...chainQuestions(transport),
+    ...jobQuestions(transport),
+    ...accountQuestions(transport),
+    ...blobQuestions(transport, idleMs, stores),
+  };
+}
+
+type Part<K extends keyof Client> = Pick<Client, K>;
+
+function chainQuestions(
+  transport: Transport,
+): Part<
+  'status' | 'epoch' | 'health' | 'genesis' | 'trust' | 'peers' | 'block' | 'blocks' | 'header'
+> &
+  Part<'state' | 'stateProof' | 'duties' | 'dutySummary' | 'dissent'> {
+  return {
+    status: async (asking) => {
+      const value = await json(transport, { path: 'v1/status' }, asking);
+      refuseStrangers(value, transport.url);
+      return shaped(statusSchema, value, transport.url);
+    },
+    epoch: (asking) => get(transport, 'v1/epoch', epochSchema, asking),
+    // A node that is not ready responds with status 503 and the same document.
+    health: async (asking) =>
+      shaped(
+        healthSchema,
+        await json(transport, { path: 'v1/health', expected: 503 }, asking),
+        transport.url,
+      ),
+    genesis: async (asking) => {
+      const request = { path: 'v1/genesis', accept: cborType, ...asking };
+      const ask = () => transport.bytes(request, genesisCodec.bytesMax);
+      const genesis = tryDecode(genesisCodec, await transport.again(ask, asking));
+      if (genesis === null) throw malformed(transport.url, 'its genesis cannot be decoded');
+      return genesis;
+    },
+    trust: async (asking) => {
+      const request = { path: 'v1/trust', accept: 'text/plain, application/json', ...asking };
+      const ask = () => transport.bytes(request, trustTextLengthMax);
+      return textOf(await transport.again(ask, asking), transport.url);
+    },
+    peers: (options) => page(transport, 'v1/peers', peerSchema, options),
+    duties: (options) => page(transport, 'v1/duties', dutySchema, options),
+    dutySummary: (asking) => get(transport, 'v1/duties/summary', dutySummarySchema, asking),
+    dissent: ({ program, ...asking } = {}) => {
+      const query = program === undefined ? '' : `?${new URLSearchParams({ program })}`;
+      return get(transport, `v1/dissent${query}`, dissentSchema, asking);
+    },
+    block: (name, asking) => get(transport, `v1/blocks/${blockPath(name)}`, blockSchema, asking),
+    blocks: ({ cursor: from, ...options } = {}) =>
+      page(transport, 'v1/blocks', blockSchema, options, { from }),
+    header: (name, asking) => get(transport, `v1/headers/${blockPath(name)}`, headerSchema, asking),
+    state: (key, asking) => get(transport, `v1/state/${hex(key)}`, stateEntrySchema, asking),
+    stateProof: (key, asking) => {
+      const request = { path: `v1/state/${hex(key)}?proof=true`, accept: cborType, ...asking };
+      return transport.again(() => transport.bytes(request, proofBytesMax), asking);
+    },
+  };
+}
+
+function jobQuestions(
+  transport: Transport,
+): Part<'submit' | 'job' | 'jobs' | 'events' | 'result' | 'receipt' | 'cancel'> &
+  Part<'output' | 'keepsOutputs'> {
+  const longBytes = (path: string, accept: string, asking?: Asking, bytesMax = receiptBytesMax) => {
+    const request = { path, accept, answerMs: receiptAnswerMs, ...asking };
+    return transport.again(() => transport.bytes(request, bytesMax), asking);
+  };
+  const inTurn = submissionQueue();
+  return {
+    submit: async (signed, { name, places, ...asking } = {}) => {
+      const headers = {
+        ...refusalPreferred,
+        ...(name === undefined ? {} : { 'job-name': encodeURIComponent(name) }),
+        ...(places === undefined ? {} : { 'job-places': formatCid(places) }),
+      };
+      const request = { path: 'v1/jobs', method: 'POST' as const, contentType: cborType, headers };
+      const body = signedJobCodec.encode(signed);
+      const post = () => json(transport, { ...request, body }, asking);
+      const value = await inTurn(post, asking);
+      return shaped(acceptedJobSchema, value, transport.url);
+    },
+    job: (id, asking) => get(transport, `v1/jobs/${jobPath(id)}`, jobSchema, asking),
+    jobs: (options) => page(transport, 'v1/jobs', jobSchema, options, { state: options?.state }),
+    events: (id, options = {}) => jobEvents(transport, `v1/jobs/${jobPath(id)}/events`, options),
+    result: (id, asking) => longBytes(`v1/jobs/${jobPath(id)}/result`, bytesType, asking),
+    receipt: (id, asking) => longBytes(`v1/jobs/${jobPath(id)}/receipt`, cborType, asking),
+    output: (id, hash, asking) =>
+      longBytes(
+        `v1/jobs/${jobPath(id)}/outputs/${jobPath(hash)}`,
+        bytesType,
+        asking,
+        valueBytesMax,
+      ),
+    keepsOutputs: (asking) =>
+      get(transport, 'v1/outputs', outputsSchema, asking).then(
+        ({ kept }) => kept,
+        (error: unknown) => {
+          if (error instanceof ApiError && error.detail.status === 404) return false;
+          throw error;
+        },
+      ),
+    cancel: async (id, asking) => {
+      const request = {
+        path: `v1/jobs/${jobPath(id)}`,
+        method: 'DELETE' as const,
+        accept: 'application/json',
+        ...asking,
+      };
+      await transport.again(() => transport.bytes(request, jsonBytesMax), asking);
+    },
+  };
+}
+
+function accountQuestions(
+  transport: Transport,
+): Part<
+  | 'account'
+  | 'submitTransaction'
+  | 'transaction'
+  | 'machines'
+  | 'machine'
+  | 'holders'
+  | 'entries'
+  | 'waiting'
+  | 'turns'
+  | 'inbox'
+> {
+  const inTurn = submissionQueue();
+  return {
+    machines: (options) => page(transport, 'v1/machines', machineSchema, options),
+    machine: (address, asking) =>
+      get(transport, `v1/machines/${hex(address)}`, machineSchema, asking),
+    holders: (address, options) =>
+      page(transport, `v1/machines/${hex(address)}/holders`, holderSchema, options),
+    waiting: (address, options) =>
+      page(transport, `v1/machines/${hex(address)}/inbox`, waitingSchema, options),
+    turns: (address, options) =>
+      page(transport, `v1/machines/${hex(address)}/turns`, machineTurnSchema, options),
+    entries: (address, { prefix, ...options } = {}) =>
+      page(transport, `v1/accounts/${hex(address)}/entries`, entrySchema, options, { prefix }),
+    inbox: (address, { context, from, waitMs = 0, ...options } = {}) =>
+      page(transport, `v1/accounts/${hex(address)}/inbox`, entrySchema, options, {
+        context,
+        from,
+        waitMs: `${waitMs}`,
+      }),
+    account: (key, asking) => get(transport, `v1/accounts/${hex(key)}`, accountSchema, asking),
+    submitTransaction: async (signed, asking) => {
+      const request = { path: 'v1/transactions', method: 'POST' as const, contentType: cborType };
+      const body = signedTransactionCodec.encode(signed);
+      const post = () => json(transport, { ...request, headers: refusalPreferred, body }, asking);
+      const value = await inTurn(post, asking);
+      return shaped(transactionSchema, value, transport.url);
+    },
+    transaction: (id, asking) =>
+      get(transport, `v1/transactions/${jobPath(id)}`, transactionSchema, asking),
+  };
+}
+
+function blobQuestions(
+  transport: Transport,
+  idleMs: number,
+  { lacking }: StoreQuestions,
+): Part<'putBlob' | 'putBlobs' | 'putList' | 'hasBlob' | 'getBlob'> {
+  const { url } = transport;
+  const named = (value: unknown, cid: Cid): Cid => {
+    const reported = shaped(blobSchema, value, url).cid;
+    if (reported !== formatCid(cid))
+      throw mismatch(cid, `${plainText(reported, 80)}, as the node says`);
+    return cid;
+  };
+  /** The content ids, in hexadecimal, of the blobs that have to be uploaded. */
+  const wanted = async (cids: readonly Cid[], bytes: number, putting: Putting | undefined) => {
+    const isAsked = putting?.ifLacking === true && bytes > smallBlobBytesMax;
+    return new Set((isAsked ? await lacking(cids, putting) : cids).map(hex));
+  };
+  const putBlob: Client['putBlob'] = async (source, asking) => {
+    if (source instanceof Uint8Array) {
+      const cid = blobCid(source);
+      if ((await wanted([cid], source.length, asking)).size === 0) return cid;
+      const post = { path: 'v1/blobs', method: 'POST', contentType: bytesType } as const;
+      const put = () => json(transport, { ...post, body: source }, asking);
+      return named(await explained(transport, put, asking), cid);
+    }
+    const put = () => putStream(transport, source, idleMs, asking);
+    const [value, cid] = await explained(transport, put, asking);
+    return named(value, cid);
+  };
+  /** Whether the node is too old to support blob sets. */
+  let takesNoSets = false;
+  return {
+    putBlob,
+    putBlobs: async (all, asking) => {
+      const cids = all.map(blobCid);
+      const bytes = all.reduce((sum, { length }) => sum + length, 0);
+      const names = await wanted(cids, bytes, asking);
+      const blobs = all.filter((_, at) => names.has(hex(cids[at]!)));
+      if (blobs.length === 0 && all.length > 0) return cids;
+      if (!takesNoSets)
+        try {
+          const post = { path: 'v1/blob-sets', method: 'POST', contentType: bytesType } as const;
+          const body = joinBlobs(blobs);
+          const put = () => json(transport, { ...post, body }, asking);
+          named(await explained(transport, put, asking), blobCid(body));
+          return cids;
+        } catch (error) {
+          if (!(error instanceof ApiError) || error.detail.status !== 404) throw error;
+          takesNoSets = true;
+        }
+      for (const bytes of blobs) await putBlob(bytes, asking);
+      return cids;
+    },
+    putList: async (entries, asking) => {
+      const { cid, bytes } = listBlob(entries);
+      if ((await wanted([cid], bytes.length, asking)).size === 0) return cid;
+      const post = { path: 'v1/lists', method: 'POST', contentType: cborType } as const;
+      const put = () => json(transport, { ...post, body: bytes }, asking);
+      return named(await explained(transport, put, asking), cid);
+    },
+    hasBlob: async (cid, asking) => {
+      const answer = await transport.open({
+        path: `v1/blobs/${formatCid(cid)}`,
+        method: 'HEAD',
+        accept: bytesType,
+        expected: 404,
+        ...asking,
+      });
+      answer.close();
+      return answer.status !== 404;
+    },
+    getBlob: (cid, asking) => checkedBlob(cid, piecesOf(transport, cid, asking)),
+  };
+}
+
+/**
+ * Runs an upload. A node that rejects an upload midway closes the connection, which can lose its reason.
+ * A status request then reveals a refusal that applies to all requests, such as a bad token.
+ */
+async function explained<T>(
+  transport: Transport,
+  put: () => Promise<T>,
+  asking: Asking | undefined,
+): Promise<T> {
+  try {
+    return await put();
+  } catch (error) {
+    if (!(error instanceof ClientError) || !isPassing(error)) throw error;
+    await get(transport, 'v1/status', statusSchema, asking);
+    const reason = 'it answers, but closed the connection in the middle of the upload';
+    throw new ClientError(
+      { code: 'CLIENT_BROKEN_OFF', url: transport.url, reason },
+      { cause: error },
+    );
+  }
+}
+
+/** A stream can only be read once, so a failed upload is not retried here. The caller may retry. */
+async function putStream(
+  transport: Transport,
+  source: BlobSource,
+  idleMs: number,
+  asking: Asking | undefined,
+): Promise<readonly [unknown, Cid]> {
+  const upload = startUpload(source, transport.url, idleMs);
+  const signals = [upload.signal, ...(asking?.signal === undefined ? [] : [asking.signal])];
+  try {
+    const bytes = await transport.bytes(
+      {
+        path: 'v1/blobs',
+        method: 'POST',
+        accept: 'application/json',
+        contentType: bytesType,
+        body: upload.body,
+        signal: AbortSignal.any(signals),
+      },
+      jsonBytesMax,
+    );
+    const cid = upload.cid();
+    if (cid === null) throw malformed(transport.url, 'it answered before it had the whole blob');
+    return [parseJson(bytes), cid];
+  } catch (error) {
+    throw upload.failure() ?? error;
+  } finally {
+    upload.end();
+  }
+}
+
+async function* piecesOf(
+  transport: Transport,
+  cid: Cid,
+  asking: Asking | undefined,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const request = { path: `v1/blobs/${formatCid(cid)}?fetch=true`, accept: bytesType, ...asking };
+  const answer = await transport.again(() => transport.open(request), asking);
+  let bytes = 0;
+  for await (const piece of answer.chunks()) {
+    bytes += piece.length;
+    if (bytes > blobBytesMax) throw mismatch(cid, 'something longer than any blob');
+    yield piece;
+  }
+}

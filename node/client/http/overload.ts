@@ -1,0 +1,58 @@
+/** Queues and retries jobs and transactions while a node is overloaded. */
+import { type AwakeTimer, awakeTimer, semaphore, wait } from '../../async.ts';
+import type { ApiError } from '../../program/error.ts';
+import { awayMsMax } from './retry.ts';
+import { isOverload, type Repeating } from './transport.ts';
+
+/** Maximum submissions in flight. A refused one keeps its slot, so a long queue causes few refusals. */
+const submittingCountMax = 16;
+/** Bounds on the retry delay that a node asks for, in milliseconds. */
+const pauseMs = { least: 10, usual: 1_000, most: 30_000 } as const;
+
+/** Asks the node to refuse at once, instead of holding the request. */
+export const refusalPreferred = { prefer: 'wait=0' } as const;
+
+export type Submitting = Repeating & {
+  /** Called for each refusal due to overload. If it returns true, the refusal is thrown. */
+  readonly givesUp?: (refusal: ApiError) => Promise<boolean>;
+  /** Submits immediately, bypassing the queue, and throws any refusal. */
+  readonly once?: boolean;
+};
+
+/**
+ * Repeats a submission until the node has room for it.
+ * @throws any other error of the submission; the refusal, if the node accepts nothing for five minutes
+ */
+export type SubmissionQueue = <T>(submit: () => Promise<T>, options?: Submitting) => Promise<T>;
+
+/** Submissions are served in arrival order. */
+export function submissionQueue(): SubmissionQueue {
+  const slots = semaphore(submittingCountMax);
+  let stalled: AwakeTimer | null = null;
+  const reset = (): void => {
+    stalled?.clear();
+    stalled = null;
+  };
+  return async (submit, { signal, givesUp, once = false } = {}) => {
+    if (once) return submit();
+    const release = await slots.take(signal);
+    try {
+      for (;;)
+        try {
+          const answer = await submit();
+          reset();
+          return answer;
+        } catch (error) {
+          if (!isOverload(error) || (await givesUp?.(error))) throw error;
+          stalled ??= awakeTimer(awayMsMax);
+          if (stalled.isOver()) throw error;
+          const asked = error.detail.retryAfterMs ?? pauseMs.usual;
+          const ms = Math.min(Math.max(asked, pauseMs.least), pauseMs.most);
+          await wait(ms * (1 + Math.random() / 2), signal);
+        }
+    } finally {
+      release();
+      if (slots.count() === 0) reset();
+    }
+  };
+}

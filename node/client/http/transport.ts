@@ -1,0 +1,381 @@
+/** Makes HTTP requests to a node, each with a timeout and a limit on the size of the response. */
+
+import { parseJson as parseText } from '../../../protocol/json.ts';
+import { problemSchema } from '../../api-schema/schemas.ts';
+import { type AwakeTimer, abortable, awakeTimer, wait } from '../../async.ts';
+import { ApiError, ClientError } from '../../program/error.ts';
+import { plainText } from '../../text.ts';
+
+/** The runtime's `fetch`. Tests and web pages may supply their own. */
+export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
+
+/** Lets a caller give up; the promise then rejects with the signal's reason. */
+export type Asking = { readonly signal?: AbortSignal | undefined };
+
+/** `repeating` is called when a request is resent. The earlier attempt may have reached the node. */
+export type Repeating = Asking & { readonly repeating?: () => void };
+
+export type TransportOptions = {
+  /** Base of all paths, such as `http://127.0.0.1:26922`. */
+  readonly url: string;
+  /** Bearer token for the routes that require authorization. */
+  readonly token?: string | undefined;
+  readonly fetch?: Fetch | undefined;
+  /** Timeout in milliseconds for the start of a response, and between any two of its chunks. */
+  readonly answerMs?: number | undefined;
+  /** Retries of an idempotent request after a broken connection. 0 also disables retries when busy. */
+  readonly retries?: number | undefined;
+  /** Milliseconds before the first retry. Later retries wait longer, up to 80 times as long. */
+  readonly pauseMs?: number | undefined;
+};
+
+export type Request = {
+  readonly method?: 'GET' | 'HEAD' | 'POST' | 'DELETE';
+  /** Path and query below the base, without a leading slash. */
+  readonly path: string;
+  readonly accept: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array | ReadableStream<Uint8Array>;
+  readonly contentType?: string;
+  /** Overrides the timeout for the start of the response. */
+  readonly answerMs?: number;
+  /** Overrides the timeout between chunks of the response. */
+  readonly idleMs?: number;
+  /** An error status that is treated as a normal response, such as 404. */
+  readonly expected?: number;
+  /** True for event streams, which may stay slow indefinitely when nothing happens. */
+  readonly endless?: boolean;
+  readonly signal?: AbortSignal | undefined;
+};
+
+/** A response whose headers have arrived. Read `chunks` to the end, or call `close`. */
+export type Answer = {
+  readonly status: number;
+  readonly type: string;
+  readonly header: (name: string) => string | null;
+  /** Can be called once. @throws ClientError CLIENT_TIMEOUT, CLIENT_BROKEN_OFF; the signal's reason */
+  readonly chunks: () => AsyncGenerator<Uint8Array, void, undefined>;
+  readonly close: () => void;
+};
+
+export type Transport = {
+  readonly url: string;
+  /** @throws ApiError, ClientError; the signal's reason */
+  readonly open: (request: Request) => Promise<Answer>;
+  /** Reads the whole response. @throws ClientError CLIENT_ANSWER_TOO_LARGE; the errors of `open` */
+  readonly bytes: (request: Request, bytesMax: number) => Promise<Uint8Array>;
+  /** Runs `attempt`, and retries it after a transient error, up to the retry limit. */
+  readonly again: <T>(attempt: () => Promise<T>, asking: Repeating | undefined) => Promise<T>;
+  /** Waits before the next try, longer after each. @throws the signal's reason */
+  readonly pause: (tries: number, signal: AbortSignal | undefined) => Promise<void>;
+};
+
+/** The key of a client's transport, for requests that are not part of the public `Client` type. */
+export const transportKey = Symbol('transport');
+
+export function transportOf(client: object): Transport {
+  return (client as { readonly [transportKey]: Transport })[transportKey];
+}
+
+const answerMsDefault = 30_000;
+const retriesDefault = 2;
+/** A response slower than this is aborted, after a grace period of twice the first-byte timeout. */
+const bytesPerSecondMin = 4_096;
+const problemBytesMax = 64 * 1024;
+const pauseMsDefault = 100;
+const pauseFactorMax = 80;
+const busyTriesMax = 56;
+/** How often the response timeout is extended because the node is answering other requests. */
+const extensionCountMax = 3;
+
+/** @throws ClientError CLIENT_URL */
+export function createTransport(options: TransportOptions): Transport {
+  const base = baseOf(options.url);
+  const send: Fetch = options.fetch ?? ((url, init) => fetch(url, init));
+  const answerMs = options.answerMs ?? answerMsDefault;
+  const retries = options.retries ?? retriesDefault;
+  const shared: Shared = { base, send, answerMs, token: options.token, answers: 0 };
+  const pauseMs = options.pauseMs ?? pauseMsDefault;
+  const open = (request: Request): Promise<Answer> => openAnswer(shared, request);
+  return {
+    url: base,
+    open,
+    bytes: async (request, bytesMax) => readAll(await open(request), base, bytesMax),
+    again: async (attempt, asking) => {
+      for (let tries = 0; ; tries++)
+        try {
+          return await attempt();
+        } catch (error) {
+          const most = retries === 0 ? 0 : triesAfter(error, retries);
+          if (tries >= most || asking?.signal?.aborted === true || !isPassing(error)) throw error;
+          asking?.repeating?.();
+          await pause(pauseMs * Math.min(pauseFactorMax, 2 ** tries), asking?.signal);
+        }
+    },
+    pause: (tries, signal) => pause(pauseMs * Math.min(pauseFactorMax, 2 ** tries), signal),
+  };
+}
+
+type Shared = {
+  readonly base: string;
+  readonly send: Fetch;
+  readonly answerMs: number;
+  readonly token: string | undefined;
+  /** Number of responses that have started so far. */
+  answers: number;
+};
+
+/** The base URL without a trailing slash. @throws ClientError CLIENT_URL */
+function baseOf(url: string): string {
+  const refuse = (reason: string): never => {
+    throw new ClientError({ code: 'CLIENT_URL', url: plainText(url, 200), reason });
+  };
+  if (!URL.canParse(url)) refuse('it is not a URL');
+  const parsed = new URL(url);
+  if (parsed.protocol !== 'http:' && parsed.protocol !== 'https:')
+    refuse('it begins with neither http: nor https:');
+  if (parsed.username !== '' || parsed.password !== '')
+    refuse('it holds a password, which belongs into a token file');
+  if (parsed.search !== '' || parsed.hash !== '') refuse('it has a query');
+  return `${parsed.origin}${parsed.pathname.replace(/\/+$/, '')}`;
+}
+
+/** Waits between half of `most` and `most` ms, so that clients that failed together spread out. */
+async function pause(most: number, signal: AbortSignal | undefined): Promise<void> {
+  await wait(most / 2 + (Math.random() * most) / 2, signal);
+}
+
+/** The retry limit: `defaultTries`, or enough for about five minutes if the node has no free slot. */
+export function triesAfter(error: unknown, defaultTries: number): number {
+  const isBusy = error instanceof ApiError && error.code === 'API_BUSY';
+  return isBusy ? Math.max(defaultTries, busyTriesMax) : defaultTries;
+}
+
+/** Whether the node refused a job or transaction because it currently has no room for it. */
+export function isOverload(error: unknown): error is ApiError {
+  return error instanceof ApiError && ['API_OVERLOADED', 'POOL_FULL'].includes(error.code);
+}
+
+/** Whether an error is transient, so a retry may succeed. Overload is handled in `overload.ts`. */
+export function isPassing(error: unknown): boolean {
+  if (isOverload(error)) return false;
+  // 408 means that this process got no CPU time while it was sending a body.
+  if (error instanceof ApiError)
+    return error.detail.retryable && [408, 429, 502, 503, 504].includes(error.detail.status);
+  const code = error instanceof ClientError ? error.code : null;
+  return code === 'CLIENT_UNREACHABLE' || code === 'CLIENT_BROKEN_OFF';
+}
+
+async function openAnswer(shared: Shared, request: Request): Promise<Answer> {
+  const { base, send } = shared;
+  const { signal } = request;
+  signal?.throwIfAborted();
+  const control = new AbortController();
+  const follow = (): void => control.abort(signal!.reason);
+  signal?.addEventListener('abort', follow, { once: true });
+  const timeout = (ms: number, what: string): ClientError =>
+    new ClientError({ code: 'CLIENT_TIMEOUT', url: base, ms, what });
+  const late = (ms: number, what: string): AwakeTimer =>
+    awakeTimer(ms, () => control.abort(timeout(ms, what)));
+  const close = (): void => {
+    signal?.removeEventListener('abort', follow);
+    control.abort(new ClientError({ code: 'CLIENT_BROKEN_OFF', url: base, reason: 'closed' }));
+  };
+  const ms = request.answerMs ?? shared.answerMs;
+  let timer: AwakeTimer | undefined;
+  // A node that is answering other requests is merely slow, so extend the timeout. Extensions are
+  // limited, because this connection may be dead.
+  const awaitAnswer = (extensions: number): void => {
+    const { answers } = shared;
+    timer = awakeTimer(ms, () => {
+      if (shared.answers > answers && extensions < extensionCountMax) awaitAnswer(extensions + 1);
+      else control.abort(timeout((extensions + 1) * ms, 'no answer came'));
+    });
+  };
+  // A streamed upload has no overall timeout: each of its chunks has its own.
+  if (!(request.body instanceof ReadableStream)) awaitAnswer(0);
+  try {
+    const sent = send(`${base}/${request.path}`, requestInit(shared, request, control.signal));
+    const response = await abortable(sent, control.signal);
+    timer?.clear();
+    shared.answers += 1;
+    const answer: Answer = {
+      status: response.status,
+      type: (response.headers.get('content-type') ?? '').split(';')[0]!.trim().toLowerCase(),
+      header: (name) => response.headers.get(name),
+      chunks: () => chunksOf(response, { base, request, control, answerMs: ms, late, close }),
+      close,
+    };
+    if (!response.ok && response.status !== request.expected) throw await refusal(answer, base);
+    return answer;
+  } catch (error) {
+    timer?.clear();
+    const given = failureOf(error, control.signal, base);
+    close();
+    throw given;
+  }
+}
+
+function requestInit(shared: Shared, request: Request, signal: AbortSignal): RequestInit {
+  const { body, contentType, method = 'GET', accept } = request;
+  return {
+    method,
+    signal,
+    // A node never redirects, and following a redirect could leak the token.
+    redirect: 'error',
+    credentials: 'omit',
+    cache: 'no-store',
+    headers: {
+      accept,
+      ...(shared.token === undefined ? {} : { authorization: `Bearer ${shared.token}` }),
+      ...(contentType === undefined ? {} : { 'content-type': contentType }),
+      ...request.headers,
+    },
+    ...(body === undefined ? {} : { body: body as NonNullable<RequestInit['body']> }),
+    ...(body instanceof ReadableStream ? { duplex: 'half' } : {}),
+  } as RequestInit;
+}
+
+type Reading = {
+  readonly base: string;
+  readonly request: Request;
+  readonly control: AbortController;
+  readonly answerMs: number;
+  readonly late: (ms: number, what: string) => AwakeTimer;
+  readonly close: () => void;
+};
+
+async function* chunksOf(
+  response: Response,
+  { base, request, control, answerMs, late, close }: Reading,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const reader = response.body?.getReader();
+  const idleMs = request.idleMs ?? answerMs;
+  let received = 0;
+  let elapsedMs = 0;
+  try {
+    for (;;) {
+      const timer = late(idleMs, 'nothing more of the answer came');
+      const next = reader === undefined ? null : abortable(reader.read(), control.signal);
+      const read = await next?.finally(timer.clear);
+      if (read === undefined) timer.clear();
+      if (read?.done !== false) return;
+      received += read.value.length;
+      elapsedMs += timer.elapsedMs();
+      const minBytes = ((elapsedMs - 2 * answerMs) / 1_000) * bytesPerSecondMin;
+      if (request.endless !== true && received < minBytes)
+        throw new ClientError({
+          code: 'CLIENT_TIMEOUT',
+          url: base,
+          ms: Math.round(elapsedMs),
+          what: `the answer drips, ${received} bytes so far`,
+        });
+      yield read.value;
+    }
+  } catch (error) {
+    throw failureOf(error, control.signal, base, 'the answer has no end');
+  } finally {
+    close();
+    void reader?.cancel().catch(() => {});
+  }
+}
+
+async function readAll(answer: Answer, base: string, bytesMax: number): Promise<Uint8Array> {
+  const tooLarge = (): ClientError =>
+    new ClientError({ code: 'CLIENT_ANSWER_TOO_LARGE', url: base, bytesMax });
+  const length = Number(answer.header('content-length') ?? 0);
+  if (length > bytesMax) {
+    answer.close();
+    throw tooLarge();
+  }
+  const parts: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of answer.chunks()) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) throw tooLarge();
+    parts.push(chunk);
+  }
+  const all = new Uint8Array(bytes);
+  let at = 0;
+  for (const part of parts) {
+    all.set(part, at);
+    at += part.length;
+  }
+  return all;
+}
+
+/** The error for an unsuccessful response. */
+async function refusal(answer: Answer, url: string): Promise<Error> {
+  const { status } = answer;
+  const unexplained = (reason: string): ClientError =>
+    new ClientError({
+      code: status >= 500 ? 'CLIENT_ANSWER_MALFORMED' : 'CLIENT_NOT_ANWANSI',
+      url,
+      // A proxy in front of a node also responds with 5xx.
+      reason: `status ${status}, ${reason}${status >= 500 ? '; a proxy, or no node at all' : ''}`,
+    });
+  if (!/^application\/(problem\+)?json$/.test(answer.type)) {
+    answer.close();
+    return unexplained(`type ${plainText(answer.type, 60) || 'unknown'}`);
+  }
+  const bytes = await readAll(answer, url, problemBytesMax);
+  const problem = problemSchema.safeParse(parseJson(bytes));
+  if (!problem.success || !/^[A-Z][A-Z0-9_]{0,63}$/.test(problem.data.code))
+    return unexplained('without a reason');
+  const { code, title, detail, remedy, retryable } = problem.data;
+  const after = answer.header('retry-after') ?? '';
+  const later = /^\d{1,6}$/.test(after) ? { retryAfterMs: 1_000 * Number(after) } : {};
+  return new ApiError(
+    {
+      code,
+      status,
+      title: plainText(title, 200),
+      remedy: plainText(remedy, 500),
+      retryable,
+      ...later,
+    },
+    plainText(detail === '' ? title : detail, 500),
+  );
+}
+
+/** Parses JSON bytes; undefined if they are not valid JSON. */
+export function parseJson(bytes: Uint8Array): unknown {
+  try {
+    return parseText(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Converts a thrown value to one of this client's errors. */
+function failureOf(error: unknown, signal: AbortSignal, url: string, otherwise?: string): unknown {
+  if (error instanceof ApiError || error instanceof ClientError) return error;
+  if (signal.aborted) return signal.reason;
+  const reason = plainText(innermost(error), 200);
+  if (speaksNoHttp(error))
+    return new ClientError(
+      { code: 'CLIENT_NOT_ANWANSI', url, reason: `no HTTP, ${reason}` },
+      { cause: error },
+    );
+  if (otherwise !== undefined)
+    return new ClientError(
+      { code: 'CLIENT_BROKEN_OFF', url, reason: `${otherwise} (${reason})` },
+      { cause: error },
+    );
+  return new ClientError({ code: 'CLIENT_UNREACHABLE', url, reason }, { cause: error });
+}
+
+/** Whether the response was not HTTP, for example from a server of another protocol. */
+function speaksNoHttp(error: unknown): boolean {
+  for (let at = error; at instanceof Error; at = at.cause)
+    if (at.name === 'HTTPParserError') return true;
+  return false;
+}
+
+/** The message of the innermost cause, because `fetch failed` alone is not informative. */
+function innermost(error: unknown): string {
+  let at = error;
+  while (at instanceof Error && at.cause instanceof Error) at = at.cause;
+  if (at instanceof AggregateError && at.errors[0] instanceof Error) at = at.errors[0];
+  return at instanceof Error ? at.message || at.name : String(at);
+}

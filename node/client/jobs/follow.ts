@@ -1,0 +1,314 @@
+/** Follows a submitted job until it ends, and resubmits it if it was lost. */
+import { hex } from '../../../protocol/bytes.ts';
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import type { JobRecord } from '../../../protocol/ledger/jobs/record.ts';
+import { jobLifeMsMax } from '../../../protocol/params.ts';
+import { stallMs } from '../../api-schema/schemas.ts';
+import { awakeClock, wait } from '../../async.ts';
+import { ApiError, ClientError } from '../../program/error.ts';
+import { awayMsMax } from '../http/retry.ts';
+import type { Gateway, JobSnapshot, NetworkStatus } from './gateway.ts';
+import { type PreparedJob, renewJob } from './prepare.ts';
+
+/** Milliseconds between two updates of the elapsed time. */
+const tickMs = 250;
+/** Default interval between polls of the network's status, in milliseconds. */
+const defaultPulseMs = 2_000;
+
+/** The progress of a job, as reported by the node. */
+export type JobProgress = {
+  /** Null until the node has reported the job. */
+  readonly job: JobSnapshot | null;
+  readonly elapsedMs: number;
+};
+
+export type FollowOptions = {
+  readonly gateway: Gateway;
+  readonly prepared: PreparedJob;
+  readonly show: (sighting: JobProgress) => void;
+  readonly signal: AbortSignal;
+  /** Interval between polls of the network's status, in milliseconds. Default: 2000. */
+  readonly pulseMs?: number;
+  /** Enables resubmission. Without it, an expired job is not retried. */
+  readonly renewal?: ResubmitOptions;
+};
+
+/** How a job ended, and how long it took. */
+export type JobEnding = {
+  /** The job that ended. After a resubmission, this differs from the job passed in. */
+  readonly prepared: PreparedJob;
+  readonly record: JobRecord;
+  readonly elapsedMs: number;
+};
+
+/**
+ * Waits for the end of a job. With `renewal`, a job that expired before a block included it, or
+ * whose seats could not get its input, is resubmitted once the chain has caught up. A job that may
+ * still be included is never resubmitted, so that nothing is executed twice.
+ * @throws ClientError NOT_INCLUDED (no more resubmissions, or the job may still be included),
+ * NETWORK_NO_QUORUM, NODE_FAILED, OBJECT_UNAVAILABLE; errors of the gateway; the signal's reason
+ */
+export async function followJob(options: FollowOptions): Promise<JobEnding> {
+  const { renewal, pulseMs = defaultPulseMs } = options;
+  const startedAt = Date.now();
+  for (let { prepared } = options; ; ) {
+    let reason: RenewalReason = 'INPUT_UNAVAILABLE';
+    try {
+      const ending = await followOne({ ...options, prepared }, startedAt);
+      if (ending.record.reason === reason || ending.record.state === 'expired')
+        await refuseStoreFailure(prepared, options);
+      const isLost = ending.record.reason === reason && prepared.renewals < renewalCountMax;
+      if (!isLost || renewal === undefined) return ending;
+    } catch (error) {
+      reason = 'NOT_INCLUDED';
+      const isLate = error instanceof ClientError && error.code === reason;
+      if (!isLate || renewal === undefined || !(await isOver(prepared, options))) throw error;
+    }
+    const part = { ...options, ...renewal, pulseMs };
+    await (renewal.calm ?? untilCaughtUp)(part);
+    prepared = await submitRenewing(await renewed(prepared, part, reason), part);
+  }
+}
+
+/** Throws if the seats could not read the job's store: a resubmitted job would fail in the same way. */
+async function refuseStoreFailure({ id }: PreparedJob, { gateway, signal }: Way): Promise<void> {
+  const reason = await gateway.storeFailure(id, signal);
+  if (reason !== null) throw new ClientError({ code: 'OBJECT_UNAVAILABLE', job: hex(id), reason });
+}
+
+async function followOne(options: FollowOptions, startedAt: number): Promise<JobEnding> {
+  const { gateway, prepared, show, signal } = options;
+  // Stops both tasks below as soon as one of them ends.
+  const over = new AbortController();
+  const either = AbortSignal.any([signal, over.signal]);
+  let job: JobSnapshot | null = null;
+  const report = (): void => show({ job, elapsedMs: Date.now() - startedAt });
+  const awake = awakeClock();
+  const ticks = setInterval(() => {
+    awake();
+    report();
+  }, tickMs);
+  report();
+  try {
+    const seeing = lastSighting(gateway, prepared, either, (seen) => {
+      job = seen;
+      report();
+    });
+    const watching = watchNetwork({ ...options, signal: either }, awake, () => job);
+    // The slower one is aborted by the signal; its rejection is ignored.
+    for (const each of [seeing, watching]) each.catch(() => {});
+    const last = await Promise.race([seeing, watching]);
+    job = last;
+    report();
+    const record = await gateway.record(prepared.id, either);
+    if (record === null) throw notIncluded(prepared);
+    return { prepared, record, elapsedMs: Date.now() - startedAt };
+  } finally {
+    clearInterval(ticks);
+    over.abort(new Error('following the job has ended'));
+  }
+}
+
+async function lastSighting(
+  gateway: Gateway,
+  prepared: PreparedJob,
+  signal: AbortSignal,
+  see: (job: JobSnapshot) => void,
+): Promise<JobSnapshot> {
+  for await (const seen of gateway.sightings(prepared.id, signal)) {
+    see(seen);
+    if (seen.ended) return seen;
+  }
+  throw new ClientError({ code: 'NODE_FAILED', reason: 'it stopped reporting the job' });
+}
+
+/**
+ * Rejects when the job can no longer be included, or the network has no quorum; never resolves.
+ * @param awake - A clock that excludes the time during which this machine was suspended, so that
+ * this time does not count as silence of the network.
+ */
+async function watchNetwork(
+  { gateway, prepared, signal, pulseMs = defaultPulseMs }: FollowOptions,
+  awake: () => number,
+  latest: () => JobSnapshot | null,
+): Promise<never> {
+  let finalAt = awake();
+  let heardAt = awake();
+  let height = -1;
+  for (;;) {
+    await wait(pulseMs, signal);
+    const pulse = await gateway.pulse(signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      // Tolerates a short outage of the node. The stream of job updates reconnects by itself.
+      if (awake() - heardAt < awayMsMax) return null;
+      throw error;
+    });
+    if (pulse === null) {
+      // The state of the network is unknown, so its timeout starts when the node is back.
+      finalAt = awake();
+      continue;
+    }
+    heardAt = awake();
+    if (pulse.height > height) {
+      height = pulse.height;
+      finalAt = awake();
+    }
+    const open = (latest()?.includedHeight ?? null) === null;
+    if (open && pulse.timeMs > prepared.signed.job.includeByMs) {
+      // Queried after the network status, so that it covers all blocks up to that height.
+      const seen = await gateway.look(prepared.id, signal);
+      if (seen === null || seen.includedHeight === null) throw notIncluded(prepared);
+    }
+    if (awake() - finalAt > stallMs && pulse.heard.length < pulse.quorum) throw noQuorum(pulse);
+  }
+}
+
+function notIncluded({ signed, renewals }: PreparedJob): ClientError {
+  const includeBy = new Date(signed.job.includeByMs).toISOString();
+  return new ClientError({ code: 'NOT_INCLUDED', includeBy, renewals });
+}
+
+/** The error that lists the missing seats. */
+function noQuorum({ heard, quorum, seats }: NetworkStatus): ClientError {
+  const missing = Array.from({ length: seats }, (_, seat) => seat).filter(
+    (seat) => !heard.includes(seat),
+  );
+  return new ClientError({
+    code: 'NETWORK_NO_QUORUM',
+    heard: heard.length,
+    needed: quorum,
+    missing,
+  });
+}
+
+// Resubmits a job that was lost through no fault of its own and can no longer be included.
+
+/** Maximum number of resubmissions. */
+export const renewalCountMax = 3;
+/** Maximum wait for the chain to catch up, in ms. */
+const catchUpMsMax = 300_000;
+/** Clock difference that is ignored, in ms. */
+const ignoredLagMs = 10_000;
+/** Minimum interval over which the pace of chain time is measured, in ms. */
+const paceIntervalMs = 8_000;
+/** Maximum ratio of chain time to local time at which the chain has caught up. */
+const caughtUpPace = 1.5;
+
+/** The error code of a node for a job that arrives after its deadline. */
+const lateCode = 'JOB_NOT_INCLUDED_IN_TIME';
+
+/** Either no block included the job, or its seats could not get its program or input. */
+export type RenewalReason = 'NOT_INCLUDED' | 'INPUT_UNAVAILABLE';
+
+/** A resubmission: the lost job, and the one that replaces it, with a new id and nonce. */
+export type Renewal = {
+  readonly reason: RenewalReason;
+  readonly before: PreparedJob;
+  readonly prepared: PreparedJob;
+};
+
+/** The key and callbacks for resubmission. */
+export type ResubmitOptions = {
+  readonly keys: SeatKeys;
+  /** Called with the new job just before it is submitted. */
+  readonly renewing: (renewal: Renewal) => void;
+  /** Waits until the chain has caught up. Default: {@link untilCaughtUp}. */
+  readonly calm?: typeof untilCaughtUp;
+};
+
+type Way = { readonly gateway: Gateway; readonly signal: AbortSignal };
+export type RenewalOptions = ResubmitOptions & Way;
+
+/**
+ * Submits a job. If the node refuses it because its deadline has passed, renews it and tries again.
+ * Returns the job that was accepted.
+ * @throws errors of the gateway; the signal's reason
+ */
+export async function submitRenewing(
+  prepared: PreparedJob,
+  options: RenewalOptions,
+): Promise<PreparedJob> {
+  for (let job = prepared; ; ) {
+    const startedAt = performance.now();
+    try {
+      await options.gateway.submit(job.signed, options.signal, job.places);
+      return job;
+    } catch (error) {
+      // A final header is past its deadline, so it can no longer be included.
+      const hasWaited = performance.now() - startedAt > jobLifeMsMax / 2;
+      if (!isLate(error) || (job.renewals >= renewalCountMax && !hasWaited)) throw error;
+      const next = await renewed(job, options);
+      // Time lost at an overloaded node does not use up a resubmission. The chain is making progress, or
+      // the job would not be late.
+      job = hasWaited ? { ...next, renewals: job.renewals } : next;
+    }
+  }
+}
+
+/** Creates the job that replaces a lost one. @throws the signal's reason */
+export async function renewed(
+  before: PreparedJob,
+  options: RenewalOptions,
+  reason: RenewalReason = 'NOT_INCLUDED',
+): Promise<PreparedJob> {
+  const { gateway, keys, signal, renewing } = options;
+  signal.throwIfAborted();
+  const prepared = await renewJob(before, gateway, keys, signal);
+  renewing({ reason, before, prepared });
+  return prepared;
+}
+
+/**
+ * Whether a job can be resubmitted, because it can never be included: a final header is past its
+ * deadline, and the node knows the job but has no block with it up to that height. A cancelled job
+ * is not resubmitted.
+ */
+export async function isOver(
+  { id, signed, renewals }: PreparedJob,
+  { gateway, signal }: Way,
+): Promise<boolean> {
+  if (renewals >= renewalCountMax) return false;
+  const pulse = await gateway.pulse(signal);
+  if (pulse.timeMs <= signed.job.includeByMs) return false;
+  // Queried after the network status. A lower height means that the node was reset in between.
+  const seen = await gateway.look(id, signal);
+  if (seen === null || seen.at < pulse.height || seen.includedHeight !== null) return false;
+  return seen.state === 'pending' || seen.state === 'expired';
+}
+
+/**
+ * Waits until the chain has caught up after an outage. Until then chain time runs fast, so the
+ * deadlines of a new job would pass early. The chain has caught up when its time is close to the
+ * local clock, or advances at about the same pace, which also works if one of the clocks is wrong.
+ */
+export async function untilCaughtUp({
+  gateway,
+  signal,
+  pulseMs,
+}: {
+  readonly gateway: Pick<Gateway, 'pulse'>;
+  readonly signal: AbortSignal;
+  readonly pulseMs: number;
+}): Promise<void> {
+  const begunAt = performance.now();
+  let at = begunAt;
+  let { timeMs } = await gateway.pulse(signal);
+  for (;;) {
+    if (Math.abs(Date.now() - timeMs) <= ignoredLagMs) return;
+    await wait(pulseMs, signal);
+    const pulse = await gateway.pulse(signal);
+    const now = performance.now();
+    if (Math.abs(Date.now() - pulse.timeMs) <= ignoredLagMs || now - begunAt > catchUpMsMax) return;
+    // A shorter interval may contain only a single block.
+    if (now - at < paceIntervalMs) continue;
+    if (pulse.timeMs - timeMs <= caughtUpPace * (now - at)) return;
+    timeMs = pulse.timeMs;
+    at = now;
+  }
+}
+
+function isLate(error: unknown): boolean {
+  if (error instanceof ApiError) return error.code === lateCode;
+  if (!(error instanceof ClientError)) return false;
+  return error.detail.code === 'JOB_REFUSED' && error.detail.refusal === lateCode;
+}

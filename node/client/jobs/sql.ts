@@ -1,0 +1,79 @@
+/** Runs a SQL query on a network, from its tables to the verified rows: `runSql`. */
+import { type InputData, memoryFile } from '../../program/input.ts';
+import { SqlError } from '../../sql/error.ts';
+import type { TableOptions } from '../../sql/input/read-table.ts';
+import type { SqlResult } from '../../sql/result.ts';
+import {
+  admittedProgram,
+  type JobSettings,
+  jobEvents,
+  type RunEvent,
+  type RunOptions,
+} from './run.ts';
+
+export type SqlRequest = JobSettings &
+  TableOptions & {
+    /** One SELECT statement, in SQLite's dialect. */
+    readonly query: string;
+    /** The content of the file, or of the files, of each table that the query names. */
+    readonly tables: Readonly<Record<string, InputData | readonly InputData[]>>;
+    /** In a web page: the bytes that `sqlEngine()` returned in Node. */
+    readonly engine?: Uint8Array | undefined;
+  };
+
+type EndedEvent = Extract<RunEvent, { readonly kind: 'ended' }>;
+
+/** The events of `runJob`. The last one has the result `table` if its receipt is verified. */
+export type SqlEvent =
+  | Exclude<RunEvent, EndedEvent>
+  | (EndedEvent & { readonly table: SqlResult | null });
+
+/** The program that runs queries: SQLite, linked with Anwansi's part. It needs Node. */
+export async function sqlEngine(): Promise<Uint8Array> {
+  return (await import('../../sql/engine.ts')).sqlEngine();
+}
+
+/** @throws SqlError with a code; the errors of `runJob` */
+export async function* runSql(
+  request: SqlRequest,
+  options: RunOptions,
+): AsyncGenerator<SqlEvent, void, undefined> {
+  // Loaded on demand: most users of this package never parse a query.
+  const [{ knownOptions, sqlFuel, sqlJob }, { parseQuery }, { readSqlResult }] = await Promise.all([
+    import('../../sql/job.ts'),
+    import('../../sql/query.ts'),
+    import('../../sql/result.ts'),
+  ]);
+  const { tables, types, headerLine, decimal } = request;
+  const query = parseQuery(request.query);
+  const sources = query.tables.map((name) => {
+    const files = Object.hasOwn(tables, name) ? [tables[name]!].flat() : [];
+    if (files.length === 0)
+      throw new SqlError('SQL_TABLE', `the query reads ${name}, for which no file is given`);
+    const nameAt = (at: number): string => (files.length === 1 ? name : `${name}[${at}]`);
+    return {
+      name,
+      files: files.map((data, at) =>
+        memoryFile(data instanceof File ? data.name : nameAt(at), data),
+      ),
+    };
+  });
+  const reading = knownOptions(JSON.parse(JSON.stringify({ types, headerLine, decimal })));
+  if (reading === null)
+    throw new RangeError(
+      "expected types of integer, real or text, a headerLine from 0, and a decimal of '.' or ','",
+    );
+  const engine = request.engine ?? (await sqlEngine());
+  const { program, input } = await sqlJob(engine, query, sources, reading, options.signal);
+  const work = {
+    program: admittedProgram(program),
+    parameters: '',
+    input,
+    isLawful: true,
+    freeFuel: sqlFuel,
+  };
+  for await (const event of jobEvents(work, request, options))
+    yield event.kind === 'ended'
+      ? { ...event, table: event.result && readSqlResult(event.result) }
+      : event;
+}

@@ -1,0 +1,97 @@
+/** Makes a read-only call to a machine by running its step locally, on entries with audited proofs. */
+import { concatBytes, hex, sameBytes } from '../../../protocol/bytes.ts';
+import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
+import type { Recent } from '../../../protocol/lru.ts';
+import type { Message } from '../../../protocol/machine/value.ts';
+import type { Cid } from '../../../protocol/merkle/blob.ts';
+import {
+  answerProofCodec,
+  answerProofMagic,
+  answerProofVersion,
+} from '../../../protocol/receipt/state/answer-proof.ts';
+import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
+import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
+import { MachineError } from '../../program/machine.ts';
+import type { Client } from '../http/http.ts';
+import {
+  type EpochEntry,
+  machineIn,
+  runStep,
+  type StepAnswer,
+  type StepParts,
+  type StepRun,
+} from './answer-step.ts';
+
+/** Maximum runs of a step: one per entry that it may read, plus a few in case the state changes. */
+const runCountMax = 64;
+
+export type AskParts = StepParts & {
+  readonly trust: Trust | null;
+  /** Cache of programs by content id, so that they are not fetched again. */
+  readonly programs?: Recent<Uint8Array>;
+};
+
+/** `proof` is a file for `anwansi verify`. */
+export type AskedAnswer = StepAnswer & { readonly proof: Uint8Array };
+
+export type AskOutcome = Pick<StepRun, 'isRead'> & {
+  readonly asked: AskedAnswer;
+  /** Height of the oldest proof. */
+  readonly leastHeight: number;
+};
+
+type HeldProof = EpochEntry & { readonly bytes: Uint8Array };
+
+/** @throws MachineError */
+export async function askMachine(
+  node: Client,
+  message: Message,
+  parts: AskParts,
+): Promise<AskOutcome> {
+  const { signal, programs } = parts;
+  const prove = async (key: Uint8Array): Promise<HeldProof> =>
+    audited(await node.stateProof(key, { signal }), parts);
+  const record = machineKeys.machine(message.to.to);
+  let first = await prove(record);
+  const cid = machineIn(first, message).program as Cid;
+  const program = programs?.get(hex(cid)) ?? (await fetchProgram(node, cid, signal));
+  let read: readonly HeldProof[] = [];
+  let missing: readonly Uint8Array[] = [];
+  for (let run = 0; run < runCountMax; run++) {
+    read = [...read, ...(await Promise.all(missing.map(prove)))];
+    const last = await prove(record);
+    const before = machineIn(first, message);
+    const after = machineIn(last, message);
+    if (!sameBytes(before.program, after.program)) break;
+    if (before.revision !== after.revision) {
+      [first, missing, read] = [last, read.map(({ key }) => key), []];
+      continue;
+    }
+    const ran = await runStep([first, ...read, last], program, message, parts);
+    // The run has checked the program against its content id.
+    programs?.set(hex(cid), program);
+    if ('answer' in ran) {
+      // Earlier runs may have asked for keys that the answer does not depend on.
+      const used = read.filter(({ key }) => ran.readKeys.has(hex(key)));
+      const proofs = [first, ...used, last].map(({ bytes }) => bytes);
+      const front = { magic: answerProofMagic, version: answerProofVersion };
+      const proof = answerProofCodec.encode({ ...front, message, program, proofs });
+      return { asked: { ...ran.answer, proof }, isRead: ran.isRead, leastHeight: first.height };
+    }
+    ({ missing } = ran);
+  }
+  throw new MachineError('MACHINE_NO_ANSWER', 'the machine changes faster than it can be read');
+}
+
+async function fetchProgram(node: Client, cid: Cid, signal: AbortSignal): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of node.getBlob(cid, { signal })) chunks.push(chunk);
+  return concatBytes(...chunks);
+}
+
+function audited(bytes: Uint8Array, { trust }: AskParts): HeldProof {
+  const { proved, proof, code, findings } = auditStateProof(bytes, trust, { nowMs: Date.now() });
+  if (proved !== null) return { ...proved, epoch: proof!.final.epoch, bytes };
+  const { because } = findings.find((finding) => finding.code === code)!;
+  throw new MachineError(code!, because);
+}

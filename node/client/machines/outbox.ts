@@ -1,0 +1,143 @@
+/** Signs the updates of an account. Messages that are sent at the same time share a transaction. */
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { emptyUpdate, messageCodec, type Update } from '../../../protocol/machine/value.ts';
+import { actionCountMax, ledgerValueBytesMax } from '../../../protocol/params.ts';
+import { immediate } from '../../async.ts';
+import { ApiError } from '../../program/error.ts';
+import { MachineError } from '../../program/machine.ts';
+import { type TransactionRequest, transactOn } from '../accounts/transaction.ts';
+
+/** Maximum number of answers that one transaction deletes. */
+const sweptCountMax = 64;
+/** One action is reserved for deleting the answers that were read. */
+const joinedCountMax = actionCountMax - 1;
+/** Leaves room for these deletions, and for the fields of a transaction. */
+const joinedBytesMax = ledgerValueBytesMax - 4_096;
+/** Upper bound on an update's encoding overhead, for the update itself and for each key that it uses. */
+const partBytesMax = 96;
+/** Most answers arrive within this many milliseconds, which makes polling the transaction unnecessary. */
+const defaultAnswerMs = 1_000;
+
+/** These functions resolve when the update is final, and reject as the functions of an account do. */
+export type AccountOutbox = {
+  /** Sends the update in its own transaction. */
+  readonly update: (update: Update) => Promise<void>;
+  /** @param answer - Resolves with the answer to the update's message, which shows that it is final. */
+  readonly send: (update: Update, answer: Promise<unknown>) => Promise<void>;
+  /** Keys of answers that were read. Each transaction deletes some. */
+  readonly read: string[];
+};
+
+type Outgoing = {
+  readonly update: Update;
+  readonly answer: Promise<unknown>;
+  readonly resolve: (sent: Promise<void>) => void;
+};
+
+export function openOutbox(
+  request: Omit<TransactionRequest, 'actions'> & { readonly signal: AbortSignal },
+  genesis: Genesis,
+): AccountOutbox {
+  const { node, signal } = request;
+  const read: string[] = [];
+  const status = sharing(() => node.status({ signal }));
+  const order = async (updates: readonly Update[], answer?: Promise<unknown>): Promise<void> => {
+    const swept = read.splice(0, sweptCountMax);
+    const writes = swept.map((key) => ({ key, value: null }));
+    const actions = [{ ...emptyUpdate, writes }, ...updates].map(
+      (one) => ({ kind: 'update', ...one }) as const,
+    );
+    const answered = new AbortController();
+    answer?.then(
+      () => answered.abort(null),
+      () => undefined, // The sender of the message handles this error.
+    );
+    try {
+      const { id, state, reason } = await transactOn(
+        { genesis, status: await status(''), ...(answer && { firstPauseMs: defaultAnswerMs }) },
+        { ...request, actions, signal: AbortSignal.any([signal, answered.signal]) },
+      );
+      if (state !== 'ordered')
+        throw new MachineError(
+          reason ?? 'TRANSACTION_FATE_UNKNOWN',
+          `transaction ${id} is ${state}`,
+        );
+    } catch (error) {
+      if (answered.signal.aborted) return;
+      read.push(...swept);
+      throw error;
+    }
+  };
+  const sendTogether = (group: readonly Outgoing[]): void => {
+    const sent = order(
+      group.map(({ update }) => update),
+      Promise.any(group.map(({ answer }) => answer)),
+    );
+    for (const { update, answer, resolve } of group)
+      resolve(
+        sent.catch((error: unknown) => {
+          if (group.length === 1 || !isRefusal(error)) throw error;
+          return order([update], answer);
+        }),
+      );
+  };
+  const waiting: Outgoing[] = [];
+  return {
+    read,
+    update: (update) => order([update]),
+    send: (update, answer) =>
+      // An update that moves a capability may conflict with another one and hold up its whole group, so
+      // it is sent alone.
+      update.writes.length > 0
+        ? order([update], answer)
+        : new Promise((resolve) => {
+            if (waiting.push({ update, answer, resolve }) === 1)
+              void immediate().then(() => groupsOf(waiting.splice(0)).forEach(sendTogether));
+          }),
+  };
+}
+
+/** Packs the updates, in order, into as few transactions as possible. */
+function groupsOf(waiting: readonly Outgoing[]): readonly (readonly Outgoing[])[] {
+  const groups: Outgoing[][] = [];
+  let bytes = 0;
+  for (const one of waiting) {
+    const { sends, uses } = one.update;
+    const own = sends.reduce(
+      (sum, message) => sum + messageCodec.encode(message).length,
+      partBytesMax * (1 + uses.length),
+    );
+    const last = groups.at(-1);
+    const fits =
+      last !== undefined && last.length < joinedCountMax && bytes + own <= joinedBytesMax;
+    if (fits) last.push(one);
+    else groups.push([one]);
+    bytes = fits ? bytes + own : own;
+  }
+  return groups;
+}
+
+/** Whether an error shows that the update has not taken effect and never will. */
+export function isRefusal(error: unknown): error is ApiError | MachineError {
+  if (error instanceof ApiError) return error.detail.status === 422;
+  const inDoubt = ['TRANSACTION_FATE_UNKNOWN', 'TRANSACTION_REPLAYED'];
+  return error instanceof MachineError && !inDoubt.includes(error.code);
+}
+
+/**
+ * Merges identical queries made in one turn of the event loop. The query is sent after that turn, so
+ * that no caller gets a stale response.
+ */
+export function sharing<T>(ask: (key: string) => Promise<T>): (key: string) => Promise<T> {
+  const open = new Map<string, Promise<T>>();
+  return (key) => {
+    const answer =
+      open.get(key) ??
+      immediate().then(() => {
+        open.delete(key);
+        return ask(key);
+      });
+    open.set(key, answer);
+    return answer;
+  };
+}

@@ -1,0 +1,285 @@
+/**
+ * The tables API: creates tables, applies batches, and reads rows with proofs.
+ * See `tables/apply.ts` for an overview.
+ */
+import { hex, unhex } from '../../../protocol/bytes.ts';
+import { ProtocolError } from '../../../protocol/errors.ts';
+import { adversaryDenominator, adversaryWords } from '../../../protocol/job/job.ts';
+import { parseJson } from '../../../protocol/json.ts';
+import { networkId } from '../../../protocol/ledger/genesis.ts';
+import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
+import { type Cid, parseCid } from '../../../protocol/merkle/cid.ts';
+import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts';
+import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
+import { tableAddress, writerCountMax } from '../../../protocol/table/change.ts';
+import { tableBytesMax } from '../../../protocol/table/round.ts';
+import { linesOfBytes } from '../../../protocol/table/row.ts';
+import { featuresOf } from '../../../protocol/versions.ts';
+import {
+  cidView,
+  type TableHoldingView,
+  type TableView,
+  type TransitionView,
+  transitionView,
+} from '../../api-schema/table-views.ts';
+import { defaultLossExponent } from '../../defaults.ts';
+import { type FiledExecutor, threadExecutor } from '../../executor/thread.ts';
+import { checkRecipient } from '../accounts/identifiers.ts';
+import type { TransactionRequest } from '../accounts/transaction.ts';
+import type { Page, PageOptions } from '../http/http.ts';
+import { rulesOf } from '../jobs/gateway.ts';
+import {
+  type AppliedBatch,
+  type ApplyProgress,
+  applyBatch,
+  outcomeOf,
+  type TransitionOptions,
+} from './apply.ts';
+import {
+  batchesOf,
+  checkRows,
+  oneBatch,
+  type Streamed,
+  type TableMessage,
+  type TableRow,
+} from './batch.ts';
+import { quoted, TableError } from './error.ts';
+import type { BatchTicket } from './follow.ts';
+import { pagesOf } from './pages.ts';
+import { tableQuestions } from './questions.ts';
+import { provedRecord, provedRow, provedVersion } from './read.ts';
+import { liveTable, ofKnownTable, orderChange, type TableSession } from './session.ts';
+
+export { TableError };
+
+/**
+ * Size of one edit during a load. Each edit rewrites most pages, so fewer edits are faster, but each is
+ * held in memory.
+ */
+const loadBatchBytes = 16 * 1024 * 1024;
+
+export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {
+  /** Default: the node's trust file, relaxed to accept any loss and adversary that a table has. */
+  readonly trust?: Trust | undefined;
+  /** Opens the sandbox in which samples run. Default: this thread. */
+  readonly executor?: (() => Promise<FiledExecutor>) | undefined;
+};
+
+export type TableSettings = {
+  /** An admitted program of rewriter 1; null for none. */
+  readonly program?: Uint8Array | null | undefined;
+  /** The accounts that may write in addition to the owner. Default: none. */
+  readonly writers?: readonly Uint8Array[] | 'anybody' | undefined;
+};
+
+export type NewTable = TableSettings & {
+  readonly lossExponent?: number | undefined;
+  readonly adversary?: TableHead['adversary'] | undefined;
+  /** A function is called once to check the rows, and again to send them. */
+  readonly rows?: readonly TableRow[] | (() => Streamed<TableRow>) | undefined;
+  readonly batchBytes?: number | undefined;
+  readonly onProgress?: (progress: ApplyProgress, rows: LoadedRows) => void;
+};
+export type LoadedRows = { readonly done: number; readonly total: number };
+
+/**
+ * A table is identified by NAME if this account owns it, by OWNER/NAME, or by its address. OWNER and the
+ * address are hexadecimal. Functions reject with {@link TableError}, or as the HTTP client does.
+ */
+export type TableAccount = {
+  readonly account: Uint8Array;
+  readonly address: (table: string) => Uint8Array;
+  /** If the load fails (TABLE_LOAD_FAILED), the table exists with the rows of the completed edits. */
+  readonly create: (name: string, options?: NewTable) => Promise<TableView>;
+  /** One atomic transition. Returns when its record is final. */
+  readonly apply: (
+    table: string,
+    options: TransitionOptions & { readonly messages?: Streamed<TableMessage> | undefined },
+  ) => Promise<AppliedBatch>;
+  /** Waits for the outcome of a batch sent earlier. Null if it was not ordered and never will be. */
+  readonly outcome: (ticket: BatchTicket) => Promise<AppliedBatch | null>;
+  /** `value` is null if there is no such row; `proof` is a file for `anwansi verify`. */
+  readonly get: (
+    table: string,
+    key: string,
+  ) => Promise<{ value: unknown; version: number; root: string; loss: string; proof: Uint8Array }>;
+  /** The rows of one version, in the order of its pages. Default: the latest. */
+  readonly rows: (
+    table: string,
+    version?: number | 'before',
+  ) => Promise<AsyncIterable<TableRow> & { version: number; root: string; count: number }>;
+  readonly receipt: (
+    table: string,
+    number: number,
+  ) => Promise<{ transition: TransitionView; receipt: Uint8Array }>;
+  /** The table's transitions, newest first. */
+  readonly log: (table: string, page?: PageOptions) => Promise<Page<TransitionView>>;
+  readonly status: (table: string) => Promise<TableView>;
+  readonly holdings: (table: string) => Promise<readonly TableHoldingView[]>;
+  /** Lists the tables of one owner, or all tables. */
+  readonly list: (owner?: Uint8Array, page?: PageOptions) => Promise<Page<TableView>>;
+  /** Omitted settings keep their values. */
+  readonly configure: (table: string, settings: TableSettings) => Promise<TableView>;
+  /** Cancels a queued or running batch. The owner can also cancel the batches of other writers. */
+  readonly cancel: (table: string, tag: bigint, writer?: Uint8Array) => Promise<void>;
+  readonly delete: (table: string) => Promise<void>;
+};
+
+/** @throws TableError TABLES_UNSUPPORTED */
+export async function openTables(options: TablesOptions): Promise<TableAccount> {
+  const session = await openSession(options);
+  const { ask, account } = session;
+  const address = (table: string): Uint8Array => namedTable(session, table);
+  const change = async (table: Uint8Array, asked: Parameters<typeof orderChange>[1]) => {
+    await liveTable(session, table);
+    await orderChange(session, asked);
+  };
+  return {
+    account,
+    address,
+    create: (name, requested = {}) => createTable(session, name, requested),
+    apply: async (table, { messages = [], ...requested }) =>
+      applyBatch(session, address(table), await oneBatch(messages), requested),
+    outcome: (ticket) => outcomeOf(session, ticket),
+    get: async (table, key) => {
+      const { head, text, proof } = await provedRow(session, address(table), key);
+      const root = cidView(head.root);
+      const loss = `1e-${head.lossExponent}`;
+      return { value: parseJson(text ?? 'null'), version: head.version, root, loss, proof };
+    },
+    rows: async (table, requested) => {
+      const opened = await provedVersion(session, address(table), requested);
+      const { version, root, pages } = opened;
+      return {
+        version,
+        root,
+        count: pages.reduce((sum, { rows }) => sum + rows, 0),
+        async *[Symbol.asyncIterator]() {
+          for await (const page of pagesOf(opened))
+            for (const line of linesOfBytes(page)) {
+              const [key, value] = parseJson(line) as [string, unknown];
+              yield { key, value };
+            }
+        },
+      };
+    },
+    receipt: async (table, number) => {
+      const { record, receipt } = await provedRecord(session, address(table), number);
+      return { transition: transitionView(record), receipt };
+    },
+    log: (table, page) => ofKnownTable(ask.transitions(address(table), page)),
+    status: (table) => liveTable(session, address(table)),
+    holdings: (table) => ofKnownTable(ask.holdings(address(table))),
+    list: (owner, page) => ask.tables(page, owner && hex(owner)),
+    configure: async (name, requested) => {
+      const table = address(name);
+      const now = await liveTable(session, table);
+      const settings = await settingsOf(session, requested, {
+        program: now.program === null ? null : parseCid(now.program),
+        writers: now.writers?.map((one) => unhex(one)!) ?? null,
+      });
+      await orderChange(session, { kind: 'configure', table, ...settings });
+      return liveTable(session, table);
+    },
+    cancel: (name, tag, writer = account) =>
+      change(address(name), { kind: 'cancel', table: address(name), writer, tag }),
+    delete: (name) => change(address(name), { kind: 'delete', table: address(name) }),
+  };
+}
+
+/** The address of a table, by any of its names. */
+export function namedTable({ network, account }: TableSession, table: string): Uint8Array {
+  if (/^[0-9a-f]{64}$/i.test(table)) return unhex(table.toLowerCase())!;
+  const [, owner, name = table] = /^([0-9a-f]{64})\/(.+)$/is.exec(table) ?? [];
+  return tableAddress(network, owner === undefined ? account : unhex(owner.toLowerCase())!, name);
+}
+
+export async function openSession(options: TablesOptions): Promise<TableSession> {
+  const { node, keys, signal = new AbortController().signal, patience = {} } = options;
+  const [genesis, status] = await Promise.all([node.genesis({ signal }), node.status({ signal })]);
+  const rules = rulesOf(status, genesis);
+  if (!featuresOf(rules).tables)
+    throw new TableError('TABLES_UNSUPPORTED', `the network has rules of version ${rules}`);
+  const trust = options.trust ?? anyTerms(parseTrust(await node.trust({ signal })));
+  let executor: Promise<FiledExecutor> | undefined;
+  return {
+    node,
+    keys,
+    signal,
+    patience,
+    genesis,
+    trust,
+    network: networkId(genesis),
+    ask: tableQuestions(node, { signal }),
+    account: (keys ?? devAccount(0)).publicKey,
+    executor: () => (executor ??= options.executor?.() ?? Promise.resolve(threadExecutor())),
+  };
+}
+
+/** Relaxes the policy in a node's trust file, since the reader did not choose that policy. */
+function anyTerms(trust: Trust): Trust {
+  return { ...trust, policy: { ...trust.policy, loss: '0.1', adversary: '1/20' } };
+}
+
+type StoredSettings = Pick<TableHead, 'program' | 'writers'>;
+
+async function settingsOf(
+  { node, signal, account }: TableSession,
+  { program, writers }: TableSettings,
+  before: StoredSettings,
+): Promise<StoredSettings> {
+  if (Array.isArray(writers) && writers.length > writerCountMax)
+    throw new TableError('TABLE_MALFORMED', `a table has at most ${writerCountMax} writers`);
+  for (const writer of writers === 'anybody' ? [] : (writers ?? []))
+    await checkRecipient(writer, 'account', { node, signal, own: account });
+  const cid: Cid | null | undefined = program && (await node.putBlob(program, { signal }));
+  return {
+    program: cid === undefined ? before.program : cid,
+    writers: writers === 'anybody' ? null : (writers ?? before.writers),
+  };
+}
+
+async function createTable(
+  session: TableSession,
+  name: string,
+  {
+    rows = [],
+    batchBytes = loadBatchBytes,
+    lossExponent = defaultLossExponent,
+    onProgress,
+    ...requested
+  }: NewTable,
+): Promise<TableView> {
+  const { node, signal, network, account } = session;
+  if (!/^\w[\w.-]{0,71}$/.test(name) || /^[0-9a-f]{64}$/i.test(name))
+    throw new TableError('TABLE_NAME', `${quoted(name)} cannot be the name of a table`);
+  const open = typeof rows === 'function' ? rows : () => rows;
+  const { rows: total, bytes } = await checkRows(open);
+  if (bytes > tableBytesMax)
+    throw new TableError('TABLE_TOO_LARGE', `a table has at most ${tableBytesMax} bytes`);
+  const defaultDenominator = defaultAdversary((await node.status({ signal })).seats);
+  const adversary =
+    requested.adversary ??
+    adversaryWords.find((word) => adversaryDenominator(word) === defaultDenominator)!;
+  const settings = await settingsOf(session, requested, { program: null, writers: [] });
+  await orderChange(session, { kind: 'create', name, ...settings, lossExponent, adversary });
+  const table = tableAddress(network, account, name);
+  let done = 0;
+  try {
+    for await (const batch of batchesOf(open(), batchBytes)) {
+      await applyBatch(session, table, batch, {
+        isEdit: true,
+        onProgress: (progress) => onProgress?.(progress, { done, total }),
+      });
+      done += batch.count;
+    }
+    if (done !== total)
+      throw new TableError('TABLE_BATCH', 'the rows changed while they were read');
+  } catch (cause) {
+    if (signal.aborted || !(cause instanceof ProtocolError)) throw cause;
+    const message = `the table ${name} was created, and its load stopped after ${done} of ${total} rows with ${cause.code}: ${cause.message}`;
+    throw new TableError('TABLE_LOAD_FAILED', message, {}, { cause });
+  }
+  return liveTable(session, table);
+}

@@ -1,0 +1,116 @@
+/** Describes the outcome of a seat's draws in networks of version 2, whose lanes hide their claims. */
+
+import { claimFuel } from '../../../protocol/lane/common.ts';
+import {
+  acceptedClaim,
+  type HiddenLane,
+  type HiddenRules,
+  type HiddenSlot,
+} from '../../../protocol/lane/lane.ts';
+import { type HiddenVerdict, hiddenVerdicts } from '../../../protocol/lane/votes.ts';
+import type { NetworkParameters } from '../../../protocol/ledger/genesis.ts';
+import { jobFaultCode } from '../../../protocol/ledger/item-fault.ts';
+import { hiddenRules, type JobRecord } from '../../../protocol/ledger/jobs/record.ts';
+import { type DutyRow, type DutyStatus, lawlessWhy } from './duty-row.ts';
+
+/** One hidden lane of a job, at one block. */
+export type HiddenLaneAt = {
+  readonly id: Uint8Array;
+  readonly record: JobRecord;
+  readonly number: number;
+  readonly lane: HiddenLane;
+  /** Payments for the slots of the seat; null until the job ends. */
+  readonly paid: ReadonlyMap<HiddenSlot, bigint> | null;
+};
+
+/** The rows of a seat in one hidden lane, one per draw. */
+export function hiddenRows(
+  at: HiddenLaneAt,
+  parameters: NetworkParameters,
+  seat: number,
+): readonly DutyRow[] {
+  const { id, record, number, lane, paid } = at;
+  const rules = hiddenRules(id, record, parameters, number);
+  const verdicts = hiddenVerdicts(lane, rules);
+  return lane.slots.flatMap((slot, index) => {
+    if (slot.seat !== seat) return [];
+    const [state, why] = statusOf(at, slot, verdicts[index]!);
+    const pay = payText(at, slot, rules);
+    return [
+      {
+        job: id,
+        lane: number,
+        wave: slot.wave,
+        seat,
+        drawnHeight: lane.waves[slot.wave]!.base + 1,
+        state,
+        why: pay === null ? why : `${why}; ${pay}`,
+        paid: paid?.get(slot) ?? 0n,
+        closedHeight: lane.closed ?? record.ended,
+      },
+    ];
+  });
+}
+
+function statusOf(
+  { lane, record }: HiddenLaneAt,
+  slot: HiddenSlot,
+  verdict: HiddenVerdict,
+): DutyStatus {
+  const { closed, outcome } = lane;
+  const accepted = acceptedClaim(lane) !== null;
+  const since = `the lane accepted at height ${closed}`;
+  switch (verdict) {
+    case 'equivocating':
+      return ['equivocated', 'it committed to two answers, and they exclude each other'];
+    case 'abstaining':
+      return slot.abstained === 'lawless'
+        ? ['abstained', lawlessWhy]
+        : ['abstained', `it said that it could not run the lane: ${slot.abstained}`];
+    case 'agreed':
+      return ['counted', `its answer is the one that ${since}`];
+    case 'unproven':
+      return ['dissenting', `it named the answer that ${since}, without a proof that it knew it`];
+    default:
+  }
+  if (accepted) {
+    if (slot.name !== null) return ['dissenting', `its answer differs from the one that ${since}`];
+    return slot.commit === null
+      ? ['silent', `no commit of it was ordered before ${since}`]
+      : ['late', `${since}, before its answer was named: those of others were enough`];
+  }
+  if (closed !== null || record.ended !== null) {
+    const height = closed ?? record.ended;
+    const why = `the job ended without a result of this lane at height ${height} (${outcome})`;
+    if (slot.name !== null) return ['revealed', `its answer was named, but ${why}`];
+    return slot.commit === null ? ['silent', `it did not commit, and ${why}`] : ['committed', why];
+  }
+  if (slot.name !== null)
+    return ['revealed', 'its answer is named, and shown once enough others agree'];
+  if (slot.commit !== null)
+    return ['committed', 'its commit is ordered; it is opened once nobody else can commit'];
+  return lane.waves[slot.wave]!.commitClose === null
+    ? ['drawn', 'its commit is awaited, and counts until enough others have committed']
+    : ['silent', 'the commits of others were enough before its own'];
+}
+
+/** Why a slot was paid or not; null if that is undecided or does not apply. */
+function payText(
+  { record, lane, paid }: HiddenLaneAt,
+  slot: HiddenSlot,
+  rules: HiddenRules,
+): string | null {
+  if (paid === null) return null;
+  if (record.reason === jobFaultCode) return 'not paid: the job ran into a bug, and was voided';
+  const tokens = paid.get(slot);
+  const claim = acceptedClaim(lane);
+  const fuel = claimFuel(claim, rules);
+  if (tokens === undefined)
+    return claim === null
+      ? 'not paid: a lane without a result pays for commits, once a seat'
+      : 'not paid: a lane pays for the answer that it accepted';
+  if (tokens > 0n) return `paid for ${fuel} units of fuel`;
+  return record.fee === 0n
+    ? 'not paid: the job offers no fee'
+    : `not paid: ${fuel} units of fuel come to no token here`;
+}

@@ -1,0 +1,258 @@
+/**
+ * Computes, stores and serves tables on a node.
+ *
+ * - `table-lane.ts` runs the gathers and steps that our seat is drawn for. Their output is kept until
+ *   their transition has ended.
+ * - `table-holder.ts` fetches the seat's share of each version and confirms it with `stored`;
+ *   `table-schedule.ts` schedules that work.
+ * - `table-supply.ts` gets pages and lists for both of these and for readers, through
+ *   `../../network/page-fetch.ts`.
+ * - `../../storage/page-store.ts` stores the pages and tracks why each is kept.
+ * - `table-index.ts` lists the tables of the final state.
+ *
+ * This file connects them, and pins table programs and queued batches.
+ */
+import { randomInt } from 'node:crypto';
+import { type Hex, hex, sameBytes } from '../../../protocol/bytes.ts';
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import type { LedgerRules } from '../../../protocol/ledger/chain.ts';
+import { tableHolders } from '../../../protocol/ledger/tables/storing.ts';
+import { blobCid, cidCodec, isCid } from '../../../protocol/merkle/blob.ts';
+import { rawCodec } from '../../../protocol/merkle/cid.ts';
+import type { Network } from '../../interfaces.ts';
+import { pageFetcher } from '../../network/page-fetch.ts';
+import {
+  answerTableRequest,
+  askedPageCountMax,
+  encodePageRequest,
+  readPageAnswer,
+} from '../../network/page-requests.ts';
+import { peerKeys, seatProof } from '../../network/seat-peers.ts';
+import { openTableShelf } from '../../storage/page-store.ts';
+import type { Driver } from '../driver.ts';
+import type { KeptPrograms } from '../machines/programs.ts';
+import { createTableIndex, type ListedTable, type TableIndex } from './catalog.ts';
+import { type FinalView, shareOf, startHolder } from './holder.ts';
+import type { TableLaneParts } from './lane.ts';
+import { type TableSupplyParts, tableSupply } from './supply.ts';
+
+/** Timeouts in milliseconds: for peers to supply a reader's page, and for a seat to list its pages. */
+const readTimeoutMs = 1_000;
+const holdingMsMax = 5_000;
+/** Number of pages that a seat must send as a sample of those it claims to have. */
+const sampleCount = 4;
+
+export type WantedTableBlob = {
+  readonly cid: Uint8Array;
+  /** The prefix of a page; null for a list, a batch or refusals. */
+  readonly prefix: string | null;
+  readonly bytesMax: number;
+};
+
+/** How much of a table's current version one seat holds. Empty pages do not count. */
+export type TableHolding = {
+  readonly seat: number;
+  /** The number of pages in the seat's buckets. */
+  readonly due: number;
+  /** How many it claims to have; 0 if it fails to send a sample; null if it does not answer. */
+  readonly held: number | null;
+};
+
+export type NodeTables = {
+  /** The tables of the final state that are not deleted, in no particular order. */
+  readonly list: () => readonly ListedTable[];
+  readonly addresses: TableIndex['addresses'];
+  /**
+   * Reads and verifies a blob, from the disk or otherwise from holders. Null if nobody provides it.
+   * @throws the signal's reason
+   */
+  readonly read: (
+    table: Uint8Array,
+    wanted: WantedTableBlob,
+    signal: AbortSignal,
+  ) => Promise<Uint8Array | null>;
+  /** Asks every seat. Null if the table is unknown or its list is unavailable. */
+  readonly holdings: (
+    table: Uint8Array,
+    signal: AbortSignal,
+  ) => Promise<readonly TableHolding[] | null>;
+  /** Bytes of a table's pages on this node: those it stores as a holder, and the total. */
+  readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
+};
+
+export type TableKeeping = {
+  readonly face: NodeTables;
+  readonly lane: TableLaneParts;
+  /** To be called with each key of the stored state, before `restore`. */
+  readonly noteKey: (key: Uint8Array) => void;
+  /** Pins what the tables need at startup. */
+  readonly restore: (final: FinalView['chain']) => void;
+  readonly start: (driver: Pick<Driver, 'state' | 'take'>) => void;
+  readonly follow: (final: FinalView) => void;
+  /** Answers a peer's request about pages. */
+  readonly answer: (body: Uint8Array) => Promise<Uint8Array>;
+  readonly stop: () => Promise<void>;
+  /** Call after the last lane and the last answer have finished. */
+  readonly close: () => Promise<void>;
+};
+
+export type TableKeepingParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & {
+  readonly directory: string;
+  readonly retiredBytesMax: number;
+  /** The genesis rules. */
+  readonly rules: LedgerRules;
+  readonly keys: SeatKeys | null;
+  readonly network: Network;
+  readonly programs: KeptPrograms;
+  readonly failed: (reason: unknown) => void;
+};
+
+const emptyPageCid = blobCid(new Uint8Array(0));
+
+export async function openTables(parts: TableKeepingParts): Promise<TableKeeping> {
+  const { blobs, network, keys, failed } = parts;
+  const shelf = await openTableShelf({ ...parts, damaged: (table) => holder.doubt(table) });
+  const index = createTableIndex();
+  let driver: Pick<Driver, 'state' | 'take'>;
+  let final: FinalView;
+  let restored: readonly Uint8Array[] = [];
+  let proof: Uint8Array | undefined;
+  const keysOf = peerKeys(network, parts.rules);
+  const supply = tableSupply({
+    ...parts,
+    shelf,
+    fetchPages: pageFetcher(network, keysOf),
+    rules: () => final.rules,
+  });
+  const holder = startHolder({
+    shelf,
+    supply,
+    keys,
+    failed,
+    final: () => final,
+    submit: (signed) => void driver.take({ kind: 'submitted-transaction', signed }),
+    isWaiting: (id) => driver.state().pool.transactions.own.has(id),
+  });
+
+  /** For each table: its program, and the blobs that its run and its queue refer to. */
+  const inputs = new Map<Hex, { program: Uint8Array | null; pinned: readonly Uint8Array[] }>();
+  const keepInputs = (table: Uint8Array): void => {
+    const store = index.store();
+    const head = store.head(table).get()!;
+    const run = store.run(table).get();
+    const batches = [...(run ? [run] : []), ...(store.queue(table).get() ?? [])];
+    const pinned = [run?.program, ...batches.map(({ batch }) => batch?.cid)].flatMap(
+      (cid) => cid ?? [],
+    );
+    const program = head.isDeleted ? null : head.program;
+    const before = inputs.get(hex(table));
+    for (const cid of pinned) blobs.claim(cid);
+    parts.programs.replace(before?.program ?? null, program);
+    for (const cid of before?.pinned ?? []) blobs.release(cid);
+    if (program === null && pinned.length === 0) inputs.delete(hex(table));
+    else inputs.set(hex(table), { program, pinned });
+  };
+
+  const read: NodeTables['read'] = async (table, { cid, prefix, bytesMax }, signal) => {
+    if (!isCid(cid)) return null;
+    if (sameBytes(cid, emptyPageCid)) return new Uint8Array(0);
+    const limits = { signal, patienceMs: readTimeoutMs };
+    const head = index.store().head(table).get();
+    if (head !== null && cidCodec(cid) === rawCodec && /^[01]*$/.test(prefix ?? '')) {
+      // Small refusals are stored like pages, but a batch never is.
+      const first = prefix === null ? { signal, patienceMs: 0 } : limits;
+      const [page] = await supply.pages(
+        { table, adversary: head.adversary },
+        [{ cid, prefix }],
+        first,
+      );
+      if (page != null) return page.length <= bytesMax ? page : null;
+    }
+    return prefix === null ? supply.blob(cid, bytesMax, limits) : null;
+  };
+  const holdings: NodeTables['holdings'] = async (table, signal) => {
+    const { rules } = final;
+    const head = index.store().head(table).get();
+    const listing = head && (await supply.list(head.root, { signal, patienceMs: readTimeoutMs }));
+    if (head === null || listing === null) return null;
+    const peers = new Map([...(await keysOf(holdingMsMax))].map(([peer, key]) => [key, peer]));
+    const holders = tableHolders(head, rules);
+    return Promise.all(
+      rules.seats.map(async ({ publicKey }, seat) => {
+        const cids = shareOf(table, holders, seat, listing.pages).map(({ cid }) => cid);
+        const peer = peers.get(hex(publicKey));
+        const ask = (body: Uint8Array): Promise<Uint8Array> =>
+          peer === undefined
+            ? answer(body)
+            : network.request(
+                peer,
+                'blob',
+                body,
+                AbortSignal.any([signal, AbortSignal.timeout(holdingMsMax)]),
+              );
+        const isHere =
+          peer !== undefined || (keys !== null && sameBytes(publicKey, keys.publicKey));
+        const held = isHere ? await countHeld(table, cids, ask).catch(() => null) : null;
+        return { seat, due: cids.length, held };
+      }),
+    );
+  };
+  const answer: TableKeeping['answer'] = (body) =>
+    answerTableRequest(
+      shelf,
+      () => (proof ??= seatProof(parts.rules.network, network.self, keys)),
+      body,
+    );
+
+  return {
+    face: { list: index.list, addresses: index.addresses, read, holdings, bytes: shelf.bytes },
+    lane: { shelf, supply, wrote: holder.look, running: new Map() },
+    noteKey: index.noteKey,
+    restore: (chain) => {
+      final = { chain, rules: parts.rules };
+      restored = index.restore(chain.map);
+      restored.forEach(keepInputs);
+    },
+    start: (started) => {
+      driver = started;
+      final = { chain: final.chain, rules: driver.state().rules.ledger };
+      restored.forEach(holder.look);
+      restored = [];
+    },
+    follow: (next) => {
+      const before = final;
+      final = next;
+      if (!next.rules.features.tables) return;
+      for (const table of index.follow(next.chain.map)) {
+        keepInputs(table);
+        holder.look(table);
+      }
+      if (!sameBytes(next.rules.seatSet, before.rules.seatSet))
+        for (const { address } of index.list()) holder.look(address);
+      else if (next.rules.epoch !== before.rules.epoch) holder.lookAtHandovers();
+      holder.tick();
+      shelf.expire(next.chain.header.timeMs).catch(failed);
+    },
+    answer,
+    stop: holder.stop,
+    close: shelf.close,
+  };
+}
+
+/** Counts how many of the given pages a seat has. @throws if the seat does not answer */
+async function countHeld(
+  table: Uint8Array,
+  cids: readonly Uint8Array[],
+  ask: (body: Uint8Array) => Promise<Uint8Array>,
+): Promise<number> {
+  const claimed: Uint8Array[] = [];
+  for (let at = 0; at < cids.length; at += askedPageCountMax.presence) {
+    const asked = cids.slice(at, at + askedPageCountMax.presence);
+    const has = await ask(encodePageRequest('presence', table, asked));
+    claimed.push(...asked.filter((_, place) => has[place] === 1));
+  }
+  if (claimed.length === 0) return 0;
+  const sample = Array.from({ length: sampleCount }, () => claimed[randomInt(claimed.length)]!);
+  const sent = readPageAnswer(sample, await ask(encodePageRequest('pages', table, sample)));
+  return sent === null || sent.includes(null) ? 0 : claimed.length;
+}

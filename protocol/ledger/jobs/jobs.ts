@@ -1,0 +1,294 @@
+/**
+ * Draws, advances and ends the jobs of version 2 networks.
+ *
+ * A block checks only the lanes that its items touched and the lanes that are due. The state keeps an
+ * agenda of lanes by *tick* of chain time, so open jobs that are only waiting cost a block nothing.
+ */
+
+import type { JobEnd } from '../../../contracts-sim/contracts.ts';
+import { assert, mark } from '../../assert.ts';
+import { byteText, hex } from '../../bytes.ts';
+import { claimFuel, type WaveDraw } from '../../lane/common.ts';
+import {
+  acceptedClaim,
+  emptyHiddenLane,
+  type HiddenLane,
+  type HiddenRules,
+  type HiddenSlot,
+  lastWave,
+} from '../../lane/lane.ts';
+import {
+  abstainedWhy,
+  awaitsDraw,
+  drawHidden,
+  endHidden,
+  type HiddenBlockEnd,
+} from '../../lane/phases.ts';
+import { votesFor } from '../../lane/votes.ts';
+import { recent } from '../../lru.ts';
+import { cutLane, drawSeats, laneCut, laneOrder } from '../../sampling/draw.ts';
+import { skippedWaveViews } from '../../sampling/plan.ts';
+import type { LedgerRules } from '../chain.ts';
+import { type BlockContext, leadersSince } from '../context.ts';
+import type { LaneRef, StateCursor } from '../state.ts';
+import { keepLane, lookAt, tickMs } from './agenda.ts';
+import { permutation, planJob, waveDrawId } from './draw.ts';
+import { type EndedJob, endJob, jobEnd, type LaneEnd } from './end.ts';
+import { closeHidden, featuresOfJob, hiddenRules, type JobRecord } from './record.ts';
+
+/** The number of blocks for which the record of an ended job stays in the state. */
+export const recordStayBlocks = 8_192;
+
+/** Decides how much of the work on jobs a block does, and how a bug in that work is handled. */
+export type JobPace = {
+  /** Removes due lanes from the agenda and returns them. */
+  readonly due: (cursor: StateCursor, block: BlockContext) => readonly LaneRef[];
+  /** Does some work on a job. Returns its result, or null if the work was rolled back. */
+  readonly work: <T>(cursor: StateCursor, job: Uint8Array, work: () => T) => T | null;
+};
+
+/** Does everything that is due. A bug stops the node. */
+export const fullPace: JobPace = {
+  due: (cursor, block) => {
+    const [before, now] = [block.parent.timeMs, block.timeMs].map((ms) => Math.floor(ms / tickMs));
+    const due: (readonly LaneRef[])[] = [];
+    for (let tick = before! + 1; tick <= now!; tick++)
+      if (cursor.due(tick).length > 0) {
+        due.push(cursor.due(tick));
+        cursor.setDue(tick, []);
+      }
+    return due.flat();
+  },
+  work: (_cursor, _job, work) => work(),
+};
+
+/**
+ * Draws the jobs that the parent block ordered, and the next waves of lanes that wait for one.
+ * @see spec/protocol/ledger.md L43, L44
+ */
+export function drawHiddenJobs(
+  cursor: StateCursor,
+  block: BlockContext,
+  rules: LedgerRules,
+  { work }: JobPace,
+): void {
+  for (const id of cursor.leaving(block.height)) cursor.setJob(id, null);
+  cursor.setLeaving(block.height, []);
+  const drawn: LaneRef[] = [];
+  const ids = cursor.ordered();
+  const order = ids.length === 0 ? [] : permutation(block, 0, rules, rules.seats.length);
+  for (const id of ids)
+    drawn.push(
+      ...(work(cursor, id, () => drawJob(cursor, id, order, drawn.length, block, rules)) ?? []),
+    );
+  if (ids.length > 0) cursor.setOrdered([]);
+  for (const ref of cursor.undrawn())
+    if (work(cursor, ref.job, () => drawFurther(cursor, ref, block, rules)) !== null)
+      drawn.push(ref);
+  cursor.setUndrawn([]);
+  cursor.setDrawn(drawn);
+}
+
+function drawJob(
+  cursor: StateCursor,
+  id: Uint8Array,
+  order: readonly number[],
+  offset: number,
+  block: BlockContext,
+  rules: LedgerRules,
+): readonly LaneRef[] {
+  mark('L43');
+  const record = cursor.job(id);
+  assert(record !== null, 'an ordered job has a record');
+  const plan = planJob(record, block, offset, rules);
+  const kept = featuresOfJob(record).fixedOrder ? { beacon: block.beacon } : {};
+  const running: JobRecord = {
+    ...record,
+    state: 'running',
+    reason: 'JOB_AWAITS_LANES',
+    plan,
+    ...kept,
+  };
+  cursor.setJob(id, running);
+  const { skippedViews, lanesMax, perLane } = plan;
+  const named = { base: block.parent.height, drawId: waveDrawId(block, 0, rules), skippedViews };
+  return Array.from({ length: plan.lanes }, (_, lane) => {
+    const draw = { ...named, order: cutLane(order, perLane, laneCut({ offset, lane, lanesMax })) };
+    const laneRules = hiddenRules(id, running, rules.genesis.parameters, lane);
+    const ref = { job: id, lane };
+    keepLane(cursor, ref, null, drawHidden(emptyHiddenLane, laneRules, draw, block.timeMs));
+    return ref;
+  });
+}
+
+function drawFurther(
+  cursor: StateCursor,
+  ref: LaneRef,
+  block: BlockContext,
+  rules: LedgerRules,
+): void {
+  mark('L44');
+  const lane = cursor.hidden(ref.job, ref.lane)!;
+  const record = cursor.job(ref.job)!;
+  const draw = {
+    base: block.parent.height,
+    drawId: waveDrawId(block, lane.waves.length, rules),
+    ...(featuresOfJob(record).fixedOrder
+      ? firstOrder(record, ref.lane, rules)
+      : freshOrder(cursor, record, lane, block, rules)),
+  };
+  const laneRules = hiddenRules(ref.job, record, rules.genesis.parameters, ref.lane);
+  keepLane(cursor, ref, lane, drawHidden(lane, laneRules, draw, block.timeMs));
+}
+
+type WaveOrder = Pick<WaveDraw, 'order' | 'skippedViews'>;
+
+/** The order of a lane's first wave. @see spec/protocol/four.md F12 */
+function firstOrder(record: JobRecord, lane: number, { network }: LedgerRules): WaveOrder {
+  const { seats, perLane, offset, lanesMax } = record.plan!;
+  const draw = { network, height: record.includedHeight, wave: 0, beacon: record.beacon!, seats };
+  const name = `${hex(network)}/${draw.height}/${hex(draw.beacon)}/${seats}`;
+  const order = permutations.get(name) ?? drawSeats(draw);
+  permutations.set(name, order);
+  return { skippedViews: 0, order: laneOrder(order, perLane, laneCut({ offset, lane, lanesMax })) };
+}
+
+// Cached, because all lanes of all jobs in a block use the same permutation.
+const permutations = recent<readonly number[]>(64);
+
+/** A permutation from this block's beacon, over the job's original seats even in a later epoch. */
+function freshOrder(
+  cursor: StateCursor,
+  { plan }: JobRecord,
+  lane: HiddenLane,
+  block: BlockContext,
+  rules: LedgerRules,
+): WaveOrder {
+  const before = cursor.recent(block.parent.height - 1);
+  // Views that timed out since the last draw may have been skipped on purpose to get another draw.
+  const last = cursor.recent(lastWave(lane).base + 1);
+  assert(before !== null, 'the block before the parent is recent');
+  return {
+    skippedViews: skippedWaveViews({ next: block, parent: before, commitClose: last ?? before }),
+    order: permutation(block, lane.waves.length, rules, plan!.seats),
+  };
+}
+
+/**
+ * Advances the lanes that this block touched and the lanes that are due, and ends finished jobs.
+ * @see spec/protocol/ledger.md L45 to L47
+ */
+export function endHiddenJobs(
+  cursor: StateCursor,
+  block: BlockContext,
+  rules: LedgerRules,
+  { due, work }: JobPace,
+): readonly EndedJob[] {
+  const closed = new Map<string, Uint8Array>();
+  const undrawn: LaneRef[] = [];
+  const looked = new Set<string>();
+  for (const ref of [...due(cursor, block), ...cursor.touched.values()]) {
+    const name = `${hex(ref.job)}/${ref.lane}`;
+    const before = cursor.hidden(ref.job, ref.lane);
+    if (looked.has(name) || before === null || before.outcome !== 'open') continue;
+    looked.add(name);
+    const after = work(cursor, ref.job, () => followLane(cursor, ref, before, block, rules));
+    if (after === null) continue;
+    if (awaitsDraw(after)) undrawn.push(ref);
+    if (after.outcome !== 'open') closed.set(hex(ref.job), ref.job);
+  }
+  const ended = [...closed.values()].flatMap(
+    (id) => work(cursor, id, () => endIfDone(cursor, id, block, rules)) ?? [],
+  );
+  cursor.setUndrawn(undrawn);
+  retire(cursor, ended, block.height);
+  return ended;
+}
+
+function followLane(
+  cursor: StateCursor,
+  ref: LaneRef,
+  before: HiddenLane,
+  block: BlockContext,
+  rules: LedgerRules,
+): HiddenLane {
+  mark('L45');
+  const { height, timeMs } = block;
+  let isOverdue = timeMs >= lastWave(before).dueMs;
+  const isOver: HiddenBlockEnd['isOver'] = ({ dueMs, since, leaders }) => {
+    if (timeMs < dueMs) return false;
+    const hasLeaders = leadersSince(cursor, block, since, leaders) >= leaders;
+    isOverdue ||= !hasLeaders;
+    return hasLeaders;
+  };
+  const laneRules = hiddenRules(ref.job, cursor.job(ref.job)!, rules.genesis.parameters, ref.lane);
+  const after = endHidden(before, laneRules, { height, timeMs, isOver });
+  if (after !== before) keepLane(cursor, ref, before, after);
+  // The deadline has passed, but the lane is still waiting for something else: check again next tick.
+  else if (isOverdue) lookAt(cursor, ref, Math.floor(timeMs / tickMs) + 1);
+  return after;
+}
+
+function endIfDone(
+  cursor: StateCursor,
+  id: Uint8Array,
+  block: BlockContext,
+  rules: LedgerRules,
+): readonly EndedJob[] {
+  const record = cursor.job(id)!;
+  const lanes = Array.from({ length: record.plan!.lanes }, (_, lane) => cursor.hidden(id, lane)!);
+  const rulesOf = (lane: number): HiddenRules =>
+    hiddenRules(id, record, rules.genesis.parameters, lane);
+  const end = jobEnd(lanes.map((lane, number) => laneEnd(lane, rulesOf(number))));
+  if (end === null) return [];
+  mark('L46');
+  const work = lanes.flatMap((lane, number) => paidWork(lane, rulesOf(number)));
+  const last = { ...record, lanes: lanes.map(closeHidden), ended: block.height };
+  return [{ id, ...endJob(cursor, id, last, end, work, rules), lanes: [], hidden: lanes }];
+}
+
+/** Removes ended jobs from the lists of open jobs, and schedules the removal of their records. */
+export function retire(cursor: StateCursor, ended: readonly EndedJob[], height: number): void {
+  if (ended.length === 0) return;
+  mark('L47');
+  const ids = ended.map(({ id }) => id);
+  const gone = new Set(ids.map(byteText));
+  cursor.setOpen(cursor.open().filter((id) => !gone.has(byteText(id))));
+  // One lane can end a job while another asks for more seats.
+  cursor.setUndrawn(cursor.undrawn().filter(({ job }) => !gone.has(byteText(job))));
+  const leaves = height + recordStayBlocks;
+  cursor.setLeaving(leaves, [...cursor.leaving(leaves), ...ids]);
+}
+
+function laneEnd(lane: HiddenLane, rules: HiddenRules): LaneEnd {
+  const { outcome } = lane;
+  return {
+    outcome,
+    hasValue: (acceptedClaim(lane)?.valueCid ?? null) !== null,
+    abstained: outcome === 'abstained' ? abstainedWhy(lane, rules) : null,
+  };
+}
+
+/** The slots that a hidden lane pays for: those that voted for its claim, at most one per seat. */
+export function paidHiddenSlots(lane: HiddenLane, rules: HiddenRules): readonly HiddenSlot[] {
+  const { accepted, slots, waves } = lane;
+  // Without a claim no proof can be checked, and a commit made after the first names may be a copy.
+  const isBlind = (wave: number): boolean => waves[wave]!.commitClose === waves[0]!.commitClose;
+  const worked =
+    accepted !== null
+      ? votesFor(lane, rules, accepted)
+      : ({ commit, equivocated, wave }: HiddenSlot) =>
+          commit !== null && !equivocated && isBlind(wave);
+  const seats = new Set<number>();
+  return slots.filter((slot) => {
+    if (!worked(slot) || seats.has(slot.seat)) return false;
+    seats.add(slot.seat);
+    return true;
+  });
+}
+
+/** The executions that a lane pays for. */
+export function paidWork(lane: HiddenLane, rules: HiddenRules): JobEnd['work'] {
+  const fuel = claimFuel(acceptedClaim(lane), rules);
+  return paidHiddenSlots(lane, rules).map(({ seat }) => ({ seat, fuel }));
+}

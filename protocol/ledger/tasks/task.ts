@@ -1,0 +1,87 @@
+/** The jobs that the ledger orders by itself. Nobody signs them, and they have no receipts. */
+import { mark } from '../../assert.ts';
+import { zeroDigest } from '../../crypto/hash.ts';
+import type { Job } from '../../job/job.ts';
+import { builtInAddress } from '../../machine/capability.ts';
+import { batchFuelMax } from '../../machine/turn.ts';
+import { costTableVersion, protocolVersion, rewriterVersion, waveCountMin } from '../../params.ts';
+import { featuresOf } from '../../versions.ts';
+import type { BlockContext } from '../context.ts';
+import type { MachineLedger, MachineRecord } from '../machines/store.ts';
+
+/** The time that deadlines allow for a batch that uses all its fuel, in milliseconds. */
+export const batchMs = 250;
+
+/** A job of one item. Its nonce is a serial number, which makes its id unique. */
+export function taskJob(
+  { rules, count }: MachineLedger,
+  own: Pick<Job, 'program' | 'lossExponent' | 'adversary'> & Partial<Job>,
+): Job {
+  return {
+    version: protocolVersion,
+    rewriter: rewriterVersion,
+    costTable: costTableVersion,
+    network: rules.network,
+    submitter: builtInAddress('compute'),
+    input: { kind: 'generated', items: 1 },
+    cut: 'generated',
+    parameters: new Uint8Array(0),
+    subtasks: 1,
+    tier: 'exact',
+    spare: 0,
+    slowItemMs: batchMs,
+    fee: 0n,
+    waves: waveCountMin,
+    fuelItem: 2n * batchFuelMax,
+    fuelCombine: 1n,
+    fuelFold: 1n,
+    fuelRender: 1n,
+    anchorHeight: 0,
+    anchorHash: zeroDigest,
+    includeByMs: 0,
+    ...own,
+    nonce: BigInt(count('next')),
+  };
+}
+
+/** The job that folds and renders the lanes of another job: one item, with the fuel for both steps. */
+export function finishing(job: Job): Job {
+  const fuelItem = job.fuelFold + job.fuelRender;
+  return {
+    ...job,
+    input: { kind: 'generated', items: 1 },
+    cut: 'generated',
+    subtasks: 1,
+    fuelItem,
+  };
+}
+
+/**
+ * The loss of a turn that begins at a height, as an exponent. There are 2^k heights with the same k,
+ * and the sum of 1 / ((k + 1) (k + 2)) is 1, so the losses of all heights add up to at most the
+ * machine's loss.
+ * @see spec/protocol/machine.md U20
+ */
+export function turnLossExponent(
+  { lossExponent, createdHeight }: Pick<MachineRecord, 'lossExponent' | 'createdHeight'>,
+  height: number,
+): number {
+  mark('U20');
+  const k = BigInt((height - createdHeight + 1).toString(2).length - 1);
+  return lossExponent + `${2n ** k * (k + 1n) * (k + 2n) - 1n}`.length;
+}
+
+/**
+ * The loss of each of the two jobs of a computation, as an exponent. An adversary can choose when to
+ * request a computation, so from rules 4 the loss is the share of one height, counted from the
+ * genesis.
+ * @see spec/protocol/machine.md U26; four.md F14
+ */
+export function computeLossExponent(
+  { lossExponent }: Pick<Job, 'lossExponent'>,
+  { version, height }: Pick<BlockContext, 'version' | 'height'>,
+): number {
+  if (!featuresOf(version).fixedOrder) return lossExponent + 1;
+  mark('F14');
+  return turnLossExponent({ lossExponent, createdHeight: 0 }, height);
+}

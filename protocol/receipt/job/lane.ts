@@ -1,0 +1,293 @@
+/** Checks one lane of a receipt: its log, its acceptance, its results and its value. */
+
+import { type LaneLeaf, laneRoot } from '../../algebra/result.ts';
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../bytes.ts';
+import type { Job } from '../../job/job.ts';
+import { laneSubtasks, subtaskItems } from '../../job/split.ts';
+import { type LaneClaim, statementMessage } from '../../job/statement.ts';
+import type { WaveDraw } from '../../lane/common.ts';
+import { type SlotVerdict, slotVerdict } from '../../lane/legacy/lane.ts';
+import { type HiddenVerdict, hiddenVerdicts } from '../../lane/votes.ts';
+import { headerHash } from '../../ledger/header.ts';
+import {
+  type ClosedLane,
+  closeHidden,
+  closeLane,
+  featuresOfJob,
+  hiddenRules,
+  hidesClaims,
+  laneRules,
+  recordCodec,
+} from '../../ledger/jobs/record.ts';
+import { blobCid } from '../../merkle/blob.ts';
+import { listRoot } from '../../merkle/list.ts';
+import { cutLane, drawId, drawSeats, laneCut, laneOrder } from '../../sampling/draw.ts';
+import { skippedWaveViews } from '../../sampling/plan.ts';
+import type { HeaderAt, Network, ProvedRecord } from '../finality.ts';
+import { type CheckOutcome, fails, holds } from '../finding.ts';
+import type { LoggedStatement, ReceiptLane } from './receipt.ts';
+import { logEntries, replayHidden, replayLane } from './replay.ts';
+
+/** What the checks of a lane need. */
+export type LaneAuditInput = {
+  readonly network: Network;
+  readonly proved: ProvedRecord;
+  readonly headerAt: HeaderAt;
+  readonly job: Job;
+  /** Permutation of a wave drawn by block b. */
+  readonly orderOf: (base: number, wave: number) => readonly number[];
+};
+
+/** Permutations, computed on first use. */
+export function permutations(
+  { id, seats }: Network,
+  headerAt: HeaderAt,
+): LaneAuditInput['orderOf'] {
+  const known = new Map<string, readonly number[]>();
+  return (base, wave) => {
+    const key = `${base}/${wave}`;
+    let order = known.get(key);
+    if (order === undefined) {
+      const { beacon } = headerAt(base + 1);
+      order = drawSeats({ network: id, height: base, wave, beacon, seats: seats.length });
+      known.set(key, order);
+    }
+    return order;
+  };
+}
+
+/** What a drawn seat did in a wave. */
+export type SeatVerdict = SlotVerdict | HiddenVerdict;
+
+/** A replayed lane, in a form that is independent of the network's version. */
+type ReplayedLane = {
+  readonly closed: ClosedLane;
+  readonly waves: readonly { readonly skippedViews: number; readonly reopened: boolean }[];
+  /** In the public order of the draws. */
+  readonly seats: readonly {
+    readonly seat: number;
+    readonly wave: number;
+    readonly verdict: SeatVerdict;
+  }[];
+};
+
+/** A lane whose result was checked. */
+export type AuditedLane = ReplayedLane & {
+  readonly claim: LaneClaim;
+  readonly leaves: readonly LaneLeaf[];
+  readonly value: Uint8Array | null;
+};
+
+/**
+ * The status of a lane's seats, for information. Disagreeing with a claim is not evidence of
+ * misbehavior.
+ */
+export type LaneReport = {
+  readonly lane: number;
+  readonly claim: LaneClaim;
+  readonly waves: number;
+  /** Height at which the claim was accepted. */
+  readonly closed: number | null;
+  readonly seats: AuditedLane['seats'];
+};
+
+export function laneReport({ claim, closed, waves, seats }: AuditedLane, lane: number): LaneReport {
+  return { lane, claim, waves: waves.length, closed: closed.closed, seats };
+}
+
+/** @see spec/protocol/receipt.md V30 to V36 */
+export function checkLane(
+  lane: number,
+  carried: ReceiptLane,
+  question: LaneAuditInput,
+): CheckOutcome<AuditedLane> {
+  const { record } = question.proved;
+  const closed = record.lanes[lane]!;
+  if (
+    carried.log.length !== closed.logSize ||
+    !sameBytes(listRoot(logEntries(carried.log)), closed.logRoot)
+  )
+    return wrong('V30', 'AUDIT_LOG', 'the log is not the one whose root the record has');
+  const statementFault = unsigned(lane, carried.log, question);
+  if (statementFault !== null) return wrong('V31', 'AUDIT_STATEMENT', statementFault);
+  const state = hidesClaims(record)
+    ? replayedHidden(lane, carried, question)
+    : replayed(lane, carried, question);
+  if (typeof state === 'string')
+    return wrong('V32', 'AUDIT_REPLAY', `the log cannot have been ordered: ${state}`);
+  const encode = (end: typeof closed): Uint8Array =>
+    recordCodec.encode({ ...record, lanes: [end] });
+  if (!sameBytes(encode(state.closed), encode(closed)))
+    return wrong('V33', 'AUDIT_ACCEPTANCE', `replayed, the lane does not end as the record says`);
+  const claim = closed.claim!;
+  const fault = leafFault(lane, carried, claim, question);
+  if (fault !== null) return wrong('V34', 'AUDIT_LEAVES', fault);
+  const { leaves, value } = carried;
+  const named = value === null ? null : blobCid(value);
+  const fits =
+    named === null || claim.valueCid === null
+      ? named === claim.valueCid
+      : sameBytes(named, claim.valueCid);
+  if (!fits) return wrong('V35', 'AUDIT_VALUE', 'the value is not the one that was accepted');
+  mark('V36');
+  return holds(laneFacts(state, claim, leaves.length), { ...state, claim, leaves, value });
+}
+
+function wrong(line: string, code: string, because: string): CheckOutcome<never> {
+  mark(line);
+  return fails(code, because);
+}
+
+/** Why a message is not a valid statement about this lane; null if it is. */
+function unsigned(
+  lane: number,
+  log: readonly LoggedStatement[],
+  { network, proved }: LaneAuditInput,
+): string | null {
+  for (const [at, { signed }] of log.entries()) {
+    const { statement, signature } = signed;
+    if (statement.lane !== lane || !sameBytes(statement.job, proved.id))
+      return `message ${at} of the log is about another lane`;
+    const seat = network.seats[statement.seat];
+    const message = statementMessage(statement, network.id);
+    if (seat === undefined || !network.suite.verify(seat.publicKey, message, signature))
+      return `message ${at} of the log is not signed by seat ${statement.seat}`;
+  }
+  return null;
+}
+
+/** The draws of a lane, computed from its record and the headers. */
+function drawsOf(lane: number, question: LaneAuditInput): (wave: number) => WaveDraw {
+  const { network, proved, headerAt, orderOf } = question;
+  const { record, plan } = proved;
+  const { waves } = record.lanes[lane]!;
+  // Views that timed out since this height may have been skipped to force a redraw.
+  const sinceOf = (wave: number): number =>
+    hidesClaims(record) ? waves[wave - 1]!.base + 1 : waves[wave - 1]!.commitClose!;
+  return (wave) => {
+    const base = wave === 0 ? record.includedHeight : waves[wave]!.base;
+    const next = headerAt(base + 1);
+    const id = { network: network.id, height: base, wave, beacon: next.beacon };
+    const named = { base, drawId: drawId({ ...id, blockHash: headerHash(headerAt(base)) }) };
+    const first = orderOf(record.includedHeight, 0);
+    const cut = laneCut({ offset: plan.offset, lane, lanesMax: plan.lanesMax });
+    if (wave === 0)
+      return {
+        ...named,
+        skippedViews: plan.skippedViews,
+        order: cutLane(first, plan.perLane, cut),
+      };
+    if (featuresOfJob(record).fixedOrder)
+      return { ...named, skippedViews: 0, order: laneOrder(first, plan.perLane, cut) };
+    const points = { next, parent: headerAt(base - 1), commitClose: headerAt(sinceOf(wave)) };
+    return { ...named, skippedViews: skippedWaveViews(points), order: orderOf(base, wave) };
+  };
+}
+
+function replayed(
+  lane: number,
+  { log }: ReceiptLane,
+  question: LaneAuditInput,
+): ReplayedLane | string {
+  const { network, proved, headerAt } = question;
+  const { record, plan } = proved;
+  const closed = record.lanes[lane]!;
+  const later = closed.waves.slice(1);
+  const state = replayLane({
+    rules: laneRules(record, plan, network.genesis.parameters, lane),
+    closed,
+    log,
+    drawOf: drawsOf(lane, question),
+    beaconAt: (height) =>
+      later.some(({ commitClose }) => commitClose !== null && commitClose + 1 === height)
+        ? headerAt(height).beacon
+        : null,
+    timeMsAt: (height) =>
+      later.some(({ base }) => base === height) ? headerAt(height).timeMs : null,
+  });
+  if (typeof state === 'string') return state;
+  const seats = state.slots.map((slot) => ({
+    seat: slot.seat,
+    wave: slot.wave,
+    verdict: slotVerdict(slot, state.accepted),
+  }));
+  return { closed: closeLane(state), waves: state.waves, seats };
+}
+
+/** @see spec/protocol/receipt.md V71 */
+function replayedHidden(
+  lane: number,
+  { log }: ReceiptLane,
+  question: LaneAuditInput,
+): ReplayedLane | string {
+  mark('V71');
+  const { network, proved } = question;
+  const { record, id } = proved;
+  const rules = hiddenRules(id, record, network.genesis.parameters, lane);
+  const closed = record.lanes[lane]!;
+  const state = replayHidden({ rules, closed, log, drawOf: drawsOf(lane, question) });
+  if (typeof state === 'string') return state;
+  const verdicts = hiddenVerdicts(state, rules);
+  const seats = state.slots.map(({ seat, wave }, at) => ({ seat, wave, verdict: verdicts[at]! }));
+  return { closed: closeHidden(state), waves: state.waves, seats };
+}
+
+/** Why leaves are not a valid result of this lane; null if they are. */
+function leafFault(
+  lane: number,
+  { leaves }: ReceiptLane,
+  claim: LaneClaim,
+  { proved, job }: LaneAuditInput,
+): string | null {
+  const { lanes } = proved.plan;
+  if (!sameBytes(laneRoot(leaves), claim.laneRoot))
+    return 'the leaves are not those under the accepted root';
+  const subtasks = laneSubtasks(job.subtasks, lanes, lane);
+  const own = leaves.slice(0, subtasks.length);
+  const [fold, ...rest] = leaves.slice(subtasks.length);
+  const allOk = own.every(({ result }) => result.ok);
+  const foldFails = fold?.subtask === lanes && !fold.result.ok && fold.result.item === null;
+  if (rest.length > 0 || (fold !== undefined && !(allOk && foldFails)))
+    return 'a leaf is of no subtask of the lane';
+  for (const [at, subtask] of subtasks.entries()) {
+    const leaf = own[at];
+    if (leaf?.subtask !== subtask) return `subtask ${subtask} has no leaf`;
+    const { first, end } = subtaskItems(job.input.items, job.subtasks, subtask);
+    const { result } = leaf;
+    if (!result.ok && result.item !== null && (result.item < first || result.item >= end))
+      return `item ${result.item} is not of subtask ${subtask}`;
+  }
+  const succeeded = allOk && fold === undefined;
+  if (succeeded !== (claim.valueCid !== null))
+    return succeeded
+      ? 'no leaf failed, but there is no value'
+      : 'a leaf failed, but there is a value';
+  return null;
+}
+
+const verdictWords: readonly SeatVerdict[] = [
+  'agreed',
+  'dissenting',
+  'silent',
+  'abstaining',
+  'equivocating',
+  'unopened',
+  'unproven',
+];
+
+function laneFacts(
+  { seats, waves, closed }: ReplayedLane,
+  { mapFuel }: LaneClaim,
+  leafCount: number,
+): string {
+  const groups = verdictWords.flatMap((word) => {
+    const some = seats.filter(({ verdict }) => verdict === word);
+    return some.length === 0 ? [] : [`${word} ${some.map(({ seat }) => seat).join(' ')}`];
+  });
+  const drawings = waves.length === 1 ? 'one wave' : `${waves.length} waves`;
+  return (
+    `seats ${groups.join(', ')}; ${drawings}; accepted at height ${closed.closed}; ` +
+    `${leafCount} leaves; ${mapFuel} units of fuel`
+  );
+}

@@ -1,0 +1,162 @@
+/** Audits a state proof offline: verified, refuted or cannot tell. */
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../bytes.ts';
+import type { Digest } from '../../crypto/hash.ts';
+import { portableSuite } from '../../crypto/signature.ts';
+import type { CryptoSuite } from '../../crypto/suite.ts';
+import { type Header, headerHash } from '../../ledger/header.ts';
+import { formatStateKey } from '../../ledger/state-entry.ts';
+import { verifyInclusion } from '../../merkle/list.ts';
+import { mapPath } from '../../merkle/map.ts';
+import { verifyMapProof } from '../../merkle/proof.ts';
+import { StateProofError } from '../error.ts';
+import { checkFinality, checkNetwork, type Network } from '../finality.ts';
+import {
+  type AuditVerdict,
+  type CheckOutcome,
+  type Finding,
+  fails,
+  holds,
+  skips,
+  untold,
+  verdictOf,
+} from '../finding.ts';
+import type { Signers } from '../signers.ts';
+import { genesisHeader } from '../trust/genesis-header.ts';
+import type { Trust } from '../trust/trust.ts';
+import { parseStateProof, type StateProof } from './proof.ts';
+
+/** The checks of a state proof, in order. */
+export const stateChecks = ['proof', 'network', 'finality', 'history', 'state'] as const;
+export type StateCheck = (typeof stateChecks)[number];
+
+/** One line of an audit of a state proof. */
+export type StateFinding = Omit<Finding, 'check' | 'lane'> & { readonly check: StateCheck };
+
+/** The state entry under a key at a final block. It says nothing about later blocks. */
+export type ProvedEntry = {
+  readonly network: Digest;
+  /** The key, so that readers can check that it is the right one. */
+  readonly key: Uint8Array;
+  /** Null if there was no entry. */
+  readonly value: Uint8Array | null;
+  readonly height: number;
+  /** Hash of the header of that height. */
+  readonly hash: Digest;
+  /** Chain time of that header, milliseconds since 1970. */
+  readonly timeMs: number;
+};
+
+export type StateAudit = {
+  /** One for each check, in the order of {@link stateChecks}. */
+  readonly findings: readonly StateFinding[];
+  readonly verdict: AuditVerdict;
+  /** The code of the deciding finding; null if verified. */
+  readonly code: string | null;
+  /** The content of the file, whether proved or not; see the findings. */
+  readonly proof: StateProof | null;
+  /** What is proved; null unless verified. */
+  readonly proved: ProvedEntry | null;
+  /** Null unless a quorum signed its header. */
+  readonly signers: Signers | null;
+};
+
+export type StateAuditOptions = {
+  /** Verifies signatures; use {@link portableSuite} if nothing faster is available. */
+  readonly suite?: CryptoSuite;
+  /** The reader's clock, `Date.now()`. Without it, a header from the future goes unnoticed. */
+  readonly nowMs?: number;
+};
+
+/**
+ * Audits the bytes of a state proof. Returns an audit for any input, even a malformed one.
+ * @param trust - Null if the reader has none; then nothing can be verified. Only the policy's `recent`
+ *   setting applies, because a state proof is not about a job.
+ * @see spec/protocol/receipt.md V59 to V68
+ */
+export function auditStateProof(
+  bytes: Uint8Array,
+  trust: Trust | null,
+  { suite = portableSuite, nowMs }: StateAuditOptions = {},
+): StateAudit {
+  const findings: StateFinding[] = [];
+  const report = <T>(
+    check: StateCheck,
+    { status, code, because, value }: CheckOutcome<T>,
+  ): T | null => {
+    findings.push({ check, status, code, because });
+    return value;
+  };
+  const proof = report('proof', readProof(bytes));
+  const network = proof && report('network', checkNetwork(proof, trust, suite));
+  const finality = network && report('finality', checkFinality(proof!, network, trust, nowMs));
+  const final = finality?.final ?? null;
+  const rooted = final && report('history', checkOrigin(proof!, network!, final));
+  if (rooted !== null) report('state', checkEntry(proof!, final!));
+  fillSkipped(findings);
+  const { verdict, code } = verdictOf(findings);
+  const proved = verdict === 'verified' ? provedEntry(proof!, network!) : null;
+  return { findings, verdict, code, proof, proved, signers: finality?.signers ?? null };
+}
+
+function readProof(bytes: Uint8Array): CheckOutcome<StateProof> {
+  try {
+    const proof = parseStateProof(bytes);
+    return holds(`${bytes.length} bytes, read and written again alike`, proof);
+  } catch (error) {
+    if (!(error instanceof StateProofError)) throw error;
+    const { code, message } = error;
+    return code === 'STATE_PROOF_MALFORMED' ? fails(code, message) : untold(code, message);
+  }
+}
+
+/** @see spec/protocol/receipt.md V65, V66 */
+function checkOrigin(
+  { genesisProof }: StateProof,
+  { genesis }: Network,
+  { height, historyRoot }: Header,
+): CheckOutcome<true> {
+  const leaf = headerHash(genesisHeader(genesis));
+  const claim = { root: historyRoot, size: height, index: 0, leaf, proof: genesisProof };
+  if (!verifyInclusion(claim)) {
+    mark('V65');
+    const because = 'the header of height 0 is not under the history root of the final one';
+    return fails('AUDIT_HISTORY', because);
+  }
+  mark('V66');
+  return holds(`header 0 lies under the history root of height ${height}`, true);
+}
+
+/** @see spec/protocol/receipt.md V67, V68 */
+function checkEntry(
+  { key, path, value, mapProof }: StateProof,
+  { height, stateRoot }: Header,
+): CheckOutcome<true> {
+  const name = formatStateKey(key);
+  const held = value === null ? 'nothing' : `these ${value.length} bytes`;
+  if (!sameBytes(path, mapPath(key)) || !verifyMapProof(stateRoot, key, value, mapProof)) {
+    mark('V67');
+    const because = `it does not follow from the final state root that ${name} holds ${held}`;
+    return fails('AUDIT_STATE', because);
+  }
+  mark('V68');
+  return holds(`${name} holds ${held} at height ${height}, by the final state root`, true);
+}
+
+function provedEntry({ key, value, final }: StateProof, { id }: Network): ProvedEntry {
+  const { height, timeMs } = final;
+  return { network: id, key, value, height, hash: headerHash(final), timeMs };
+}
+
+/** Adds a finding for each check that was not reached. */
+function fillSkipped(findings: StateFinding[]): void {
+  const reached = findings.length;
+  const cause = findings.findLast(({ status }) => status !== 'ok');
+  for (const check of stateChecks.slice(reached)) {
+    const { status, code, because } = skips(
+      'AUDIT_NOT_REACHED',
+      `rests on the check "${cause?.check}"`,
+    );
+    findings.push({ check, status, code, because });
+  }
+}

@@ -1,0 +1,201 @@
+/** Audits the proof of a row or the receipt of a transition, offline. */
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../bytes.ts';
+import { tryDecode } from '../../codec/codec.ts';
+import {
+  type TableHead,
+  type TransitionRecord,
+  tableHeadCodec,
+  tableKeys,
+  transitionCodec,
+} from '../../ledger/tables/store.ts';
+import { blobCid, cidDigest, isCid } from '../../merkle/blob.ts';
+import { verifyInclusion } from '../../merkle/list.ts';
+import { tableAddress } from '../../table/change.ts';
+import { isUnder, pageCodec, rowInPage } from '../../table/page.ts';
+import { InvalidRow, parseJsonText, pathOf, valueText } from '../../table/row.ts';
+import {
+  type AuditVerdict,
+  type CheckOutcome,
+  fails,
+  holds,
+  skips,
+  untold,
+  verdictOf,
+} from '../finding.ts';
+import { frontVersion } from '../magic.ts';
+import {
+  auditStateProof,
+  type ProvedEntry,
+  type StateAudit,
+  type StateAuditOptions,
+  type StateFinding,
+} from '../state/audit.ts';
+import { checkTerms, type StateTerms } from '../state/terms.ts';
+import type { Trust } from '../trust/trust.ts';
+import { type TableProof, tableProofCodec, tableProofMagic, tableProofVersion } from './proof.ts';
+
+/**
+ * One line of an audit. The checks are `file`, the state proof checks, `table`, `row` (for the proof of
+ * a row), and `policy`.
+ */
+export type TableFinding = Omit<StateFinding, 'check'> & {
+  readonly check:
+    | StateFinding['check']
+    | 'file'
+    | 'table'
+    | 'row'
+    | 'policy'
+    | 'same-input'
+    | 'same-program'
+    | 'reexecution';
+};
+
+/** What a file proves about a table. It says nothing about later blocks. */
+export type ProvedOfTable = { readonly table: Uint8Array } & (
+  | {
+      readonly kind: 'row';
+      readonly head: TableHead;
+      readonly key: string;
+      /** As JSON; null if the table has no such row. */
+      readonly value: string | null;
+    }
+  | { readonly kind: 'transition'; readonly record: TransitionRecord }
+);
+
+export type TableAudit = {
+  readonly findings: readonly TableFinding[];
+  readonly verdict: AuditVerdict;
+  /** The code of the deciding finding; null if verified. */
+  readonly code: string | null;
+  /** The audit of the embedded state proof; null if the file cannot be read. */
+  readonly state: StateAudit | null;
+  /** Null unless verified. A verified receipt can show that its transition has failed. */
+  readonly proved: ProvedOfTable | null;
+};
+
+/** Returns an audit for any input, even a malformed one. @see spec/protocol/table.md Z50 to Z53 */
+export function auditTableProof(
+  bytes: Uint8Array,
+  trust: Trust | null,
+  options: StateAuditOptions = {},
+): TableAudit {
+  const findings: TableFinding[] = [];
+  const report = <T>(
+    check: TableFinding['check'],
+    { value, ...finding }: CheckOutcome<T> = skips(
+      'AUDIT_NOT_REACHED',
+      'rests on the checks before it',
+    ),
+  ): T | null => {
+    findings.push({ check, ...finding });
+    return value;
+  };
+  const file = report('file', readFile(bytes));
+  const state = file && auditStateProof(file.state, trust, options);
+  findings.push(...(state?.findings ?? []));
+  let shown = report('table', state?.proved ? checkEntry(file!, state.proved) : undefined);
+  if (file?.about.kind === 'row')
+    shown = report('row', shown?.kind === 'row' ? checkRow(shown, file.about) : undefined);
+  const terms = shown && tableTerms(shown, state!.proof!.final.version!);
+  report('policy', terms ? checkTerms(terms, trust!.policy) : undefined);
+  const { verdict, code } = verdictOf(findings);
+  return { findings, verdict, code, state, proved: verdict === 'verified' ? shown : null };
+}
+
+function readFile(bytes: Uint8Array): CheckOutcome<TableProof> {
+  mark('Z50');
+  const version = frontVersion(bytes, tableProofMagic);
+  if (version === null)
+    return untold(
+      'TABLE_PROOF_FOREIGN',
+      'it is neither the proof of a row nor the receipt of a transition',
+    );
+  if (version !== tableProofVersion)
+    return untold(
+      'TABLE_PROOF_VERSION',
+      `it is of version ${version}, and this program reads ${tableProofVersion}`,
+    );
+  const file = tryDecode(tableProofCodec, bytes);
+  if (file === null) return fails('TABLE_PROOF_MALFORMED', 'it is damaged, or cut short');
+  return holds(`${bytes.length} bytes, about a ${file.about.kind}`, file);
+}
+
+/**
+ * The key must match the one derived from the entry, because a machine can write arbitrary bytes under
+ * its own keys.
+ */
+function checkEntry(
+  { about }: TableProof,
+  { network, key, value }: ProvedEntry,
+): CheckOutcome<ProvedOfTable> {
+  mark('Z51');
+  const other = fails(
+    'AUDIT_TABLE',
+    `its state proof is not of ${about.kind === 'row' ? 'a table' : 'a transition'}`,
+  );
+  if (about.kind === 'row') {
+    const head = value && tryDecode(tableHeadCodec, value);
+    const table = head && tableAddress(network, head.owner, head.name);
+    if (head === null || !sameBytes(key, tableKeys.head(table!))) return other;
+    if (head.isDeleted) return fails('AUDIT_TABLE', 'the table was deleted');
+    return holds(`version ${head.version}, with ${head.rows} rows in ${head.pages} pages`, {
+      kind: 'row',
+      table: table!,
+      head,
+      key: about.key,
+      value: null,
+    });
+  }
+  const record = value && tryDecode(transitionCodec, value);
+  const table = record && tableAddress(network, record.owner, record.name);
+  if (record === null || !sameBytes(key, tableKeys.transition(table!, record.number))) return other;
+  const { number, version, outcome } = record;
+  const end =
+    outcome.kind === 'done' ? `made version ${version + 1}` : `failed, and left version ${version}`;
+  return holds(`transition ${number} ${end}`, { kind: 'transition', table: table!, record });
+}
+
+function checkRow(
+  shown: Extract<ProvedOfTable, { kind: 'row' }>,
+  { key, page, index, path, lines }: Extract<TableProof['about'], { kind: 'row' }>,
+): CheckOutcome<ProvedOfTable> {
+  mark('Z52');
+  const { root, pages: size } = shown.head;
+  if (
+    !isCid(root) ||
+    !verifyInclusion({
+      root: cidDigest(root),
+      size,
+      index,
+      leaf: pageCodec.encode(page),
+      proof: path,
+    })
+  )
+    return fails('AUDIT_ROW', 'the page is not under the root of the table');
+  if (!isUnder(pathOf(key), page.prefix))
+    return fails('AUDIT_ROW', 'the key belongs to another page');
+  if (!sameBytes(blobCid(lines), page.cid))
+    return fails('AUDIT_ROW', 'these are not the rows of the page');
+  try {
+    const value = rowInPage(lines, key);
+    if (value !== null && valueText(parseJsonText(value)) !== value)
+      throw new InvalidRow('it is not canonical');
+    return holds(
+      `page ${index}, which is the key's, has ${value === null ? 'no such row' : 'the row'}`,
+      { ...shown, value },
+    );
+  } catch (error) {
+    if (error instanceof InvalidRow)
+      return fails('AUDIT_ROW', `the page cannot be read: ${error.message}`);
+    throw error;
+  }
+}
+
+/** The error bound of what a file proves. It starts over when a table is deleted and recreated. */
+export function tableTerms(shown: ProvedOfTable, rules: number, table = 'the table'): StateTerms {
+  const { lossExponent, adversary } = shown.kind === 'row' ? shown.head : shown.record;
+  const created =
+    shown.kind === 'row' ? `created at height ${shown.head.createdHeight}` : 'last created';
+  return { lossExponent, adversary, rules, subject: `any version since ${table} was ${created}` };
+}

@@ -1,0 +1,74 @@
+/**
+ * The format that proves a row of a table or its absence, and that serves as the receipt of a transition.
+ */
+import { type Codec, codec } from '../../codec/codec.ts';
+import { bytesUpTo, type ShapeOf, struct, text, uint, union } from '../../codec/schema.ts';
+import { sizedText } from '../../machine/value.ts';
+import { inclusionProof, listProofShape } from '../../merkle/list.ts';
+import { pageCodec, pageLimits, pageShape, type TablePage } from '../../table/page.ts';
+import { pageCountMax } from '../../table/round.ts';
+import { rowKeyBytesMax } from '../../table/row.ts';
+import { frontVersion } from '../magic.ts';
+import { stateProofBytesMax } from '../state/proof.ts';
+
+export const tableProofMagic = 'anwansi-table-proof';
+export const tableProofVersion = 1;
+
+const tableProofShape = struct({
+  magic: text(tableProofMagic.length),
+  version: uint(tableProofVersion, tableProofVersion),
+  /** A state proof of the table's head (for a row) or of the transition's record (for a transition). */
+  state: bytesUpTo(stateProofBytesMax),
+  about: union({
+    row: struct({
+      key: sizedText(rowKeyBytesMax, 1),
+      /** The entry in the list of pages, its index and Merkle path in that list, and the whole page. */
+      page: pageShape,
+      index: uint(pageCountMax - 1),
+      path: listProofShape,
+      lines: bytesUpTo(pageLimits.bytes),
+    }),
+    transition: struct({}),
+  }),
+});
+
+/** @see spec/protocol/table.md */
+export type TableProof = ShapeOf<typeof tableProofShape>;
+export const tableProofCodec: Codec<TableProof> = codec(
+  'table proof',
+  stateProofBytesMax + 2 * pageLimits.bytes,
+  tableProofShape,
+);
+
+/** Whether a file starts like a table proof of any version. */
+export function isTableProof(bytes: Uint8Array): boolean {
+  return frontVersion(bytes, tableProofMagic) !== null;
+}
+
+const front = { magic: tableProofMagic, version: tableProofVersion };
+
+/**
+ * The inputs of a row proof: a state proof of the head, the pages of that head, and the index and bytes
+ * of the row's page.
+ */
+export type RowProofPieces = {
+  readonly state: Uint8Array;
+  readonly key: string;
+  readonly pages: readonly TablePage[];
+  readonly index: number;
+  readonly lines: Uint8Array;
+};
+
+export function issueRowProof({ state, key, pages, index, lines }: RowProofPieces): Uint8Array {
+  const path = inclusionProof(pages.map(pageCodec.encode), index);
+  return tableProofCodec.encode({
+    ...front,
+    state,
+    about: { kind: 'row', key, page: pages[index]!, index, path, lines },
+  });
+}
+
+/** @param state - A state proof of the transition's record. */
+export function issueTransitionReceipt(state: Uint8Array): Uint8Array {
+  return tableProofCodec.encode({ ...front, state, about: { kind: 'transition' } });
+}

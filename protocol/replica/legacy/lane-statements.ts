@@ -1,0 +1,84 @@
+/** Our seat's statements in a revealed lane: commits, reveals and opens its claim. */
+
+import { openItem } from '../../algebra/transcript.ts';
+import { assert, mark } from '../../assert.ts';
+import { sameBytes } from '../../bytes.ts';
+import { commitDigest, type Reveal, type Statement } from '../../job/statement.ts';
+import type { LaneState, Slot, Wave } from '../../lane/legacy/lane.ts';
+import { pickedItems } from '../../lane/legacy/order.ts';
+import { rulesOfLane } from '../../ledger/jobs/order.ts';
+import type { JobRecord } from '../../ledger/jobs/record.ts';
+import type { LaneOutcome } from '../input.ts';
+import { say, subject } from '../own-statements.ts';
+import type { DutyState, ReplicaState } from '../state.ts';
+
+/** Sends the statements that are due for a lane. Returns whether the duty continues. */
+export function followShown(
+  state: ReplicaState,
+  held: DutyState,
+  record: JobRecord,
+  lane: LaneState,
+  wave: Wave,
+): boolean {
+  const { duty, outcome } = held;
+  const slot = lane.slots.find(({ wave: w, seat }) => w === duty.wave && seat === duty.seat);
+  assert(slot !== undefined, 'a draw has one set of slots');
+  const isDrawnAnew = lane.slots.some((one) => one.wave > duty.wave && one.seat === duty.seat);
+  if (outcome === null && slot.commit === null && isDrawnAnew) {
+    // Executing the same lane twice would further delay a seat that is already late.
+    mark('R73');
+    return false;
+  }
+  if (outcome === null || slot.abstained !== null) return true;
+  if (outcome.kind === 'done' && slot.commit === null && wave.commitClose !== null) {
+    // Too late for this wave: the outcome can no longer be committed.
+    mark('R48');
+    return false;
+  }
+  if (outcome.kind === 'local') {
+    if (slot.commit !== null) return true;
+    mark('R49');
+    say(state, duty.key, { kind: 'abstain', ...subject(held), class: outcome.class });
+    return true;
+  }
+  const opened = opening(held, outcome);
+  const digest = commitDigest(opened);
+  if (slot.commit === null) {
+    mark('R50');
+    say(state, duty.key, { kind: 'commit', ...subject(held), digest });
+    return true;
+  }
+  if (wave.commitClose === null || !sameBytes(slot.commit, digest)) return true;
+  if (slot.claim === null) {
+    mark('R51');
+    say(state, duty.key, { kind: 'reveal', ...opened, value: outcome.inlineValue });
+    return true;
+  }
+  if (duty.wave > 0 && !slot.opened && wave.openingBeacon !== null && wave.closed === null) {
+    mark('R52');
+    say(state, duty.key, openStatement(state, held, outcome, record, wave, slot));
+  }
+  return true;
+}
+
+type Done = Extract<LaneOutcome, { kind: 'done' }>;
+
+function opening(held: DutyState, { claim, workRoot }: Done): Omit<Reveal, 'value'> {
+  return { ...subject(held), claim, saltKey: held.duty.saltKey, workRoot };
+}
+
+function openStatement(
+  state: ReplicaState,
+  held: DutyState,
+  outcome: Done,
+  record: JobRecord,
+  wave: Wave,
+  slot: Slot,
+): Statement {
+  const { duty } = held;
+  const rules = rulesOfLane(record, state.rules.ledger, duty.lane);
+  assert(wave.openingBeacon !== null, 'the opening beacon is known');
+  const picks = pickedItems(wave.openingBeacon, duty.drawId, slot.seat, rules);
+  const openings = picks.map(({ subtask, item }) => openItem(outcome.transcript!, subtask, item));
+  return { kind: 'open', ...subject(held), openings };
+}

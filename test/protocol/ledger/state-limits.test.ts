@@ -1,0 +1,498 @@
+// Goal: every value that the rules can put in the state can be written, and read back after a restart.
+// Method: for each kind of key, write the largest value through the ledger's accessors and read it from
+// a copy of its bytes. The test fails if a kind has no such value, or if a key has no kind.
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
+import { expect, test } from 'vitest';
+import { CodecError } from '../../../protocol/codec/error.ts';
+import { laneSlotCountMax } from '../../../protocol/lane/common.ts';
+import { excessMax, excessOf } from '../../../protocol/ledger/accounts/price.ts';
+import { admissions, admittedCountMax } from '../../../protocol/ledger/epochs/admission.ts';
+import { heldEpochCount, joinCountMax } from '../../../protocol/ledger/epochs/epoch.ts';
+import { switchedIn } from '../../../protocol/ledger/epochs/switch.ts';
+import { tokensMax as tokens } from '../../../protocol/ledger/genesis.ts';
+import type { JobRecord } from '../../../protocol/ledger/jobs/record.ts';
+import {
+  inboxCountMax,
+  inboxPageCount,
+  type MachineStore,
+  machineStore,
+  waitingCountMax,
+} from '../../../protocol/ledger/machines/store.ts';
+import { StateCursor } from '../../../protocol/ledger/state.ts';
+import {
+  readStateKey,
+  type StateKeyKind,
+  stateKeyKinds,
+} from '../../../protocol/ledger/state-entry.ts';
+import {
+  dueCountMax,
+  placeCountMax,
+  queuedCountMax,
+  type TableStore,
+  tableStore,
+} from '../../../protocol/ledger/tables/store.ts';
+import { behind } from '../../../protocol/ledger/weight.ts';
+import { laneTurnCountMax, sharedBatchCountMax } from '../../../protocol/machine/shared-lane.ts';
+import { reasonLengthMax } from '../../../protocol/machine/step.ts';
+import { hintCountMax, turnBatchCountMax } from '../../../protocol/machine/turn.ts';
+import {
+  type Capability,
+  entryKeyBytesMax,
+  linkCountMax,
+  messageCodec,
+  textBytesMax,
+  valueCapabilityCountMax,
+} from '../../../protocol/machine/value.ts';
+import { batchWeight, resultWeightMax } from '../../../protocol/machine/weight.ts';
+import { emptyMap, mapEntries, mapUpdate } from '../../../protocol/merkle/map.ts';
+import * as limit from '../../../protocol/params.ts';
+import { writerCountMax } from '../../../protocol/table/change.ts';
+import {
+  eachBytesMax,
+  messageFuelMax,
+  pageCountMax,
+  roundBytesMax,
+  tableBytesMax,
+} from '../../../protocol/table/round.ts';
+import { hiddenWorld, smallProgram } from '../../support/ledger/world.ts';
+
+const {
+  heightMax: height,
+  viewMax: view,
+  timeMsMax: timeMs,
+  epochMax: epoch,
+  seatCountMax: seats,
+  fuelMax: fuel,
+} = limit;
+const times = <const T>(count: number, value: T): T[] => new Array(count).fill(value);
+const bytes = (count: number) => new Uint8Array(count).fill(255);
+const word = (count: number) => 'A'.repeat(count);
+const [id, cid, serial, wave] = [bytes(32), bytes(limit.cidBytes), 2 ** 52, limit.waveCountMax];
+
+const seat = { publicKey: id, vrfPublicKey: id, possession: bytes(limit.vrfProofBytes) };
+const member = {
+  seat,
+  owner: id,
+  bond: tokens,
+  missedViews: view,
+  standsUntil: epoch,
+  rekeyed: true,
+};
+const claim = { laneRoot: id, valueCid: cid, mapFuel: fuel };
+const drawn = { base: height, skippedViews: view, reopened: true, commitClose: height };
+const slot = {
+  wave,
+  seat: seats - 1,
+  commit: id,
+  equivocated: true,
+  abstained: 'lawless',
+} as const;
+const logged = { kind: 'publish', seat: seats - 1, wave, height, message: id } as const;
+const lane = { outcome: 'accepted', accepted: laneSlotCountMax, closed: height } as const;
+const ref = { job: id, lane: seats - 1 };
+const ids = times(limit.openJobCountMax, id);
+/** More items than a codec reads by default. No rule bounds these lists. */
+const refs = times(2 ** 15, ref);
+
+const closed = {
+  ...{ claim, closed: height, logRoot: id, logSize: 2 ** 32 },
+  outcome: 'accepted',
+  waves: times(wave + 1, { ...drawn, seats }),
+} as const;
+const oldRecord: JobRecord = {
+  ...{ state: 'settled', reason: word(64), submitter: id, adversary: 'max', tier: 'ledger' },
+  ...{ items: limit.itemCountMax, subtasks: limit.subtaskCountMax, spare: limit.spareCountMax },
+  ...{ lossExponent: limit.lossExponentMax + 18, slowItemMs: limit.slowItemMsMax, waves: wave },
+  ...{ fuelItem: fuel, fee: tokens, escrow: tokens, ended: height },
+  ...{ includedHeight: height, parentView: view, anchorView: view, anchorHeight: height },
+  plan: {
+    ...{ seats, seatSetHash: id, adversarial: seats, perLane: seats, lanesMax: seats },
+    ...{ lanes: seats, offset: 2 ** 32, skippedViews: view, drawnMs: timeMs },
+  },
+  // Before rules 4: a lane for each seat, none of which has a result after all its waves.
+  lanes: times(seats, {
+    ...{ ...closed, claim: null, closed: 2 ** 32 - 1, logSize: 255 },
+    waves: times(wave + 1, {
+      ...drawn,
+      base: 2 ** 32 - 1,
+      commitClose: 2 ** 32 - 1,
+      skippedViews: 23,
+      seats: 23,
+    }),
+  }),
+};
+const record: JobRecord = {
+  ...{ ...oldRecord, lanes: times(limit.jobLaneCountMax, closed) },
+  ...{ rules: 255, beacon: id, fuelCombine: fuel, fuelFold: fuel, fuelProgram: fuel },
+};
+
+const methods = times(16, word(32));
+const capability: Capability = {
+  ...{ to: id, context: word(256), use: 'many', methods, expiresMs: timeMs, priority: 3 },
+  links: times(linkCountMax, { maker: id, tag: word(64) }),
+};
+const value = {
+  text: word(textBytesMax),
+  capabilities: times(valueCapabilityCountMax, capability),
+};
+const message = {
+  to: capability,
+  method: word(32),
+  value,
+  tokens,
+  budget: tokens,
+  reply: capability,
+};
+/** An update is at most as large as a transaction. A batch from the ledger has one message. */
+const part = { ...message, value: { text: '', capabilities: [] } };
+const parts = times(
+  Math.floor(limit.ledgerValueBytesMax / messageCodec.encode(part).length) + 1,
+  part,
+);
+const waiting = { batch: serial, from: id, priority: 3, isUpgrade: true };
+const hints = times(hintCountMax, word(entryKeyBytesMax));
+const { job } = hiddenWorld(4).job(smallProgram, {
+  ...{
+    parameters: bytes(limit.parameterBytesMax),
+    input: { kind: 'list', root: id, items: limit.itemCountMax },
+  },
+  ...{
+    nonce: tokens,
+    fuelItem: fuel,
+    fuelCombine: fuel,
+    fuelFold: fuel,
+    fuelRender: fuel,
+    fee: tokens,
+  },
+});
+/** A lane's batches are bounded by weight. One turn has the maximum, and the others their share. */
+const share = Math.ceil(resultWeightMax / batchWeight / laneTurnCountMax);
+const turn = { machine: id, program: cid, batches: times(share, serial), tokens, hints };
+
+type Place<T> = { get(): unknown; set(value: T): void };
+type Largest = readonly [place: (store: MachineStore) => Place<never>, value: unknown];
+const at = <T>(
+  place: (store: MachineStore) => Place<T>,
+  ...values: readonly NoInfer<T>[]
+): Largest[] => values.map((one) => [place, one]);
+const by = <T>(
+  get: (cursor: StateCursor) => T | null,
+  set: (cursor: StateCursor, value: T) => void,
+  ...values: readonly NoInfer<T>[]
+) => at<T>(({ cursor }) => ({ get: () => get(cursor), set: (one) => set(cursor, one) }), ...values);
+
+/** One nonce writes three keys, and forgetting it reads them. */
+const nonce = by(
+  (cursor) => {
+    const wasUsed = cursor.usedNonce(id, tokens);
+    cursor.forgetNonces(Math.floor(timeMs / 1_000));
+    return wasUsed && !cursor.usedNonce(id, tokens) ? timeMs : null;
+  },
+  (cursor, until) => cursor.useNonce(id, tokens, until),
+  timeMs,
+);
+
+const count = 2 ** 48;
+const size = { root: cid, pages: pageCountMax, rows: count, bytes: tableBytesMax };
+const identity = {
+  owner: id,
+  name: word(72),
+  lossExponent: limit.lossExponentMax,
+  adversary: '1/20',
+} as const;
+const asked = {
+  ...{ writer: id, tag: tokens, batch: { cid, bytes: roundBytesMax }, each: word(eachBytesMax) },
+  ...{ isEdit: true, fuel: messageFuelMax, rounds: 8 },
+};
+const wish = { ...asked, program: cid, expected: count, budget: tokens };
+const tally = { program: cid, timeMs, round: 8, messages: count, refusals: cid, refused: count };
+const failure = { code: word(64), detail: word(600), key: word(200), line: 2 ** 32 };
+const ofTables = <T>(place: (store: TableStore) => Place<T>, value: NoInfer<T>) =>
+  at<T>(({ cursor }) => place(tableStore(cursor)), value);
+
+const largest: Record<StateKeyKind, readonly Largest[]> = {
+  job: by(
+    (c) => c.job(id),
+    (c, one) => c.setJob(id, one),
+    record,
+    oldRecord,
+    { ...oldRecord, lanes: times(1_800, closed) },
+  ),
+  lane: [
+    ...by(
+      (c) => c.hidden(id, 0),
+      (c, one) => c.setHidden(id, 0, one),
+      {
+        ...lane,
+        waves: times(wave + 1, { ...drawn, drawId: id, dueMs: timeMs, closed: height }),
+        slots: times(laneSlotCountMax, { ...slot, name: laneSlotCountMax, proof: id }),
+        names: times(laneSlotCountMax, id),
+        published: times(laneSlotCountMax, { name: laneSlotCountMax, claim }),
+        log: times(4 * laneSlotCountMax, logged),
+      },
+    ),
+    ...by(
+      (c) => c.lane(id, 0),
+      (c, one) => c.setLane(id, 0, one),
+      {
+        ...lane,
+        waves: times(wave + 1, {
+          ...{ ...drawn, drawId: id, commitByMs: timeMs, revealByMs: timeMs, closeMs: timeMs },
+          ...{ commitCloseView: view, openingBeacon: id, revealClose: height, closed: height },
+        }),
+        slots: times(laneSlotCountMax, {
+          ...slot,
+          claim: laneSlotCountMax,
+          saltKey: id,
+          workRoot: id,
+          opened: true,
+        }),
+        claims: times(laneSlotCountMax, claim),
+        log: times(3 * laneSlotCountMax, logged),
+      },
+    ),
+  ],
+  account: by(
+    (c) => c.tokens(id),
+    (c, one) => c.setTokens(id, one),
+    tokens,
+  ),
+  seat: by(
+    (c) => c.seat(0),
+    (c, one) => c.setSeat(0, one),
+    seat,
+  ),
+  recent: by(
+    (c) => c.recent(height),
+    (c, one) => c.setRecent(one),
+    { height, hash: id, view, timeMs, proposer: seats - 1 },
+  ),
+  ...{ nonce, expiries: nonce, expiry: nonce },
+  ordered: by(
+    (c) => c.ordered(),
+    (c, one) => c.setOrdered(one),
+    ids,
+  ),
+  open: by(
+    (c) => c.open(),
+    (c, one) => c.setOpen(one),
+    ids,
+  ),
+  leaving: by(
+    (c) => c.leaving(0),
+    (c, one) => c.setLeaving(0, one),
+    ids,
+  ),
+  due: by(
+    (c) => c.due(0),
+    (c, one) => c.setDue(0, one),
+    refs,
+  ),
+  undrawn: by(
+    (c) => c.undrawn(),
+    (c, one) => c.setUndrawn(one),
+    refs,
+  ),
+  drawn: by(
+    (c) => c.drawn(),
+    (c, one) => c.setDrawn(one),
+    refs,
+  ),
+  // A list from older rules becomes one page.
+  'due-page': at(({ cursor }) => cursor.duePage(0, 0), refs),
+  'due-pages': at(({ cursor }) => cursor.duePages(0), 2 ** 32),
+  epoch: by(
+    (c) => c.epoch(),
+    (c, one) => c.setEpoch(one),
+    {
+      ...{ number: epoch, height, view, endMs: timeMs, closed: height },
+      ...{ leaderSeed: id, seats: id, next: id },
+    },
+  ),
+  seats: by(
+    (c) => c.seats(id),
+    (c, one) => c.setSeats(id, one),
+    times(seats, seat),
+  ),
+  members: by(
+    (c) => c.members(),
+    (c, one) => c.setMembers(one),
+    times(seats, member),
+  ),
+  heard: by(
+    (c) => c.heard(),
+    (c, one) => c.setHeard(one),
+    times(seats, seats - 1),
+  ),
+  changes: by(
+    (c) => c.changes(),
+    (c, one) => c.setChanges(one),
+    times(2 * seats + joinCountMax, { kind: 'join', member }),
+  ),
+  bonds: by(
+    (c) => c.bonds(),
+    (c, one) => c.setBonds(one),
+    times(2 * (heldEpochCount + 2) * seats, { key: id, owner: id, tokens, until: epoch, heir: id }),
+  ),
+  // Each open job can keep one.
+  sets: by(
+    (c) => c.sets(),
+    (c, one) => c.setSets(one),
+    times(limit.openJobCountMax + heldEpochCount + 2, { seats: id, epoch }),
+  ),
+  switched: at(({ cursor }) => switchedIn(cursor), epoch),
+  admissions: at(
+    ({ cursor }) => admissions(cursor),
+    times(seats, { owner: id, keys: times(admittedCountMax, id) }),
+  ),
+  charge: at(({ cursor }) => cursor.charge(id, tokens), { tokens, failure: word(64) }),
+  excess: at(({ cursor }) => excessOf(cursor), excessMax - 1),
+  behind: at(({ cursor }) => behind(cursor, 'lanes'), timeMs),
+  machine: at((store) => store.machine(id), {
+    ...{ program: cid, suspended: true, published: methods, adversary: 'max', deposit: tokens },
+    ...{ lossExponent: limit.lossExponentMax, createdHeight: height, revision: serial, turn: id },
+    ...{ inbox: times(waitingCountMax, waiting), waiting: inboxCountMax, hints },
+    ...{ isProven: true, isAlone: true, isDeleted: true },
+    lastFailure: { code: word(64), detail: '€'.repeat(reasonLengthMax), at: 63 },
+  }),
+  entry: at((store) => store.entry(id, word(entryKeyBytesMax)), {
+    ...{ value, deposit: tokens },
+    envelope: { from: id, method: word(32), context: word(256), tokens, reply: capability },
+  }),
+  batch: at(
+    (store) => store.batch(serial),
+    ...[[message], parts].map((messages) => ({
+      from: id,
+      payer: id,
+      budget: tokens,
+      messages,
+      upgrade: cid,
+    })),
+  ),
+  revoked: at((store) => store.revoked(id, ''), tokens),
+  task: at(
+    (store) => store.task(id),
+    {
+      kind: 'turn',
+      job,
+      machine: id,
+      batches: times(turnBatchCountMax, serial),
+      tokens,
+      timeMs,
+      rate: tokens,
+    },
+    { kind: 'compute', job, answer: serial },
+    {
+      kind: 'gather',
+      job,
+      table: id,
+      input: {
+        root: cid,
+        batch: asked.batch,
+        isEach: true,
+        values: times(limit.jobLaneCountMax, cid),
+      },
+    },
+    {
+      kind: 'step',
+      job,
+      table: id,
+      parts: times(64, cid),
+      input: {
+        table: id,
+        writer: id,
+        timeMs,
+        round: 8,
+        each: asked.each,
+        isEdit: true,
+        fuel: messageFuelMax,
+      },
+    },
+    { kind: 'finish', job, answer: serial, values: times(seats, cid) },
+    {
+      kind: 'shared',
+      job,
+      timeMs,
+      rate: tokens,
+      turns: [
+        { ...turn, batches: times(sharedBatchCountMax, serial) },
+        ...times(laneTurnCountMax - 1, turn),
+      ],
+    },
+  ),
+  result: at((store) => store.result(id), bytes(limit.ledgerValueBytesMax)),
+  queue: at((store) => store.queue(serial), id),
+  wake: at((store) => store.wake(0), times(waitingCountMax, serial)),
+  random: at((store) => store.random(), times(waitingCountMax, { answer: serial, height })),
+  counters: at(
+    ({ counts, count }) => ({
+      get: counts,
+      set: (all: ReturnType<typeof counts>) => {
+        for (const name of Object.keys(all) as (keyof typeof all)[]) count(name, all[name]);
+      },
+    }),
+    { next: serial, head: serial, tail: serial, turns: serial, computations: serial },
+  ),
+  inbox: at((store) => store.inbox(id, 0), times(inboxPageCount, waiting)),
+  finished: at((store) => store.finished(), ids),
+  earners: at((store) => store.earners(id), times(laneSlotCountMax, id)),
+  table: ofTables((store) => store.head(id), {
+    ...{ ...identity, ...size, program: cid, writers: times(writerCountMax, id), isDeleted: true },
+    ...{ createdHeight: height, version: count, deposit: tokens, transitions: count },
+  }),
+  'table-queue': ofTables((store) => store.queue(id), times(queuedCountMax + 1, wish)),
+  'table-run': ofTables((store) => store.run(id), {
+    ...{ ...wish, ...tally },
+    stage: { kind: 'storing', ...size, stored: times(seats, id), seatSet: id, untilMs: timeMs },
+  }),
+  transition: ofTables((store) => store.transition(id, count), {
+    ...{ number: count, ...identity, ...asked, ...tally, version: count, root: cid },
+    ...{ outcome: { kind: 'failed', failure }, endedHeight: height },
+  }),
+  'tables-due': ofTables((store) => store.due(0), times(dueCountMax, id)),
+  'table-bytes': ofTables((store) => store.bytes(), serial),
+  'table-places': ofTables((store) => store.places(), {
+    taken: placeCountMax,
+    head: count,
+    tail: count,
+  }),
+  'table-waiting': ofTables((store) => store.waiting(count), id),
+};
+
+/** Returns the kinds of the keys that were written. */
+function writeAndRead([place, written]: Largest): readonly (StateKeyKind | undefined)[] {
+  const cursor = new StateCursor(emptyMap);
+  place(machineStore(cursor)).set(written as never);
+  // Copy the bytes, because written values are cached by the identity of their bytes.
+  const entries = [...mapEntries(cursor.finish())].map((one) => ({
+    key: one.key,
+    value: one.value.slice(),
+  }));
+  const read = place(machineStore(new StateCursor(mapUpdate(emptyMap, entries)))).get();
+  expect(isDeepStrictEqual(read, written)).toBe(true);
+  return entries.map(({ key }) => readStateKey(key)?.kind);
+}
+
+test.each(stateKeyKinds)('the largest values under %s are read back', (kind) => {
+  expect(largest[kind].length).toBeGreaterThan(0);
+  for (const one of largest[kind]) expect(writeAndRead(one)).toContain(kind);
+});
+
+test('a record with one lane for each possible seat does not fit with maximal numbers', () => {
+  const [place] = largest.job[0]!;
+  const lanes = times(seats, closed);
+  expect(() => writeAndRead([place, { ...oldRecord, lanes }])).toThrow(CodecError);
+});
+
+test('every key that the ledger uses has a known kind', () => {
+  const folder = new URL('../../../protocol/ledger/', import.meta.url);
+  const named = readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.ts'))
+    .flatMap((name) => [
+      ...readFileSync(new URL(name, folder), 'utf8').matchAll(/utf8\(['`]([a-z][\w-]*)/g),
+    ])
+    .map(([, kind]) => kind);
+  expect(new Set(named)).toEqual(new Set(stateKeyKinds));
+});

@@ -1,0 +1,128 @@
+// Goal: with at most K liars, crashes, partitions and changing seats, a table equals what a simple
+// interpreter computes from its batches, and its pages are kept.
+// Method: run seeded table lifetimes on a bare ledger, checked after each block. Each law must catch a
+// bug that is planted in the rules.
+import { afterEach, expect, test, vi } from 'vitest';
+import { nativeSha256 } from '../../../../node/crypto.ts';
+import { installSha256 } from '../../../../protocol/crypto/hash.ts';
+import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
+import { tableFailure } from '../../../../protocol/table/failure.ts';
+import { gather } from '../../../../protocol/table/gather.ts';
+import { emptyTableList } from '../../../../protocol/table/page.ts';
+import { steppedCodec } from '../../../../protocol/table/round.ts';
+import { loadCutFile } from '../../../support/cut-file.ts';
+import { liveTable, tableLaws } from '../../../support/tables/laws.ts';
+import { TableHost } from '../../../support/tables/model.ts';
+import { smallPages } from '../../../support/tables/world.ts';
+
+installSha256(nativeSha256);
+
+const planted = vi.hoisted(() => ({ bug: '' }));
+afterEach(() => {
+  planted.bug = '';
+});
+
+vi.mock('../../../../protocol/ledger/tables/run.ts', async (original) => {
+  const real = await original<typeof import('../../../../protocol/ledger/tables/run.ts')>();
+  const goOn: typeof real.goOn = (ledger, run, size, task) => {
+    const head = tableStore(ledger.cursor).head(task.table);
+    if (planted.bug === 'the head moves with each round')
+      head.set({ ...head.get()!, root: size.root });
+    real.goOn(
+      ledger,
+      planted.bug === 'a round takes from the budget' ? { ...run, budget: run.budget - 1n } : run,
+      size,
+      task,
+    );
+  };
+  return { ...real, goOn };
+});
+vi.mock('../../../../protocol/table/page.ts', async (original) => {
+  const real = await original<typeof import('../../../../protocol/table/page.ts')>();
+  const planJoins: typeof real.planJoins = (pages, limits) =>
+    real.planJoins(pages, planted.bug === 'pages are not joined' ? { rows: -1, bytes: 0 } : limits);
+  return { ...real, planJoins };
+});
+vi.mock('../../../../protocol/table/call.ts', async (original) => {
+  const real = await original<typeof import('../../../../protocol/table/call.ts')>();
+  const runRows: typeof real.runRows = function* (rows, round, tally, check) {
+    if (planted.bug === 'messages run in another order')
+      for (const { messages } of rows) (messages as string[]).reverse();
+    yield* real.runRows(rows, round, tally, check);
+    if (planted.bug === 'a sent message is lost') tally.sent.pop();
+  };
+  return { ...real, runRows };
+});
+vi.mock('../../../../protocol/table/holders.ts', async (original) => {
+  const real = await original<typeof import('../../../../protocol/table/holders.ts')>();
+  const holdersOf: typeof real.holdersOf = (seats, bad) =>
+    real.holdersOf(seats, planted.bug === 'two holders too few' ? bad - 1 : bad);
+  return { ...real, holdersOf };
+});
+vi.mock('../../../../protocol/ledger/tasks/task.ts', async (original) => {
+  const real = await original<typeof import('../../../../protocol/ledger/tasks/task.ts')>();
+  const turnLossExponent: typeof real.turnLossExponent = (head, height) =>
+    planted.bug === 'each job has the whole loss of the table'
+      ? head.lossExponent
+      : real.turnLossExponent(head, height);
+  return { ...real, turnLossExponent };
+});
+
+test('all laws hold through failures and seat changes', () => {
+  const lives = [1, 2, 3, 4, 5, 6].map((seed) => liveTable(seed, 5));
+  expect(lives.flatMap(({ broken }) => broken)).toEqual([]);
+  const ends = lives.flatMap((life) => life.ends);
+  expect(ends.filter((end) => end === 'done').length).toBeGreaterThan(10);
+  expect(new Set(ends).size).toBeGreaterThan(3);
+  expect(lives.filter(({ seatSets }) => seatSets > 1).length).toBeGreaterThan(2);
+});
+
+const caught = (law: string, liars = 0): boolean =>
+  [3, 6, 9, 12, 15, 18].some((seed) => liveTable(seed, 4, liars).broken.includes(law));
+
+test.each([
+  ['messages run in another order', tableLaws.sequential],
+  ['the head moves with each round', tableLaws.atomic],
+  ['a sent message is lost', tableLaws.money],
+  ['a round takes from the budget', tableLaws.tokens],
+  ['pages are not joined', tableLaws.root],
+  ['two holders too few', tableLaws.kept],
+  ['each job has the whole loss of the table', tableLaws.loss],
+])('planted bug "%s" breaks the law "%s"', (bug, law) => {
+  planted.bug = bug;
+  expect(caught(law)).toBe(true);
+});
+
+test("control: more than K liars can change a table's rows", () => {
+  expect(caught(tableLaws.sequential, 3)).toBe(true);
+});
+
+/** The failure that a gather reports if each lane of the round failed at one of these parts. */
+function reportedFailure(run: typeof gather, parts: readonly number[]): string | null {
+  const host = new TableHost();
+  const values = parts.map((part) =>
+    host.put(
+      steppedCodec.encode([{ kind: 'failed', part, failure: tableFailure(`PART_${part}`) }]),
+    ),
+  );
+  const input = { root: emptyTableList.cid, batch: null, isEach: false, values };
+  const { gathered } = host.run(run(input, smallPages));
+  return gathered.kind === 'failed' ? gathered.failure.code : null;
+}
+
+test.each([
+  [2, 7, 11],
+  [11, 7, 2],
+  [7, 2, 11],
+])('if lanes fail at parts %i, %i and %i, the lowest part is reported', (...parts) => {
+  expect(reportedFailure(gather, parts)).toBe('PART_2');
+});
+
+test('control: a gather that reports the highest failed part is caught', async () => {
+  const twin = await loadCutFile<{ gather: typeof gather }>({
+    file: 'protocol/table/gather.ts',
+    text: '.sort((a, b) => a.part - b.part);',
+    by: '.sort((a, b) => b.part - a.part);',
+  });
+  expect(reportedFailure(twin.gather, [2, 7, 11])).toBe('PART_11');
+});

@@ -1,0 +1,101 @@
+/** A stub node for testing views: it has a real replica's state, but nothing runs. */
+
+import { createMachineIndex } from '../../../node/runtime/machines/catalog.ts';
+import type {
+  AnwansiNode,
+  NodeFailure,
+  UnknownVote,
+} from '../../../node/runtime/node-interface.ts';
+import type { Submission } from '../../../node/storage/jobs.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import { jobId } from '../../../protocol/job/job.ts';
+import type { ChainState, LedgerRules } from '../../../protocol/ledger/chain.ts';
+import { boot, nothingKept } from '../../../protocol/replica/boot.ts';
+import type { ReplicaState } from '../../../protocol/replica/state.ts';
+
+/** The state that the stub node presents. */
+export type NodeWish = {
+  readonly rules: LedgerRules;
+  readonly chain: ChainState;
+  /** The seats that the node has heard from, for any time span. Default: all. */
+  readonly heard?: readonly number[];
+  /** How far the clocks of seats are ahead, in milliseconds. Default: none are ahead. */
+  readonly clocks?: readonly (readonly [seat: number, aheadMs: number])[];
+  readonly unknownVote?: UnknownVote;
+  readonly seat?: number | null;
+  readonly startedAt?: number;
+  readonly submissions?: readonly Submission[];
+  /** The reason why the node cannot continue. */
+  readonly failure?: NodeFailure;
+  /** Modifies the replica's state before it is used. */
+  readonly change?: (state: ReplicaState) => void;
+};
+
+/** The state of an observer whose last final block is the block of `chain`. */
+function stateAt({ rules, chain, change }: NodeWish): ReplicaState {
+  const paces = { repeatMs: 1_000, retryMs: 200, standstillMs: 3_000 };
+  const { state } = boot(
+    { ledger: rules, seat: null, keys: null, ...paces },
+    nothingKept,
+    chain.header.timeMs,
+  );
+  const { view } = chain.header;
+  state.final = chain;
+  state.finalRef = { ...state.finalRef, id: hex(chain.hash), view, height: chain.header.height };
+  state.engine = { ...state.engine, view: view + 1 };
+  change?.(state);
+  return state;
+}
+
+const notForViews = (): never => {
+  throw new Error('a view does not ask for this');
+};
+
+export function viewNode(options: NodeWish): AnwansiNode {
+  const { rules, seat = null, submissions = [] } = options;
+  const state = stateAt(options);
+  const all = rules.genesis.seats.map((_, index) => index);
+  return {
+    rules,
+    blobs: {} as AnwansiNode['blobs'],
+    outputs: { value: async () => null, areKept: async () => true },
+    seat,
+    readyFor: notForViews,
+    failure: () => options.failure ?? null,
+    machines: createMachineIndex(() => undefined),
+    tables: {
+      ...{ list: () => [], read: async () => null, holdings: async () => null },
+      addresses: () => [],
+      bytes: () => ({ held: 0, all: 0 }),
+    },
+    startedAt: options.startedAt ?? rules.genesis.timeMs,
+    state: () => state,
+    submission: async (id) =>
+      submissions.find(({ signed }) => hex(jobId(signed.job)) === hex(id)) ?? null,
+    label: async () => null,
+    seatsHeardSince: () => new Set(options.heard ?? all),
+    clocksAhead: () => new Map(options.clocks),
+    unknownVote: () => options.unknownVote ?? null,
+    storeTrouble: () => null,
+    storeRefusal: notForViews,
+    storeFailures: notForViews,
+    submit: notForViews,
+    submitTransaction: notForViews,
+    fetchInputs: notForViews,
+    transaction: notForViews,
+    cancel: notForViews,
+    signedJob: notForViews,
+    endedRecord: async () => null,
+    jobs: notForViews,
+    block: notForViews,
+    heightOf: notForViews,
+    fetch: notForViews,
+    receipt: notForViews,
+    stateProof: notForViews,
+    duties: notForViews,
+    dutySummary: notForViews,
+    dissent: notForViews,
+    watch: notForViews,
+    stop: notForViews,
+  };
+}

@@ -1,0 +1,148 @@
+/** Generates reproducible values of the table types. */
+import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
+import { adversaryWords } from '../../../protocol/job/job.ts';
+import { tableHeadCodec, transitionCodec } from '../../../protocol/ledger/tables/store.ts';
+import { rawCid } from '../../../protocol/merkle/cid.ts';
+import { tableProofCodec, tableProofMagic } from '../../../protocol/receipt/table/proof.ts';
+import type { TableChange } from '../../../protocol/table/change.ts';
+import { pageCodec } from '../../../protocol/table/page.ts';
+import {
+  type Gathered,
+  gatheredCodec,
+  roundPartCodec,
+  type SteppedPart,
+  steppedCodec,
+} from '../../../protocol/table/round.ts';
+import { type Draw, type WireType, wireType } from './wire-cases.ts';
+
+const tokens = 2n ** 64n - 1n;
+const cid = (d: Draw) => rawCid(d.digest());
+const count = (d: Draw) => d.int(2 ** 48);
+const name = (d: Draw) => `t${d.text(8)}`;
+const page = (d: Draw) => ({
+  prefix: d.many(12, () => d.below(2)).join(''),
+  cid: cid(d),
+  rows: d.int(1_024),
+  bytes: d.int(65_536),
+});
+const size = (d: Draw) => ({
+  root: cid(d),
+  pages: d.int(2 ** 18, 1),
+  rows: count(d),
+  bytes: d.int(2 ** 32),
+});
+const failure = (d: Draw) => ({
+  code: d.text(8),
+  detail: d.text(8),
+  key: d.maybe(() => name(d)),
+  line: d.maybe(() => d.int(2 ** 32)),
+});
+const terms = (d: Draw) => ({ lossExponent: d.int(15, 1), adversary: d.pick(adversaryWords) });
+const identity = (d: Draw) => ({ owner: d.digest(), name: name(d), ...terms(d) });
+const settings = (d: Draw) => ({
+  program: d.maybe(() => cid(d)),
+  writers: d.maybe(() => d.many(3, () => d.digest())),
+});
+const refusals = (d: Draw) => ({ refusals: d.maybe(() => cid(d)), refused: count(d) });
+const batch = (d: Draw) => ({
+  tag: d.big(tokens),
+  batch: d.maybe(() => ({ cid: cid(d), bytes: d.int(2 ** 26, 1) })),
+  each: d.maybe(() => name(d)),
+  isEdit: d.flag(),
+  fuel: BigInt(d.int(2 ** 30, 1)),
+  rounds: d.int(8, 1),
+});
+
+function change(d: Draw): TableChange {
+  const table = d.digest();
+  return d.pick<TableChange>([
+    { kind: 'create', name: name(d), ...settings(d), ...terms(d) },
+    {
+      kind: 'apply',
+      table,
+      ...batch(d),
+      program: d.maybe(() => cid(d)),
+      expected: d.maybe(() => count(d)),
+      budget: d.big(tokens),
+    },
+    { kind: 'configure', table, ...settings(d) },
+    { kind: 'cancel', table, writer: d.digest(), tag: d.big(tokens) },
+    { kind: 'delete', table },
+    { kind: 'stored', table, root: cid(d), seatSet: d.digest() },
+  ]);
+}
+
+const stepped = (d: Draw): SteppedPart =>
+  d.flag()
+    ? {
+        kind: 'done',
+        part: d.int(63),
+        pages: d.many(3, () => page(d)),
+        sent: d.maybe(() => cid(d)),
+        refused: d.maybe(() => cid(d)),
+        bytes: d.int(2 ** 26),
+      }
+    : { kind: 'failed', part: d.int(63), failure: failure(d) };
+
+const gathered = (d: Draw): Gathered =>
+  d.flag()
+    ? {
+        kind: 'done',
+        ...size(d),
+        parts: d.many(3, () => cid(d)),
+        messages: count(d),
+        partBytes: count(d),
+        ...refusals(d),
+      }
+    : { kind: 'failed', failure: failure(d) };
+
+/** The types that a verifier of proofs needs. */
+export const provedTableTypes: readonly WireType[] = [
+  wireType(pageCodec, page),
+  wireType(tableHeadCodec, (d) => ({
+    ...{ ...identity(d), ...settings(d), createdHeight: count(d), version: count(d), ...size(d) },
+    ...{ deposit: d.big(tokens), transitions: count(d), isDeleted: d.flag() },
+  })),
+  wireType(transitionCodec, (d) => ({
+    ...{ number: count(d), ...identity(d), writer: d.digest(), ...batch(d) },
+    ...{ program: d.maybe(() => cid(d)), timeMs: count(d), round: d.int(8), messages: count(d) },
+    ...{ ...refusals(d), version: count(d), root: cid(d) },
+    outcome: d.flag()
+      ? { kind: 'done' as const, ...size(d) }
+      : { kind: 'failed' as const, failure: failure(d) },
+    endedHeight: count(d),
+  })),
+  wireType(tableProofCodec, (d) => ({
+    ...{ magic: tableProofMagic, version: 1, state: d.bytes(8 + d.below(40)) },
+    about: d.flag()
+      ? {
+          kind: 'row' as const,
+          key: name(d),
+          page: page(d),
+          index: d.int(2 ** 18 - 1),
+          path: d.many(3, () => d.digest()),
+          lines: d.bytes(d.below(40)),
+        }
+      : { kind: 'transition' as const },
+  })),
+];
+
+export const tableTypes: readonly WireType[] = [
+  ...provedTableTypes,
+  wireType(roundPartCodec, (d) =>
+    d.many(3, () => ({ page: page(d), messages: d.bytes(d.below(40)) }), 1),
+  ),
+  wireType(steppedCodec, (d) => d.many(3, () => stepped(d), 1)),
+  wireType(gatheredCodec, gathered),
+  wireType(
+    signedTransactionCodec,
+    (d) => ({
+      transaction: {
+        ...{ network: d.digest(), account: d.digest(), nonce: d.big(tokens), latestMs: count(d) },
+        ...{ price: d.big(tokens), actions: [{ kind: 'table' as const, change: change(d) }] },
+      },
+      signature: d.bytes(64),
+    }),
+    'signed transaction with a table',
+  ),
+];

@@ -1,0 +1,92 @@
+/** A table after two transitions, with valid and forged proofs about it. */
+import { hash } from '../../../protocol/crypto/hash.ts';
+import { stream } from '../../../protocol/crypto/stream.ts';
+import { stateKeys } from '../../../protocol/ledger/state.ts';
+import {
+  tableHeadCodec,
+  tableKeys,
+  transitionCodec,
+} from '../../../protocol/ledger/tables/store.ts';
+import { mapUpdate, type StateMap } from '../../../protocol/merkle/map.ts';
+import { issueStateProof, stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
+import {
+  issueRowProof,
+  issueTransitionReceipt,
+  type RowProofPieces,
+} from '../../../protocol/receipt/table/proof.ts';
+import { pageFinder } from '../../../protocol/table/page.ts';
+import { pathOf } from '../../../protocol/table/row.ts';
+import { devWorld } from '../ledger/world.ts';
+import { piecesOf } from '../receipt/state-proof-scene.ts';
+import { drawRows, linesOf } from './model.ts';
+import { TableWorld } from './world.ts';
+
+/** Builds the scene with the keys of a development network. */
+export function tableScene() {
+  const world = new TableWorld(4, 1, {}, devWorld(4).keys);
+  const table = world.create({ lossExponent: 6, adversary: '1/5' });
+  const rows = [...drawRows(stream(hash('dev', 'table scene')), 30), ['a', { cents: 70 }]];
+  world.apply(table, rows, { isEdit: true });
+  const old = world.head(table);
+  world.apply(table, [
+    ['a', { cents: 20, to: 'b' }],
+    ['b', { cents: 1, to: 'a' }],
+  ]);
+  world.apply(table, [['a', { kind: 'throw' }]]);
+  const state = (key: Uint8Array, map?: StateMap): Uint8Array =>
+    stateProofCodec.encode(issueStateProof(piecesOf(world, key, map && { map })));
+  const piecesFor = (key: string, { root } = world.head(table)): RowProofPieces => {
+    const pages = world.host.pages(root);
+    const index = pageFinder(pages)(pathOf(key));
+    return {
+      state: state(tableKeys.head(table)),
+      key,
+      pages,
+      index,
+      lines: world.host.get(pages[index]!.cid),
+    };
+  };
+  const receipt = (number: number): Uint8Array =>
+    issueTransitionReceipt(state(tableKeys.transition(table, number)));
+  const honest = {
+    row: issueRowProof(piecesFor('a')),
+    absent: issueRowProof(piecesFor('nobody')),
+    done: receipt(1),
+    failed: receipt(2),
+  };
+  /** A proof, signed by a quorum, of arbitrary bytes under an arbitrary key. */
+  const planted = (key: Uint8Array, value: Uint8Array): Uint8Array =>
+    state(key, mapUpdate(world.tip.map, [{ key, value }]));
+  const [a, head, elsewhere] = [piecesFor('a'), world.head(table), stateKeys.job(table)];
+  const index = (a.index + 1) % a.pages.length;
+  const forged: readonly (readonly [name: string, bytes: Uint8Array, code: string])[] = [
+    ['other lines', issueRowProof({ ...a, lines: linesOf([['a', { cents: 9 }]]) }), 'AUDIT_ROW'],
+    [
+      'absence by another page',
+      issueRowProof({ ...a, index, lines: world.host.get(a.pages[index]!.cid) }),
+      'AUDIT_ROW',
+    ],
+    ['a page of the version before', issueRowProof(piecesFor('a', old)), 'AUDIT_ROW'],
+    [
+      'a head under another key',
+      issueRowProof({ ...a, state: planted(elsewhere, tableHeadCodec.encode(head)) }),
+      'AUDIT_TABLE',
+    ],
+    [
+      'a deleted table',
+      issueRowProof({
+        ...a,
+        state: planted(tableKeys.head(table), tableHeadCodec.encode({ ...head, isDeleted: true })),
+      }),
+      'AUDIT_TABLE',
+    ],
+    [
+      'a record under another key',
+      issueTransitionReceipt(planted(elsewhere, transitionCodec.encode(world.records(table)[1]!))),
+      'AUDIT_TABLE',
+    ],
+    ['a transition that never was', receipt(3), 'AUDIT_TABLE'],
+    ['a head as a receipt', issueTransitionReceipt(a.state), 'AUDIT_TABLE'],
+  ];
+  return { world, table, honest, forged };
+}

@@ -1,0 +1,255 @@
+/** A bare ledger with tables, whose seats compute in memory and keep the pages of their buckets. */
+import { taskOutcome } from '../../../node/runtime/machines/ledger-task.ts';
+import { publicSeat } from '../../../protocol/account/seat.ts';
+import type { Action } from '../../../protocol/account/transaction.ts';
+import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
+import { codec } from '../../../protocol/codec/codec.ts';
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { recordCodec } from '../../../protocol/ledger/jobs/record.ts';
+import { machineStore, type TableTask } from '../../../protocol/ledger/machines/store.ts';
+import { StateCursor } from '../../../protocol/ledger/state.ts';
+import { emptySize } from '../../../protocol/ledger/tables/run.ts';
+import {
+  type TableHead,
+  type TableStore,
+  type TransitionRecord,
+  tableStore,
+} from '../../../protocol/ledger/tables/store.ts';
+import { tableHolders } from '../../../protocol/ledger/tables/storing.ts';
+import { runTableLane, type TableLaneResult } from '../../../protocol/ledger/tables/work.ts';
+import { tokensShape, total } from '../../../protocol/machine/value.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { mapEntries } from '../../../protocol/merkle/map.ts';
+import {
+  type TableChange,
+  type TableChangeOf,
+  tableAddress,
+} from '../../../protocol/table/change.ts';
+import { tableFailure } from '../../../protocol/table/failure.ts';
+import { bucketOf } from '../../../protocol/table/holders.ts';
+import type { PageLimits } from '../../../protocol/table/page.ts';
+import { gatheredCodec, steppedCodec } from '../../../protocol/table/round.ts';
+import { signedTransfer } from '../ledger/transactions.ts';
+import { fakeKeys, hiddenWorld, LedgerWorld } from '../ledger/world.ts';
+import { TableHost } from './model.ts';
+
+export const smallPages: PageLimits = { rows: 4, bytes: 200 };
+export const bankId = blobCid(utf8('the bank'));
+const accountCount = 3;
+const funds = 10n ** 9n;
+
+export type Wish = Partial<Omit<TableChangeOf<'apply'>, 'kind' | 'table'>>;
+
+export class TableWorld extends LedgerWorld {
+  readonly host = new TableHost();
+  /** The pages that each seat stores, by its key. A liar confirms pages without storing them. */
+  readonly disks = new Map<string, Set<string>>();
+  /** The seats that compute but do not store pages. */
+  readonly full = new Set<number>();
+  stepMs = 1_000;
+  readonly #tables = new Map<string, Uint8Array>();
+  readonly #results = new Map<string, TableLaneResult>();
+  #serial = 1n;
+  #burnt = 0n;
+
+  constructor(seats = 4, seed = 1, changes: Partial<Genesis> = {}, keys = fakeKeys(seed)) {
+    const accounts = Array.from({ length: accountCount }, (_, at) => ({
+      key: keys.account(at).publicKey,
+      tokens: funds,
+    }));
+    const { genesis } = hiddenWorld(seats, seed, { accounts, ...changes });
+    super(keys, { ...genesis, seats: genesis.seats.map((_, at) => publicSeat(keys.seat(at))) });
+  }
+
+  get store(): TableStore {
+    return tableStore(new StateCursor(this.tip.map));
+  }
+
+  address(account: number): Uint8Array {
+    return this.keys.account(account).publicKey;
+  }
+
+  head(table: Uint8Array): TableHead {
+    return this.store.head(table).get()!;
+  }
+
+  records(table: Uint8Array): readonly TransitionRecord[] {
+    const { transition } = this.store;
+    return Array.from(
+      { length: this.head(table).transitions },
+      (_, at) => transition(table, at).get()!,
+    );
+  }
+
+  signed(keys: SeatKeys, action: Action, isFree = false) {
+    const pay = isFree ? { price: 0n } : { price: 1n, priceMax: 10_000n };
+    const signed = signedTransfer(keys, keys.publicKey, this.tip, {
+      nonce: this.#serial++,
+      actions: [action],
+      ...pay,
+    });
+    return { kind: 'transaction', signed } as const;
+  }
+
+  /**
+   * Builds a block with account actions and all due statements. Returns each action's error code, or
+   * null.
+   */
+  step(
+    ...actions: readonly (readonly [account: number, action: Action | TableChange])[]
+  ): readonly (string | null)[] {
+    const items = actions.map(([account, one]) =>
+      this.signed(
+        this.keys.account(account),
+        'table' in one || 'name' in one ? { kind: 'table', change: one } : one,
+      ),
+    );
+    const said = this.due().map((signed) => ({ kind: 'statement', signed }) as const);
+    const left = this.block([...said, ...this.#stored(), ...items], { stepMs: this.stepMs });
+    const cursor = new StateCursor(this.tip.map);
+    return items.map((one) => {
+      const refusal = left.find(({ item }) => item === one)?.code;
+      if (refusal !== undefined) return refusal;
+      const { account, nonce } = one.signed.transaction;
+      const charge = cursor.charge(account, nonce).get();
+      this.#burnt += charge?.tokens ?? 1n;
+      return charge?.failure ?? null;
+    });
+  }
+
+  #stored() {
+    const rules = this.nextRules();
+    return [...this.#tables.values()].flatMap((table) => {
+      const stage = this.store.run(table).get()?.stage;
+      if (stage?.kind !== 'storing') return [];
+      const holders = tableHolders(this.head(table), rules);
+      // Liars go first, because they want their confirmations to be enough.
+      const seats = [...rules.seats.entries()].sort(
+        ([a], [b]) => Number(this.roles.has(b)) - Number(this.roles.has(a)),
+      );
+      const said = seats.flatMap(([seat, one]) => {
+        const role = this.roles.get(seat);
+        if (
+          role === 'silent' ||
+          this.full.has(seat) ||
+          stage.stored.some((key) => sameBytes(key, one.publicKey))
+        )
+          return [];
+        return [{ seat, one, role }];
+      });
+      // One confirmation per block, so that only seats whose confirmation was needed have the pages.
+      return said.slice(0, 1).map(({ seat, one, role }) => {
+        const disk = this.disks.get(hex(one.publicKey)) ?? new Set();
+        for (const { prefix, cid } of role === 'lie' ? [] : this.host.pages(stage.root))
+          if (holders[bucketOf(table, prefix)]!.includes(seat)) disk.add(hex(cid));
+        this.disks.set(hex(one.publicKey), disk);
+        return this.signed(
+          this.holder(one),
+          {
+            kind: 'table',
+            change: { kind: 'stored', table, root: stage.root, seatSet: rules.seatSet },
+          },
+          true,
+        );
+      });
+    });
+  }
+
+  creation(asked: Partial<TableChangeOf<'create'>> = {}): TableChangeOf<'create'> {
+    return {
+      kind: 'create',
+      name: 'bank',
+      program: bankId,
+      writers: null,
+      lossExponent: 9,
+      adversary: 'max',
+      ...asked,
+    };
+  }
+
+  /** Creates a table as account 0. */
+  create(asked: Partial<TableChangeOf<'create'>> = {}): Uint8Array {
+    const change = this.creation(asked);
+    const [refusal] = this.step([0, change]);
+    if (refusal !== null) throw new Error(`no table: ${refusal}`);
+    const table = tableAddress(this.rules.network, this.address(0), change.name);
+    this.#tables.set(hex(table), table);
+    return table;
+  }
+
+  wish(table: Uint8Array, lines: readonly unknown[], options: Wish = {}): TableChangeOf<'apply'> {
+    return {
+      ...{ kind: 'apply', table, tag: this.#serial++, batch: this.host.batch(lines), each: null },
+      program: options.isEdit ? null : bankId,
+      ...{
+        isEdit: false,
+        fuel: 10_000n,
+        rounds: 8,
+        expected: null,
+        budget: 1_000_000n,
+        ...options,
+      },
+    };
+  }
+
+  /** Builds blocks until the table reaches a stage, or by default until it has no running transition. */
+  settle(table: Uint8Array, stage: 'storing' | null = null): void {
+    for (let blocks = 0; (this.store.run(table).get()?.stage.kind ?? null) !== stage; blocks++) {
+      if (blocks > 600) throw new Error('a transition does not end');
+      this.step();
+    }
+  }
+
+  /** Applies a batch as account 0. Returns `done`, or the code of its refusal or failure. */
+  apply(table: Uint8Array, lines: readonly unknown[], options: Wish = {}): string {
+    const [refusal] = this.step([0, this.wish(table, lines, options)]);
+    this.settle(table);
+    return refusal ?? endOf(this.records(table).at(-1)!);
+  }
+
+  /** All tokens, including burned ones, minus those of the genesis. */
+  surplus(): bigint {
+    const cursor = new StateCursor(this.tip.map);
+    const { head, run, queue } = this.store;
+    const values = (front: string) =>
+      [...mapEntries(this.tip.map)].flatMap(({ key, value }) =>
+        sameBytes(key.subarray(0, front.length), utf8(front)) ? [value] : [],
+      );
+    return total([
+      ...values('account/').map(codec('tokens', 16, tokensShape).decode),
+      ...values('job/').map((bytes) => recordCodec.decode(bytes).escrow),
+      ...[...this.#tables.values()].flatMap((table) => [
+        head(table).get()!.deposit,
+        ...[run(table).get() ?? [], queue(table).get() ?? []].flat().map(({ budget }) => budget),
+      ]),
+      ...cursor.members().map(({ bond }) => bond),
+      ...cursor.changes().map((one) => (one.kind === 'join' ? one.member.bond : 0n)),
+      ...cursor.bonds().map(({ tokens }) => tokens),
+      this.#burnt - BigInt(accountCount) * funds,
+    ]);
+  }
+
+  override claimOf(...all: Parameters<LedgerWorld['execute']>): ReturnType<LedgerWorld['claimOf']> {
+    const [id, record, lane, , drawId, lie] = all;
+    const task = machineStore(new StateCursor(this.tip.map)).task(id).get() as TableTask;
+    const name = `${hex(id)}/${lane}`;
+    const honest =
+      this.#results.get(name) ??
+      this.host.run(runTableLane(task, { lane, lanes: record.plan!.lanes }, smallPages));
+    this.#results.set(name, honest);
+    const value = lie === 'value' ? lies[task.kind] : honest.value;
+    this.host.put(value);
+    return { ...taskOutcome(value, honest.fuel), saltKey: drawId, value };
+  }
+}
+
+const nothing = { parts: [], messages: 0, partBytes: 0, refusals: null, refused: 0 };
+const lies = {
+  gather: gatheredCodec.encode({ kind: 'done', ...emptySize, ...nothing }),
+  step: steppedCodec.encode([{ kind: 'failed', part: 0, failure: tableFailure('MADE_UP') }]),
+};
+
+export function endOf({ outcome }: TransitionRecord): string {
+  return outcome.kind === 'done' ? 'done' : outcome.failure.code;
+}
