@@ -5,7 +5,7 @@ import type { CryptoSuite } from '../protocol/crypto/suite.ts';
 import { ledgerRules } from '../protocol/ledger/chain.ts';
 import { applyBlock } from '../protocol/ledger/transition.ts';
 import { devAccountSeed, devGenesis, devSeatSeed } from '../protocol/receipt/trust/dev-keys.ts';
-import { usualRules } from '../protocol/versions.ts';
+import { defaultRules } from '../protocol/versions.ts';
 import { LedgerWorld, smallProgram } from '../test/support/ledger/world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { growthRow, interleave, paired, processor, spread, wall } from './measure.ts';
@@ -42,7 +42,7 @@ function worldWith(jobs: number): LedgerWorld {
     seats,
     nonce: new Uint8Array(32),
     timeMs: 1_700_000_000_000,
-    version: usualRules,
+    version: defaultRules,
   });
   const keys = Array.from({ length: seats }, (_, seat) => nativeKeys(devSeatSeed(seat)));
   const account = nativeKeys(devAccountSeed(0));

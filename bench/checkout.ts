@@ -13,7 +13,7 @@ import { unhex } from '../protocol/bytes.ts';
 import { type Digest, signedMessage } from '../protocol/index.ts';
 import { jobCodec, type SignedJob } from '../protocol/job/job.ts';
 import { devAccountSeed } from '../protocol/receipt/trust/dev-keys.ts';
-import { usualRules } from '../protocol/versions.ts';
+import { defaultRules } from '../protocol/versions.ts';
 import { descendants, packageRoot } from '../test/support/cli/anwansi-process.ts';
 import { childrenCpu } from './measure.ts';
 
@@ -33,7 +33,7 @@ export type Checkout = {
 
 /** @param root - A folder in which `npm ci` has run. Another checkout gets the last rules of 4a8ff12. */
 export async function startCheckout(root: string): Promise<Checkout> {
-  const rules = root === packageRoot ? usualRules : 3;
+  const rules = root === packageRoot ? defaultRules : 3;
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-load-'));
   // Each seat has ten ports from here on.
   const port = await freePort();

@@ -1,6 +1,6 @@
 /** Measure how long a job of one item takes from submit to settled, in milliseconds and hops. */
 import { defaultParameters } from '../protocol/ledger/genesis.ts';
-import { usualRules } from '../protocol/versions.ts';
+import { defaultRules } from '../protocol/versions.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { type MeasuredJob, orTimeoutRow, primesJob, runJob, runJobs, wavesText } from './job.ts';
 import { exactly, growthRow, paired, slope, spread } from './measure.ts';
@@ -49,7 +49,7 @@ function jobRows(seats: number, jobs: readonly MeasuredJob[]): readonly Row[] {
 /** Blocks cannot follow one another faster; n blocks have n - 1 steps between them. */
 const chainStep = {
   name: 'least steps of chain time between its blocks',
-  stepMs: defaultParameters(usualRules).stepMinMs,
+  stepMs: defaultParameters(defaultRules).stepMinMs,
 };
 
 async function jobsOf(

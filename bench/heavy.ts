@@ -9,7 +9,7 @@ import { networkId } from '../protocol/ledger/genesis.ts';
 import { auditReceipt } from '../protocol/receipt/job/audit.ts';
 import { devAccountSeed } from '../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../protocol/receipt/trust/trust.ts';
-import { usualRules } from '../protocol/versions.ts';
+import { defaultRules } from '../protocol/versions.ts';
 import { type Fleet, startFleet } from '../test/support/nodes/process-network.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { programFile } from './job.ts';
@@ -23,13 +23,21 @@ const transfersMs = 3_000;
 /** Blocks times seats after which the code of a node is compiled: before, it takes half as long again. */
 const warmVoteCount = 800;
 /** All nodes share the cores of one machine: a seat that is late for that must not be replaced. */
-const patientMs = 600_000;
-const parameters = { viewTimeoutMs: 5_000, commitWindowMs: patientMs, revealWindowMs: patientMs };
+const slowProbeMs = 600_000;
+const parameters = {
+  viewTimeoutMs: 5_000,
+  commitWindowMs: slowProbeMs,
+  revealWindowMs: slowProbeMs,
+};
 
 async function run(effort: Effort): Promise<readonly Row[]> {
   const rows: Row[] = [];
   for (const seats of sizes) {
-    const fleet = await startFleet(seats, { rules: usualRules, parameters, readyMsMax: patientMs });
+    const fleet = await startFleet(seats, {
+      rules: defaultRules,
+      parameters,
+      readyMsMax: slowProbeMs,
+    });
     try {
       await caughtUp(fleet);
       rows.push(await blockRow(fleet, effort.runs(2)), await jobRow(fleet, effort.runs(2)));
@@ -106,7 +114,7 @@ async function jobRow(fleet: Fleet, runs: number): Promise<Row> {
     const params = JSON.stringify({ size: isWarmUp ? queens - 1 : queens });
     let [items, perLane] = [0, 0];
     let meter = await startMeter(fleet);
-    const signal = AbortSignal.timeout(patientMs);
+    const signal = AbortSignal.timeout(slowProbeMs);
     for await (const event of runJob({ program, params }, { node, signal })) {
       if (event.kind === 'prepared') items = event.items;
       if (event.kind === 'submitting') meter = await startMeter(fleet);

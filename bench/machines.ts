@@ -4,7 +4,7 @@ import { type MachineAccount, openAccount } from '../node/client/machines/machin
 import { nativeKeys } from '../node/crypto.ts';
 import { localNode } from '../node/embedded/local-node.ts';
 import { devAccountSeed } from '../protocol/receipt/trust/dev-keys.ts';
-import { usualRules } from '../protocol/versions.ts';
+import { defaultRules } from '../protocol/versions.ts';
 import { buildMachine } from '../test/support/machines/programs.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { primesJob, runJob } from './job.ts';
@@ -17,7 +17,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
   const counter = await buildMachine('programs/template-machine/source');
   const rows: Row[] = [];
   for (const seats of [4, 7]) {
-    const network = await startMeasured({ seats, rules: usualRules });
+    const network = await startMeasured({ seats, rules: defaultRules });
     try {
       const account = await openAccount({
         node: localNode(network).node,

@@ -8,7 +8,7 @@ import type { ChildPool } from '../node/executor/pool.ts';
 import type { Network } from '../node/interfaces.ts';
 import { startEmbedded } from '../node/runtime/embedded.ts';
 import type { AnwansiNode } from '../node/runtime/node.ts';
-import { usualRules } from '../protocol/versions.ts';
+import { defaultRules } from '../protocol/versions.ts';
 
 /** What went through the network ports of all nodes together. */
 export type Traffic = {
@@ -48,7 +48,7 @@ type Counters = { -readonly [K in Exclude<keyof Traffic, 'wireBytes'>]: number }
 export async function startMeasured({
   seats,
   oneWayMs = 0,
-  rules = usualRules,
+  rules = defaultRules,
   silent = 0,
 }: MeasuredOptions): Promise<MeasuredNetwork> {
   const counters: Counters = {

@@ -1,6 +1,6 @@
 /** Measure networks of real processes: settling under load, ordering, memory. */
 import { wait } from '../node/async.ts';
-import { usualRules } from '../protocol/versions.ts';
+import { defaultRules } from '../protocol/versions.ts';
 import { type Fleet, startFleet } from '../test/support/nodes/process-network.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { type Etcd, hasEtcd, startEtcd } from './etcd.ts';
@@ -21,7 +21,7 @@ class JobTimeout extends Error {}
 async function run(effort: Effort): Promise<readonly Row[]> {
   const rows: Row[] = [];
   for (const seats of sizes) {
-    const fleet = await startFleet(seats, { rules: usualRules });
+    const fleet = await startFleet(seats, { rules: defaultRules });
     try {
       await settle(fleet, 0);
       rows.push(await memoryRow(fleet, `n = ${seats}: memory of a process, idle`));

@@ -2,7 +2,7 @@
 import { createClient } from '../node/client/http/http.ts';
 import { openAccount } from '../node/client/machines/machines.ts';
 import { devTrust } from '../protocol/receipt/trust/trust.ts';
-import { usualRules } from '../protocol/versions.ts';
+import { defaultRules } from '../protocol/versions.ts';
 import { buildMachine } from '../test/support/machines/programs.ts';
 import { type Fleet, startFleet } from '../test/support/nodes/process-network.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
@@ -80,7 +80,7 @@ async function rate(fleet: Fleet, paths: readonly string[], serving: number): Pr
 }
 
 async function run(effort: Effort): Promise<readonly Row[]> {
-  const fleet = await startFleet(seatCount, { rules: usualRules });
+  const fleet = await startFleet(seatCount, { rules: defaultRules });
   let release = (): void => {};
   try {
     const { paths, row } = await realReads(fleet, effort.runs(9));

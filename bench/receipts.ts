@@ -8,7 +8,7 @@ import { auditReceipt } from '../protocol/receipt/job/audit.ts';
 import { issueReceipt } from '../protocol/receipt/job/issue.ts';
 import { receiptCodec } from '../protocol/receipt/job/receipt.ts';
 import { devTrust } from '../protocol/receipt/trust/trust.ts';
-import { usualRules } from '../protocol/versions.ts';
+import { defaultRules } from '../protocol/versions.ts';
 import {
   acts,
   changingGenesis,
@@ -82,7 +82,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
 
 /** A receipt 100 epochs after the genesis; in each tenth, two of the seats got other keys. */
 async function epochRows(runs: number): Promise<readonly Row[]> {
-  const world = devWorld(seats, usualRules, changingGenesis(devWorld(seats, usualRules)));
+  const world = devWorld(seats, defaultRules, changingGenesis(devWorld(seats, defaultRules)));
   const keys = [0, 1];
   for (let epoch = 0; epoch < 100; epoch++) {
     if (epoch % 10 === 0)

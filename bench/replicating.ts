@@ -3,7 +3,7 @@ import { wait } from '../node/async.ts';
 import { storeOfDataDirectory } from '../node/collections/host.ts';
 import { latest, webSocket } from '../node/collections/index.ts';
 import { openNodePeer } from '../node/collections/node.ts';
-import { usualRules } from '../protocol/versions.ts';
+import { defaultRules } from '../protocol/versions.ts';
 import { type Fleet, startFleet } from '../test/support/nodes/process-network.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { paired } from './measure.ts';
@@ -25,7 +25,7 @@ async function jobsPerSecond(fleet: Fleet): Promise<number> {
 }
 
 async function run(effort: Effort): Promise<readonly Row[]> {
-  const fleet = await startFleet(4, { rules: usualRules, started: [1, 2, 3] });
+  const fleet = await startFleet(4, { rules: defaultRules, started: [1, 2, 3] });
   const writer = openNodePeer();
   try {
     const own = openNodePeer({ store: storeOfDataDirectory(fleet.machines[0]!.paths) });

@@ -5,7 +5,7 @@ import { openLevelStore } from '../node/storage/level.ts';
 import { readKept } from '../node/storage/recovery.ts';
 import { utf8 } from '../protocol/bytes.ts';
 import { installSha256, sha256, uint64 } from '../protocol/crypto/hash.ts';
-import { usualRules } from '../protocol/versions.ts';
+import { defaultRules } from '../protocol/versions.ts';
 import { type Fleet, startFleet } from '../test/support/nodes/process-network.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { exactly, growthRow, spread, take, wall } from './measure.ts';
@@ -42,7 +42,7 @@ function startOf(keys: number, runs: number): Promise<number[]> {
     value: new Uint8Array([...sha256(uint64(index)), ...sha256(uint64(index + 1))]),
   }));
   return withStoredState(
-    usualRules,
+    defaultRules,
     () => entries,
     async (options) => {
       const store = await openLevelStore(options);
@@ -59,7 +59,7 @@ function startOf(keys: number, runs: number): Promise<number[]> {
 async function catchUpRows(): Promise<readonly Row[]> {
   // A seat is away: its views must not take long.
   const parameters = { stepMinMs: 1, heartbeatMs: 10, viewTimeoutMs: 100 };
-  const fleet = await startFleet(4, { rules: usualRules, parameters, started: [0, 1, 2] });
+  const fleet = await startFleet(4, { rules: defaultRules, parameters, started: [0, 1, 2] });
   try {
     const deadline = Date.now() + awayMsMax;
     while ((await heightOf(fleet, 0)) < missedBlocks) {

@@ -4,7 +4,7 @@ import { installSha256 } from '../protocol/crypto/hash.ts';
 import { StateCursor } from '../protocol/ledger/state.ts';
 import { applyBlock } from '../protocol/ledger/transition.ts';
 import { blockJobCountMax, openJobCountMax } from '../protocol/params.ts';
-import { usualRules } from '../protocol/versions.ts';
+import { defaultRules } from '../protocol/versions.ts';
 import { endOf } from '../test/simulation/outage.ts';
 import { hiddenWorld, type LedgerWorld, smallProgram } from '../test/support/ledger/world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
@@ -51,7 +51,7 @@ function offer(world: LedgerWorld, count: number, fee: bigint): ReturnType<Ledge
 
 /** A ledger to which one account has offered the maximum of open jobs, at the least fee. */
 function floodedWorld(leastFee: bigint): LedgerWorld {
-  const world = hiddenWorld(4, 1, { version: usualRules, leastFee });
+  const world = hiddenWorld(4, 1, { version: defaultRules, leastFee });
   for (let jobs = 0; jobs < openJobCountMax; jobs += blockJobCountMax)
     offer(world, blockJobCountMax, leastFee);
   return world;
@@ -84,7 +84,7 @@ function outageRow(): Row {
     ),
   );
   const waves = outages.map((outage) => {
-    const end = endOf({ ...outage, version: usualRules });
+    const end = endOf({ ...outage, version: defaultRules });
     if (end.state !== 'settled') throw new Error(`after an outage a job is ${end.state}`);
     return end.waves;
   });

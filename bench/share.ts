@@ -131,7 +131,7 @@ async function executeEverywhere(network: MeasuredNetwork, job: MeasuredJob): Pr
         drawId: zero,
         beacon: hash('dev', 'replica', job.blocks),
         saltKey: zero,
-        patienceMs: 20_000,
+        fetchTimeoutMs: 20_000,
       },
       {
         blobs: node.blobs,

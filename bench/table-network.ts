@@ -17,8 +17,12 @@ export const tableRows = Number(process.env.BENCH_ROWS ?? 1_000_000);
 /** Rows of one edit that fills a table: all seats hold theirs in one heap. */
 const editRowCount = 100_000;
 /** All nodes share one thread: a seat that is late for that must not be replaced. */
-const patientMs = 600_000;
-const parameters = { viewTimeoutMs: 10_000, commitWindowMs: patientMs, revealWindowMs: patientMs };
+const slowProbeMs = 600_000;
+const parameters = {
+  viewTimeoutMs: 10_000,
+  commitWindowMs: slowProbeMs,
+  revealWindowMs: slowProbeMs,
+};
 
 export const bankProgram = async (): Promise<Uint8Array> =>
   (await loadProgram('bank', (path) => `/nowhere/${path}`)).bytes;
@@ -51,10 +55,10 @@ export async function applyWholly(
   asked: PlainBatch,
 ): Promise<void> {
   const { nodes } = network;
-  const { version } = await applyAt(nodes[0]!, table, asked, 3 * patientMs);
+  const { version } = await applyAt(nodes[0]!, table, asked, 3 * slowProbeMs);
   const hasEnded = () => nodes.every((node) => tablesAt(node).head(table).get()!.version > version);
-  await until('all nodes have the record', hasEnded, patientMs);
+  await until('all nodes have the record', hasEnded, slowProbeMs);
   const due = holderCount(network) * tablesAt(nodes[0]!).head(table).get()!.bytes;
   const held = () => nodes.reduce((sum, node) => sum + node.tables.bytes(table).held, 0);
-  await until('all holders have their pages', () => held() === due, patientMs);
+  await until('all holders have their pages', () => held() === due, slowProbeMs);
 }

@@ -82,7 +82,7 @@ const versions = new Map([
 /** Versions that a genesis may specify. Users can run each of them, so none of them ever changes. */
 export const rulesVersions: readonly number[] = [...versions.keys()];
 /** The default version for new networks. */
-export const usualRules = 4;
+export const defaultRules = 4;
 
 /** The highest version that this program knows. */
 export function latestRules(): number {

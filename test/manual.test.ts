@@ -11,7 +11,7 @@ import { run } from '../node/cli/job/run.ts';
 import { sql } from '../node/cli/job/sql.ts';
 import { dev } from '../node/cli/network/dev.ts';
 import { genesisNew } from '../node/cli/network/genesis.ts';
-import { usualRules } from '../protocol/versions.ts';
+import { defaultRules } from '../protocol/versions.ts';
 import { runWords } from './support/cli/command-line.ts';
 import { commandsOf } from './support/released/surface.ts';
 
@@ -114,7 +114,7 @@ describe('defaults in the help', () => {
     const sources = globSync('node/cli/{commands,shared,frame}/*.ts', { cwd: root });
     expect(faultsIn(sources, spelledDefaults)).toEqual([]);
     expect(spelledDefaults("'Rules. Default: 2.', 'File (default: a.json).'")).toHaveLength(2);
-    expect(spelledDefaults(`\`Rules 1 to 4. Default: $\{usualRules}.\``)).toEqual([]);
+    expect(spelledDefaults(`\`Rules 1 to 4. Default: $\{defaultRules}.\``)).toEqual([]);
   });
 
   test.each([run, sql, exec, dev, genesisNew, quote])(
@@ -122,7 +122,7 @@ describe('defaults in the help', () => {
     async (command) => {
       const { out } = await runWords([command], [...command.name.split(' '), '--help']);
       const stated = /--rules <N> [^<]*?default: (\d+)/i.exec(out.replace(/\s+/g, ' '));
-      expect(Number(stated?.[1])).toBe(usualRules);
+      expect(Number(stated?.[1])).toBe(defaultRules);
     },
   );
 });

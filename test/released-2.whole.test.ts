@@ -19,7 +19,7 @@ const answers: Record<'offline' | 2 | 3, readonly Answer[]> = recorded('answers.
 const { directory, remove } = newPlace();
 const { ask, run, dev } = commandLine(packageRoot, directory);
 const words = (line: string): string[] => line.split(' ');
-const patienceMs = 600_000;
+const fetchTimeoutMs = 600_000;
 
 beforeAll(() => {
   const input = brotliDecompressSync(readFileSync(join(fixtures, 'files.tar.br')));
@@ -36,11 +36,11 @@ async function faultsOf(asked: readonly Answer[], api?: string): Promise<readonl
 test(
   'commands on receipts, proofs, collections and folders give the recorded answers',
   async () => expect(await faultsOf(answers.offline)).toEqual([]),
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test('receipts match only their own inputs, and their programs are identified', {
-  timeout: patienceMs,
+  timeout: fetchTimeoutMs,
 }, async () => {
   const verify = (line: string) => ask(words(`verify ${line} --trust dev`));
   const [same, other, unknown] = await Promise.all([
@@ -63,7 +63,7 @@ test('receipts match only their own inputs, and their programs are identified', 
 });
 
 test('a build by that release is distinguished from a different program', {
-  timeout: patienceMs,
+  timeout: fetchTimeoutMs,
 }, async () => {
   const verify = async (program: string) =>
     (await ask(words(`verify words.receipt --trust dev --program ${program}`))).documents[0]!;
@@ -81,7 +81,7 @@ test('a build by that release is distinguished from a different program', {
 });
 
 test('the collections keep their values, and the folders keep syncing', {
-  timeout: patienceMs,
+  timeout: fetchTimeoutMs,
 }, async () => {
   const votes = await run(words('collection get votes yes --data-dir phone'));
   expect(votes).toMatchObject({ value: 2 });
@@ -117,7 +117,7 @@ test.each([2, 3] as const)(
     expect(await online('machine send counter tell')).toMatchObject({ answer: 8 });
     expect(surfaceFaults(recorded('surface.json'), await surfaceOf(packageRoot, api))).toEqual([]);
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test('a removed or changed name is reported, but an added one is not', () => {

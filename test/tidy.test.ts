@@ -220,7 +220,7 @@ const rules = {
       : [],
   'only the table of versions compares a version of the rules with a number': (path, text) => {
     if (!/^(protocol|node|pages)\//.test(path)) return [];
-    const compared = /\b(version|rules) ([=!]==|[<>]=?) (\d|(usual|machine)Rules\b)/;
+    const compared = /\b(version|rules) ([=!]==|[<>]=?) (\d|(default|machine)Rules\b)/;
     return compared.exec(codeOf(text))?.slice(0, 1) ?? [];
   },
   'names say something': (path, text) => {

@@ -1,7 +1,7 @@
 /** Measures a program: fuel, time and memory per item, fuel per combine. */
 
 import { statSync } from 'node:fs';
-import { usualRules } from '../../protocol/versions.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { placeStates } from '../executor/task.ts';
 import type { FailureClass } from '../interfaces.ts';
 import type { FailingLines, ItemPlace } from '../program/failure.ts';
@@ -89,7 +89,7 @@ export async function benchProgram(
 ): Promise<Bench> {
   const startedAt = performance.now();
   const found = await estimateJob(given, inputPath, wished, only);
-  const estimate = only === null ? underRules(found, wished, usualRules) : found;
+  const estimate = only === null ? underRules(found, wished, defaultRules) : found;
   const { sandboxed, items, measured, limits } = estimate;
   const unrun = measured.unrun?.reason ?? null;
   const ended = (run: Pick<Bench, 'benched' | 'unrun' | 'stoppedMs'>): Bench => ({

@@ -11,7 +11,7 @@
  * with these keys. All data is stored in a temporary folder, which `stop` removes.
  */
 import { randomBytes } from 'node:crypto';
-import { isKnownVersion, latestRules, usualRules } from '../../protocol/versions.ts';
+import { defaultRules, isKnownVersion, latestRules } from '../../protocol/versions.ts';
 import type { Client } from '../client/http/http.ts';
 import { defaultSeatCount } from '../defaults.ts';
 import type { FiledExecutor } from '../executor/thread.ts';
@@ -37,7 +37,7 @@ export type EmbeddedNetwork = {
  */
 export async function startNetwork({
   seats = defaultSeatCount,
-  rules = usualRules,
+  rules = defaultRules,
 }: {
   /** Number of validators, 4 to 31 (default: 7). */
   readonly seats?: number;

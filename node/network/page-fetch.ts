@@ -29,7 +29,7 @@ export type PageFetch = {
   /** The keys of the seats to ask first. Other peers may also have computed or held the pages. */
   readonly holders: ReadonlySet<Hex>;
   /** The fetch gives up at the end of the first round after this many milliseconds. */
-  readonly patienceMs: number;
+  readonly fetchTimeoutMs: number;
   /** If true, the timeout only starts once a peer is connected. */
   readonly waitsForPeers?: boolean;
   readonly signal: AbortSignal;
@@ -126,10 +126,10 @@ export function pageFetcher(
 
   return async (fetch) => {
     const pages: (Uint8Array | null)[] = fetch.cids.map(() => null);
-    let untilMs = performance.now() + fetch.patienceMs;
+    let untilMs = performance.now() + fetch.fetchTimeoutMs;
     for (let ms = roundMs.min; ; ms = Math.min(2 * ms, roundMs.max)) {
       if (fetch.waitsForPeers && network.peers().length === 0)
-        untilMs = performance.now() + fetch.patienceMs;
+        untilMs = performance.now() + fetch.fetchTimeoutMs;
       await askAll(fetch, pages);
       fetch.signal.throwIfAborted();
       if (!pages.includes(null) || performance.now() >= untilMs) return pages;

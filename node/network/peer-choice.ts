@@ -231,7 +231,7 @@ function reportAbsent(
 function silenceLeftMs<T>({ options }: Members, running: ReadonlySet<Asked<T>>): number {
   const now = performance.now();
   const left = [...running].map(({ peer, aliveMs, silentMs }) => {
-    const averageMs = hedgeFactor * (options.standing.usualMs(peer) ?? 0);
+    const averageMs = hedgeFactor * (options.standing.typicalMs(peer) ?? 0);
     const timeoutMs = Math.max(options.hedgeMs, Math.min(averageMs, hedgeMsMax));
     // After a timeout was counted, the same time must pass before the next check.
     return Math.max(aliveMs, silentMs) + timeoutMs - now;
@@ -321,7 +321,7 @@ export type PeerStatistics = {
   /** Whether a peer has sent a valid block before, as far as that is remembered. */
   readonly isProven: (peer: string) => boolean;
   /** Average latency of a peer; null if unknown. */
-  readonly usualMs: (peer: string) => number | null;
+  readonly typicalMs: (peer: string) => number | null;
   /** The peer sent what was requested. */
   readonly gave: (peer: string, tookMs: number, nowMs: number) => void;
   /** The peer timed out, failed, or sent invalid data; `weight` is the penalty. */
@@ -334,7 +334,7 @@ export type PeerStatistics = {
   readonly isMute: (peer: string, blob: string) => boolean;
 };
 
-type PeerRecord = { fault: number; atMs: number; usualMs: number | null };
+type PeerRecord = { fault: number; atMs: number; typicalMs: number | null };
 
 /** Peers that are remembered; the least recently used are removed first. */
 const peerCountMax = 1_024;
@@ -371,7 +371,7 @@ export function standing(): PeerStatistics {
   };
   const at = (peer: string, nowMs: number): PeerRecord => {
     const entry = known.get(peer);
-    if (entry === undefined) return { fault: 0, atMs: nowMs, usualMs: null };
+    if (entry === undefined) return { fault: 0, atMs: nowMs, typicalMs: null };
     return { ...entry, fault: faultOf(entry, nowMs), atMs: nowMs };
   };
   return {
@@ -379,17 +379,18 @@ export function standing(): PeerStatistics {
       const entry = known.get(peer);
       return entry === undefined ? 0 : faultOf(entry, nowMs);
     },
-    isProven: (peer) => (known.get(peer)?.usualMs ?? null) !== null,
-    usualMs: (peer) => known.get(peer)?.usualMs ?? null,
+    isProven: (peer) => (known.get(peer)?.typicalMs ?? null) !== null,
+    typicalMs: (peer) => known.get(peer)?.typicalMs ?? null,
     gave: (peer, tookMs, nowMs) => {
-      const { fault, usualMs } = at(peer, nowMs);
-      const averageMs = usualMs === null ? tookMs : usualMs + latestWeight * (tookMs - usualMs);
-      put(peer, { fault: fault * redeemed, atMs: nowMs, usualMs: averageMs });
+      const { fault, typicalMs } = at(peer, nowMs);
+      const averageMs =
+        typicalMs === null ? tookMs : typicalMs + latestWeight * (tookMs - typicalMs);
+      put(peer, { fault: fault * redeemed, atMs: nowMs, typicalMs: averageMs });
     },
     failed: (peer, weight, nowMs) => {
       mark('W37');
-      const { fault, usualMs } = at(peer, nowMs);
-      put(peer, { fault: Math.min(faultMax, fault + weight), atMs: nowMs, usualMs });
+      const { fault, typicalMs } = at(peer, nowMs);
+      put(peer, { fault: Math.min(faultMax, fault + weight), atMs: nowMs, typicalMs });
     },
     missed: (peer, blob, nowMs) => {
       const last = misses.get(pair(peer, blob)) ?? { count: 0, atMs: -Infinity };

@@ -21,7 +21,7 @@ import {
   isDevGenesis,
   parseTrust,
 } from '../../protocol/receipt/trust/trust.ts';
-import { latestRules, usualRules } from '../../protocol/versions.ts';
+import { defaultRules, latestRules } from '../../protocol/versions.ts';
 import { abortable } from '../async.ts';
 import { defaultSeatCount } from '../defaults.ts';
 import { peerIdOf } from '../network/peers.ts';
@@ -267,7 +267,7 @@ export type DevOptions = {
    * parameters.
    */
   readonly parameters?: Partial<NetworkParameters>;
-  /** Version of the rules for a new network. Defaults to `usualRules`. */
+  /** Version of the rules for a new network. Defaults to `defaultRules`. */
   readonly rules?: number;
   /** Length of its epochs, from version 2. Defaults to one minute. */
   readonly epochMs?: number;
@@ -339,7 +339,7 @@ async function loadOrCreateGenesis(file: string, options: DevOptions): Promise<G
     throw error;
   });
   if (kept === null) {
-    const version = options.rules ?? usualRules;
+    const version = options.rules ?? defaultRules;
     const dev = devGenesis({
       seats: seats ?? defaultSeatCount,
       nonce,

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { type Genesis, type NetworkParameters, networkId } from '../../protocol/ledger/genesis.ts';
 import { devGenesis, devSeatSeed } from '../../protocol/receipt/trust/dev-keys.ts';
-import { usualRules } from '../../protocol/versions.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { wait } from '../async.ts';
 import { nativeKeys } from '../crypto.ts';
 import { type ChildPool, createExecutor } from '../executor/pool.ts';
@@ -127,7 +127,12 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded>
   }
 }
 
-function freshGenesis({ seats, nonce, parameters, rules = usualRules }: EmbeddedOptions): Genesis {
+function freshGenesis({
+  seats,
+  nonce,
+  parameters,
+  rules = defaultRules,
+}: EmbeddedOptions): Genesis {
   const dev = devGenesis({ seats, nonce, timeMs: Date.now(), version: rules });
   return { ...dev, parameters: { ...dev.parameters, ...parameters } };
 }

@@ -178,8 +178,8 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     blobs,
     programs,
     failed,
-    fetchBlob: (cid, bytesMax, { signal, patienceMs }) =>
-      fetch({ network, blobs }, cid, bytesMax, signal, { absentMsMax: patienceMs }),
+    fetchBlob: (cid, bytesMax, { signal, fetchTimeoutMs }) =>
+      fetch({ network, blobs }, cid, bytesMax, signal, { absentMsMax: fetchTimeoutMs }),
   }).catch(async (error: unknown) => {
     await store.close();
     throw error;

@@ -20,7 +20,7 @@ import { followShown } from './legacy/lane-statements.ts';
 import type { DutyState, ReplicaState } from './state.ts';
 
 /** Minimum and maximum time to look for one blob, in milliseconds. */
-const patienceMs = { min: 1_000, max: 120_000 };
+const fetchTimeoutMs = { min: 1_000, max: 120_000 };
 /** Late results still count in networks of version 2, so a seat keeps looking for longer there. */
 const hiddenTimeoutMs = 10_000;
 
@@ -43,7 +43,7 @@ type OpenDraw = {
   readonly wave: number;
   readonly base: number;
   readonly drawId: Uint8Array;
-  readonly patienceUntilMs: number;
+  readonly fetchUntilMs: number;
   readonly seats: readonly number[];
 };
 
@@ -70,18 +70,18 @@ function* openDraws(chain: ChainState, refs: Iterable<LaneRef>): Generator<OpenD
         (slot) => slot.wave === wave && (slot.commit !== null || commitClose === null),
       );
       const seats = slots.map(({ seat }) => seat);
-      yield { ref, record, wave, base, drawId, patienceUntilMs: closeMs, seats };
+      yield { ref, record, wave, base, drawId, fetchUntilMs: closeMs, seats };
       continue;
     }
     const lane = cursor.hidden(ref.job, ref.lane)!;
     if (lane.outcome !== 'open') continue;
-    const patienceUntilMs = Math.max(lastWave(lane).dueMs, timeMs + hiddenTimeoutMs);
+    const fetchUntilMs = Math.max(lastWave(lane).dueMs, timeMs + hiddenTimeoutMs);
     for (const [wave, { base, drawId, commitClose }] of lane.waves.entries()) {
       const slots = lane.slots.filter(
         (slot) => slot.wave === wave && (slot.commit !== null || commitClose === null),
       );
       const seats = slots.map(({ seat }) => seat);
-      yield { ref, record, wave, base, drawId, patienceUntilMs, seats };
+      yield { ref, record, wave, base, drawId, fetchUntilMs, seats };
     }
   }
 }
@@ -119,7 +119,7 @@ export function startDuties(
     const signed = state.jobs.get(hex(job));
     if (state.duties.has(key) || signed === undefined) continue;
     mark('R46');
-    const patience = Math.max(draw.patienceUntilMs - timeMs, patienceMs.min);
+    const patience = Math.max(draw.fetchUntilMs - timeMs, fetchTimeoutMs.min);
     const duty = {
       key,
       signed,
@@ -131,7 +131,7 @@ export function startDuties(
       drawId,
       beacon,
       saltKey: keys.keyedHash(saltInput(drawId, job, lane)),
-      patienceMs: Math.min(patience, patienceMs.max),
+      fetchTimeoutMs: Math.min(patience, fetchTimeoutMs.max),
       ...(featuresOfJob(record).paidCombines && !paysCombines(signed.job)
         ? { isRationed: true as const }
         : {}),

@@ -26,7 +26,7 @@ export type Duty = {
   readonly beacon: Uint8Array;
   readonly saltKey: Uint8Array;
   /** Milliseconds after which a blob that no peer has supplied counts as unavailable. */
-  readonly patienceMs: number;
+  readonly fetchTimeoutMs: number;
   /** The job could have paid for its combines but does not, so the seat limits their fuel. */
   readonly isRationed?: true;
   /**

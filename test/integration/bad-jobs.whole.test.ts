@@ -17,7 +17,7 @@ import { runWords } from '../support/cli/command-line.ts';
 
 /** Long windows avoid a second wave on a busy computer, and close early once all seats respond. */
 const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
-const patienceMs = 240_000;
+const fetchTimeoutMs = 240_000;
 
 const place = newPlace();
 const file = (name: string): string => join(place.directory, name);
@@ -36,12 +36,12 @@ beforeAll(async () => {
   writeFileSync(file('huge.wasm'), '');
   truncateSync(file('huge.wasm'), 64 * 1024 * 1024);
   for (const [at, row] of rows.entries()) outcomes[at] = here(['run', ...row[1], '--json']);
-}, patienceMs);
+}, fetchTimeoutMs);
 
 afterAll(async () => {
   await shared?.stop();
   place.remove();
-}, patienceMs);
+}, fetchTimeoutMs);
 
 /** Runs a command line in the test directory. `run` uses the shared network. */
 function here(words: string[]) {
@@ -164,7 +164,7 @@ describe('a bad job is refused or fails with a specific error code', () => {
       expect(ended.err).not.toMatch(/\n +at |UNEXPECTED|undefined|\[object/);
       expect(ended.document).toMatchObject({ success: false, schema_version: 1 });
     },
-    patienceMs,
+    fetchTimeoutMs,
   );
 });
 
@@ -180,7 +180,7 @@ test(
     });
     expect(out).toContain('trap in item 0 of the job, counted from 0, in subtask 0');
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -200,7 +200,7 @@ test(
     expect(exitCode).toBe(0);
     expect(out).toContain('unrenderable: trap in the render');
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -230,7 +230,7 @@ test(
     expect(ids.length).toBeGreaterThanOrEqual(submitted);
     expect(ids.length).toBeLessThan(rows.length);
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -252,5 +252,5 @@ test(
     const receipts = readdirSync(place.directory).filter((name) => name.endsWith('.receipt'));
     expect(receipts.sort().join()).toMatch(/harmless-.*primes-[0-9a-f]{8}\.receipt/);
   },
-  patienceMs,
+  fetchTimeoutMs,
 );

@@ -21,7 +21,7 @@ import { endpointOf } from '../../node/program/machine.ts';
 import { hex, utf8 } from '../../protocol/bytes.ts';
 import { emptyUpdate, jsonValue } from '../../protocol/machine/value.ts';
 import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
-import { usualRules } from '../../protocol/versions.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { type Fleet, startFleet } from '../support/nodes/process-network.ts';
@@ -31,7 +31,7 @@ const slow = { timeout: 400_000 };
 const place = newPlace();
 let fleet: Fleet;
 beforeAll(async () => {
-  fleet = await startFleet(4, { rules: usualRules });
+  fleet = await startFleet(4, { rules: defaultRules });
 }, slow.timeout);
 afterAll(async () => {
   await fleet?.remove();

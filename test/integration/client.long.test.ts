@@ -19,7 +19,7 @@ import {
 
 const inputBytes = 1_000_000_000;
 const memoryMbMax = 400;
-const patienceMs = 3_000_000;
+const fetchTimeoutMs = 3_000_000;
 
 let place: Place;
 let network: Started;
@@ -110,7 +110,7 @@ test(
     expect(await digestOf(back!)).toBe(await digestOf(sent!));
     expect(tooLarge(marks)).toEqual([]);
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -125,7 +125,7 @@ test(
     expect([...marks.keys()].filter((name) => name.startsWith('run')).length).toBeGreaterThan(0);
     expect(tooLarge(marks), JSON.stringify([...marks])).toEqual([]);
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test('detects a process that exceeds the memory limit', async () => {

@@ -26,7 +26,7 @@ import {
 import { runWords } from '../support/cli/command-line.ts';
 import { expectLeavesNothing } from '../support/cli/interrupted-run.ts';
 
-const patienceMs = 240_000;
+const fetchTimeoutMs = 240_000;
 const primes = ['primes', '--params', '{"from":0,"to":1000000}'];
 const text = 'to be or not to be';
 const words = '{"be":2,"not":1,"or":1,"to":2}';
@@ -57,7 +57,7 @@ beforeAll(() => {
 afterAll(async () => {
   await Promise.all([primesJob, wordsJob]);
   for (const each of places) each.remove();
-}, patienceMs);
+}, fetchTimeoutMs);
 
 const textOf = ({ out }: Ended): string => new TextDecoder().decode(out);
 const lastLine = (ended: Ended): string => textOf(ended).trimEnd().split('\n').at(-1)!;
@@ -126,7 +126,7 @@ describe('run', () => {
       expect(readdirSync(counted.directory)).toEqual([`primes-${data.job.slice(0, 8)}.receipt`]);
       expect(readdirSync(counted.temporary), 'nothing is left').toEqual([]);
     },
-    patienceMs,
+    fetchTimeoutMs,
   );
 
   test(
@@ -145,7 +145,7 @@ describe('run', () => {
       );
       expect(readdirSync(texts.temporary)).toEqual([]);
     },
-    patienceMs,
+    fetchTimeoutMs,
   );
 
   test(
@@ -159,13 +159,13 @@ describe('run', () => {
       expect(err).not.toMatch(/EPIPE|\n +at /);
       expect(readdirSync(here.temporary)).toEqual([]);
     },
-    patienceMs,
+    fetchTimeoutMs,
   );
 
   test(
     'on SIGINT, exits with 130, stops its children and leaves nothing behind',
     () => expectLeavesNothing(place(), 'SIGINT', 130),
-    patienceMs,
+    fetchTimeoutMs,
   );
 });
 
@@ -211,7 +211,7 @@ describe('verify', () => {
       expect(textOf(ended).match(/VERIFIED/g)).toHaveLength(1);
       expect(twin.err).toContain('SOCKET ');
     },
-    patienceMs,
+    fetchTimeoutMs,
   );
 
   test(
@@ -224,7 +224,7 @@ describe('verify', () => {
       expect(ended.exitCode, ended.err).toBe(0);
       expect(lastLine(ended)).toMatch(/^VERIFIED /);
     },
-    patienceMs,
+    fetchTimeoutMs,
   );
 
   test(
@@ -260,7 +260,7 @@ describe('verify', () => {
         expect.stringMatching(/^CANNOT TELL .*AUDIT_NO_INPUT/),
       ]);
     },
-    patienceMs,
+    fetchTimeoutMs,
   );
 
   test(
@@ -301,7 +301,7 @@ describe('verify', () => {
         expect(all).not.toMatch(/VERIFIED|UNEXPECTED|\n +at /);
       }
     },
-    patienceMs,
+    fetchTimeoutMs,
   );
 
   test(
@@ -330,7 +330,7 @@ describe('verify', () => {
       expect([untrusted.exitCode, existsSync(`${out}2`)]).toEqual([5, false]);
       expect(textOf(untrusted)).not.toContain(sha256);
     },
-    patienceMs,
+    fetchTimeoutMs,
   );
 });
 

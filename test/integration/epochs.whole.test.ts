@@ -16,7 +16,7 @@ import { signedTransfer } from '../support/ledger/transactions.ts';
 import { createMachines, type Machines, primesJob, until } from '../support/nodes/in-process.ts';
 import { rendered } from '../support/receipt/scene.ts';
 
-const patienceMs = 120_000;
+const fetchTimeoutMs = 120_000;
 let machines: Machines;
 afterAll(() => machines?.remove());
 
@@ -76,5 +76,5 @@ test(
       `votes of key ${found} and is started as key ${given}`,
     );
   },
-  patienceMs,
+  fetchTimeoutMs,
 );

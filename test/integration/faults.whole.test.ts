@@ -7,7 +7,7 @@ import { documentOf, type Ended, newPlace, type Started } from '../support/cli/a
 import { expectNamed, startFaulty } from '../support/nodes/faulty-seats.ts';
 
 /** Waves are drawn by chain time, so a busy computer may need several. */
-const patienceMs = 300_000;
+const fetchTimeoutMs = 300_000;
 
 const place = newPlace();
 
@@ -29,12 +29,12 @@ beforeAll(() => {
 afterAll(async () => {
   await Promise.all([two, three.ended]);
   place.remove();
-}, patienceMs);
+}, fetchTimeoutMs);
 
 test(
   'two liars of seven: the result is correct, and the output and the receipt name them',
   async () => expectNamed(await two, 'wrong-result'),
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 describe('three faulty validators of seven', () => {
@@ -60,6 +60,6 @@ describe('three faulty validators of seven', () => {
       expect(errors[0].hint, 'nothing of it is left').not.toContain('goes on');
       expect(stall.to - stall.from).toBeLessThan(40_000);
     },
-    patienceMs,
+    fetchTimeoutMs,
   );
 });

@@ -21,7 +21,7 @@ import { testApi } from '../support/nodes/api.ts';
 /** Long windows avoid a second wave on a busy computer, and close early once all seats respond. */
 const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
 const plain = { seats: 4, faulty: 0, fault: null, readable: [], parameters };
-const patienceMs = 240_000;
+const fetchTimeoutMs = 240_000;
 const alike = ['montecarlo', '--params', '{"points":4194304,"seed":1}'];
 const place = newPlace();
 let shared: Embedded;
@@ -40,12 +40,12 @@ beforeAll(async () => {
   const { app, parts } = testApi({ node: nodes[0]!, executor, scratch });
   const host = '127.0.0.1';
   api = await startApi({ app, host, port: 0, allowRemote: false, log: parts.log });
-}, patienceMs);
+}, fetchTimeoutMs);
 afterAll(async () => {
   await api?.stop();
   await shared?.stop();
   place.remove();
-}, patienceMs);
+}, fetchTimeoutMs);
 
 test(
   'the quoted fuel matches the receipt and the payment',
@@ -66,7 +66,7 @@ test(
     const shown = await here(['verify', document.data.receipt.file, '--trust', 'dev', '-v']);
     expect(shown.err).toContain(String(BigInt(fuel.mapFuel) / 2n));
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -105,7 +105,7 @@ test(
     expect(out).toContain('out-of-fuel in item 0 of the job, counted from 0, in subtask 0');
     expect(out.trimEnd().split('\n').at(-1)).toBe(`VERIFIED: failed job ${data.job}`);
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -138,7 +138,7 @@ test(
     expect(BigInt(paid.paid)).toBeLessThanOrEqual((2n * BigInt(paid.mapFuel)) / 1_000_000n);
     expect(BigInt(paid.paid)).toBeGreaterThan((2n * BigInt(paid.mapFuel)) / 1_000_000n - 4n);
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -190,7 +190,7 @@ test(
     expect(never.exitCode, never.err).toBe(0);
     expect(never.document.data).toMatchObject({ state: 'settled', result: { bytes: 4 } });
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -205,5 +205,5 @@ test(
     expect(error.hint).toContain('No option changes that limit');
     expect(document.data.failure).toMatchObject({ class: 'too-deep', item: 0 });
   },
-  patienceMs,
+  fetchTimeoutMs,
 );

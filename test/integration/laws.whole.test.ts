@@ -19,7 +19,7 @@ import { runWords } from '../support/cli/command-line.ts';
 // A wave with a missing seat lasts its full window, so keep the windows short. Later waves are longer,
 // which helps on a slow computer.
 const parameters = { commitWindowMs: 1_000, revealWindowMs: 500, openingWindowMs: 500 };
-const patienceMs = 240_000;
+const fetchTimeoutMs = 240_000;
 const place = newPlace();
 const data = join(place.directory, 'data');
 const files = {
@@ -39,12 +39,12 @@ beforeAll(async () => {
     join(place.directory, 'numbers'),
     new Uint8Array(Float64Array.of(1, 2, 3, 4).buffer),
   );
-}, patienceMs);
+}, fetchTimeoutMs);
 
 afterAll(async () => {
   await shared?.stop();
   place.remove();
-}, patienceMs);
+}, fetchTimeoutMs);
 
 function run(name: keyof typeof files, ...rest: string[]) {
   const words = ['run', `./${name}.wasm`, '--input', 'numbers', ...rest, '--json'];
@@ -58,7 +58,7 @@ const jobCount = async (): Promise<number> => (await shared.nodes[0]!.jobs(null,
 
 describe('a program that breaks the laws', () => {
   test('is refused before submission every time, with a counterexample', {
-    timeout: patienceMs,
+    timeout: fetchTimeoutMs,
   }, async () => {
     const first = await run('averages');
     expect(first.exitCode, first.err).toBe(4);
@@ -96,7 +96,7 @@ describe('a program that breaks the laws', () => {
       expect(refused.length).toBeGreaterThan(1);
       expect(refused[0]!.why).toContain('its own folds of the values differ');
     },
-    patienceMs,
+    fetchTimeoutMs,
   );
 
   test(
@@ -107,7 +107,7 @@ describe('a program that breaks the laws', () => {
       const next = await run('rare-fault', '--unchecked');
       expect(next.exitCode, next.err).toBe(0);
     },
-    patienceMs,
+    fetchTimeoutMs,
   );
 
   test(
@@ -128,6 +128,6 @@ describe('a program that breaks the laws', () => {
         await network.stop();
       }
     },
-    patienceMs,
+    fetchTimeoutMs,
   );
 });

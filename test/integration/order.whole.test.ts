@@ -17,7 +17,7 @@ import { newPlace } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { openSandbox } from '../support/execution/sandbox.ts';
 
-const patienceMs = 240_000;
+const fetchTimeoutMs = 240_000;
 const place = newPlace();
 const itemCount = 64;
 const sandbox = openSandbox();
@@ -31,12 +31,12 @@ beforeAll(async () => {
   writeFileSync(join(place.directory, 'first.wasm'), eightByteProgram('first'));
   const numbers = Float64Array.from({ length: itemCount }, (_, index) => index + 1);
   writeFileSync(join(place.directory, 'numbers'), new Uint8Array(numbers.buffer));
-}, patienceMs);
+}, fetchTimeoutMs);
 
 afterAll(async () => {
   await shared?.stop();
   place.remove();
-}, patienceMs);
+}, fetchTimeoutMs);
 
 function run(...rest: string[]) {
   const words = ['run', './first.wasm', '--input', 'numbers', '--receipt', 'a.receipt', ...rest];
@@ -46,7 +46,7 @@ function run(...rest: string[]) {
 }
 
 test('an order-dependent job settles and verifies if each item is its own subtask', {
-  timeout: patienceMs,
+  timeout: fetchTimeoutMs,
 }, async () => {
   const { exitCode, err } = await run('--unchecked', '--out', 'result');
   expect(exitCode, err).toBe(0);

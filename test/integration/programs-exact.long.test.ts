@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { countFile, writeWords } from '../fixtures/programs/words.ts';
 import { anwansi, type Ended, newPlace } from '../support/cli/anwansi-process.ts';
 
-const patienceMs = 600_000;
+const fetchTimeoutMs = 600_000;
 const place = newPlace();
 const file = (name: string): string => join(place.directory, name);
 let primesJob: Promise<Ended>;
@@ -24,11 +24,11 @@ beforeAll(async () => {
   wordsJob = primesJob.then(() =>
     anwansi(['run', 'wordcount', '--input', 'text', ...out], { place }),
   );
-}, patienceMs);
+}, fetchTimeoutMs);
 afterAll(async () => {
   await Promise.all([wordsJob, primesJob]);
   place.remove();
-}, patienceMs);
+}, fetchTimeoutMs);
 
 test(
   'counts 148933 primes below 2 * 10^6, and prints nothing else with --quiet',
@@ -40,7 +40,7 @@ test(
       err: '',
     });
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -56,5 +56,5 @@ test(
     expect(counted.size).toBeGreaterThan(10_000);
     expect(readFileSync(file('text'), 'utf8')).toContain('\ufffd');
   },
-  patienceMs,
+  fetchTimeoutMs,
 );

@@ -4,11 +4,11 @@
 import { beforeAll, expect, test } from 'vitest';
 import { smallReceipt, turnBits, verdictOf } from '../support/receipt/bit-flips.ts';
 
-const patienceMs = 240_000;
+const fetchTimeoutMs = 240_000;
 let receipt: Uint8Array;
 beforeAll(async () => {
   receipt = await smallReceipt();
-}, patienceMs);
+}, fetchTimeoutMs);
 
 test(
   'flipping any sampled bit makes the receipt fail verification',
@@ -19,7 +19,7 @@ test(
     expect(turned).toBeGreaterThan(receipt.length / 64);
     expect(verdictOf(receipt), 'the bits are turned back').toBe('verified');
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -30,5 +30,5 @@ test(
     for (const byte of [0, 0x80, 0xf6, 0xff])
       expect(verdictOf(Uint8Array.from([...receipt, byte]))).toBe('refuted');
   },
-  patienceMs,
+  fetchTimeoutMs,
 );

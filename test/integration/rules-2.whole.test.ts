@@ -12,19 +12,19 @@ import { sha256 } from '../../protocol/crypto/hash.ts';
 import { newPlace } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
 
-const patienceMs = 120_000;
+const fetchTimeoutMs = 120_000;
 const place = newPlace();
 let shared: Embedded;
 
 beforeAll(async () => {
   const common = { faulty: 0, fault: null, readable: [], nonce: sha256(utf8('rules 2')) };
   shared = await startEmbedded({ seats: 4, rules: 2, ...common });
-}, patienceMs);
+}, fetchTimeoutMs);
 
 afterAll(async () => {
   await shared?.stop();
   place.remove();
-}, patienceMs);
+}, fetchTimeoutMs);
 
 const words = (...more: string[]) =>
   runWords([runOn(async () => shared), verify], more, {
@@ -50,7 +50,7 @@ test(
     const duties = await Promise.all(shared.nodes.map((one) => one.duties(null, 9)));
     expect(duties.flatMap(({ data }) => data.map(({ state }) => state))).toContain('counted');
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -65,7 +65,7 @@ test(
     expect(read.out + read.err).toMatch(/CANNOT TELL/);
     expect(read.out + read.err).toContain('tier none');
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test.each([
@@ -81,5 +81,5 @@ test.each([
       condition: 'more than 1 of 4 collude',
     });
   },
-  patienceMs,
+  fetchTimeoutMs,
 );

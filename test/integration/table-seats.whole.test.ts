@@ -21,7 +21,7 @@ import { blobCid } from '../../protocol/merkle/blob.ts';
 import { devGenesis, devSeatSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import { bucketOf } from '../../protocol/table/holders.ts';
 import { runTransition } from '../../protocol/table/table.ts';
-import { usualRules } from '../../protocol/versions.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { signedTransfer } from '../support/ledger/transactions.ts';
 import { createMemoryNetworks } from '../support/network/memory-network.ts';
 import { createMachines, until } from '../support/nodes/in-process.ts';
@@ -39,7 +39,7 @@ import {
   untilHeld,
 } from '../support/tables/owner.ts';
 
-const patienceMs = 180_000;
+const fetchTimeoutMs = 180_000;
 const rows = 6_000;
 const bank = (await loadProgram('bank', (path) => join('/nowhere', path))).bytes;
 const accounts = accountsBatch(rows);
@@ -96,7 +96,7 @@ async function seatsOf(count: number, changes: Partial<Genesis> = {}) {
   /** Runs a record's transition in memory and returns its root. Run the earlier transitions first. */
   const rootInMemory = async (table: Uint8Array, record: TransitionRecord, batch: Uint8Array) => {
     blobs.put(batch);
-    const sandbox = { executor, programPath, signal: AbortSignal.timeout(patienceMs) };
+    const sandbox = { executor, programPath, signal: AbortSignal.timeout(fetchTimeoutMs) };
     const result = await driveTable(runTransition({ ...record, table }), { blobs, sandbox });
     return 'root' in result ? hex(result.root) : result.failure.code;
   };
@@ -144,7 +144,7 @@ test(
     await stop(3);
     const second = await applyAt(node, table, { batch: transfers });
     expect(rootOf(second)).toBe(await rootInMemory(table, second, transfers));
-    const holdings = await node.tables.holdings(table, AbortSignal.timeout(patienceMs));
+    const holdings = await node.tables.holdings(table, AbortSignal.timeout(fetchTimeoutMs));
     expect(holdings![3]!.held).toBeNull();
     await start([3]);
     await untilHeld(nodes, table);
@@ -159,7 +159,7 @@ test(
     await until('its pages are gone', () => sum('all') === 0);
     expect(node.tables.list()).toEqual([]);
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -169,7 +169,7 @@ test(
     await Promise.all([start(range(5)), start([5, 6], lying)]);
     const node = nodes[0]!;
     const table = await createTableAt(node, 'bank', bank);
-    const edit = await applyAt(node, table, { batch: accounts, isEdit: true }, patienceMs);
+    const edit = await applyAt(node, table, { batch: accounts, isEdit: true }, fetchTimeoutMs);
     expect(rootOf(edit)).toBe(await rootInMemory(table, edit, accounts));
     const cuts: string[] = [];
     let healed = Promise.resolve();
@@ -184,14 +184,14 @@ test(
       const count = cuts.length;
       healed = wait(2_500).then(() => void (cuts.length === count && apart.clear()));
     });
-    const record = await applyAt(node, table, { batch: transfers }, patienceMs);
+    const record = await applyAt(node, table, { batch: transfers }, fetchTimeoutMs);
     await healed;
     expect(cuts).toEqual(['computing 0', 'computing 1', 'computing 2', 'storing 2']);
     expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
     await untilHeld(nodes, table);
     expect(await lostPages(nodes[2]!, table)).toEqual([]);
   },
-  2 * patienceMs,
+  2 * fetchTimeoutMs,
 );
 
 test(
@@ -204,7 +204,7 @@ test(
     expect(rootOf(await recordAt(nodes[0]!, table, number))).toBe('TABLE_DAMAGED');
     expect(tablesAt(nodes[0]!).head(table).get()!.version).toBe(0);
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -229,7 +229,7 @@ test(
     await applyAt(nodes[0]!, table, { batch: utf8('["a",{"kind":"work","turns":1}]\n') });
     expect(calls).toEqual([1, 1, 1, 1]);
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -257,7 +257,7 @@ test(
     await start(range(4));
     expect(await lostPages(nodes[0]!, table)).toContain(page!.prefix);
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test.each([
@@ -295,7 +295,7 @@ test.each([
     expect(seen.size).toBeGreaterThan(3);
     expect(await lostPages(nodes[1]!, table)).toEqual([]);
   },
-  patienceMs,
+  fetchTimeoutMs,
 );
 
 test(
@@ -306,7 +306,7 @@ test(
       seats: 5,
       nonce: new Uint8Array(32),
       timeMs: 0,
-      version: usualRules,
+      version: defaultRules,
     });
     const { nodes, start, stop, rootInMemory } = await seatsOf(5, {
       epochMs: 3_000,
@@ -339,5 +339,5 @@ test(
     const record = await applyAt(node, table, { batch: transfers });
     expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
   },
-  patienceMs,
+  fetchTimeoutMs,
 );

@@ -3,7 +3,7 @@
 import { type Job, jobId, type SignedJob } from '../../protocol/job/job.ts';
 import { sameClaim } from '../../protocol/lane/legacy/lane.ts';
 import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
-import { usualRules } from '../../protocol/versions.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import type { Role } from './adversaries.ts';
 import { type Behaviour, modelClaim } from './lane.ts';
 import { simulatedJob } from './network.ts';
@@ -90,7 +90,7 @@ function workOf(world: World, { seed, seats, role }: Case): readonly Work[] {
  * @param plan - Overrides parts of the plan, for example to remove a rule or make disks lose data.
  */
 export function runCase(one: Case, plan: Partial<Plan> = {}, until = /./): Outcome {
-  const { seed, seats, weather, version = usualRules } = one;
+  const { seed, seats, weather, version = defaultRules } = one;
   const world = new World({
     seed,
     seats,
@@ -156,10 +156,10 @@ export function nameOf({
   role,
   weather,
   crashes,
-  version = usualRules,
+  version = defaultRules,
 }: Case): string {
   const file = crashes === true ? 'crash' : `n${seats}`;
-  return `SEED=${seed}${version === usualRules ? '' : ` RULES=${version}`} npx vitest run test/simulation/${file}.test.ts (${seats} seats, ${role}, ${weather})`;
+  return `SEED=${seed}${version === defaultRules ? '' : ` RULES=${version}`} npx vitest run test/simulation/${file}.test.ts (${seats} seats, ${role}, ${weather})`;
 }
 
 /** The cases of a campaign, grouped by role and weather. The variable `SEED` selects a single case. */
@@ -175,7 +175,7 @@ export function casesOf(
     const one = {
       ...caseOf(seed, seats),
       crashes,
-      version: Number(process.env.RULES ?? usualRules),
+      version: Number(process.env.RULES ?? defaultRules),
     };
     const title = `${one.role === 'none' ? 'nobody faulty' : `f ${one.role}`}, ${one.weather}`;
     groups.set(title, [...(groups.get(title) ?? []), one]);

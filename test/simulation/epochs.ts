@@ -256,13 +256,13 @@ function order(world: World, node: number, who: number, action: Action, nonce = 
   world.transact(node, { transaction, signature });
 }
 
-type OwnerWish = { readonly who: number; readonly what: Action };
+type OwnerSetup = { readonly who: number; readonly what: Action };
 
 /**
  * Generates the seat changes that honest owners request in a state. No seat leaves if more than f of
  * the remaining seats could then be faulty.
  */
-function seatRequests(world: World, pick: Chance): (cursor: StateCursor) => OwnerWish | null {
+function seatRequests(world: World, pick: Chance): (cursor: StateCursor) => OwnerSetup | null {
   const machineOf = new Map(
     world.honest().map(({ seat }) => [hex(world.network.keys(seat).publicKey), seat]),
   );

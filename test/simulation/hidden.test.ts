@@ -3,7 +3,7 @@
 // from submission to settlement under versions 1 and 2.
 import { describe, expect, test } from 'vitest';
 import { jobId } from '../../protocol/job/job.ts';
-import { usualRules } from '../../protocol/versions.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { linesElsewhere } from '../support/spec/line-shares.ts';
 import { reachEveryLine } from '../support/spec/lines.ts';
 import { type Case, caseOf, faultsOf } from './campaign.ts';
@@ -20,7 +20,7 @@ reachEveryLine(
 );
 
 const hiddenCases = (seats: number, seeds: readonly number[], crashes: boolean): readonly Case[] =>
-  seeds.map((seed) => ({ ...caseOf(seed, seats), crashes, version: usualRules }));
+  seeds.map((seed) => ({ ...caseOf(seed, seats), crashes, version: defaultRules }));
 const seeds = Array.from({ length: 25 }, (_, seed) => seed);
 
 test('4 seats keep all invariants for every faulty role and network condition', () => {

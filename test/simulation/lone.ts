@@ -29,7 +29,7 @@ import { step } from '../../protocol/replica/replica.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { ballotCodec, type SealedBlock, type SyncResponse } from '../../protocol/replica/wire.ts';
 import { beaconInput, nextBeacon } from '../../protocol/sampling/beacon.ts';
-import { usualRules } from '../../protocol/versions.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { specLines } from '../support/spec/lines.ts';
 import type { Machine } from './machine.ts';
 import { type SimulatedNetwork, simulatedNetwork } from './network.ts';
@@ -76,7 +76,7 @@ export type Laboratory = {
 export function laboratory(
   seats = 4,
   seed = 1,
-  version = usualRules,
+  version = defaultRules,
   changes: Partial<Genesis> = {},
 ): Laboratory {
   const network = simulatedNetwork(seats, seed, version, changes);

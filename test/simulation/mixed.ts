@@ -10,7 +10,7 @@ import { jobId } from '../../protocol/job/job.ts';
 import { type NetworkParameters, quickParameters } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
-import { usualRules } from '../../protocol/versions.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { TableHost } from '../support/tables/model.ts';
 import type { Role } from './adversaries.ts';
 import { epochLaws } from './epoch-laws.ts';
@@ -116,7 +116,7 @@ function readyMachine(machine: Machine): Machine {
     ...machine,
     boot: (setup, kept, now) => {
       const booted = machine.boot(setup, kept, now);
-      const ready = machine.step(booted.state, { kind: 'ready', now, version: usualRules });
+      const ready = machine.step(booted.state, { kind: 'ready', now, version: defaultRules });
       return { state: ready.state, effects: [...booted.effects, ...ready.effects] };
     },
   };
@@ -256,7 +256,7 @@ export function runMixed(
     crashes: world.crashes,
     partitions: Number(world.elapsedMs > (plan.partition?.fromMs ?? Infinity)),
     lies,
-    switches: Number(laws.top.header.version === usualRules),
+    switches: Number(laws.top.header.version === defaultRules),
     seatChanges: epochs.counts().changes,
     convictions: epochs.counts().convictions,
     messages: laws.applied(),

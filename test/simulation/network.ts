@@ -12,7 +12,7 @@ import { headerHash } from '../../protocol/ledger/header.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { rawCid } from '../../protocol/merkle/cid.ts';
 import { costTableVersion, rewriterVersion } from '../../protocol/params.ts';
-import { usualRules } from '../../protocol/versions.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { simulatedCrypto } from './crypto.ts';
 import { simulatedLimits } from './lane.ts';
 
@@ -50,7 +50,7 @@ function seatBook(first: readonly Seat[]): SeatBook {
 export function simulatedNetwork(
   seats: number,
   seed: number,
-  version = usualRules,
+  version = defaultRules,
   changes: Partial<Genesis> = {},
 ): SimulatedNetwork {
   const { suite, keys } = simulatedCrypto(hash('dev', 'world', seed));

@@ -153,7 +153,14 @@ describe('a program with one item in each subtask', () => {
       if (scene.wave.closed !== null) scene.draw();
       for (const { seat } of scene.lane.slots) {
         const own = { beacon: hash('dev', 'beacon', seed), saltKey: hash('dev', 'salt', seat) };
-        const duty = { ...scene.subject(seat), ...own, signed, key: '', lanes: 1, patienceMs: 1 };
+        const duty = {
+          ...scene.subject(seat),
+          ...own,
+          signed,
+          key: '',
+          lanes: 1,
+          fetchTimeoutMs: 1,
+        };
         if (!outcomes.has(seat))
           outcomes.set(seat, await runLane(duty, parts, new AbortController().signal));
       }

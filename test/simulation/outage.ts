@@ -2,7 +2,7 @@
 
 import { jobId } from '../../protocol/job/job.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
-import { usualRules } from '../../protocol/versions.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { type Machine, realMachine } from './machine.ts';
 import { simulatedJob } from './network.ts';
 import { weathers } from './weather.ts';
@@ -20,7 +20,7 @@ export type Outage = {
  * the job ended, and how long after the outage.
  */
 export function endOf(
-  { seats, seconds, drawn, version = usualRules }: Outage,
+  { seats, seconds, drawn, version = defaultRules }: Outage,
   machine: Machine = realMachine,
 ) {
   const world = new World({ seed: 1, seats, weather: weathers.calm, machine, version });

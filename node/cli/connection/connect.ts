@@ -213,10 +213,10 @@ export type NodeSearch = {
   /** The time within which an idle node responds. */
   readonly probeMs: number;
   /** The total time to wait for a node that exists but may be busy. */
-  readonly patientMs: number;
+  readonly slowProbeMs: number;
 };
 
-const defaultNodeSearch: NodeSearch = { url: defaultApi, probeMs: 300, patientMs: 10_000 };
+const defaultNodeSearch: NodeSearch = { url: defaultApi, probeMs: 300, slowProbeMs: 10_000 };
 /** Milliseconds to wait before retrying after a broken connection. */
 const pauseMs = 200;
 /** Milliseconds within which a local connection is accepted, even on a busy machine. */
@@ -233,17 +233,17 @@ export async function findNode(
   values: NodeValues,
   context: Context,
   needsNode = false,
-  { url, probeMs, patientMs }: NodeSearch = defaultNodeSearch,
+  { url, probeMs, slowProbeMs }: NodeSearch = defaultNodeSearch,
 ): Promise<Client | null> {
   const { output, signal } = context;
   const token = await tokenFor(url, values, context);
   const ask = (answerMs: number): Promise<Probed> => probe({ url, token, answerMs, signal });
-  const until = performance.now() + patientMs;
-  let found = await ask(needsNode ? patientMs : probeMs);
+  const until = performance.now() + slowProbeMs;
+  let found = await ask(needsNode ? slowProbeMs : probeMs);
   if (found.kind === 'silent' && !needsNode)
     output.note(
       `something listens at ${url} and has not answered in ${probeMs} ms: ` +
-        `waiting for it, at most ${patientMs / 1_000} s (--api embedded does without)`,
+        `waiting for it, at most ${slowProbeMs / 1_000} s (--api embedded does without)`,
     );
   while (found.kind === 'silent' && performance.now() < until) {
     await wait(pauseMs, signal);
@@ -259,7 +259,7 @@ export async function findNode(
       output.detail(`no node at ${url}: ${found.reason}`);
       return null;
     case 'silent':
-      throw silent(url, patientMs, found.reason);
+      throw silent(url, slowProbeMs, found.reason);
   }
 }
 

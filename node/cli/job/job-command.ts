@@ -9,7 +9,7 @@ import {
 } from '../../../protocol/job/job.ts';
 import { spareCountMax } from '../../../protocol/params.ts';
 import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
-import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
+import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
 import type { Client } from '../../client/http/http.ts';
 import type { JobOptions } from '../../client/jobs/prepare.ts';
 import {
@@ -145,7 +145,7 @@ export const jobOptions = {
   rules: {
     kind: 'integer',
     placeholder: 'N',
-    describe: `Version of the rules of an embedded network. Default: ${usualRules}.`,
+    describe: `Version of the rules of an embedded network. Default: ${defaultRules}.`,
     min: 1,
     max: latestRules(),
   },
@@ -399,7 +399,7 @@ async function runEmbedded(
   const { embeddedConnection } = await import('./run-job.ts');
   const { nodes: seats, faulty, fault, seed = null, rules } = values;
   const request = await requestOf(values, seats, context);
-  if (!featuresOf(rules ?? usualRules).tiers && request.tier === 'none')
+  if (!featuresOf(rules ?? defaultRules).tiers && request.tier === 'none')
     throw usageError(
       '--loss none needs --rules 2 or later',
       'Leave out --rules 1, or choose a loss.',

@@ -11,7 +11,7 @@ import {
   defaultAdversary,
   drawPlan,
 } from '../../../protocol/sampling/plan.ts';
-import { isKnownVersion, rulesVersions, usualRules } from '../../../protocol/versions.ts';
+import { defaultRules, isKnownVersion, rulesVersions } from '../../../protocol/versions.ts';
 import type { Estimate } from '../../authoring/workspace.ts';
 import { defaultLoss } from '../../defaults.ts';
 import { defaultFee, formatFuel } from '../../program/fuel.ts';
@@ -100,7 +100,7 @@ export const quote = defineCommand({
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe: `Version of the rules by which the job is priced (default: ${usualRules}).`,
+      describe: `Version of the rules by which the job is priced (default: ${defaultRules}).`,
       min: 1,
       max: 255,
     },
@@ -143,7 +143,7 @@ async function estimateOf(
   plan: DrawPlan | null,
   context: Context,
 ): Promise<FoundEstimate | null> {
-  const { program, input, params, rules = usualRules } = values;
+  const { program, input, params, rules = defaultRules } = values;
   if (!isKnownVersion(rules))
     throw usageError(`there are no rules ${rules}`, `Expected ${rulesVersions.join(', ')}.`);
   const requested = fuelLimitsOf(values);

@@ -6,7 +6,7 @@ import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import type { JobRecord } from '../../../protocol/ledger/jobs/record.ts';
 import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import type { Client } from '../../client/http/http.ts';
 import type { Renewal } from '../../client/jobs/follow.ts';
 import { type Gateway, remoteGateway } from '../../client/jobs/gateway.ts';
@@ -39,7 +39,7 @@ export type EmbeddedJobOptions = {
   readonly seed: string | null;
   /** Whether the seats check the laws of programs; unnecessary if this process checks them first. */
   readonly looking: boolean;
-  /** The version of the network's rules. Defaults to `usualRules`. */
+  /** The version of the network's rules. Defaults to `defaultRules`. */
   readonly rules?: number | undefined;
   /** The object stores that the seats may read. */
   readonly stores?: readonly StoreAccess[];
@@ -68,7 +68,7 @@ export async function startNetwork(
 ): Promise<Embedded> {
   const { output, onExit } = context;
   const nonce = options.seed === null ? randomBytes(32) : sha256(utf8(options.seed));
-  const { seats, faulty, fault, looking, rules = usualRules, stores = [] } = options;
+  const { seats, faulty, fault, looking, rules = defaultRules, stores = [] } = options;
   const common = { nonce, readable: [], unchecked: !looking, rules, sharesItems: true, stores };
   const starting = startEmbedded({ seats, faulty, fault, ...common });
   // Also stop a network that is still starting at Ctrl+C. A network that fails to start stops itself.

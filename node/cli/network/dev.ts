@@ -6,7 +6,7 @@ import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { devEpochMs } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
+import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
 import { fired } from '../../async.ts';
 import { defaultHost, defaultPorts, defaultSeatCount } from '../../defaults.ts';
 import type { DevLayout } from '../../operator/dev.ts';
@@ -54,7 +54,7 @@ export const dev = defineCommand({
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe: `Version of the rules. Default: ${usualRules}, or that of the existing network.`,
+      describe: `Version of the rules. Default: ${defaultRules}, or that of the existing network.`,
       min: 1,
       max: latestRules(),
     },
@@ -102,7 +102,7 @@ export const dev = defineCommand({
       await Promise.all([import('../../operator/dev.ts'), import('../../operator/log.ts')]);
     const root = values.dataDir ?? scratchFolder(context);
     const nonce = values.seed === undefined ? randomBytes(32) : sha256(utf8(values.seed));
-    if (values.epoch !== undefined && !featuresOf(values.rules ?? usualRules).epochs)
+    if (values.epoch !== undefined && !featuresOf(values.rules ?? defaultRules).epochs)
       throw usageError('--epoch needs --rules 2 or later', 'Leave out --rules 1, or --epoch.');
     const layout = await layDevNetwork({
       root,

@@ -11,7 +11,7 @@ import {
   genesisCodec,
   networkId,
 } from '../../../protocol/ledger/genesis.ts';
-import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
+import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -61,7 +61,7 @@ export const genesisNew = defineCommand({
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe: `Version of the rules (default: ${usualRules}; with --contracts none and no --account, ${freeRules}).`,
+      describe: `Version of the rules (default: ${defaultRules}; with --contracts none and no --account, ${freeRules}).`,
       min: 1,
       max: latestRules(),
     },
@@ -120,7 +120,7 @@ export const genesisNew = defineCommand({
     const { makeGenesis, readParameters, readValidator, safeBond, trustOf, defaultPolicy } =
       await import('../../operator/genesis.ts');
     const isFree = values.contracts === 'none' && values.account.every((one) => /=0+$/.test(one));
-    const rules = values.rules ?? (isFree ? freeRules : usualRules);
+    const rules = values.rules ?? (isFree ? freeRules : defaultRules);
     const leastFee = readLeastFee(values.leastFee, rules);
     const epochs = readEpochs({ ...values, rules });
     if (values.admit) checkAdmits(rules, 'epochMs' in epochs);

@@ -107,7 +107,7 @@ export function openSupply(duty: Duty, parts: SupplyParts, signal: AbortSignal):
     for (const { store, cids } of pins.get(at) ?? []) for (const cid of cids) store.release(cid);
     pins.delete(at);
   };
-  const defaultLimits = { signal, absentMsMax: duty.patienceMs };
+  const defaultLimits = { signal, absentMsMax: duty.fetchTimeoutMs };
   const bring: Supply['bring'] = async (cid, bytesMax, at = wholeLane, limits = defaultLimits) => {
     try {
       pin(blobs, [cid], at);
@@ -196,7 +196,7 @@ export function supplyItems(
     const fetching = supply
       .bring(cid, itemBytesMax, at, {
         signal: AbortSignal.any([signal, stop.signal]),
-        absentMsMax: isBarred ? unlikelyMsMax : duty.patienceMs,
+        absentMsMax: isBarred ? unlikelyMsMax : duty.fetchTimeoutMs,
       })
       .catch(() => null);
     for (let ms = placesPauseMs.first; ; ms = Math.min(2 * ms, placesPauseMs.most)) {
@@ -250,7 +250,12 @@ export function supplyItems(
     executor:
       places === undefined
         ? executor
-        : withStoreRetry(executor, { places, used, gatherAnew, patienceMs: duty.patienceMs }),
+        : withStoreRetry(executor, {
+            places,
+            used,
+            gatherAnew,
+            fetchTimeoutMs: duty.fetchTimeoutMs,
+          }),
   };
 }
 
@@ -314,16 +319,16 @@ type Perseverance = {
   readonly places: LanePlaces;
   readonly used: WeakMap<readonly ItemSource[], UsedHint>;
   readonly gatherAnew: (at: number) => Promise<readonly ItemSource[]>;
-  readonly patienceMs: number;
+  readonly fetchTimeoutMs: number;
 };
 
 /** Retries a subtask whose stored items were unavailable, using other locations or files. */
 function withStoreRetry(
   executor: Executor,
-  { places, used, gatherAnew, patienceMs }: Perseverance,
+  { places, used, gatherAnew, fetchTimeoutMs }: Perseverance,
 ): Executor {
   const settle = async (run: SubtaskRun, first: SubtaskOutcome, signal: AbortSignal) => {
-    const untilMs = performance.now() + patienceMs;
+    const untilMs = performance.now() + fetchTimeoutMs;
     for (let [{ items }, outcome] = [run, first]; ; ) {
       const { at, hint } = used.get(items) ?? {};
       if (hint === undefined) return outcome;

@@ -28,7 +28,7 @@ import { scheduleTables } from './schedule.ts';
 import type { ListedPage, PageListing, TableSupply } from './supply.ts';
 
 /** Milliseconds that one attempt keeps asking peers that do not have a page. */
-const patienceMs = 1_000;
+const fetchTimeoutMs = 1_000;
 /** Milliseconds before a `stored` transaction that is in no pool or block is signed again. */
 const repeatMs = 1_000;
 
@@ -160,7 +160,7 @@ async function holdVersion(
 ): Promise<HeldVersion | 'unavailable' | 'false-size'> {
   const { root } = size;
   if (sameBytes(root, emptyTableList.cid)) return { all: [], own: [], isWhole: true };
-  const limits = { signal, patienceMs };
+  const limits = { signal, fetchTimeoutMs };
   const listing = await supply.list(root, limits);
   if (listing === null) return 'unavailable';
   if (!hasSize(listing, size)) return 'false-size';

@@ -164,7 +164,7 @@ function seatHost(duty: Duty, task: TableTask, parts: SeatHostParts, signal: Abo
   const runMs = tableStore(new StateCursor(duty.task!.map)).run(table).get()?.timeMs ?? 0;
   const limits = {
     signal,
-    patienceMs: Math.min(duty.patienceMs, timeoutMsMax),
+    fetchTimeoutMs: Math.min(duty.fetchTimeoutMs, timeoutMsMax),
     waitsForPeers: true,
   };
   const writes = boundedWork(writeCountMax, signal);

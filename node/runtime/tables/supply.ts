@@ -29,7 +29,7 @@ export type TableSupplyParts = {
 };
 
 /** How long to keep asking peers that report that they do not have something. */
-export type FetchTimeouts = Pick<PageFetch, 'signal' | 'patienceMs' | 'waitsForPeers'>;
+export type FetchTimeouts = Pick<PageFetch, 'signal' | 'fetchTimeoutMs' | 'waitsForPeers'>;
 
 /** A null prefix means a small blob from a round, which has no holders. */
 export type WantedPage = { readonly cid: Uint8Array; readonly prefix: string | null };
@@ -94,7 +94,7 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
             holders: keys,
             signal,
             // The timeout applies once, to all pages together.
-            patienceMs: isLacking ? 0 : limits.patienceMs,
+            fetchTimeoutMs: isLacking ? 0 : limits.fetchTimeoutMs,
           });
           isLacking ||= found.includes(null);
           await take(found.flatMap((bytes, at) => (bytes ? [{ cid: cids[at]!, bytes }] : [])));

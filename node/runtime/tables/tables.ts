@@ -156,11 +156,11 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
   const read: NodeTables['read'] = async (table, { cid, prefix, bytesMax }, signal) => {
     if (!isCid(cid)) return null;
     if (sameBytes(cid, emptyPageCid)) return new Uint8Array(0);
-    const limits = { signal, patienceMs: readTimeoutMs };
+    const limits = { signal, fetchTimeoutMs: readTimeoutMs };
     const head = index.store().head(table).get();
     if (head !== null && cidCodec(cid) === rawCodec && /^[01]*$/.test(prefix ?? '')) {
       // Small refusals are stored like pages, but a batch never is.
-      const first = prefix === null ? { signal, patienceMs: 0 } : limits;
+      const first = prefix === null ? { signal, fetchTimeoutMs: 0 } : limits;
       const [page] = await supply.pages(
         { table, adversary: head.adversary },
         [{ cid, prefix }],
@@ -173,7 +173,8 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
   const holdings: NodeTables['holdings'] = async (table, signal) => {
     const { rules } = final;
     const head = index.store().head(table).get();
-    const listing = head && (await supply.list(head.root, { signal, patienceMs: readTimeoutMs }));
+    const listing =
+      head && (await supply.list(head.root, { signal, fetchTimeoutMs: readTimeoutMs }));
     if (head === null || listing === null) return null;
     const peers = new Map([...(await keysOf(holdingMsMax))].map(([peer, key]) => [key, peer]));
     const holders = tableHolders(head, rules);

@@ -17,9 +17,9 @@ import { transactionsWeightMax, transactionWeight } from '../weight.ts';
  */
 const plainFactor = 16n;
 
-/** The transaction weight that leaves the price unchanged, per block or per `usualMs` of chain time. */
+/** The transaction weight that leaves the price unchanged, per block or per `typicalMs` of chain time. */
 const targetWeight = transactionsWeightMax / 2;
-const usualMs = 200;
+const typicalMs = 200;
 /** The price doubles with each eighth of this maximum. One eighth corresponds to 16 full blocks. */
 export const excessMax = 8 * 16 * targetWeight;
 const excessCodec = codec('excess', 8, uint(excessMax - 1, 1));
@@ -34,7 +34,7 @@ export function excessOf(cursor: StateCursor) {
  */
 export function followLoad(cursor: StateCursor, { timeMs, parent }: BlockContext): void {
   const before = excessOf(cursor).get() ?? 0;
-  const usual = targetWeight * Math.max(1, Math.floor((timeMs - parent.timeMs) / usualMs));
+  const usual = targetWeight * Math.max(1, Math.floor((timeMs - parent.timeMs) / typicalMs));
   const after = Math.min(Math.max(before + cursor.load!.priced - usual, 0), excessMax - 1);
   if (after !== before) excessOf(cursor).set(after === 0 ? null : after);
 }

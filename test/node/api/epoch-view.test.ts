@@ -12,7 +12,7 @@ import { seatWords } from '../../../node/operator/seat-log.ts';
 import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { join, keyOf, rekey } from '../../support/ledger/changing-world.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';
 import { hiddenWorld, type LedgerWorld } from '../../support/ledger/world.ts';
@@ -22,7 +22,7 @@ import { viewNode } from '../../support/nodes/view-node.ts';
 const epochMs = 30_000;
 
 /** A network with 30-second epochs, in which keys 0 to 99 each have an account. */
-function changing(seats: number, version = usualRules): LedgerWorld {
+function changing(seats: number, version = defaultRules): LedgerWorld {
   const { keys } = hiddenWorld(seats, 3);
   const accounts = Array.from({ length: 100 }, (_, index) => ({
     ...{ key: keys.seat(index).publicKey, tokens: 1_000_000n },

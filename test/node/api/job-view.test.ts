@@ -20,7 +20,7 @@ import {
   smallProgram,
 } from '../../support/ledger/world.ts';
 import { type ChainRun, runOf, saidIn } from '../../support/nodes/duty-oracle.ts';
-import { type NodeWish, viewNode } from '../../support/nodes/view-node.ts';
+import { type NodeSetup, viewNode } from '../../support/nodes/view-node.ts';
 
 installSha256(nativeSha256);
 
@@ -230,7 +230,7 @@ describe('jobs that no final block has ordered', () => {
   const clock = tip.header.timeMs + 1_000;
   const submission = (state: 'pending' | 'cancelled', job: SignedJob = signed) =>
     [{ signed: job, state, at: clock }] as const;
-  const see = (wish: Partial<NodeWish>, now = clock) =>
+  const see = (wish: Partial<NodeSetup>, now = clock) =>
     jobView(viewNode({ rules, chain: tip, ...wish }), id, now);
   /** The chain after the job's inclusion deadline has passed. */
   const later = (() => {

@@ -29,7 +29,7 @@ import type { ReplicaState } from '../../../protocol/replica/state.ts';
 import { busy } from '../../support/ledger/steps.ts';
 import { hiddenWorld, smallProgram } from '../../support/ledger/world.ts';
 import { runOf } from '../../support/nodes/duty-oracle.ts';
-import { type NodeWish, viewNode } from '../../support/nodes/view-node.ts';
+import { type NodeSetup, viewNode } from '../../support/nodes/view-node.ts';
 
 installSha256(nativeSha256);
 
@@ -45,7 +45,7 @@ const outside = {
 };
 
 /** The status of a node in a four-seat network, some time after its last final block. */
-function see(wish: Partial<NodeWish> = {}, afterMs = 1_000) {
+function see(wish: Partial<NodeSetup> = {}, afterMs = 1_000) {
   const node = viewNode({ rules, chain: tip, ...wish });
   return statusOf(node, outside, chainMs + afterMs);
 }
@@ -78,7 +78,7 @@ describe('status', () => {
   });
 
   const long = 3_600_000;
-  test.each<readonly [string, Partial<NodeWish>, number, string, string | null]>([
+  test.each<readonly [string, Partial<NodeSetup>, number, string, string | null]>([
     ['a quorum is heard', { heard: [0, 1, 2] }, 1_000, 'synced', null],
     ['too few are heard, and blocks come', { heard: [0] }, 15_000, 'synced', null],
     ['too few are heard for long', { heard: [0, 1] }, 20_001, 'stalled', 'NETWORK_NO_QUORUM'],
@@ -168,7 +168,7 @@ describe('status', () => {
   test('reports skewed clocks, and checks the local clock against chain time too', () => {
     const off = -300_000;
     const others = [0, 1, 2].map((seat) => [seat, off] as const);
-    const word = (wish: Partial<NodeWish>, afterMs?: number) => see(wish, afterMs).clock;
+    const word = (wish: Partial<NodeSetup>, afterMs?: number) => see(wish, afterMs).clock;
     expect(word({})).toEqual({ aheadMs: 0, apart: [], text: null });
     expect(word({ clocks: [[2, off]] })).toEqual({
       aheadMs: 0,
@@ -187,7 +187,7 @@ describe('status', () => {
   });
 
   test('clock skew reported by peers is a warning; a clock behind the chain is a failure', async () => {
-    const clock = async (timeMs: number, clocks: NodeWish['clocks'] = []) => {
+    const clock = async (timeMs: number, clocks: NodeSetup['clocks'] = []) => {
       const chain = { ...tip, header: { ...tip.header, timeMs } };
       const node = viewNode({ rules, chain, clocks });
       const found = await findingsOf({ node, peers: () => [], directory: '/' });

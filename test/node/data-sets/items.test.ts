@@ -18,7 +18,7 @@ import { commandProgram } from '../../../node/wasi/command.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
-import { catGuest, usualSetting } from '../../support/execution/wasi-guests.ts';
+import { catGuest, defaultSetting } from '../../support/execution/wasi-guests.ts';
 
 const place = newPlace();
 afterAll(place.remove);
@@ -110,7 +110,9 @@ test.each(['lines', 'each'] as const)(
   'numbered items (%s) are byte ranges, and are cut again if an earlier file is added',
   async (cut) => {
     const { source, compare } = folderOf(cut, { b: 'one\r\ntwo', c: Uint8Array.of(0, 255), d: '' });
-    const form = { program: (await commandProgram(catGuest, { ...usualSetting, cut }, [])).bytes };
+    const form = {
+      program: (await commandProgram(catGuest, { ...defaultSetting, cut }, [])).bytes,
+    };
     const { all } = await compare(form);
     expect(all.items.slice(0, 2).map(({ start }) => start)).toEqual([0, 0]);
     writeFileSync(join(source, 'e'), 'behind');

@@ -275,9 +275,9 @@ describe('peer statistics', () => {
     expect(known.isProven('weak')).toBe(false);
     known.gave('weak', 100, 0);
     expect(known.fault('weak', 0)).toBe(0.25);
-    expect([known.isProven('weak'), known.usualMs('weak')]).toEqual([true, 100]);
+    expect([known.isProven('weak'), known.typicalMs('weak')]).toEqual([true, 100]);
     known.gave('weak', 200, 0);
-    expect(known.usualMs('weak')).toBeCloseTo(130);
+    expect(known.typicalMs('weak')).toBeCloseTo(130);
     for (let i = 0; i < 1_024; i++) known.failed(`peer ${i}`, 1, 1);
     expect([known.fault('bad', 1), known.isProven('weak')], 'the oldest are forgotten').toEqual([
       0,

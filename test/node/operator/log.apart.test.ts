@@ -22,7 +22,7 @@ import { hash } from '../../../protocol/crypto/hash.ts';
 import { genesisChain, ledgerRules } from '../../../protocol/ledger/chain.ts';
 import { contractsOf } from '../../../protocol/ledger/pricing.ts';
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 
 function recording(level = 'debug', isTTY = false) {
@@ -119,7 +119,7 @@ const genesis = devGenesis({
   seats: 4,
   nonce: hash('dev', 'report'),
   timeMs: 1_000,
-  version: usualRules,
+  version: defaultRules,
 });
 const rules = ledgerRules(genesis, nativeSuite, contractsOf(genesis));
 const chain = genesisChain(rules);

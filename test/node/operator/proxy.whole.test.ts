@@ -15,7 +15,7 @@ import { startValidator, type Validator } from '../../../node/operator/start.ts'
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/temporary.ts';
 import { genesisCodec } from '../../../protocol/ledger/genesis.ts';
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 
 const folder = temporaryFolder('proxy');
@@ -33,7 +33,7 @@ async function start(lines: string) {
     seats: 4,
     nonce: new Uint8Array(32),
     timeMs: Date.now(),
-    version: usualRules,
+    version: defaultRules,
   });
   writeFileSync(paths.genesis, genesisCodec.encode(genesis));
   writeFileSync(paths.config, `[api]\n${lines}\n`);

@@ -17,10 +17,10 @@ import type { Measured } from '../../../node/program/measure.ts';
 import { programOutput } from '../../../node/program/output.ts';
 import { commandProgram } from '../../../node/wasi/command.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
-import { catGuest, resultOn, usualSetting } from '../../support/execution/wasi-guests.ts';
+import { catGuest, defaultSetting, resultOn } from '../../support/execution/wasi-guests.ts';
 
 const keeper = await readKeeper();
-const setting = { ...usualSetting, combine: 'files', cut: 'each' } as const;
+const setting = { ...defaultSetting, combine: 'files', cut: 'each' } as const;
 const plain = (await commandProgram(catGuest, setting, [])).bytes;
 const kept = withKeeper(plain, keeper);
 const [before, after] = [openProgram(plain), openProgram(kept)];
@@ -29,7 +29,7 @@ const mebi = 2 ** 20;
 test('the linked bytes never change, and other programs get no keeper', async () => {
   expect(digestOf(kept)).toBe('3774cc27e3dc006060b8eafbe2cc7cdde896faf6c30e6186fed067964d87d2d7');
   expect(programOutput(kept)).toBe('kept');
-  const joined = (await commandProgram(catGuest, usualSetting, [])).bytes;
+  const joined = (await commandProgram(catGuest, defaultSetting, [])).bytes;
   const wordcount = readFileSync('programs/wordcount/wordcount.wasm');
   for (const other of [joined, wordcount, kept, utf8('no module')])
     expect(withKeeper(other, keeper)).toBe(other);

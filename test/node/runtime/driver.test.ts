@@ -14,7 +14,7 @@ import { ledgerRules } from '../../../protocol/ledger/chain.ts';
 import { contractsOf } from '../../../protocol/ledger/pricing.ts';
 import { devGenesis, devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { boot, nothingKept } from '../../../protocol/replica/boot.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { openMemoryStore } from '../../support/storage/memory-store.ts';
 
 installSha256(nativeSha256);
@@ -27,7 +27,7 @@ function seatOne() {
     seats: 4,
     nonce: new Uint8Array(32),
     timeMs: 1_000_000,
-    version: usualRules,
+    version: defaultRules,
   });
   const ledger = ledgerRules(genesis, suite, contractsOf(genesis));
   return { ledger, keys: nativeKeys(devSeatSeed(0)) };

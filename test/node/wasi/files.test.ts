@@ -14,14 +14,14 @@ import type { Measured } from '../../../node/program/measure.ts';
 import { commandProgram } from '../../../node/wasi/command.ts';
 import type { CommandSetting } from '../../../node/wasi/origin.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
-import { catGuest, usualSetting } from '../../support/execution/wasi-guests.ts';
+import { catGuest, defaultSetting } from '../../support/execution/wasi-guests.ts';
 import { linesBut } from '../../support/spec/execution-lines.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('execution', linesBut([127, 129]));
 
 const programOf = async (setting: Partial<CommandSetting>) =>
-  (await commandProgram(catGuest, { ...usualSetting, ...setting }, [])).bytes;
+  (await commandProgram(catGuest, { ...defaultSetting, ...setting }, [])).bytes;
 
 async function itemsOf(cut: CommandSetting['cut'], texts: Readonly<Record<string, string>>) {
   const files = Object.entries(texts).map(([name, text]) =>

@@ -16,13 +16,13 @@ import { f64, i32, i64 } from '../../support/execution/modules.ts';
 import {
   callsGuest,
   catGuest,
+  defaultSetting,
   guestOf,
   linked,
   number,
   out,
   resultOn,
-  usualImports,
-  usualSetting,
+  standardImports,
   type WasiCall,
   writes,
 } from '../../support/execution/wasi-guests.ts';
@@ -35,7 +35,7 @@ const times = (count: number, code: readonly number[]) => Array(count).fill(code
  * 2 results.
  */
 const windingGuest = guestOf(
-  usualImports,
+  standardImports,
   [
     { results: [i32], body: [...writes('b'), ...number(1), 0x10, 2, ...writes('!'), ...number(0)] },
     { results: [i64, f64], body: [...number(0), 0x11, 3, 0, 0x00] },
@@ -83,14 +83,14 @@ describe('running a command', () => {
     ];
     const next = [0x20, 0, ...number(4), 0x6a, 0x22, 0, ...number(302 << 16), 0x49, 0x0d, 0, 0x0b];
     const body = [...writes('a'), ...times(30, grow(10)), ...anySet, ...next, ...writes('b')];
-    const guest = guestOf(usualImports, [{ name: '_start', locals: [i32], body }]);
+    const guest = guestOf(standardImports, [{ name: '_start', locals: [i32], body }]);
     expect(`${resultOn(await linked(guest), ['x'.repeat(3e6)])}`).toBe('ab');
   });
 
   test('the memory grows up to --memory', async () => {
     const refused = [...number(-1), 0x46, 0x04, 0x40, 0x00, 0x0b];
     const told = [0x3f, 0, ...number(1502), 0x46, 0x04, 0x40, ...writes('y'), 0x0b];
-    const guest = guestOf(usualImports, [start(...number(1500), 0x40, 0, ...refused, ...told)]);
+    const guest = guestOf(standardImports, [start(...number(1500), 0x40, 0, ...refused, ...told)]);
     expect(`${resultOn(await linked(guest, { memoryMiB: 128 }), [''])}`).toBe('y');
     const small = await linked(guest);
     expect(() => resultOn(small, [''])).toThrow('the memory was full');
@@ -218,14 +218,14 @@ test.each([
 test('a damaged module is either linked or rejected with a code', async () => {
   const changes = fc.tuple(fc.integer({ min: 8, max: windingGuest.length - 1 }), fc.nat(255));
   for (const [at, byte] of fc.sample(changes, { seed: 25, numRuns: 25 }))
-    await commandProgram(windingGuest.with(at % 400, byte), usualSetting, []).catch((error) =>
+    await commandProgram(windingGuest.with(at % 400, byte), defaultSetting, []).catch((error) =>
       expect(`${error.code} ${error.message}`).toMatch(/^COMMAND_/),
     );
 });
 
 describe('what a verifier can check', async () => {
   const files = ['one', ''].map((text, at) => ({ name: `f/${at}`, bytes: utf8(text) }));
-  const { bytes: ran } = await commandProgram(windingGuest, usualSetting, files);
+  const { bytes: ran } = await commandProgram(windingGuest, defaultSetting, files);
   const again = async (module: Uint8Array, program = ran) =>
     hash('sha256', linkedAgain(module, program, await readShim()));
   const replaced = (from: string, to: string) =>

@@ -30,7 +30,7 @@ import {
   parseTrust,
   type Trust,
 } from '../../../protocol/receipt/trust/trust.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { fakeWorld, LedgerWorld, smallProgram } from '../../support/ledger/world.ts';
 import { codeOf, elsewhere, rendered, scene, statuses } from '../../support/receipt/scene.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
@@ -162,7 +162,7 @@ describe('development networks', () => {
       seats: 4,
       nonce: hash('dev', 'nonce'),
       timeMs: 1_000_000,
-      version: usualRules,
+      version: defaultRules,
     });
     const world = new LedgerWorld(keys, genesis);
     world.block();

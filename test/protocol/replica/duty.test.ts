@@ -255,7 +255,7 @@ describe('after a restart', () => {
     expect(openDrawHeights(later.chain)).toEqual([drawn.chain.header.height]);
     const one = lone(lab, { seat, kept: restartOf(later.chain, statements) });
     expect(only(one.booted, 'execute').map((effect) => effect.duty)).toEqual([
-      { ...duty, patienceMs: expect.any(Number) },
+      { ...duty, fetchTimeoutMs: expect.any(Number) },
     ]);
     const blind = { ...restartOf(later.chain, statements), beacons: new Map() };
     expect(only(lone(lab, { seat, kept: blind }).booted, 'execute')).toEqual([]);

@@ -18,14 +18,14 @@ import type { Effect } from '../../../protocol/replica/effect.ts';
 import { pooledStatementsOfSeatMax } from '../../../protocol/replica/mempool.ts';
 import { takeLead } from '../../../protocol/replica/propose.ts';
 import { readGossip } from '../../../protocol/replica/validate-gossip.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { type ComputedValue, laboratory, linesBut, lone, only } from '../../simulation/lone.ts';
 import { simulatedJob, strangerJob } from '../../simulation/network.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('replica', linesBut(32, 44));
 
-const lab = laboratory(4, 1, usualRules, { parameters: devParameters });
+const lab = laboratory(4, 1, defaultRules, { parameters: devParameters });
 const { network, genesis, leader, block, certificate } = lab;
 const { stepMinMs, stepMaxMs, heartbeatMs } = network.rules.genesis.parameters;
 

@@ -18,7 +18,7 @@ import {
   retriedWorkMax,
   tryTransaction,
 } from '../../../protocol/replica/transactions.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { laboratory, linesBut, lone, only } from '../../simulation/lone.ts';
 import { simulatedJob } from '../../simulation/network.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';
@@ -27,7 +27,7 @@ import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('replica', linesBut(81, 81));
 
-const lab = laboratory(4, 1, usualRules, { parameters: devParameters });
+const lab = laboratory(4, 1, defaultRules, { parameters: devParameters });
 const { network, genesis } = lab;
 const signed = simulatedJob(network, genesis.header, {});
 const saysJob = (effects: readonly Effect[]): boolean =>

@@ -18,14 +18,14 @@ import type { Topic } from '../../../protocol/replica/input.ts';
 import { serveFromMemory } from '../../../protocol/replica/sync.ts';
 import { readGossip } from '../../../protocol/replica/validate-gossip.ts';
 import { ballotCodec } from '../../../protocol/replica/wire.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { type ComputedValue, laboratory, linesBut, lone, only } from '../../simulation/lone.ts';
 import { simulatedJob } from '../../simulation/network.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('replica', linesBut(55, 68));
 
-const lab = laboratory(4, 1, usualRules, { parameters: devParameters });
+const lab = laboratory(4, 1, defaultRules, { parameters: devParameters });
 const { network, genesis, leader, block, certificate } = lab;
 const { viewTimeoutMs, heartbeatMs } = network.rules.genesis.parameters;
 

@@ -54,7 +54,7 @@ export function guestOf(
 
 const transfer = { params: [i32, i32, i32, i32], results: [i32] };
 /** Functions 0 to 2. */
-export const usualImports: readonly Imported[] = [
+export const standardImports: readonly Imported[] = [
   { name: 'fd_read', ...transfer },
   { name: 'fd_write', ...transfer },
   { name: 'proc_exit', params: [i32] },
@@ -73,7 +73,7 @@ export function writes(letter: string): number[] {
  * Copies its input to standard output. Input that starts with `!` goes to standard error, with status
  * 3.
  */
-export const catGuest: Uint8Array = guestOf(usualImports, [
+export const catGuest: Uint8Array = guestOf(standardImports, [
   {
     name: '_start',
     body: [
@@ -109,7 +109,7 @@ export function callsGuest(calls: readonly WasiCall[]): Uint8Array {
   const part = (at: number, length: number) => [
     ...[kept(new Uint8Array(Uint32Array.of(at, length).buffer)), 1],
   ];
-  const imports = [...usualImports];
+  const imports = [...standardImports];
   const body = calls.flatMap(([name, ...given], step) => {
     const slot = slotsAt + step * slotBytes;
     const values = given.flatMap((one): (number | bigint)[] => {
@@ -141,7 +141,7 @@ export function slotsOf(output: Uint8Array): Buffer[] {
   );
 }
 
-export const usualSetting: CommandSetting = {
+export const defaultSetting: CommandSetting = {
   ...{ name: 'guest', combine: 'concat', cut: 'lines' },
   ...{ memoryMiB: 64, okStatuses: [0], extension: '' },
 };
@@ -151,7 +151,9 @@ export async function linked(
   setting: Partial<CommandSetting> = {},
   files: readonly SideFile[] = [],
 ): Promise<OpenedProgram> {
-  return openProgram((await commandProgram(module, { ...usualSetting, ...setting }, files)).bytes);
+  return openProgram(
+    (await commandProgram(module, { ...defaultSetting, ...setting }, files)).bytes,
+  );
 }
 
 const fuel = 2n ** 34n;

@@ -44,7 +44,7 @@ export const sceneRules: LaneRules = {
 };
 
 /** How a seat's statements differ from those of an honest seat. */
-export type SeatWish = {
+export type SeatSetup = {
   readonly wave?: number;
   readonly lie?: Lie;
   /** Items from this index on trap. */
@@ -129,7 +129,7 @@ export class LaneScene {
   /** The result of a seat's execution of the lane. */
   work(
     seat: number,
-    { wave = this.wave, lie, failing }: SeatWish = {},
+    { wave = this.wave, lie, failing }: SeatSetup = {},
   ): Work & {
     readonly saltKey: Uint8Array;
   } {
@@ -139,7 +139,7 @@ export class LaneScene {
     const beacon = hash('beacon', drawId);
     const duty = { signed: this.signed, job: this.job, lane, lanes, wave, seat, drawId, beacon };
     const outcome = simulateLane(
-      { ...duty, key: '', saltKey, patienceMs: 0 },
+      { ...duty, key: '', saltKey, fetchTimeoutMs: 0 },
       failing === undefined ? {} : { failing },
       lie,
     );
@@ -147,7 +147,7 @@ export class LaneScene {
     return { ...outcome, saltKey };
   }
 
-  reveal(seat: number, options: SeatWish = {}): Reveal & { readonly kind: 'reveal' } {
+  reveal(seat: number, options: SeatSetup = {}): Reveal & { readonly kind: 'reveal' } {
     const { claim, saltKey, workRoot, inlineValue: value } = this.work(seat, options);
     return {
       kind: 'reveal',
@@ -159,7 +159,7 @@ export class LaneScene {
     };
   }
 
-  commit(seat: number, options: SeatWish = {}): Extract<Statement, { kind: 'commit' }> {
+  commit(seat: number, options: SeatSetup = {}): Extract<Statement, { kind: 'commit' }> {
     const digest = commitDigest(this.reveal(seat, options));
     return { kind: 'commit', ...this.subject(seat, options.wave), digest };
   }
@@ -168,7 +168,7 @@ export class LaneScene {
     return { kind: 'abstain', ...this.subject(seat, wave), class: name };
   }
 
-  open(seat: number, options: SeatWish = {}): Extract<Statement, { kind: 'open' }> {
+  open(seat: number, options: SeatSetup = {}): Extract<Statement, { kind: 'open' }> {
     const wave = options.wave ?? this.wave;
     const { openingBeacon, drawId } = this.lane.waves[wave]!;
     const beacon = openingBeacon ?? hash('beacon', 'a guess');
@@ -179,7 +179,7 @@ export class LaneScene {
   }
 
   /** Orders the commits of these seats, and ends the block that closes the commit phase. */
-  commitAll(seats: readonly number[], options: SeatWish = {}): this {
+  commitAll(seats: readonly number[], options: SeatSetup = {}): this {
     for (const seat of seats) this.say(this.commit(seat, options));
     const { commitByMs } = this.lane.waves[this.wave]!;
     return this.end({ timeMs: Math.max(this.timeMs, commitByMs) });

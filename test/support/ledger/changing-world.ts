@@ -3,7 +3,7 @@
 import { offerSeat, publicSeat } from '../../../protocol/account/seat.ts';
 import type { Action, ActionOf, SignedTransaction } from '../../../protocol/account/transaction.ts';
 import type { Genesis, Seat } from '../../../protocol/ledger/genesis.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { signedTransfer } from './transactions.ts';
 import { hiddenWorld, type LedgerWorld } from './world.ts';
 
@@ -19,7 +19,7 @@ export function changingGenesis({ keys }: Pick<LedgerWorld, 'keys'>): Partial<Ge
   return { epochMs: 10_000, leastBond: 100n, accounts };
 }
 
-export function changing(seats = 4, seed = 3, version = usualRules): LedgerWorld {
+export function changing(seats = 4, seed = 3, version = defaultRules): LedgerWorld {
   return hiddenWorld(seats, seed, { version, ...changingGenesis(hiddenWorld(seats, seed)) });
 }
 

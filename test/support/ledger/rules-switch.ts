@@ -28,10 +28,10 @@ export function switchable(version: number, seats = 7): LedgerWorld {
   return devWorld(seats, version, changingGenesis(devWorld(seats, version)));
 }
 
-type SwitchWish = { version?: number; epoch?: number; seats?: readonly number[] };
+type SwitchSetup = { version?: number; epoch?: number; seats?: readonly number[] };
 
 /** The switch certificate for the next block. By default it is valid. */
-export function switchItem(world: LedgerWorld, options: SwitchWish = {}): ItemOf<'switch'> {
+export function switchItem(world: LedgerWorld, options: SwitchSetup = {}): ItemOf<'switch'> {
   const rules = world.nextRules();
   const first = Array.from({ length: readyQuorum(rules.seats.length) }, (_, seat) => seat);
   const { version = 4, epoch = rules.epoch, seats = first } = options;

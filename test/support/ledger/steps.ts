@@ -13,7 +13,7 @@ import type { BlockContext } from '../../../protocol/ledger/context.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { type BlockSeal, draftBlock } from '../../../protocol/ledger/transition.ts';
 import { beaconInput, nextBeacon } from '../../../protocol/sampling/beacon.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { fakeWorld, type LedgerWorld, smallProgram } from './world.ts';
 
 /** The seal of a block after `parent`, by the leader of its view. */
@@ -34,7 +34,7 @@ export function sealAt(
 }
 
 /** A chain with a running job, and a block that orders the job's commits and another job. */
-export function busy(version = usualRules): {
+export function busy(version = defaultRules): {
   readonly world: LedgerWorld;
   readonly parent: ChainState;
   readonly seal: BlockSeal;

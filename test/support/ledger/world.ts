@@ -54,7 +54,7 @@ import { type Handover, proveHandover } from '../../../protocol/receipt/handover
 import type { LanePiece, ReceiptPieces } from '../../../protocol/receipt/job/issue.ts';
 import { devAccount, devGenesis, devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { beaconInput, nextBeacon } from '../../../protocol/sampling/beacon.ts';
-import { featuresOf, usualRules } from '../../../protocol/versions.ts';
+import { defaultRules, featuresOf } from '../../../protocol/versions.ts';
 import { simulatedCrypto } from '../../simulation/crypto.ts';
 import { type Lie, simulatedLimits, simulatedSum } from '../../simulation/lane.ts';
 import { laneTranscript, subtaskWork } from '../lane/work-commitments.ts';
@@ -509,7 +509,7 @@ export function fakeWorld(seats: number, seed = 1, changes: Partial<Genesis> = {
     const possession = vrfPossession({ publicKey, vrfPublicKey, vrfProve });
     return { publicKey, vrfPublicKey, possession };
   });
-  const { version = usualRules } = changes;
+  const { version = defaultRules } = changes;
   return new LedgerWorld(keys, {
     version,
     nonce: hash('dev', 'nonce', seed),
@@ -533,7 +533,7 @@ export function hiddenWorld(seats: number, seed = 1, changes: Partial<Genesis> =
 /** A development network with its real keys, whose receipts any auditor can check. */
 export function devWorld(
   seats: number,
-  version = usualRules,
+  version = defaultRules,
   changes: Partial<Genesis> = {},
 ): LedgerWorld {
   const signers = new Map<number, SeatKeys>();

@@ -35,7 +35,7 @@ import {
   devGenesis,
   devSeatSeed,
 } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { packageRoot } from '../cli/anwansi-process.ts';
 import { createMemoryNetworks, type MemoryFaults } from '../network/memory-network.ts';
 
@@ -78,7 +78,7 @@ export async function createMachines(
   }: MachineOptions = {},
 ): Promise<Machines> {
   const root = await mkdtemp(join(tmpdir(), 'anwansi-machines-'));
-  const { version = usualRules } = changes;
+  const { version = defaultRules } = changes;
   const dev = devGenesis({ seats, nonce: randomBytes(32), timeMs: genesisMs, version });
   const parameters = { ...devParameters, stepMinMs: 50, heartbeatMs: 500, commitWindowMs: 2_000 };
   const genesis = { ...dev, parameters, ...changes };

@@ -21,7 +21,7 @@ import { hex, unhex } from '../../../protocol/bytes.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { type NetworkParameters, networkId } from '../../../protocol/ledger/genesis.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { script } from '../cli/anwansi-process.ts';
 import { primesItems, primesProgram, signPrimes } from './in-process.ts';
 
@@ -55,7 +55,7 @@ export type Fleet = {
   readonly remove: () => Promise<void>;
 };
 
-export type FleetWish = {
+export type FleetSetup = {
   /** Jobs count the primes below this number. */
   readonly to?: number;
   /** Overrides for the parameters of a development network. */
@@ -71,11 +71,11 @@ export type FleetWish = {
 };
 
 /** Creates the files for a network with `seats` seats, and starts its processes. */
-export async function startFleet(seats: number, options: FleetWish = {}): Promise<Fleet> {
+export async function startFleet(seats: number, options: FleetSetup = {}): Promise<Fleet> {
   const {
     to = 100_000,
     parameters = {},
-    rules = usualRules,
+    rules = defaultRules,
     epochMs,
     readyMsMax = 60_000,
   } = options;

@@ -14,7 +14,7 @@ import { boot, nothingKept } from '../../../protocol/replica/boot.ts';
 import type { ReplicaState } from '../../../protocol/replica/state.ts';
 
 /** The state that the stub node presents. */
-export type NodeWish = {
+export type NodeSetup = {
   readonly rules: LedgerRules;
   readonly chain: ChainState;
   /** The seats that the node has heard from, for any time span. Default: all. */
@@ -32,7 +32,7 @@ export type NodeWish = {
 };
 
 /** The state of an observer whose last final block is the block of `chain`. */
-function stateAt({ rules, chain, change }: NodeWish): ReplicaState {
+function stateAt({ rules, chain, change }: NodeSetup): ReplicaState {
   const paces = { repeatMs: 1_000, retryMs: 200, standstillMs: 3_000 };
   const { state } = boot(
     { ledger: rules, seat: null, keys: null, ...paces },
@@ -51,7 +51,7 @@ const notForViews = (): never => {
   throw new Error('a view does not ask for this');
 };
 
-export function viewNode(options: NodeWish): AnwansiNode {
+export function viewNode(options: NodeSetup): AnwansiNode {
   const { rules, seat = null, submissions = [] } = options;
   const state = stateAt(options);
   const all = rules.genesis.seats.map((_, index) => index);

@@ -14,7 +14,7 @@ import {
 import { issueReceipt } from '../../../protocol/receipt/job/issue.ts';
 import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { checkpointOf, devPolicy, type Trust } from '../../../protocol/receipt/trust/trust.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import {
   fakeWorld,
   hiddenWorld,
@@ -50,7 +50,7 @@ export function scene({
   job = {},
   skip = 0,
   before = 3,
-  version = usualRules,
+  version = defaultRules,
   network = (count) => fakeWorld(count, 1, { version }),
 }: Scene): {
   readonly world: LedgerWorld;

@@ -14,7 +14,7 @@ import {
   stateProofCodec,
 } from '../../../protocol/receipt/state/proof.ts';
 import { checkpointOf, devPolicy, type Trust } from '../../../protocol/receipt/trust/trust.ts';
-import { usualRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { fakeWorld, type LedgerWorld } from '../ledger/world.ts';
 import { specLines } from '../spec/lines.ts';
 
@@ -80,7 +80,7 @@ export function emptyWorld(
   seats: number,
   heights: number,
   seed = 1,
-  version = usualRules,
+  version = defaultRules,
 ): LedgerWorld {
   const world = fakeWorld(seats, seed, { version });
   for (let height = 0; height < heights; height++) world.block();

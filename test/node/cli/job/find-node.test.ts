@@ -18,7 +18,7 @@ import {
   scriptedServer,
 } from '../../../support/nodes/scripted-server.ts';
 
-const waits = { probeMs: 60, patientMs: 900 };
+const waits = { probeMs: 60, slowProbeMs: 900 };
 const closing: (() => Promise<void>)[] = [];
 afterEach(async () => {
   for (const close of closing.splice(0)) await close();

@@ -22,11 +22,16 @@ import { hex } from '../../../../protocol/bytes.ts';
 import { jobId } from '../../../../protocol/job/job.ts';
 import type { JobRecord } from '../../../../protocol/ledger/jobs/record.ts';
 import { devAccountSeed, devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
-import { usualRules } from '../../../../protocol/versions.ts';
+import { defaultRules } from '../../../../protocol/versions.ts';
 import { signPrimes } from '../../../support/nodes/in-process.ts';
 
 const keys = nativeKeys(devAccountSeed(0));
-const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0, version: usualRules });
+const genesis = devGenesis({
+  seats: 4,
+  nonce: new Uint8Array(32),
+  timeMs: 0,
+  version: defaultRules,
+});
 const network = new Uint8Array(32);
 
 function preparedAt(height: number, timeMs: number): PreparedJob {

@@ -20,7 +20,7 @@ import { networkId } from '../../../../protocol/ledger/genesis.ts';
 import { madeBy } from '../../../../protocol/machine/capability.ts';
 import { capabilityUses } from '../../../../protocol/machine/value.ts';
 import { devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
-import { usualRules } from '../../../../protocol/versions.ts';
+import { defaultRules } from '../../../../protocol/versions.ts';
 
 const bytes = (word: string): Uint8Array => sha256(utf8(word));
 const [alice, bob] = [nativeKeys(bytes('alice')), nativeKeys(bytes('bob'))];
@@ -78,7 +78,7 @@ test('a sender cannot override the fields that a context fixes', () => {
 });
 
 test('an address record that is forged, swapped or expired is not trusted', async () => {
-  const genesis = devGenesis({ seats: 4, nonce: bytes('nonce'), timeMs: 0, version: usualRules });
+  const genesis = devGenesis({ seats: 4, nonce: bytes('nonce'), timeMs: 0, version: defaultRules });
   const find = (named = alice, signer = named, seenMs = Date.now()) => {
     const resource = { key: named.publicKey, metadata: [] };
     const record = { resource, places: [], replicas: [], seenMs, expiresMs: seenMs + 600_000 };

@@ -15,7 +15,7 @@ const job = (name: string): Uint8Array => hash('dev', name);
 /** A lane of a job, with only the fields that the duties and a lane's first step use. */
 function dutyOf(name: string, lane: number): Duty {
   const signed = { job: { program: job('program') } };
-  return { key: `${name}/${lane}`, job: job(name), lane, signed, patienceMs: 60_000 } as never;
+  return { key: `${name}/${lane}`, job: job(name), lane, signed, fetchTimeoutMs: 60_000 } as never;
 }
 
 type Hold = { readonly key: string; readonly letGo: () => void };

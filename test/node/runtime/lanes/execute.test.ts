@@ -102,7 +102,7 @@ function dutyOf(input: object, subtasks: number, fuel: Partial<typeof limits> = 
   return {
     ...{ key: 'k', job: hash('dev', 'job'), lane: 0, lanes: 1, wave: 0, seat: 0 },
     ...{ beacon: hash('dev', 'beacon'), drawId: hash('dev', 'draw'), saltKey: hash('dev', 'salt') },
-    ...{ patienceMs: 60_000, signed: { job } as never },
+    ...{ fetchTimeoutMs: 60_000, signed: { job } as never },
   };
 }
 
@@ -280,7 +280,7 @@ describe('a lane', () => {
 
   test('whose program arrives late still runs instead of abstaining', async () => {
     const { executor } = adder();
-    const duty = { ...dutyOf({ kind: 'generated', items: 20 }, 2), patienceMs: 1 };
+    const duty = { ...dutyOf({ kind: 'generated', items: 20 }, 2), fetchTimeoutMs: 1 };
     const patience: number[] = [];
     const slow: LaneParts['fetch'] = async (_cid, _max, signal, absentMsMax) => {
       patience.push(absentMsMax);

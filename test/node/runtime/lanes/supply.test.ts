@@ -59,7 +59,11 @@ async function runLane(
     },
   } as unknown as Executor;
   const job = { submitter: hash('dev', 'account'), input: { kind: 'list', items: 2 } };
-  const duty = { job: hash('dev', 'job'), patienceMs: 60_000, signed: { job } } as unknown as Duty;
+  const duty = {
+    job: hash('dev', 'job'),
+    fetchTimeoutMs: 60_000,
+    signed: { job },
+  } as unknown as Duty;
   const stores = await allowedStores([{ prefix: 's3://lake/', endpoint: 'http://127.0.0.1' }], '.');
   const fetch = async (cid: Uint8Array): Promise<void> => {
     if (!(await blobs.has(cid))) throw new Error('nobody has it');

@@ -16,7 +16,7 @@ import { simulatedFuel } from '../../../simulation/lane.ts';
 import {
   codeOf,
   LaneScene,
-  type SeatWish,
+  type SeatSetup,
   sceneRules,
 } from '../../../support/lane/legacy-scene.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
@@ -25,7 +25,7 @@ import { reachEveryLine } from '../../../support/spec/lines.ts';
 reachEveryLine('aggregation', linesElsewhere('aggregation', [[39, 41]]));
 
 const all = [0, 1, 2, 3, 4, 5, 6];
-const miscount: SeatWish = { lie: 'fuel' };
+const miscount: SeatSetup = { lie: 'fuel' };
 
 /** A lane in which `seats` have committed and may reveal. The seats in `lying` misreport fuel. */
 function committed(seats: readonly number[], lying: readonly number[] = []): LaneScene {

@@ -22,7 +22,7 @@ import { waveTable } from '../../../../protocol/sampling/plan.ts';
 import {
   codeOf,
   LaneScene,
-  type SeatWish,
+  type SeatSetup,
   sceneRules,
 } from '../../../support/lane/legacy-scene.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
@@ -197,7 +197,7 @@ describe('waves', () => {
   test('follow the claim with the most seats, or the first one in a tie', () => {
     const scene = new LaneScene({ seats: 9, adversarial: 3 }).draw([0, 1, 2, 3, 4]);
     expect(leadingClaim(scene.lane)).toEqual({ claim: null, votes: 0, others: 5 });
-    const wish = (seat: number): SeatWish => (seat % 2 === 0 ? { lie: 'value' } : {});
+    const wish = (seat: number): SeatSetup => (seat % 2 === 0 ? { lie: 'value' } : {});
     for (const seat of [0, 1, 2, 3]) scene.say(scene.commit(seat, wish(seat)));
     scene.commitAll([]);
     for (const seat of [2, 1, 3]) scene.say(scene.reveal(seat, wish(seat)));

@@ -16,7 +16,7 @@ import { orderJob, orderSeatStatement } from '../../../../protocol/ledger/jobs/o
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { cutLane, drawId, drawSeats, laneCut } from '../../../../protocol/sampling/draw.ts';
 import { drawPlan } from '../../../../protocol/sampling/plan.ts';
-import { usualRules } from '../../../../protocol/versions.ts';
+import { defaultRules } from '../../../../protocol/versions.ts';
 import { nextBlock } from '../../../support/ledger/steps.ts';
 import { fakeWorld, type LedgerWorld, smallProgram } from '../../../support/ledger/world.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
@@ -25,7 +25,7 @@ import { reachEveryLine } from '../../../support/spec/lines.ts';
 installSha256(nativeSha256);
 reachEveryLine('ledger', linesElsewhere('ledger', [[19, 33]]));
 
-const worlds = [1, 2, usualRules].map((rules) => ({
+const worlds = [1, 2, defaultRules].map((rules) => ({
   rules,
   newWorld: (seats: number, seed: number) => fakeWorld(seats, seed, { version: rules }),
 }));
