@@ -4,8 +4,18 @@ import { CodecError } from '../codec/error.ts';
 import type { Shape } from '../codec/schema.ts';
 import { parseJson } from '../json.ts';
 
-/** Thrown for JSON of the wrong shape. The message is the same on every host. */
-export class Unexpected extends Error {}
+/**
+ * Thrown for JSON of the wrong shape. `detail` becomes part of a failure in the state, so
+ * its wording is sealed, including the names that callers pass (test/sealed-strings.test.ts).
+ */
+export class Unexpected extends Error {
+  readonly detail: string;
+
+  constructor(detail: string) {
+    super(detail);
+    this.detail = detail;
+  }
+}
 
 export type JsonFields = Readonly<Record<string, unknown>>;
 

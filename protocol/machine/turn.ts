@@ -150,6 +150,7 @@ export function* runTurn(
 type FailureCode = (typeof failureCodes)[number];
 type StepFault = { readonly code: FailureCode; readonly detail?: string };
 
+/** @param detail - Part of the turn's result, so its wording is sealed. */
 function failure(fuel: bigint, at: number, code: FailureCode, detail = ''): BatchOutcome {
   return { kind: 'failed', fuel, code, at, detail };
 }
@@ -225,7 +226,7 @@ function readOrFault(read: () => StepOutput): StepOutput | StepFault {
   try {
     return read();
   } catch (error) {
-    if (error instanceof Unexpected) return { code: 'STEP_OUTPUT', detail: error.message };
+    if (error instanceof Unexpected) return { code: 'STEP_OUTPUT', detail: error.detail };
     throw error;
   }
 }

@@ -14,6 +14,7 @@ export const tableFailureShape = struct({
 });
 export type TableFailure = ShapeOf<typeof tableFailureShape>;
 
+/** @param detail - Stored in the state, so its wording is sealed (test/sealed-strings.test.ts). */
 export function tableFailure(code: string, detail = ''): TableFailure {
   return { code, detail, key: null, line: null };
 }

@@ -74,6 +74,7 @@ export function* gather(
   };
 }
 
+/** @param what - Part of the gather's result, so its wording is sealed. */
 function tooLarge(what: string): TableFault {
   return new TableFault(tableFailure('TABLE_TOO_LARGE', what));
 }

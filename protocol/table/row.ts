@@ -22,8 +22,18 @@ const jsonLengthMax = 2 ** 17;
  */
 export const lineCountMax = 2 ** 21;
 
-/** Thrown for a key or value that is not allowed in a table. The message is the same on every host. */
-export class InvalidRow extends Error {}
+/**
+ * Thrown for a key or value that is not allowed in a table. `detail` can become part of a
+ * failure in the state, so its wording is sealed (test/sealed-strings.test.ts).
+ */
+export class InvalidRow extends Error {
+  readonly detail: string;
+
+  constructor(detail: string) {
+    super(detail);
+    this.detail = detail;
+  }
+}
 
 function isLonger(text: string, bytes: number): boolean {
   return 3 * text.length > bytes && (text.length > bytes || utf8(text).length > bytes);
@@ -91,7 +101,7 @@ export function blaming<T>(blame: () => Omit<TableFailure, 'detail'>, work: () =
   try {
     return work();
   } catch (error) {
-    if (error instanceof InvalidRow) throw new TableFault({ ...blame(), detail: error.message });
+    if (error instanceof InvalidRow) throw new TableFault({ ...blame(), detail: error.detail });
     throw error;
   }
 }

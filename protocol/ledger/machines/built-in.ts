@@ -52,8 +52,15 @@ const itemFuelMax = 2 ** 32;
 /** How many seconds late the clock may answer when the earlier seconds are full. */
 const lateSecondsMax = 16;
 
-/** A refusal by a built-in machine. The error message is the code. */
-export class Declined extends Error {}
+/** A refusal by a built-in machine. */
+export class Declined extends Error {
+  readonly code: string;
+
+  constructor(code: string) {
+    super(code);
+    this.code = code;
+  }
+}
 
 /** One message to a built-in machine, with its part of the budget. */
 export type BuiltInCall = Omit<Batch, 'messages'> & { readonly message: Message };

@@ -65,6 +65,7 @@ export function deliver(ledger: MachineLedger, batch: Batch, evicts = true): voi
   else toMachine(ledger, target, batch, evicts);
 }
 
+/** @param detail - Stored in the state, so its wording is sealed (test/sealed-strings.test.ts). */
 export function failureOf(code: string, detail = '', at = 0): BatchFailure {
   return { code, detail, at };
 }
@@ -202,9 +203,9 @@ function toBuiltIn(ledger: MachineLedger, name: BuiltInName, batch: Batch): void
         );
       return null;
     } catch (error) {
-      if (error instanceof Declined) return error.message;
+      if (error instanceof Declined) return error.code;
       if (!(error instanceof Unexpected)) throw error;
-      detail = error.message;
+      detail = error.detail;
       return 'MESSAGE_INVALID';
     }
   });
