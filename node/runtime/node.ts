@@ -6,14 +6,10 @@
  *
  * - The *driver* (`driver.ts`) is the only caller of the protocol core. It applies queued inputs to the
  *   replica, writes what must survive a crash, then performs the other effects.
- * - A *lane* is a share of a job that our seat was drawn to execute. `duties.ts` queues lanes,
- *   `execute.ts` runs one on all cores (`subtask-runner.ts`), and `duty-history.ts` records the outcome
- *   of each.
- * - `supply.ts` gets a lane's items: from the disk, from an object store (`lane-places.ts`,
- *   `job-places.ts`), or from peers.
- * - `tables.ts` computes, stores and serves the pages of tables.
- * - `dissent.ts` counts how often seats and programs have dissented.
- * - `order-check.ts` detects programs whose result depends on the order of values.
+ * - `lanes/` executes the shares of jobs that our seat was drawn for.
+ * - `tables/` computes, stores and serves the pages of tables, and `machines/` runs the turns of
+ *   machines.
+ * - `stats/` records the seat's duties, dissent and clock offsets for the operator.
  * - `sync.ts` asks peers for blocks, `receipts.ts` assembles receipts, `queries.ts` answers the API.
  *
  * `node-interface.ts` defines the interface `AnwansiNode`. `embedded.ts` runs a development network of

@@ -8,8 +8,8 @@
  *
  * A network uses one of two kinds of lane, depending on its version of the rules:
  *
- * - `hidden/`: a claim is shown only once enough seats have named it.
- * - `revealed/`: seats reveal their claims after the commits have closed (rules 1).
+ * - `lane.ts`: a claim is shown only once enough seats have named it (rules 2 and later).
+ * - `legacy/lane.ts`: seats reveal their claims after the commits have closed (rules 1).
  */
 import { assert, mark } from '../assert.ts';
 import { type Codec, codec } from '../codec/codec.ts';

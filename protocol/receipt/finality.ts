@@ -1,4 +1,18 @@
-/** Checks that the job record of a receipt is final: network, votes, record and headers. */
+/**
+ * Checks that the job record of a receipt is final: network, votes, record and headers.
+ *
+ * Every kind of proof starts from a final block header. This folder has the parts that they share:
+ *
+ * - `votes.ts` checks the quorum of votes that makes a header final, and `handover.ts` proves the
+ *   seats of a later epoch from those of an earlier one.
+ * - `inclusion.ts` proves block items and older headers under a final header.
+ * - `chain-time.ts`, `early-votes.ts` and `signers.ts` detect signatures that a reader cannot rely on.
+ * - `finding.ts` turns the findings of an audit into a verdict.
+ * - `magic.ts` and `kind.ts` recognize a file by its first bytes.
+ *
+ * The formats and their audits are in the subfolders: `job/` for job receipts, `state/` for state
+ * proofs, and `table/` for rows and transitions. `trust/` has the trust file that all audits need.
+ */
 import { assert, mark } from '../assert.ts';
 import { hex, sameBytes } from '../bytes.ts';
 import { tryDecode } from '../codec/codec.ts';

@@ -17,8 +17,8 @@ export const realCore = { ...collection, ...reconcile, ...cut, ...rules };
 export type PeerCore = typeof realCore;
 
 export function coreWithout(one: Cut): Promise<PeerCore> {
-  const files = ['collection', 'reconcile', 'cut', 'rules'].map((name) => `replication/${name}.ts`);
-  return loadTwin([{ ...one, file: `replication/${one.file}` }], files, ['replication']);
+  const files = ['collection', 'reconcile', 'cut', 'rules'].map((name) => `collections/${name}.ts`);
+  return loadTwin([{ ...one, file: `collections/${one.file}` }], files, ['collections']);
 }
 
 /** A fake signature that only binds the key and the message. Real signatures are tested elsewhere. */

@@ -8,7 +8,7 @@ const twins: readonly Twin[] = [
     name: 'a plain majority accepts what K liars say',
     cuts: [
       {
-        file: 'lane/revealed/votes.ts',
+        file: 'lane/legacy/votes.ts',
         text: 'count >= table.needed(place + 1 - count)',
         by: '2 * count > lane.slots.length',
       },
@@ -19,7 +19,7 @@ const twins: readonly Twin[] = [
   },
   {
     name: 'a claim that is the same with another fuel lets a minority set what is paid',
-    cuts: [{ file: 'lane/revealed/lane.ts', text: '    a.mapFuel === b.mapFuel &&\n', by: '' }],
+    cuts: [{ file: 'lane/legacy/lane.ts', text: '    a.mapFuel === b.mapFuel &&\n', by: '' }],
     one: { version: 1, seats: 7, role: 'miscounting', weather: 'calm' },
     pattern: /I12 soundness/,
     from: 2,

@@ -1,4 +1,19 @@
-/** Runs the lanes that our seat was drawn for, a few at a time, until each has an outcome. */
+/**
+ * Runs the lanes that our seat was drawn for, a few at a time, until each has an outcome.
+ *
+ * A *lane* is the share of a job that one group of seats executes, and a *duty* is our seat's draw
+ * for a lane. The replica requests a duty, this file queues it, and `execute.ts` runs it:
+ *
+ * 1. `program.ts` fetches the job's program and checks that the job may run it.
+ * 2. `supply.ts` fetches the items from the disk, from peers, or from an object store.
+ *    `item-locations.ts` tracks where items are stored, and `store-access.ts` decides which of those
+ *    locations a job may use.
+ * 3. `subtask-runner.ts` runs the subtasks on all cores, or on the workers of a fleet (`fleet.ts`).
+ * 4. `fold.ts` combines their values, and `order-check.ts` detects programs whose result depends on
+ *    the order. `outputs.ts` stores the values that seats keep.
+ *
+ * Lanes that the ledger orders by itself run in `../machines/` and `../tables/`.
+ */
 import { hex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { Duty } from '../../../protocol/replica/effect.ts';

@@ -1,4 +1,17 @@
-/** Executes a job whose value the ledger reads: turns of machines, or the end of a computation. */
+/**
+ * Executes a job whose value the ledger reads: turns of machines, or the end of a computation.
+ *
+ * The ledger orders these jobs by itself. Their input is in the state, so a seat fetches only the
+ * programs. There are two kinds:
+ *
+ * - The *turns* of one or more machines. The seat calls each machine's program on its waiting
+ *   messages, and the lane's value is the list of updates.
+ * - The last job of a call to the built-in `compute` machine, which folds and renders the values of
+ *   the first job's lanes.
+ *
+ * `programs.ts` keeps the program of every machine on this node, and `catalog.ts` lists the machines
+ * and entries that the state stores only under hashed keys.
+ */
 
 import { hex } from '../../../protocol/bytes.ts';
 import { zeroDigest } from '../../../protocol/crypto/hash.ts';

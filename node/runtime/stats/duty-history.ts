@@ -1,4 +1,16 @@
-/** The history of a seat's duties: one row per draw, with its outcome. */
+/**
+ * The history of a seat's duties: one row per draw, with its outcome.
+ *
+ * This folder has what a node records for its operator. None of it affects consensus.
+ *
+ * - This file derives the rows from final blocks and reads them back in pages. `duty-row.ts` is the
+ *   stored format, and `duty-outcome.ts` describes how one draw ended and what it was paid.
+ * - `duty-summary.ts` summarizes the latest draws.
+ * - `dissent.ts` counts how often each seat and each program has disagreed with accepted results.
+ * - `clocks.ts` compares this computer's clock with the clocks of other seats.
+ *
+ * A row is rewritten whenever its lane changes, so it always shows the latest final state.
+ */
 
 import { concatBytes, hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { uint64 } from '../../../protocol/crypto/hash.ts';

@@ -1,14 +1,14 @@
 /**
  * Computes, stores and serves tables on a node.
  *
- * - `table-lane.ts` runs the gathers and steps that our seat is drawn for. Their output is kept until
+ * - `lane.ts` runs the gathers and steps that our seat is drawn for. Their output is kept until
  *   their transition has ended.
- * - `table-holder.ts` fetches the seat's share of each version and confirms it with `stored`;
- *   `table-schedule.ts` schedules that work.
- * - `table-supply.ts` gets pages and lists for both of these and for readers, through
+ * - `holder.ts` fetches the seat's share of each version and confirms it with `stored`;
+ *   `schedule.ts` schedules that work.
+ * - `supply.ts` gets pages and lists for both of these and for readers, through
  *   `../../network/page-fetch.ts`.
  * - `../../storage/page-store.ts` stores the pages and tracks why each is kept.
- * - `table-index.ts` lists the tables of the final state.
+ * - `catalog.ts` lists the tables of the final state.
  *
  * This file connects them, and pins table programs and queued batches.
  */

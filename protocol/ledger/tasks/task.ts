@@ -1,4 +1,17 @@
-/** The jobs that the ledger orders by itself. Nobody signs them, and they have no receipts. */
+/**
+ * The jobs that the ledger orders by itself. Nobody signs them, and they have no receipts.
+ *
+ * A *task* is such a job together with what the ledger needs to apply its result: the turns of
+ * machines, the jobs of a computation, or a gather or step of a table.
+ *
+ * 1. Machines and tables put their work into one first-in, first-out queue (`queue.ts`).
+ * 2. At the end of a block, `../task-scheduler.ts` takes tasks from the queue while the block has
+ *    room, and orders their jobs.
+ * 3. The seats publish the job's value, and the scheduler hands it back to the machine or table.
+ *
+ * This file builds the jobs and computes their error bounds. `store.ts` defines the state. Nothing
+ * here depends on the ledger's code for machines or tables.
+ */
 import { mark } from '../../assert.ts';
 import { zeroDigest } from '../../crypto/hash.ts';
 import type { Job } from '../../job/job.ts';

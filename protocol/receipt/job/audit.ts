@@ -5,19 +5,19 @@
  * it is trusted except what a quorum of the seats signed. The checks, in order:
  *
  * 1. network, finality, record, history: the job's record is in the state of a final block
- *    (`finality.ts`), signed by the seats of the genesis or by later ones (`handover.ts`).
+ *    (`../finality.ts`), signed by the seats of the genesis or by later ones (`../handover.ts`).
  * 2. job, draw: the job is valid, and the seats were drawn by the beacon (`draw.ts`).
  * 3. lanes: their statements lead to the accepted results (`lane.ts`, `replay.ts`).
  * 4. question: the program is the job's, and is compared with the reader's, as is the input
  *    (`question.ts`).
- * 5. assurance: the error bound satisfies the reader's policy (`assurance.ts`, `trust.ts`).
+ * 5. assurance: the error bound satisfies the reader's policy (`assurance.ts`, `../trust/trust.ts`).
  *
  * The last step runs the program: `auditReceipt` returns the work (values to fold and render), the host
  * does it in its sandbox, and `concludeAudit` gives the verdict. A reader can also have subtasks
  * re-executed (`reexecution.ts`).
  *
  * `issue.ts` makes receipts from what a node has stored, `receipt.ts` is their format. Proofs of
- * single state entries have the same parts: `state-proof.ts`, `state-audit.ts`.
+ * single state entries have the same parts: `../state/proof.ts`, `../state/audit.ts`.
  *
  * The rules are in spec/protocol/receipt.md.
  */

@@ -1,4 +1,16 @@
-/** Audits a state proof offline: verified, refuted or cannot tell. */
+/**
+ * Audits a state proof offline: verified, refuted or cannot tell.
+ *
+ * A *state proof* shows the value under one key of the ledger's state at one final block, or shows
+ * that the key has no value. It says nothing about later blocks. The audit checks that:
+ *
+ * 1. The proof belongs to the network of the reader's trust file.
+ * 2. A quorum of that network's seats signed the block header.
+ * 3. The entry is under the header's state root.
+ *
+ * `proof.ts` has the format. `answer-proof.ts` combines several state proofs to prove what a machine
+ * would answer. `terms.ts` compares the error bound of a machine or table with the reader's policy.
+ */
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import type { Digest } from '../../crypto/hash.ts';

@@ -1,4 +1,17 @@
-/** Audits the proof of a row or the receipt of a transition, offline. */
+/**
+ * Audits the proof of a row or the receipt of a transition, offline.
+ *
+ * Both are built on a state proof (`../state/audit.ts`), and `proof.ts` has their format:
+ *
+ * - A *row proof* proves the table's head in the state, one page under the head's root, and the lines
+ *   of that page. A key belongs to exactly one page, so the same proof can show that a row is absent.
+ * - A *transition receipt* proves the record that the ledger wrote when a batch was applied or failed.
+ *
+ * Both rely on the seats that computed the table's transitions, so the audit also compares the
+ * table's error bound with the reader's policy (`../state/terms.ts`).
+ *
+ * The rules are in spec/protocol/table.md.
+ */
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';

@@ -1,4 +1,16 @@
-/** Trust files: the network checkpoint and the policy that an auditor relies on. */
+/**
+ * Trust files: the network checkpoint and the policy that an auditor relies on.
+ *
+ * A trust file is the only input of an audit that is not verified. It has two parts:
+ *
+ * - The *checkpoint* identifies the network and its seats. `genesis-header.ts` recomputes the
+ *   network's first header from its genesis.
+ * - The *policy* states the weakest assurance that the reader accepts.
+ *
+ * Seats change over time, and a seat that has left has no bond to lose. `renewal.ts` therefore moves a
+ * checkpoint forward to the seats of a later epoch. `dev-keys.ts` has the public keys of development
+ * networks, whose signatures prove nothing.
+ */
 import { assert, mark } from '../../assert.ts';
 import { hex, sameBytes, unhex } from '../../bytes.ts';
 import { faultyMax } from '../../consensus/seats.ts';

@@ -1,4 +1,16 @@
-/** Our seat's statements in a revealed lane: commits, reveals and opens its claim. */
+/**
+ * Our seat's statements in a lane of rules 1: commits, reveals and opens its claim.
+ *
+ * Only networks of rules 1 run this file. `../duty.ts` calls it for each of our duties whenever the
+ * chain advances, and the lane's phase decides what is sent:
+ *
+ * 1. *commit*: a salted hash of our claim, as soon as the lane has been executed.
+ * 2. *reveal*: the claim itself, once a final block has closed the commits.
+ * 3. *open*: in a later wave, the items that the beacon picked from our work.
+ *
+ * A seat that cannot execute the lane abstains instead. The lane's own rules are in
+ * `../../lane/legacy/`, and the statements of later rules are in `../lane-statements.ts`.
+ */
 
 import { openItem } from '../../algebra/transcript.ts';
 import { assert, mark } from '../../assert.ts';

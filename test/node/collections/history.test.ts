@@ -168,9 +168,9 @@ test('updates are idempotent, commutative and associative in each supplied algeb
     [', entry].sort(byName)', ', entry]', 'commutative'],
   ] as const) {
     const twin = await loadTwin<{ checkUpdates: typeof checkUpdates }>(
-      [{ file: 'replication/entry.ts', text, by }],
-      ['replication/causality.ts'],
-      ['replication'],
+      [{ file: 'collections/entry.ts', text, by }],
+      ['collections/causality.ts'],
+      ['collections'],
     );
     expect(twin.checkUpdates(latest, [1, 2, 5])).toBe(law);
   }
