@@ -1,5 +1,5 @@
 /**
- * Small shared asynchronous helpers: sleeping, timeouts, locks and bounded concurrency.
+ * Small shared asynchronous helpers: sleeping, timeouts, retries, polling, locks and bounded concurrency.
  *
  * Works in Node and in web pages, because it imports nothing from Node.
  */
@@ -271,32 +271,115 @@ export function deadline(): Deadline {
   return { signal: controller.signal, set, clear };
 }
 
+/** Exponential backoff: `firstMs` after the first failure, and twice as long after each further one. */
+export function backoffMs(failures: number, firstMs: number, maxMs = Infinity): number {
+  return Math.min(firstMs * 2 ** (failures - 1), maxMs);
+}
+
+/** A random duration between half of `ms` and `ms`, so that callers that failed together spread out. */
+export function jitter(ms: number): number {
+  return ms * (0.5 + Math.random() / 2);
+}
+
+export type RetryOptions = {
+  /**
+   * Decides what follows a failure: the milliseconds to wait before the next attempt, or null to throw
+   * the error. `failures` starts at 1. It may also throw an error of its own.
+   */
+  readonly delayMs: (error: unknown, failures: number) => number | null | Promise<number | null>;
+  readonly signal?: AbortSignal | undefined;
+};
+
+/**
+ * Calls `attempt` until it succeeds, or until `delayMs` gives up.
+ * @throws the last error; the signal's reason if it is aborted during a delay
+ */
+export async function retry<T>(
+  attempt: () => Promise<T>,
+  { delayMs, signal }: RetryOptions,
+): Promise<T> {
+  for (let failures = 1; ; failures++)
+    try {
+      return await attempt();
+    } catch (error) {
+      const ms = await delayMs(error, failures);
+      if (ms === null) throw error;
+      await wait(ms, signal);
+    }
+}
+
+export type PollOptions = {
+  /** Milliseconds between two checks, or a function of the number of checks so far. */
+  readonly intervalMs: number | ((checks: number) => number);
+  /** Polling ends with the first unsuccessful check after this many milliseconds. Default: never. */
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal | undefined;
+};
+
+/** Returns a result, or undefined to be called again. `checks` starts at 1. */
+type PollCheck<T> = (checks: number) => T | undefined | Promise<T | undefined>;
+
+/**
+ * Calls `check` at once and then at intervals, until it returns something other than undefined.
+ * @returns That value, or undefined after the timeout.
+ * @throws what `check` throws; the signal's reason if it is aborted between two checks
+ */
+export function poll<T>(
+  check: PollCheck<T>,
+  options: PollOptions & { readonly timeoutMs?: never },
+): Promise<T>;
+export function poll<T>(check: PollCheck<T>, options: PollOptions): Promise<T | undefined>;
+export async function poll<T>(
+  check: PollCheck<T>,
+  { intervalMs, timeoutMs = Infinity, signal }: PollOptions,
+): Promise<T | undefined> {
+  const untilMs = performance.now() + timeoutMs;
+  for (let checks = 1; ; checks++) {
+    const result = await check(checks);
+    if (result !== undefined || performance.now() >= untilMs) return result;
+    await wait(typeof intervalMs === 'number' ? intervalMs : intervalMs(checks), signal);
+  }
+}
+
 /**
  * Items between two yields to the event loop. Small files are written several times faster in a batch.
  */
-const itemsPerTurn = 256;
+const itemsPerYield = 256;
+
+export type MapLimitOptions = {
+  readonly signal?: AbortSignal | undefined;
+  /** Rejects at the first failure, without waiting for the calls that are still running. */
+  readonly failFast?: boolean;
+};
 
 /**
- * Runs `work` on up to `width` items at a time. After a failure no more items are started, and no work
- * outlives the call.
+ * Maps up to `limit` items at a time, and returns the results in the order of the items. After a failure
+ * no more items are started. Unless `failFast` is set, no work outlives the call.
+ * @throws the first failure; the signal's reason
  */
-export async function eachOf<T>(
-  some: readonly T[],
-  width: number,
-  work: (one: T) => Promise<void>,
-  signal?: AbortSignal,
-): Promise<void> {
+export async function mapLimit<T, R>(
+  items: readonly T[],
+  limit: number,
+  map: (item: T, index: number) => R | Promise<R>,
+  { signal, failFast = false }: MapLimitOptions = {},
+): Promise<R[]> {
+  const results = new Array<R>(items.length);
   const failures: unknown[] = [];
   let next = 0;
-  const worker = async (): Promise<void> => {
-    while (next < some.length && failures.length === 0) {
-      const at = next++;
-      if (at % itemsPerTurn === 0) await immediate();
-      signal?.throwIfAborted();
-      await work(some[at]!);
+  const work = async (): Promise<void> => {
+    try {
+      while (next < items.length && failures.length === 0) {
+        const index = next++;
+        if (index > 0 && index % itemsPerYield === 0) await immediate();
+        signal?.throwIfAborted();
+        results[index] = await map(items[index]!, index);
+      }
+    } catch (error) {
+      failures.push(error);
+      if (failFast) throw error;
     }
   };
-  const fail = (error: unknown): number => failures.push(error);
-  await Promise.all(Array.from({ length: width }, () => worker().catch(fail)));
+  await Promise.all(Array.from({ length: Math.min(limit, items.length) }, work));
   if (failures.length > 0) throw failures[0];
+  return results;
 }

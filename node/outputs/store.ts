@@ -1,7 +1,7 @@
 /** Reads and writes output files under a prefix of an object store, with the user's credentials. */
 import { buffer } from 'node:stream/consumers';
 import { valueBytesMax } from '../../protocol/params.ts';
-import { eachOf } from '../async.ts';
+import { mapLimit } from '../async.ts';
 import { type ObjectStore, openStore, StoreError } from '../object-store/client.ts';
 import type { InputFile } from '../program/input.ts';
 import { hashedFile, type OutputCopy } from './compare.ts';
@@ -35,10 +35,7 @@ async function storedFiles(store: ObjectStore, url: string, signal: AbortSignal)
 /** Hashes an object, or all objects under a prefix. @throws StoreError */
 export async function storedCopy(url: string, user: StoreUser): Promise<OutputCopy> {
   const found = await storedFiles(await openStore(url, user), url, user.signal);
-  const files: OutputCopy['files'][number][] = [];
-  await eachOf([...found.entries()], requestsAtOnce, async ([at, file]) => {
-    files[at] = await hashedFile(file);
-  });
+  const files = await mapLimit(found, requestsAtOnce, (file) => hashedFile(file));
   return { name: url, isFolder: found[0]!.path !== url, files };
 }
 

@@ -2,10 +2,10 @@
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import { subtaskItems } from '../../../protocol/job/split.ts';
 import type { Receipt } from '../../../protocol/receipt/job/receipt.ts';
-import { eachOf, wait } from '../../async.ts';
+import { mapLimit, wait } from '../../async.ts';
 import { digestOf, type FileSink, type OutputFile } from '../../outputs/files.ts';
-import { ApiError } from '../../program/error.ts';
 import { isWholeValue, keptFiles } from '../../program/kept-outputs.ts';
+import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { type Retrier, retryWhileDown } from '../http/retry.ts';
 
@@ -51,8 +51,9 @@ export async function deliver(
   let present = 0;
   let written = 0;
   let overflowed = 0;
-  const inTurn = <T>(some: readonly T[], width: number, work: (one: T) => Promise<void>) =>
-    eachOf(some, width, work, source?.patience.signal);
+  const inTurn = async <T>(some: readonly T[], width: number, work: (one: T) => Promise<void>) => {
+    await mapLimit(some, width, work, { signal: source?.patience.signal });
+  };
   const write = async (file: OutputFile, bytes: Uint8Array): Promise<void> => {
     const refusal = await sink.write(file, bytes);
     if (refusal === null) done(present + ++written);
