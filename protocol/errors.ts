@@ -18,6 +18,22 @@ export abstract class ProtocolError<D extends ErrorDetail = ErrorDetail> extends
   }
 }
 
+/** A table from each error code to a function that builds the message from the error's fields. */
+export type MessageTable = Readonly<Record<string, (fields: never) => string>>;
+
+/** The details that a {@link MessageTable} describes: each code with the fields of its function. */
+export type DetailOf<T extends MessageTable> = {
+  [C in keyof T]: Readonly<{ code: C } & (Parameters<T[C]> extends [infer F] ? F : unknown)>;
+}[keyof T];
+
+/** Builds the message of an error from its table. */
+export function messageOf<T extends MessageTable>(
+  table: T,
+  detail: NoInfer<{ readonly code: keyof T }>,
+): string {
+  return table[detail.code]!(detail as never);
+}
+
 /**
  * The verdict on a peer's message: relay it, ignore it, or reject it and penalize the sender.
  *

@@ -1,7 +1,7 @@
-/** The errors of programs, of jobs, and of requests to a node. */
-import { ProtocolError } from '../../protocol/errors.ts';
-import { protocolName } from '../../protocol/params.ts';
+/** The errors of programs and of jobs. */
+import { messageOf, ProtocolError } from '../../protocol/errors.ts';
 import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
+import { type RequestErrorDetail, requestMessages } from '../api-schema/request-errors.ts';
 import { awaitedQuorum, shellWord } from '../text.ts';
 import type { PredictedFailure } from './failure.ts';
 
@@ -54,7 +54,7 @@ function buildText(folder: string): string {
   return `Build it: anwansi program build ${shellWord(folder)}`;
 }
 
-// Errors of preparing, submitting and following a job, and of requests to a node.
+// Errors of preparing, submitting and following a job.
 
 export type ClientErrorDetail = Readonly<
   | { code: 'PROGRAM_NOT_FOUND'; program: string; reason: string; meant: string | null }
@@ -89,16 +89,7 @@ export type ClientErrorDetail = Readonly<
   | { code: 'NETWORK_NO_QUORUM'; heard: number; needed: number; missing: readonly number[] }
   | { code: 'OBJECT_UNAVAILABLE'; job: string; reason: string }
   | { code: 'NODE_FAILED'; reason: string }
-  | { code: 'CLIENT_URL'; url: string; reason: string }
-  | { code: 'CLIENT_UNREACHABLE'; url: string; reason: string }
-  | { code: 'CLIENT_TIMEOUT'; url: string; ms: number; what: string }
-  | { code: 'CLIENT_BROKEN_OFF'; url: string; reason: string }
-  | { code: 'CLIENT_NOT_ANWANSI'; url: string; reason: string }
-  | { code: 'CLIENT_OTHER_PROTOCOL'; url: string; protocol: string }
-  | { code: 'CLIENT_OTHER_NETWORK'; said: string; found: string }
-  | { code: 'CLIENT_ANSWER_MALFORMED'; url: string; reason: string }
-  | { code: 'CLIENT_ANSWER_TOO_LARGE'; url: string; bytesMax: number }
-  | { code: 'CLIENT_BLOB_MISMATCH'; cid: string; found: string }
+  | RequestErrorDetail
 >;
 
 /** An error of a job or of a request to a node. */
@@ -190,54 +181,7 @@ function describe(detail: ClientErrorDetail): string {
     case 'NODE_FAILED':
       return `the node failed: ${detail.reason}`;
     default:
-      return describeExchange(detail);
-  }
-}
-
-type ExchangeDetail = Extract<ClientErrorDetail, { readonly code: `CLIENT_${string}` }>;
-
-function describeExchange(detail: ExchangeDetail): string {
-  switch (detail.code) {
-    case 'CLIENT_URL':
-      return `${detail.url} is not a valid node URL: ${detail.reason}`;
-    case 'CLIENT_UNREACHABLE':
-      return `no node answers at ${detail.url}: ${detail.reason}`;
-    case 'CLIENT_TIMEOUT':
-      return `the node at ${detail.url} took more than ${detail.ms} ms: ${detail.what}`;
-    case 'CLIENT_BROKEN_OFF':
-      return `the connection to the node at ${detail.url} was interrupted: ${detail.reason}`;
-    case 'CLIENT_NOT_ANWANSI':
-      return `${detail.url} responds, but not as the API of a node: ${detail.reason}`;
-    case 'CLIENT_OTHER_PROTOCOL':
-      return `the node at ${detail.url} uses protocol ${detail.protocol}, this client ${protocolName}`;
-    case 'CLIENT_OTHER_NETWORK':
-      return `the node reports network ${detail.said}, but its genesis belongs to ${detail.found}`;
-    case 'CLIENT_ANSWER_MALFORMED':
-      return `the node at ${detail.url} gave an invalid response: ${detail.reason}`;
-    case 'CLIENT_ANSWER_TOO_LARGE':
-      return `the node at ${detail.url} sent a response of more than ${detail.bytesMax} bytes`;
-    case 'CLIENT_BLOB_MISMATCH':
-      return `the content of ${detail.cid} has the content id ${detail.found}`;
-  }
-}
-
-export type ApiErrorDetail = {
-  /** The server's stable error code. */
-  readonly code: string;
-  /** Status of the HTTP response. */
-  readonly status: number;
-  readonly title: string;
-  readonly remedy: string;
-  /** Whether the same request may succeed later. */
-  readonly retryable: boolean;
-  /** How many milliseconds the node asks the client to wait before retrying, if it says so. */
-  readonly retryAfterMs?: number;
-};
-
-/** An error response from a node. Its strings come from the node, without control characters. */
-export class ApiError extends ProtocolError<ApiErrorDetail> {
-  constructor(detail: ApiErrorDetail, message: string) {
-    super(detail, message);
+      return messageOf(requestMessages, detail);
   }
 }
 

@@ -94,7 +94,7 @@ export async function askNode<T>(
 
 /** Converts a node's API error to a CliError. Other errors are returned unchanged. */
 export async function toldError(error: unknown): Promise<unknown> {
-  const { ApiError } = await import('../../program/error.ts');
+  const { ApiError } = await import('../../client/http/error.ts');
   if (!(error instanceof ApiError)) return error;
   const { code, status, remedy } = error.detail;
   const entry = codeEntry(code);
@@ -279,10 +279,10 @@ type Probe = {
 };
 
 async function probe({ url, token, answerMs, signal }: Probe): Promise<Probed> {
-  const [{ createClient }, { ApiError, ClientError }, { isPassing }] = await Promise.all([
+  const [{ createClient }, { ClientError }, { ApiError, isTransient }] = await Promise.all([
     import('../../client/http/http.ts'),
     import('../../program/error.ts'),
-    import('../../client/http/transport.ts'),
+    import('../../client/http/error.ts'),
   ]);
   const client = createClient({ url, token, retries: 0, answerMs });
   const late = AbortSignal.timeout(answerMs);
@@ -293,10 +293,10 @@ async function probe({ url, token, answerMs, signal }: Probe): Promise<Probed> {
     signal.throwIfAborted();
     const reason = late.aborted ? 'no answer in time' : (error as Error).message;
     // A node that requires a token may be the intended one.
-    if (error instanceof ApiError && !isPassing(error))
+    if (error instanceof ApiError && !isTransient(error))
       return { kind: 'other', reason: `the node at ${url} refuses: ${reason}` };
     const isMute = error instanceof ClientError && muteCodes.includes(error.code);
-    if (!late.aborted && !isMute && !isPassing(error)) return { kind: 'other', reason };
+    if (!late.aborted && !isMute && !isTransient(error)) return { kind: 'other', reason };
     return { kind: (await listens(url)) ? 'silent' : 'none', reason };
   }
 }

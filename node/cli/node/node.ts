@@ -1,9 +1,9 @@
 /** The commands `node init`, `node status`, `node peers`, `node duties` and `node doctor`. */
 import { hex } from '../../../protocol/bytes.ts';
 import { dissentTexts } from '../../api-schema/dissent-view.ts';
+import { ApiError } from '../../client/http/error.ts';
 import type { Client, DutyView, Finding, Peer, Status } from '../../client/http/http.ts';
 import { defaultConfigFile, defaultPorts } from '../../defaults.ts';
-import { ApiError } from '../../program/error.ts';
 import { plainText, shellWord } from '../../text.ts';
 import {
   agoText,

@@ -14,8 +14,9 @@ import { type Signer, verifySignature } from '../../../protocol/crypto/signature
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { cborType, foundAddressSchema, publishedAddressSchema } from '../../api-schema/schemas.ts';
+import { malformed } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
-import { get, json, malformed, shaped } from '../http/json-request.ts';
+import { get, json, shaped } from '../http/json-request.ts';
 import { type Asking, transportOf } from '../http/transport.ts';
 
 type Metadata = Readonly<Record<string, string>>;

@@ -14,7 +14,7 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { publicKeyBytes } from '../../../protocol/params.ts';
-import { ApiError } from '../../program/error.ts';
+import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { findAddress } from './addresses.ts';
 

@@ -1,12 +1,23 @@
-/** Submits a transaction, bids again while it is outbid, and waits until it is final: `transact`. */
+/**
+ * Submits a transaction, bids again while it is outbid, and waits until it is final: `transact`.
+ *
+ * This folder holds what a client does in the name of an account, which is a key pair. The clients of
+ * machines and tables make all their changes through `transact`.
+ *
+ * - A *bid* is the transaction signed with one price. `bids.ts` signs a higher one when the price rises.
+ * - A node may restart and forget a pending transaction. The client then submits it again, and reports
+ *   the outcome as unknown if it cannot tell whether an earlier submission was ordered.
+ * - `identifiers.ts` rejects an id that was pasted in place of a public key.
+ * - `addresses.ts` publishes and looks up signed address records.
+ */
 import { type SignedTransaction, transactionId } from '../../../protocol/account/transaction.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { awakeTimer, wait } from '../../async.ts';
-import { ApiError, ClientError } from '../../program/error.ts';
+import { ClientError } from '../../program/error.ts';
+import { ApiError, isOverload } from '../http/error.ts';
 import type { Client, Status, TransactionView } from '../http/http.ts';
 import { type Retrier, retryWhileDown } from '../http/retry.ts';
-import { isOverload } from '../http/transport.ts';
 import { type Bidder, type BidTerms, createBidder, lifeMs } from './bids.ts';
 import { checkActions } from './identifiers.ts';
 

@@ -1,4 +1,16 @@
-/** The HTTP client of a node, for Node and web pages. */
+/**
+ * The HTTP client of a node, for Node and web pages.
+ *
+ * `createClient` returns one method for each route. A request passes through three layers:
+ *
+ * 1. This file and `store-endpoints.ts` turn a method's arguments into a request.
+ * 2. `json-request.ts` sends it and checks the response against its schema in `../../api-schema/`.
+ * 3. `transport.ts` applies timeouts and size limits, and retries after a broken connection.
+ *
+ * `blob-transfer.ts` streams blobs and verifies their content ids. `overload.ts` queues submissions
+ * while the node is overloaded, and `retry.ts` lets a caller wait for a node that is restarting.
+ * `error.ts` says which errors are worth a retry.
+ */
 import {
   type SignedTransaction,
   signedTransactionCodec,
@@ -58,14 +70,10 @@ import {
   type WaitingView,
   waitingSchema,
 } from '../../api-schema/schemas.ts';
-import {
-  ApiError,
-  type ApiErrorDetail,
-  ClientError,
-  type ClientErrorDetail,
-} from '../../program/error.ts';
+import { ClientError, type ClientErrorDetail } from '../../program/error.ts';
 import { plainText } from '../../text.ts';
 import { type BlobSource, checkedBlob, mismatch, startUpload } from './blob-transfer.ts';
+import { ApiError, type ApiErrorDetail, isTransient, malformed } from './error.ts';
 import {
   type BlockName,
   blockPath,
@@ -75,7 +83,6 @@ import {
   jobPath,
   json,
   jsonBytesMax,
-  malformed,
   type Page,
   type PageOptions,
   page,
@@ -89,7 +96,6 @@ import {
   type Asking,
   createTransport,
   type Fetch,
-  isPassing,
   parseJson,
   type Transport,
   type TransportOptions,
@@ -501,7 +507,7 @@ async function explained<T>(
   try {
     return await put();
   } catch (error) {
-    if (!(error instanceof ClientError) || !isPassing(error)) throw error;
+    if (!(error instanceof ClientError) || !isTransient(error)) throw error;
     await get(transport, 'v1/status', statusSchema, asking);
     const reason = 'it answers, but closed the connection in the middle of the upload';
     throw new ClientError(

@@ -6,7 +6,8 @@ import { protocolName } from '../../../protocol/params.ts';
 import { type JobEvent, jobSchema, pageOf } from '../../api-schema/schemas.ts';
 import { ClientError } from '../../program/error.ts';
 import { plainText } from '../../text.ts';
-import { type Asking, isPassing, parseJson, type Transport, triesAfter } from './transport.ts';
+import { isTransient, malformed } from './error.ts';
+import { type Asking, parseJson, type Transport, triesAfter } from './transport.ts';
 
 /** Maximum size of a JSON response, in bytes. */
 export const jsonBytesMax = 16 * 1024 * 1024;
@@ -111,11 +112,6 @@ export function refuseStrangers(value: unknown, url: string): void {
   throw new ClientError({ code: 'CLIENT_NOT_ANWANSI', url, reason });
 }
 
-/** The error for a response that violates the API contract. */
-export function malformed(url: string, reason: string): ClientError {
-  return new ClientError({ code: 'CLIENT_ANSWER_MALFORMED', url, reason });
-}
-
 /** Decodes UTF-8 bytes. @throws ClientError CLIENT_ANSWER_MALFORMED */
 export function textOf(bytes: Uint8Array, url: string): string {
   try {
@@ -187,7 +183,7 @@ export async function* jobEvents(
         });
     } catch (error) {
       const silent = error instanceof ClientError && error.code === 'CLIENT_TIMEOUT';
-      if (tries + 1 >= triesAfter(error, eventTriesMax) || !(silent || isPassing(error)))
+      if (tries + 1 >= triesAfter(error, eventTriesMax) || !(silent || isTransient(error)))
         throw error;
     }
     await transport.pause(tries, signal);
@@ -211,7 +207,7 @@ async function* messagesOf(
   });
   if (answer.type !== 'text/event-stream') {
     answer.close();
-    throw malformedEvent(url, 'the events are no text/event-stream');
+    throw malformed(url, 'the events are no text/event-stream');
   }
   const waiting: EventSourceMessage[] = [];
   let tooMuch = false;
@@ -239,10 +235,6 @@ function eventOf({ event: kind, data }: EventSourceMessage, url: string): JobEve
   if (kind !== 'seen' && kind !== 'ended') return null;
   const job = jobSchema.safeParse(parseJson(new TextEncoder().encode(data)));
   if (!job.success)
-    throw malformedEvent(url, `an event is not a job: ${job.error.issues[0]?.path.join('.')}`);
+    throw malformed(url, `an event is not a job: ${job.error.issues[0]?.path.join('.')}`);
   return { kind, job: job.data };
-}
-
-function malformedEvent(url: string, reason: string): ClientError {
-  return new ClientError({ code: 'CLIENT_ANSWER_MALFORMED', url, reason });
 }

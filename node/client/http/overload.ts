@@ -1,8 +1,9 @@
 /** Queues and retries jobs and transactions while a node is overloaded. */
 import { type AwakeTimer, awakeTimer, semaphore, wait } from '../../async.ts';
-import type { ApiError } from '../../program/error.ts';
+import type { ApiError } from './error.ts';
+import { isOverload } from './error.ts';
 import { awayMsMax } from './retry.ts';
-import { isOverload, type Repeating } from './transport.ts';
+import type { Repeating } from './transport.ts';
 
 /** Maximum submissions in flight. A refused one keeps its slot, so a long queue causes few refusals. */
 const submittingCountMax = 16;

@@ -1,7 +1,7 @@
 /** Retries requests while a node is unreachable, as during its restart. */
 import { type AwakeTimer, awakeTimer, wait } from '../../async.ts';
 import { ClientError } from '../../program/error.ts';
-import { isPassing } from './transport.ts';
+import { isTransient } from './error.ts';
 
 /** How long a node may be down before the client gives up, in ms: enough for an upgrade or a reboot. */
 export const awayMsMax = 300_000;
@@ -59,5 +59,5 @@ export async function* retryStreamWhileDown<T>(
 }
 
 function isAway(error: unknown): boolean {
-  return isPassing(error) || (error instanceof ClientError && error.code === 'CLIENT_TIMEOUT');
+  return isTransient(error) || (error instanceof ClientError && error.code === 'CLIENT_TIMEOUT');
 }

@@ -9,8 +9,8 @@ import {
   storeFailuresSchema,
   storeRefusalSchema,
 } from '../../api-schema/store-views.ts';
-import { ApiError } from '../../program/error.ts';
 import { plainText } from '../../text.ts';
+import { ApiError } from './error.ts';
 import { get, jobPath, json, shaped } from './json-request.ts';
 import type { Asking, Transport } from './transport.ts';
 

@@ -3,8 +3,9 @@
 import { parseJson as parseText } from '../../../protocol/json.ts';
 import { problemSchema } from '../../api-schema/schemas.ts';
 import { type AwakeTimer, abortable, awakeTimer, wait } from '../../async.ts';
-import { ApiError, ClientError } from '../../program/error.ts';
+import { ClientError } from '../../program/error.ts';
 import { plainText } from '../../text.ts';
+import { ApiError, isTransient } from './error.ts';
 
 /** The runtime's `fetch`. Tests and web pages may supply their own. */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
@@ -107,7 +108,7 @@ export function createTransport(options: TransportOptions): Transport {
           return await attempt();
         } catch (error) {
           const most = retries === 0 ? 0 : triesAfter(error, retries);
-          if (tries >= most || asking?.signal?.aborted === true || !isPassing(error)) throw error;
+          if (tries >= most || asking?.signal?.aborted === true || !isTransient(error)) throw error;
           asking?.repeating?.();
           await pause(pauseMs * Math.min(pauseFactorMax, 2 ** tries), asking?.signal);
         }
@@ -149,21 +150,6 @@ async function pause(most: number, signal: AbortSignal | undefined): Promise<voi
 export function triesAfter(error: unknown, defaultTries: number): number {
   const isBusy = error instanceof ApiError && error.code === 'API_BUSY';
   return isBusy ? Math.max(defaultTries, busyTriesMax) : defaultTries;
-}
-
-/** Whether the node refused a job or transaction because it currently has no room for it. */
-export function isOverload(error: unknown): error is ApiError {
-  return error instanceof ApiError && ['API_OVERLOADED', 'POOL_FULL'].includes(error.code);
-}
-
-/** Whether an error is transient, so a retry may succeed. Overload is handled in `overload.ts`. */
-export function isPassing(error: unknown): boolean {
-  if (isOverload(error)) return false;
-  // 408 means that this process got no CPU time while it was sending a body.
-  if (error instanceof ApiError)
-    return error.detail.retryable && [408, 429, 502, 503, 504].includes(error.detail.status);
-  const code = error instanceof ClientError ? error.code : null;
-  return code === 'CLIENT_UNREACHABLE' || code === 'CLIENT_BROKEN_OFF';
 }
 
 async function openAnswer(shared: Shared, request: Request): Promise<Answer> {

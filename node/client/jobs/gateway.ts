@@ -17,8 +17,9 @@ import type { JobView, Status } from '../../api-schema/schemas.ts';
 import type { StoreFailureView } from '../../api-schema/store-views.ts';
 import type { Files, StoredPlace } from '../../interfaces.ts';
 import { encodePlaces, type StoreCause } from '../../object-store/places.ts';
-import { ApiError, ClientError } from '../../program/error.ts';
+import { ClientError } from '../../program/error.ts';
 import { plainText } from '../../text.ts';
+import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { type Retrier, retryStreamWhileDown, retryWhileDown } from '../http/retry.ts';
 

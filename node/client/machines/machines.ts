@@ -1,4 +1,16 @@
-/** An account that creates machines, sends them messages, and gives and revokes capabilities. */
+/**
+ * An account that creates machines, sends them messages, and gives and revokes capabilities.
+ *
+ * A *machine* is a program with state on the ledger. It handles its messages in *turns*, which run as
+ * jobs. A *capability* is the right to send it messages, or to administer it.
+ *
+ * - Sending: `outbox.ts` signs updates, so that concurrent messages share a transaction, and
+ *   `answers.ts` waits for the answers in the account's inbox.
+ * - Read-only calls need no turn: `ask.ts` runs the machine's step locally on proved entries
+ *   (`answer-step.ts`), and `reading.ts` finds out whether a message is read-only.
+ * - `listen.ts` is the loop of an adapter, which answers messages on behalf of the outside world.
+ * - `invitation.ts` and `sealed-context.ts` hand out capabilities; `empty-machine.ts` deletes a machine.
+ */
 
 import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';

@@ -3,9 +3,9 @@
 // Method: `transact` against a scripted node, with a fake clock.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type TransactionRequest, transact } from '../../../../node/client/accounts/transaction.ts';
+import { ApiError } from '../../../../node/client/http/error.ts';
 import type { Client } from '../../../../node/client/http/http.ts';
 import { type Submitting, submissionQueue } from '../../../../node/client/http/overload.ts';
-import { ApiError } from '../../../../node/program/error.ts';
 import {
   type SignedTransaction,
   type Transaction,

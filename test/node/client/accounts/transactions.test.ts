@@ -3,8 +3,8 @@
 // Method: a node's transaction book on top of a test replica, and a client with a node that forgets.
 import { expect, test } from 'vitest';
 import { transact } from '../../../../node/client/accounts/transaction.ts';
+import { ApiError } from '../../../../node/client/http/error.ts';
 import type { Client, TransactionView } from '../../../../node/client/http/http.ts';
-import { ApiError } from '../../../../node/program/error.ts';
 import {
   createTransactionBook,
   transactionAnswers,

@@ -6,6 +6,7 @@
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { immediate } from '../../../../node/async.ts';
+import { ApiError } from '../../../../node/client/http/error.ts';
 import {
   followJob,
   type Renewal,
@@ -16,7 +17,7 @@ import {
 import type { Gateway, JobSnapshot } from '../../../../node/client/jobs/gateway.ts';
 import { type PreparedJob, renewJob } from '../../../../node/client/jobs/prepare.ts';
 import { nativeKeys } from '../../../../node/crypto.ts';
-import { ApiError, ClientError } from '../../../../node/program/error.ts';
+import { ClientError } from '../../../../node/program/error.ts';
 import { limitsOf } from '../../../../node/program/fuel.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { jobId } from '../../../../protocol/job/job.ts';

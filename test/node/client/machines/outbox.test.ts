@@ -2,9 +2,9 @@
 // Method: an account with a fake node that echoes each message, or rejects it as the test specifies.
 import { expect, test } from 'vitest';
 import { abortable, immediate } from '../../../../node/async.ts';
+import { ApiError } from '../../../../node/client/http/error.ts';
 import type { Repeating } from '../../../../node/client/http/transport.ts';
 import { type Client, openAccount } from '../../../../node/client/index.ts';
-import { ApiError } from '../../../../node/program/error.ts';
 import {
   type SignedTransaction,
   transactionCodec,

@@ -1,0 +1,48 @@
+/** The errors of the HTTP client, and which of them are worth a retry. */
+import { ProtocolError } from '../../../protocol/errors.ts';
+import { ClientError } from '../../program/error.ts';
+
+export type ApiErrorDetail = {
+  /** The server's stable error code. */
+  readonly code: string;
+  /** Status of the HTTP response. */
+  readonly status: number;
+  readonly title: string;
+  readonly remedy: string;
+  /** Whether the same request may succeed later. */
+  readonly retryable: boolean;
+  /** How many milliseconds the node asks the client to wait before retrying, if it says so. */
+  readonly retryAfterMs?: number;
+};
+
+/** An error response from a node. Its strings come from the node, without control characters. */
+export class ApiError extends ProtocolError<ApiErrorDetail> {
+  constructor(detail: ApiErrorDetail, message: string) {
+    super(detail, message);
+  }
+}
+
+/** The error for a response that violates the API contract. */
+export function malformed(url: string, reason: string): ClientError {
+  return new ClientError({ code: 'CLIENT_ANSWER_MALFORMED', url, reason });
+}
+
+/** Whether the node responded with status 404: it does not know the resource, or lacks the route. */
+export function isNotFound(error: unknown): boolean {
+  return error instanceof ApiError && error.detail.status === 404;
+}
+
+/** Whether the node refused a job or transaction because it currently has no room for it. */
+export function isOverload(error: unknown): error is ApiError {
+  return error instanceof ApiError && ['API_OVERLOADED', 'POOL_FULL'].includes(error.code);
+}
+
+/** Whether an error is transient, so a retry may succeed. Overload is handled in `overload.ts`. */
+export function isTransient(error: unknown): boolean {
+  if (isOverload(error)) return false;
+  // 408 means that this process got no CPU time while it was sending a body.
+  if (error instanceof ApiError)
+    return error.detail.retryable && [408, 429, 502, 503, 504].includes(error.detail.status);
+  const code = error instanceof ClientError ? error.code : null;
+  return code === 'CLIENT_UNREACHABLE' || code === 'CLIENT_BROKEN_OFF';
+}
