@@ -5,7 +5,7 @@ import type { Definition } from '../../protocol/collections/entry.ts';
 import { CollectionError } from '../../protocol/collections/error.ts';
 import { readTokenFile } from '../api/app.ts';
 import { wait } from '../async.ts';
-import type { OperatorPaths } from '../operator/files.ts';
+import type { OperatorPaths } from '../operator/paths.ts';
 import type { ServerStart } from '../operator/start.ts';
 import type { Collection } from './collection.ts';
 import { files } from './folder/folder.ts';

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { appendFile, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeWhole } from '../operator/files.ts';
+import { writeWhole } from '../files.ts';
 import type { FileCutter } from '../program/input.ts';
 import { isMissing } from '../system-error.ts';
 import type { DataFile } from './data-set.ts';

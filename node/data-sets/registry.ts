@@ -2,7 +2,7 @@
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { writeOnce, writeWhole } from '../operator/files.ts';
+import { writeOnce, writeWhole } from '../files.ts';
 import { isMissing } from '../system-error.ts';
 import { nearestWord } from '../text.ts';
 import type { DataSet } from './data-set.ts';

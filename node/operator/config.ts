@@ -4,11 +4,12 @@ import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
 import { defaultHost, defaultPorts } from '../defaults.ts';
+import { readBounded } from '../files.ts';
 import { type StoreSettings, seatStoresSchema } from '../object-store/allowed.ts';
 import { savedText } from '../saved-text.ts';
 import { nearestWord } from '../text.ts';
 import { OperatorError } from './error.ts';
-import { type OperatorPaths, readBounded } from './files.ts';
+import type { OperatorPaths } from './paths.ts';
 
 /** A port; 0 selects a free one. */
 const port = z.int().min(0).max(65_535);

@@ -24,22 +24,17 @@ import {
 import { defaultRules, latestRules } from '../../protocol/versions.ts';
 import { abortable } from '../async.ts';
 import { defaultSeatCount } from '../defaults.ts';
+import { makeFolder, writeSecretOnce, writeWhole } from '../files.ts';
 import { peerIdOf } from '../network/peers.ts';
 import { withRelays } from '../network/relay.ts';
 import { allowedStores, type StoreSettings, storesSchema } from '../object-store/allowed.ts';
 import { devPeerSeed, type Embedded, seatDirectory, startEmbedded } from '../runtime/embedded.ts';
 import { configSchema, readToml, storesOf } from './config.ts';
 import { OperatorError } from './error.ts';
-import {
-  makeFolder,
-  type OperatorPaths,
-  operatorPaths,
-  writeSecretOnce,
-  writeWhole,
-} from './files.ts';
 import { readGenesis } from './genesis.ts';
 import { lockKey } from './key-lock.ts';
 import { failureLines, type Log } from './log.ts';
+import { type OperatorPaths, operatorPaths } from './paths.ts';
 import { checkUpgrade, followReadiness, writeReady } from './readiness.ts';
 import { servers } from './servers.ts';
 import { nothingOpened, stopMsMax } from './start.ts';

@@ -6,7 +6,6 @@ export type OperatorErrorDetail = Readonly<
   | { code: 'CONFIG_SYNTAX'; file: string; line: number; column: number; reason: string }
   | { code: 'CONFIG_UNKNOWN_KEY'; file: string; key: string; meant: string | null }
   | { code: 'CONFIG_VALUE'; key: string; origin: string; reason: string }
-  | { code: 'DIRECTORY_UNUSABLE'; path: string; reason: string; userId: number | null }
   | { code: 'DIRECTORY_UNSAFE'; path: string; reason: string }
   | { code: 'HOME_MISSING' }
   | { code: 'KEY_MISSING'; file: string; madeBy?: string }
@@ -51,11 +50,6 @@ function describe(detail: OperatorErrorDetail): string {
     }
     case 'CONFIG_VALUE':
       return `${detail.key} (${detail.origin}): ${detail.reason}`;
-    case 'DIRECTORY_UNUSABLE': {
-      const { path, reason, userId } = detail;
-      if (userId === null) return `${path} cannot be used: ${reason}`;
-      return `${path} cannot be used by user ${userId}: ${reason}; if it should be: chown -R ${userId} '${path}'`;
-    }
     case 'DIRECTORY_UNSAFE':
       return `${detail.path} is not safe for locks: ${detail.reason}`;
     case 'HOME_MISSING':

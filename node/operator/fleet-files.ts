@@ -1,4 +1,5 @@
 /** Writes a fleet's folder: the settings for its NATS server, its seat and its workers. */
+
 import { execFile } from 'node:child_process';
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -7,13 +8,12 @@ import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { wait } from '../async.ts';
+import { FileError, makeFolder, writeOnce, writeSecretOnce } from '../files.ts';
 import { seatUser, workerRights } from '../fleet/connection.ts';
 import { FleetError } from '../fleet/error.ts';
 import { systemCode } from '../system-error.ts';
 import { oneLine } from '../text.ts';
 import { readToml } from './config.ts';
-import { OperatorError } from './error.ts';
-import { makeFolder, writeOnce, writeSecretOnce } from './files.ts';
 
 const certificateDays = 3_650;
 /** How long `fleet add` waits for a concurrent `fleet add` to finish, in milliseconds. */
@@ -40,7 +40,7 @@ export function workerNameFault(name: string): string | null {
 const newPassword = (): string => randomBytes(32).toString('hex');
 
 /**
- * @throws OperatorError `DIRECTORY_UNUSABLE` if the directory already has a fleet; FleetError
+ * @throws FileError `DIRECTORY_UNUSABLE` if the directory already has a fleet; FleetError
  *   `FLEET_OPENSSL`
  */
 export async function createFleet(
@@ -118,7 +118,7 @@ async function selfSigned(keyFile: string, host: string): Promise<string> {
 
 /**
  * Creates a NATS user and a settings file for a worker. Returns the path of the file.
- * @throws FleetError `FLEET_NONE`, OperatorError `DIRECTORY_UNUSABLE`
+ * @throws FleetError `FLEET_NONE`, FileError `DIRECTORY_UNUSABLE`
  */
 export async function addWorker(directory: string, name: string): Promise<string> {
   const at = (file: string): string => join(directory, file);
@@ -157,6 +157,6 @@ export async function addWorker(directory: string, name: string): Promise<string
   }
 }
 
-function unusable(path: string, reason: string): OperatorError {
-  return new OperatorError({ code: 'DIRECTORY_UNUSABLE', path, reason, userId: null });
+function unusable(path: string, reason: string): FileError {
+  return new FileError({ code: 'DIRECTORY_UNUSABLE', path, reason, userId: null });
 }

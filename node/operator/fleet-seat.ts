@@ -3,6 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import type { Measure } from '../api/metrics.ts';
 import type { Finding } from '../api-schema/schemas.ts';
+import { readBounded } from '../files.ts';
 import { dial, type FleetLogin, requestMs, seatUser } from '../fleet/connection.ts';
 import { FleetError } from '../fleet/error.ts';
 import { openFleet } from '../fleet/fleet.ts';
@@ -14,8 +15,9 @@ import type { FleetLanes, Parts } from '../runtime/resources.ts';
 import { savedText } from '../saved-text.ts';
 import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';
-import { checkPrivate, type OperatorPaths, readBounded } from './files.ts';
+import { checkPrivate } from './keys.ts';
 import type { Log } from './log.ts';
+import type { OperatorPaths } from './paths.ts';
 
 const fileBytesMax = 1024 * 1024;
 

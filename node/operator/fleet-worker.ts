@@ -2,6 +2,7 @@
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { createExecutor } from '../executor/pool.ts';
+import { makeFolder } from '../files.ts';
 import type { FleetLogin } from '../fleet/connection.ts';
 import { runWorker, type WorkerParts } from '../fleet/worker.ts';
 import {
@@ -15,9 +16,9 @@ import { openBlobStore } from '../storage/blobs.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
 import { fleetUrl, knownValues, readToml } from './config.ts';
 import { OperatorError } from './error.ts';
-import { checkPrivate, makeFolder } from './files.ts';
 import { workerNameFault } from './fleet-files.ts';
 import { certificateFault } from './fleet-seat.ts';
+import { checkPrivate } from './keys.ts';
 
 const textWithout = (fault: (text: string) => string | null) =>
   z.string().refine((text) => fault(text) === null, { error: ({ input }) => fault(`${input}`)! });

@@ -29,12 +29,13 @@ import { checkpointOf, formatTrust, type Policy } from '../../protocol/receipt/t
 import { featuresOf, isKnownVersion, rulesVersions } from '../../protocol/versions.ts';
 import { nativeKeys, nativeSuite } from '../crypto.ts';
 import { defaultLoss } from '../defaults.ts';
+import { readBounded, writeWhole } from '../files.ts';
 import { defaultFee } from '../program/fuel.ts';
 import { savedBytes, savedText } from '../saved-text.ts';
 import { nearestWord } from '../text.ts';
 import { readToml } from './config.ts';
 import { OperatorError } from './error.ts';
-import { type OperatorPaths, readBounded, writeWhole } from './files.ts';
+import type { OperatorPaths } from './paths.ts';
 
 /** The policy of a new trust file: the defaults of `anwansi run`. */
 export const defaultPolicy: Policy = { tiers: ['exact'], loss: defaultLoss, adversary: '1/5' };

@@ -6,11 +6,12 @@ import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import { concatBytes, hex, utf8 } from '../../protocol/bytes.ts';
 import { nativeSha256 } from '../crypto.ts';
+import { makeFolder } from '../files.ts';
 import { StorageError } from '../storage/error.ts';
 import { openLevelStore } from '../storage/level.ts';
 import { systemCode } from '../system-error.ts';
 import { OperatorError } from './error.ts';
-import { makeFolder, operatorPaths } from './files.ts';
+import { operatorPaths } from './paths.ts';
 
 /** Milliseconds that the holder of a lock has to identify itself. */
 const answerMsMax = 1_000;

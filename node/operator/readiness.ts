@@ -9,11 +9,12 @@ import { isUpgrade } from '../../protocol/ledger/epochs/switch.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { rulesVersions } from '../../protocol/versions.ts';
 import { rulesWarning } from '../api/status-view.ts';
+import { readBounded, removeWhole, writeWhole } from '../files.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { savedText } from '../saved-text.ts';
 import { OperatorError } from './error.ts';
-import { type OperatorPaths, readBounded, removeWhole, writeWhole } from './files.ts';
 import type { Log } from './log.ts';
+import type { OperatorPaths } from './paths.ts';
 
 /** How often the file is polled, in milliseconds. */
 const pollMs = 500;

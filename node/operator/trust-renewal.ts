@@ -5,10 +5,10 @@ import { stateKeys } from '../../protocol/ledger/state.ts';
 import { parseStateProof } from '../../protocol/receipt/state/proof.ts';
 import { confirmTrust, otherSuccession, renewTrust } from '../../protocol/receipt/trust/renewal.ts';
 import { formatTrust, parseTrust } from '../../protocol/receipt/trust/trust.ts';
+import { writeWhole } from '../files.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { savedText } from '../saved-text.ts';
 import { isMissing } from '../system-error.ts';
-import { writeWhole } from './files.ts';
 import type { Log } from './log.ts';
 
 /** Renews the file once per epoch, keeping its policy. Returns a function that stops the renewal. */

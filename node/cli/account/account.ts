@@ -1,9 +1,11 @@
 /** The commands under `account`: new, key, show, send. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { publicKeyBytes } from '../../../protocol/params.ts';
+import { makeKey, readAccountKey } from '../../operator/keys.ts';
 import { shellWord } from '../../text.ts';
 import { askNode, nodeOptions, shortened } from '../connection/connect.ts';
 import { bondText, turnText } from '../connection/print-seats.ts';
@@ -34,7 +36,6 @@ export const accountNew = defineCommand({
   run: async ({ output }, values) => {
     const file = namedKeyFile(values.keyFile);
     await checkTarget(file);
-    const { makeKey } = await import('../../operator/files.ts');
     if (!(await makeKey(file)))
       throw catalogued(
         'OUTPUT_EXISTS',
@@ -146,10 +147,7 @@ export const accountSend = defineCommand({
 
 /** @throws OperatorError KEY_MISSING, KEY_MODE, KEY_MALFORMED */
 export async function keysIn(file: string): Promise<SeatKeys> {
-  const [{ readAccountKey }, { nativeKeys }] = await Promise.all([
-    import('../../operator/files.ts'),
-    import('../../crypto.ts'),
-  ]);
+  const { nativeKeys } = await import('../../crypto.ts');
   return nativeKeys(await readAccountKey(file));
 }
 

@@ -1,4 +1,5 @@
 /** The commands under `collection` that need no validator. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import { suppliedAlgebras } from '../../../protocol/collections/algebras.ts';
 import { collectionId } from '../../../protocol/collections/entry.ts';
@@ -6,6 +7,7 @@ import { parseJson } from '../../../protocol/json.ts';
 import { fired } from '../../async.ts';
 import type { Collection } from '../../collections/collection.ts';
 import { defaultHost, defaultPorts } from '../../defaults.ts';
+import { operatorPaths } from '../../operator/paths.ts';
 import { systemReason } from '../../system-error.ts';
 import { withoutControls } from '../../text.ts';
 import { keyFile, ownKeys } from '../account/account.ts';
@@ -455,13 +457,9 @@ const collectionServe = defineCommand({
     context,
     { dataDir, host, port, peer: peers, gossip, tokenFile, origin: origins },
   ) => {
-    const [{ serveStore, storeOfDataDirectory }, { operatorPaths }, { readTokenFile }, { warnOf }] =
-      await Promise.all([
-        import('../../collections/host.ts'),
-        import('../../operator/files.ts'),
-        import('../../api/app.ts'),
-        import('./peer.ts'),
-      ]);
+    const [{ serveStore, storeOfDataDirectory }, { readTokenFile }, { warnOf }] = await Promise.all(
+      [import('../../collections/host.ts'), import('../../api/app.ts'), import('./peer.ts')],
+    );
     const token = tokenFile === undefined ? undefined : await readTokenFile(tokenFile);
     const store = storeOfDataDirectory(await operatorPaths(dataDirectory(context, dataDir)));
     const warn = warnOf(context);

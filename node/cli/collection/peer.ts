@@ -17,7 +17,7 @@ import { openNodePeer } from '../../collections/node-peer.ts';
 import type { LocalPeer } from '../../collections/peer.ts';
 import { swept } from '../../collections/sweep.ts';
 import { duplexPair, webSocket } from '../../collections/transports.ts';
-import { type OperatorPaths, operatorPaths } from '../../operator/files.ts';
+import { type OperatorPaths, operatorPaths } from '../../operator/paths.ts';
 import { isMissing, systemReason } from '../../system-error.ts';
 import { nearestWord, plainText, withoutControls } from '../../text.ts';
 import { dataDirectory } from '../connection/connect.ts';

@@ -3,7 +3,7 @@
 import { readTokenFile } from '../../api/app.ts';
 import { isLoopback } from '../../loopback.ts';
 import { type Config, settleConfig, tokenFileOf } from '../../operator/config.ts';
-import { operatorPaths } from '../../operator/files.ts';
+import { operatorPaths } from '../../operator/paths.ts';
 
 type Variables = Readonly<Record<string, string | undefined>>;
 

@@ -1,7 +1,9 @@
 /** The commands `fleet init`, `fleet add`, `fleet status` and `worker start`. */
+
 import { availableParallelism } from 'node:os';
+import { FileError } from '../../files.ts';
 import type { FleetStatus } from '../../fleet/messages.ts';
-import { OperatorError } from '../../operator/error.ts';
+import { operatorPaths } from '../../operator/paths.ts';
 import { plainText, shellWord } from '../../text.ts';
 import { dataDirectory, dataDirOption } from '../connection/connect.ts';
 import { defineCommand } from '../frame/command.ts';
@@ -26,8 +28,7 @@ const dir = {
  */
 function withHint(hint: string): (error: unknown) => never {
   return (cause) => {
-    if (!(cause instanceof OperatorError) || cause.detail.code !== 'DIRECTORY_UNUSABLE')
-      throw cause;
+    if (!(cause instanceof FileError) || cause.detail.code !== 'DIRECTORY_UNUSABLE') throw cause;
     const { detail, message } = cause;
     throw new CliError({ code: detail.code, message, hint, exitCode: exitCodes.usage }, { cause });
   };
@@ -108,9 +109,8 @@ const fleetStatus = defineCommand({
   examples: [['anwansi fleet status', 'Of the node on this machine.']],
   options: { dataDir: dataDirOption },
   run: async (context, { dataDir }) => {
-    const [{ askFleet }, { operatorPaths }, { settingsOf }] = await Promise.all([
+    const [{ askFleet }, { settingsOf }] = await Promise.all([
       import('../../operator/fleet-seat.ts'),
-      import('../../operator/files.ts'),
       import('../connection/own-node.ts'),
     ]);
     const directory = dataDirectory(context, dataDir);

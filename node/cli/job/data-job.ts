@@ -16,7 +16,7 @@ import {
 } from '../../data-sets/items.ts';
 import { readSet, setFolder } from '../../data-sets/registry.ts';
 import { type DataSupply, openSupply } from '../../data-sets/supply.ts';
-import { operatorPaths } from '../../operator/files.ts';
+import { operatorPaths } from '../../operator/paths.ts';
 import { checkParameters, type ReadItem } from '../../program/input.ts';
 import { dataDirectory } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';

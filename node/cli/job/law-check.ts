@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import type { JobOptions } from '../../client/jobs/prepare.ts';
-import { cacheFolder } from '../../operator/files.ts';
+import { cacheFolder } from '../../operator/paths.ts';
 import { formatFuel } from '../../program/fuel.ts';
 import {
   checkMsMax,

@@ -12,7 +12,7 @@ import { remoteGateway } from '../../client/jobs/gateway.ts';
 import { fetchProgram } from '../../client/jobs/named-program.ts';
 import { nativeKeys, nativeSuite } from '../../crypto.ts';
 import { createExecutor } from '../../executor/pool.ts';
-import { readAccountKey } from '../../operator/files.ts';
+import { readAccountKey } from '../../operator/keys.ts';
 import { folderFiles } from '../../program/files.ts';
 import { auditSupplied, type SettledReceipt, settleReceipt } from '../../program/result.ts';
 import { scratchFolder } from '../connection/connect.ts';

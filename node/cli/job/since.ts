@@ -24,7 +24,7 @@ import { trustFor } from '../../client/jobs/run.ts';
 import { resultDocument } from '../../client/verify/document.ts';
 import { DataError } from '../../data-sets/error.ts';
 import { planSegments } from '../../data-sets/segments.ts';
-import { readBounded, writeWhole } from '../../operator/files.ts';
+import { readBounded, writeWhole } from '../../files.ts';
 import { formatFuel } from '../../program/fuel.ts';
 import { foldWork } from '../../program/result.ts';
 import type { Context } from '../frame/command.ts';

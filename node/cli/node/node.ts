@@ -1,9 +1,13 @@
 /** The commands `node init`, `node status`, `node peers`, `node duties` and `node doctor`. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import { dissentTexts } from '../../api-schema/dissent-view.ts';
 import { ApiError } from '../../client/http/error.ts';
 import type { Client, DutyView, Finding, Peer, Status } from '../../client/http/http.ts';
 import { defaultConfigFile, defaultPorts } from '../../defaults.ts';
+import { writeOnce, writeWhole } from '../../files.ts';
+import { makeKeys, readKey } from '../../operator/keys.ts';
+import { operatorPaths } from '../../operator/paths.ts';
 import { plainText, shellWord } from '../../text.ts';
 import {
   agoText,
@@ -29,22 +33,18 @@ export const nodeInit = defineCommand({
   ],
   options: { dataDir: dataDirOption },
   run: async (context, { dataDir }) => {
-    const [{ operatorPaths }, keys, files, validator, { configTemplate }, { peerIdOf }] =
-      await Promise.all([
-        import('../../operator/files.ts'),
-        import('../../operator/files.ts'),
-        import('../../operator/files.ts'),
-        import('../../operator/genesis.ts'),
-        import('../../operator/config.ts'),
-        import('../../network/peers.ts'),
-      ]);
+    const [validator, { configTemplate }, { peerIdOf }] = await Promise.all([
+      import('../../operator/genesis.ts'),
+      import('../../operator/config.ts'),
+      import('../../network/peers.ts'),
+    ]);
     const directory = dataDirectory(context, dataDir);
     const paths = await operatorPaths(directory);
-    const done = await keys.makeKeys(paths);
-    const seat = validator.seatOf(await keys.readKey(paths, paths.seatKey));
-    const peerId = await peerIdOf(await keys.readKey(paths, paths.peerKey));
-    await files.writeWhole(paths.validator, validator.formatValidator({ seat, peerId }));
-    const fresh = await files.writeOnce(paths.config, configTemplate());
+    const done = await makeKeys(paths);
+    const seat = validator.seatOf(await readKey(paths, paths.seatKey));
+    const peerId = await peerIdOf(await readKey(paths, paths.peerKey));
+    await writeWhole(paths.validator, validator.formatValidator({ seat, peerId }));
+    const fresh = await writeOnce(paths.config, configTemplate());
     const made = fresh ? [...done.made, paths.config] : done.made;
     const kept = fresh ? done.kept : [...done.kept, paths.config];
 

@@ -1,9 +1,12 @@
 /** The command `node rules`: shows which seats are ready for new rules, or marks this validator as ready. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { readinessTexts } from '../../api-schema/readiness-text.ts';
 import { wait } from '../../async.ts';
 import type { Client, EpochView } from '../../client/http/http.ts';
+import { readKey } from '../../operator/keys.ts';
+import { operatorPaths } from '../../operator/paths.ts';
 import {
   dataDirectory,
   dataDirOption,
@@ -84,13 +87,11 @@ type ReadyOwner = { readonly key: string; readonly network: string };
  * @throws OperatorError unless the directory belongs to a validator whose network can switch to it
  */
 async function keepReady(directory: string | null, version: number | null): Promise<ReadyOwner> {
-  const [{ operatorPaths, readKey }, { genesisOf }, { checkUpgrade, writeReady }, { nativeKeys }] =
-    await Promise.all([
-      import('../../operator/files.ts'),
-      import('../../operator/genesis.ts'),
-      import('../../operator/readiness.ts'),
-      import('../../crypto.ts'),
-    ]);
+  const [{ genesisOf }, { checkUpgrade, writeReady }, { nativeKeys }] = await Promise.all([
+    import('../../operator/genesis.ts'),
+    import('../../operator/readiness.ts'),
+    import('../../crypto.ts'),
+  ]);
   const paths = await operatorPaths(directory);
   const { publicKey } = nativeKeys(await readKey(paths, paths.seatKey));
   const { genesis, network } = await genesisOf(paths, null);
@@ -101,10 +102,7 @@ async function keepReady(directory: string | null, version: number | null): Prom
 
 /** Prints the saved readiness of a node that is not responding. */
 async function noteKept(directory: string | null, { output }: Context): Promise<void> {
-  const [{ operatorPaths }, { readReady }] = await Promise.all([
-    import('../../operator/files.ts'),
-    import('../../operator/readiness.ts'),
-  ]);
+  const { readReady } = await import('../../operator/readiness.ts');
   const version = await operatorPaths(directory)
     .then(readReady)
     .catch(() => null);

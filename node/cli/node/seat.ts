@@ -1,4 +1,5 @@
 /** The commands that owners use to change seats: `node offer`, `join`, `leave`, `rekey` and others. */
+
 import { basename } from 'node:path';
 import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex, unhex, utf8 } from '../../../protocol/bytes.ts';
@@ -7,7 +8,9 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { type Genesis, networkId } from '../../../protocol/ledger/genesis.ts';
 import { wait } from '../../async.ts';
 import type { Client, EpochSeat, EpochView } from '../../client/http/http.ts';
+import { readKey } from '../../operator/keys.ts';
 import type { SeatOffer } from '../../operator/offer.ts';
+import { operatorPaths } from '../../operator/paths.ts';
 import { shellWord } from '../../text.ts';
 import { accountKey, keysIn, parseTokens } from '../account/account.ts';
 import {
@@ -72,10 +75,7 @@ type SeatGround = {
 
 /** The keys of the validator on this machine. @throws OperatorError */
 async function localKeys(values: SeatValues, context: Context): Promise<SeatKeys> {
-  const [{ operatorPaths, readKey }, { nativeKeys }] = await Promise.all([
-    import('../../operator/files.ts'),
-    import('../../crypto.ts'),
-  ]);
+  const { nativeKeys } = await import('../../crypto.ts');
   const paths = await operatorPaths(dataDirectory(context, values.dataDir));
   return nativeKeys(await readKey(paths, paths.seatKey));
 }

@@ -1,7 +1,9 @@
 /** The command `node start`: runs a node until it is stopped. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import { fired } from '../../async.ts';
 import { defaultConfigFile, defaultPorts } from '../../defaults.ts';
+import { operatorPaths } from '../../operator/paths.ts';
 import type { Validator } from '../../operator/start.ts';
 import { shellWord } from '../../text.ts';
 import { dataDirectory, dataDirOption } from '../connection/connect.ts';
@@ -73,14 +75,12 @@ export const nodeStart = defineCommand({
     const { output, signal, environment } = context;
     if (values.validator && values.observer)
       throw usageError('--validator and --observer exclude each other', 'Use one of them.');
-    const [{ operatorPaths }, { settleConfig }, { openLog }, { startValidator }, { servers }] =
-      await Promise.all([
-        import('../../operator/files.ts'),
-        import('../../operator/config.ts'),
-        import('../../operator/log.ts'),
-        import('../../operator/start.ts'),
-        import('../../operator/servers.ts'),
-      ]);
+    const [{ settleConfig }, { openLog }, { startValidator }, { servers }] = await Promise.all([
+      import('../../operator/config.ts'),
+      import('../../operator/log.ts'),
+      import('../../operator/start.ts'),
+      import('../../operator/servers.ts'),
+    ]);
     const paths = await operatorPaths(dataDirectory(context, values.dataDir));
     const settled = await settleConfig({
       flags: {

@@ -6,7 +6,7 @@ import { parseJson } from '../../client/http/transport.ts';
 import type { TicketKeeper } from '../../client/tables/apply.ts';
 import { TableError } from '../../client/tables/error.ts';
 import { flushFolder, makeFolder } from '../../folders.ts';
-import { operatorPaths } from '../../operator/files.ts';
+import { operatorPaths } from '../../operator/paths.ts';
 import { systemCode } from '../../system-error.ts';
 
 const ticketSchema = z.object({

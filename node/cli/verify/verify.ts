@@ -8,6 +8,7 @@ import {
 import { type Checkpoint, formatTrust } from '../../../protocol/receipt/trust/trust.ts';
 import type { FileContent, InputSource, ProgramSource } from '../../client/verify/request.ts';
 import type { VerifyReport } from '../../client/verify/verify.ts';
+import { writeWhole } from '../../files.ts';
 import { findFiles } from '../../program/find-files.ts';
 import type { InputFile } from '../../program/input.ts';
 import { nodeOptions } from '../connection/connect.ts';
@@ -219,7 +220,6 @@ async function renewFile(
   const later = renewTrust(confirmedTrust, verified, Date.now());
   const epoch = later.renewed?.epoch ?? 0;
   if (later === trust) return output.note(`${file} stays at epoch ${epoch}: this is no later one`);
-  const { writeWhole } = await import('../../operator/files.ts');
   await writeWhole(file, formatTrust(later));
   output.note(`${file} now knows the seats up to epoch ${epoch}`);
   const confirmed = later.renewed?.confirmed;

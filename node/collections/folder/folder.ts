@@ -16,7 +16,7 @@ import { posix } from 'node:path';
 import { latest } from '../../../protocol/collections/algebras.ts';
 import { CollectionError } from '../../../protocol/collections/error.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
-import { writeWhole } from '../../operator/files.ts';
+import { writeWhole } from '../../files.ts';
 import { systemReason, systemRefusal } from '../../system-error.ts';
 import { blobId, getBlob, putBlob, streamBlob } from '../blobs.ts';
 import type { Collection } from '../collection.ts';

@@ -17,7 +17,7 @@ import {
   settleConfig,
 } from '../../../node/operator/config.ts';
 import { OperatorError } from '../../../node/operator/error.ts';
-import { operatorPaths } from '../../../node/operator/files.ts';
+import { operatorPaths } from '../../../node/operator/paths.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-config-'));
@@ -245,7 +245,7 @@ test('without a home folder there are no default paths, and the current folder i
   // One process per case, because a user's folders are determined only once per process.
   const told = (home: string): unknown => {
     const script = `
-      import { cacheFolder, operatorPaths } from './node/operator/files.ts';
+      import { cacheFolder, operatorPaths } from './node/operator/paths.ts';
       const found = await Promise.allSettled([operatorPaths(null), cacheFolder()]);
       console.log(JSON.stringify(found.map(({ value, reason }) => reason?.code ?? value.keys ?? value)));`;
     const variables = ['LOCALAPPDATA', 'APPDATA'].map((name) => [name, home]);

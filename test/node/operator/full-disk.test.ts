@@ -13,7 +13,8 @@ const mayMount = spawnSync('unshare', [...apart, 'mount', '-t', 'tmpfs', 'tmpfs'
 
 const script = `
   import { rmSync, writeFileSync } from 'node:fs';
-  import { makeKeys, operatorPaths } from './node/operator/files.ts';
+  import { makeKeys } from './node/operator/keys.ts';
+  import { operatorPaths } from './node/operator/paths.ts';
   import { openLevelStore } from './node/storage/level.ts';
   const root = process.argv[1];
   const paths = await operatorPaths(root + '/node');

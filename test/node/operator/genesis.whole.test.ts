@@ -10,13 +10,13 @@ import { nodeInit } from '../../../node/cli/node/node.ts';
 import { nodeStart } from '../../../node/cli/node/start.ts';
 import { nativeKeys } from '../../../node/crypto.ts';
 import { OperatorError } from '../../../node/operator/error.ts';
-import { operatorPaths } from '../../../node/operator/files.ts';
 import {
   adoptGenesis,
   genesisOf,
   readGenesis,
   readValidator,
 } from '../../../node/operator/genesis.ts';
+import { operatorPaths } from '../../../node/operator/paths.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import {
   devParameters,

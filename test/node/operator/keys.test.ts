@@ -1,5 +1,6 @@
 // Goal: keys are created once, are private to their owner, and are used by one process at a time.
 // Method: real files and permissions; the lock is tested with real processes, which are killed.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
@@ -16,18 +17,13 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { FileError, type FileErrorDetail, writeOnce, writeWhole } from '../../../node/files.ts';
 import { createLibp2pNetwork } from '../../../node/network/network.ts';
 import { peerIdOf } from '../../../node/network/peers.ts';
 import { OperatorError, type OperatorErrorDetail } from '../../../node/operator/error.ts';
-import {
-  makeKeys,
-  type OperatorPaths,
-  operatorPaths,
-  readKey,
-  writeOnce,
-  writeWhole,
-} from '../../../node/operator/files.ts';
 import { type LockMethod, lockKey } from '../../../node/operator/key-lock.ts';
+import { makeKeys, readKey } from '../../../node/operator/keys.ts';
+import { type OperatorPaths, operatorPaths } from '../../../node/operator/paths.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
 
@@ -40,12 +36,14 @@ beforeEach(async () => {
 
 const modeOf = (path: string) => (statSync(path).mode & 0o777).toString(8);
 
-async function refused(work: Promise<unknown>): Promise<OperatorErrorDetail & { message: string }> {
+async function refused(
+  work: Promise<unknown>,
+): Promise<(OperatorErrorDetail | FileErrorDetail) & { message: string }> {
   const error = await work.then(
     () => null,
     (reason: unknown) => reason,
   );
-  expect(error).toBeInstanceOf(OperatorError);
+  expect(error instanceof OperatorError || error instanceof FileError).toBe(true);
   return { ...(error as OperatorError).detail, message: (error as OperatorError).message };
 }
 

@@ -7,13 +7,13 @@ import { afterAll, expect, test } from 'vitest';
 import { readTokenFile } from '../../../node/api/app.ts';
 import { accountNew, accountPublicKey } from '../../../node/cli/account/account.ts';
 import { settleConfig } from '../../../node/operator/config.ts';
-import { readAccountKey } from '../../../node/operator/files.ts';
 import {
   formatValidator,
   readGenesis,
   readValidator,
   seatOf,
 } from '../../../node/operator/genesis.ts';
+import { readAccountKey } from '../../../node/operator/keys.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/temporary.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { genesisCodec } from '../../../protocol/ledger/genesis.ts';

@@ -14,7 +14,7 @@ import {
   layDevNetwork,
   listenAddress,
 } from '../../../node/operator/dev.ts';
-import { operatorPaths } from '../../../node/operator/files.ts';
+import { operatorPaths } from '../../../node/operator/paths.ts';
 import { storeDirectoryOf } from '../../../node/runtime/resources.ts';
 import { openLevelStore } from '../../../node/storage/level.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';

@@ -9,9 +9,10 @@ import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { genesisNew } from '../../../../node/cli/network/genesis.ts';
 import { nodeDoctor, nodeInit } from '../../../../node/cli/node/node.ts';
 import type { Finding } from '../../../../node/client/http/http.ts';
-import { operatorPaths, readKey } from '../../../../node/operator/files.ts';
 import { readGenesis } from '../../../../node/operator/genesis.ts';
 import { lockKey } from '../../../../node/operator/key-lock.ts';
+import { readKey } from '../../../../node/operator/keys.ts';
+import { operatorPaths } from '../../../../node/operator/paths.ts';
 import { concatBytes } from '../../../../protocol/bytes.ts';
 import { runWords, type World } from '../../../support/cli/command-line.ts';
 import { status } from '../../../support/nodes/client-answers.ts';

@@ -19,7 +19,8 @@ import {
 import type { EpochView } from '../../../../node/client/http/http.ts';
 import { nativeKeys } from '../../../../node/crypto.ts';
 import { createLibp2pNetwork } from '../../../../node/network/network.ts';
-import { operatorPaths, readKey } from '../../../../node/operator/files.ts';
+import { readKey } from '../../../../node/operator/keys.ts';
+import { operatorPaths } from '../../../../node/operator/paths.ts';
 import { type Embedded, startEmbedded } from '../../../../node/runtime/embedded.ts';
 import { type AnwansiNode, startNode } from '../../../../node/runtime/node.ts';
 import { hex } from '../../../../protocol/bytes.ts';

@@ -35,8 +35,9 @@ import {
 import { nativeKeys, nativeSuite } from '../../../../node/crypto.ts';
 import { createExecutor } from '../../../../node/executor/pool.ts';
 import type { Executor } from '../../../../node/interfaces.ts';
-import { makeKeys, operatorPaths, readKey } from '../../../../node/operator/files.ts';
 import { lockKey } from '../../../../node/operator/key-lock.ts';
+import { makeKeys, readKey } from '../../../../node/operator/keys.ts';
+import { operatorPaths } from '../../../../node/operator/paths.ts';
 import { folderFiles } from '../../../../node/program/files.ts';
 import { settleReceipt } from '../../../../node/program/result.ts';
 import type { AnwansiNode } from '../../../../node/runtime/node-interface.ts';

@@ -1,0 +1,76 @@
+import { isAbsolute, join } from 'node:path';
+import { defaultConfigFile } from '../defaults.ts';
+import { OperatorError } from './error.ts';
+
+/** The paths of all files of a node. They are absolute if the directory is. */
+export type OperatorPaths = {
+  /** The node's data directory, with `store` and `blobs`. */
+  readonly data: string;
+  readonly config: string;
+  readonly keys: string;
+  readonly seatKey: string;
+  readonly peerKey: string;
+  /** The public keys, which are needed to create a genesis. */
+  readonly validator: string;
+  readonly genesis: string;
+  /** The trust file for auditors of this network. */
+  readonly trust: string;
+  /** The version of the rules that the operator is ready for. */
+  readonly ready: string;
+  /** Files for sandboxed children, one folder for each process. */
+  readonly scratch: string;
+  readonly pid: string;
+  readonly apiToken: string;
+};
+
+/**
+ * The files of a node: all under `directory`, or in the system's standard folders (XDG on Linux).
+ * @throws OperatorError `HOME_MISSING`
+ */
+export async function operatorPaths(directory: string | null): Promise<OperatorPaths> {
+  const {
+    config,
+    data,
+    log: state,
+  } = directory === null
+    ? await defaultFolders('config', 'data', 'log')
+    : { config: directory, data: directory, log: directory };
+  const keys = join(data, 'keys');
+  return {
+    data,
+    config: join(config, defaultConfigFile),
+    keys,
+    seatKey: join(keys, 'seat.key'),
+    peerKey: join(keys, 'peer.key'),
+    validator: join(data, 'validator.json'),
+    genesis: join(data, 'genesis.cbor'),
+    trust: join(data, 'trust.json'),
+    ready: join(data, 'ready-rules'),
+    scratch: join(data, 'scratch'),
+    pid: join(state, 'pid'),
+    apiToken: join(state, 'api-token'),
+  };
+}
+
+/** The user's cache folder. @throws OperatorError `HOME_MISSING` */
+export async function cacheFolder(): Promise<string> {
+  return (await defaultFolders('cache')).cache;
+}
+
+/** The user's standard folders, by purpose. @throws OperatorError `HOME_MISSING` */
+async function defaultFolders<K extends 'config' | 'data' | 'log' | 'cache'>(
+  ...names: readonly K[]
+): Promise<Readonly<Record<K, string>>> {
+  // Loaded on demand, because it throws if a user has no home folder, as in containers.
+  const folders = await import('env-paths').then(
+    ({ default: envPaths }) => envPaths('anwansi', { suffix: '' }),
+    (cause: unknown) => {
+      throw new OperatorError({ code: 'HOME_MISSING' }, cause);
+    },
+  );
+  // With an empty HOME the paths would be relative, and secret keys would be written to the current
+  // folder.
+  if (!names.every((name) => isAbsolute(folders[name])))
+    throw new OperatorError({ code: 'HOME_MISSING' });
+  return folders;
+}
