@@ -9,7 +9,7 @@ import { countExecuted, localNode } from '../node/embedded/local-node.ts';
 import { folderFiles } from '../node/program/files.ts';
 import { settleReceipt } from '../node/program/result.ts';
 import { laneItemCount } from '../protocol/job/split.ts';
-import type { JobRecord } from '../protocol/ledger/jobs/record.ts';
+import type { JobRecord } from '../protocol/ledger/job-record.ts';
 import type { Audit } from '../protocol/receipt/job/audit.ts';
 import { devAccountSeed } from '../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../protocol/receipt/trust/trust.ts';

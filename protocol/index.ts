@@ -51,7 +51,7 @@ export {
   type Seat,
 } from './ledger/genesis.ts';
 export { type Header, headerCodec, headerHash } from './ledger/header.ts';
-export { type JobRecord, type JobState, recordCodec } from './ledger/jobs/record.ts';
+export { type JobRecord, type JobState, recordCodec } from './ledger/job-record.ts';
 export { StateCursor, stateKeys } from './ledger/state.ts';
 export { formatStateKey, readStateEntry, type StateReading } from './ledger/state-entry.ts';
 export {

@@ -30,6 +30,22 @@ const protocolRows = [
   ['index', 'verify'],
 ];
 
+/** Folders and files of protocol/ledger/, low to high, by the same rule. */
+const ledgerRows = [
+  ['genesis', 'header', 'switch-certificate'],
+  ['block', 'job-record', 'epoch-record'],
+  ['state'],
+  ['chain', 'context', 'item-fault', 'weight'],
+  ['pricing'],
+  ['epochs', 'tasks'],
+  ['jobs'],
+  ['machines', 'tables'],
+  ['accounts', 'item-weight', 'task-scheduler'],
+  ['legacy'],
+  ['modules', 'state-entry'],
+  ['transition'],
+];
+
 /** Folders of node/, low to high, by the same rule. Files at its root are the lowest row. */
 const nodeRows = [
   [''],
@@ -165,6 +181,18 @@ const rules = {
       const own = nodeFolder(target) === nodeFolder(path);
       return own || nodeRowOf(target) < nodeRowOf(path) ? [] : [fault];
     }),
+  'imports point down inside the ledger': (path, text) => {
+    const partOf = (file: string) => /^protocol\/ledger\/([\w-]+)/.exec(file)?.[1];
+    const rowOfPart = (part: string): number => ledgerRows.findIndex((row) => row.includes(part));
+    const own = partOf(path);
+    if (own === undefined) return [];
+    if (rowOfPart(own) < 0) return [`${own} is not in the layers of the ledger`];
+    return importsOf(text).flatMap((specifier) => {
+      const target = normalize(join(dirname(path), specifier));
+      const part = partOf(target) ?? own;
+      return part === own || rowOfPart(part) < rowOfPart(own) ? [] : [`imports ${target}`];
+    });
+  },
   'packages stay in their places': (path, text) =>
     importsOf(text).flatMap((specifier) => {
       if (specifier.startsWith('.')) return [];
@@ -416,6 +444,23 @@ const twins: readonly (readonly [keyof typeof rules, string, string, string])[] 
   ['imports point down', 'node/text.ts', "from './storage/level.ts'", 'level.ts'],
   ['imports point down', 'node/network/a.ts', "from '../program/b.ts'", 'program/b.ts'],
   ['imports point down', 'node/poetry/a.ts', "from '../text.ts'", 'poetry is no folder'],
+  ...(
+    [
+      ['tables/a.ts', '../machines/store.ts', 'machines/store.ts'],
+      ['machines/a.ts', '../tables/jobs.ts', 'tables/jobs.ts'],
+      ['task-scheduler.ts', './legacy/machines.ts', 'legacy/machines.ts'],
+      ['state.ts', './jobs/order.ts', 'jobs/order.ts'],
+      ['poetry.ts', './state.ts', 'not in the layers'],
+    ] as const
+  ).map(
+    ([file, specifier, part]) =>
+      [
+        'imports point down inside the ledger',
+        `protocol/ledger/${file}`,
+        `from '${specifier}'`,
+        part,
+      ] as const,
+  ),
   ['packages stay in their places', 'protocol/codec/a.ts', "from '@noble/hashes'", '@noble/hashes'],
   ['packages stay in their places', 'protocol/job/a.ts', "from 'multiformats/cid'", 'multiformats'],
   ['packages stay in their places', 'protocol/crypto/a.ts', "from 'node:crypto'", 'node:crypto'],

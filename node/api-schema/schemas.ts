@@ -11,7 +11,7 @@
  * Never change or remove a released field. Add a new field instead.
  */
 import { z } from '@hono/zod-openapi';
-import { jobStates } from '../../protocol/ledger/jobs/record.ts';
+import { jobStates } from '../../protocol/ledger/job-record.ts';
 import { type DutySummaryView, type DutyView, dutyStates } from './duty-view.ts';
 
 /** After this many milliseconds without a new final header, a missing quorum is reported. */

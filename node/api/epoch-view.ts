@@ -2,13 +2,13 @@
 
 import { type Hex, hex, sameBytes } from '../../protocol/bytes.ts';
 import { faultyMax } from '../../protocol/consensus/seats.ts';
-import { admittedKeys } from '../../protocol/ledger/epochs/admission.ts';
 import {
   type Epoch,
   heldEpochCount,
   type Member,
   type SeatChange,
-} from '../../protocol/ledger/epochs/epoch.ts';
+} from '../../protocol/ledger/epoch-record.ts';
+import { admittedKeys } from '../../protocol/ledger/epochs/admission.ts';
 import { changeMembers } from '../../protocol/ledger/epochs/members.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { BondView, EpochSeat, EpochView } from '../api-schema/schemas.ts';

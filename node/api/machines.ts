@@ -3,13 +3,9 @@ import { z } from '@hono/zod-openapi';
 import { hex, unhex } from '../../protocol/bytes.ts';
 import { isRevoked } from '../../protocol/ledger/machines/delivery.ts';
 import { waitingAt, waitingCount } from '../../protocol/ledger/machines/inbox.ts';
-import { turnsOf } from '../../protocol/ledger/machines/shared-turns.ts';
-import type {
-  MachineRecord,
-  MachineStore,
-  SharedTask,
-  TurnTask,
-} from '../../protocol/ledger/machines/store.ts';
+import type { MachineRecord, MachineStore } from '../../protocol/ledger/machines/store.ts';
+import { turnsOf } from '../../protocol/ledger/machines/turns.ts';
+import type { SharedTask, TurnTask } from '../../protocol/ledger/tasks/store.ts';
 import { type Capability, heldIn, ownedEntryCodec } from '../../protocol/machine/value.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import { heightMax } from '../../protocol/params.ts';

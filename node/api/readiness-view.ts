@@ -1,6 +1,6 @@
 /** Which seats are ready for new rules, as the API shows it. */
 import { hex } from '../../protocol/bytes.ts';
-import { readyQuorum } from '../../protocol/ledger/epochs/ready.ts';
+import { readyQuorum } from '../../protocol/ledger/switch-certificate.ts';
 import { latestRules } from '../../protocol/versions.ts';
 import type { ReadinessView } from '../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';

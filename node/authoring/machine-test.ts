@@ -4,15 +4,13 @@ import { fees } from '../../contracts-sim/fees.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { genesisChain, ledgerRules } from '../../protocol/ledger/chain.ts';
-import {
-  dequeue,
-  drawRandom,
-  failComputation,
-  wake,
-} from '../../protocol/ledger/machines/machines.ts';
+import { closeLegacyTurn, openLegacyTurn, wake } from '../../protocol/ledger/legacy/machines.ts';
+import { drawRandom } from '../../protocol/ledger/machines/answers.ts';
+import { failComputation } from '../../protocol/ledger/machines/compute.ts';
+import { turnInput } from '../../protocol/ledger/machines/outcome.ts';
 import { machineLedger } from '../../protocol/ledger/machines/store.ts';
-import { closeTurn, openTurn, turnInput } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { dequeue } from '../../protocol/ledger/tasks/queue.ts';
 import { Unexpected } from '../../protocol/machine/json.ts';
 import { emptyUpdate, jsonValue } from '../../protocol/machine/value.ts';
 import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';
@@ -127,11 +125,11 @@ async function openWorld(sandboxed: SandboxedProgram) {
       if (name === null) return;
       const task = ledger.task(name).get();
       if (task?.kind === 'compute') failComputation(ledger, task, 'tests run no jobs');
-      const turn = task === null ? openTurn(ledger, name, ledger.price) : null;
+      const turn = task === null ? openLegacyTurn(ledger, name, ledger.price) : null;
       if (turn === null) continue;
       const outcomes = await driveTurn(sandboxed, turnInput(ledger, turn, ledger.price));
       if ('kind' in outcomes) throw new MachineError('TURN_FAILED', outcomes.reason);
-      closeTurn(ledger, turn, outcomes);
+      closeLegacyTurn(ledger, turn, outcomes);
     }
   };
   const settle = async (): Promise<readonly string[]> => {

@@ -26,7 +26,7 @@ import { jobId } from '../../protocol/job/job.ts';
 import { type ChainState, genesisChain } from '../../protocol/ledger/chain.ts';
 import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
 import type { Seat } from '../../protocol/ledger/genesis.ts';
-import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
+import type { JobRecord } from '../../protocol/ledger/job-record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { jobLifeMsMax } from '../../protocol/params.ts';
 import { jobFault, openJobs } from '../../protocol/replica/block-content.ts';

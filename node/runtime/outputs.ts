@@ -2,7 +2,7 @@
 import { mark } from '../../protocol/assert.ts';
 import { sameBytes, unhex } from '../../protocol/bytes.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
-import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
+import { recordCodec } from '../../protocol/ledger/job-record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { recent } from '../../protocol/lru.ts';
 import {

@@ -5,7 +5,7 @@ import { hex, sameBytes } from '../../protocol/bytes.ts';
 import { ignore, reject, type Verdict } from '../../protocol/errors.ts';
 import { admitJob } from '../../protocol/job/admit.ts';
 import { jobId, type SignedJob } from '../../protocol/job/job.ts';
-import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
+import { recordCodec } from '../../protocol/ledger/job-record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { ReceiptError } from '../../protocol/receipt/error.ts';
 import { jobFault } from '../../protocol/replica/block-content.ts';

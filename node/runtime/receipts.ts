@@ -12,7 +12,7 @@ import { jobsIn, statementsIn } from '../../protocol/ledger/block.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import type { Header } from '../../protocol/ledger/header.ts';
-import { type JobRecord, recordCodec } from '../../protocol/ledger/jobs/record.ts';
+import { type JobRecord, recordCodec } from '../../protocol/ledger/job-record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { listBlobBytesMax, readListStretches } from '../../protocol/merkle/blob.ts';
 import { listCid } from '../../protocol/merkle/cid.ts';

@@ -3,14 +3,10 @@ import { fees } from '../../contracts-sim/fees.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { hash, zeroDigest } from '../../protocol/crypto/hash.ts';
 import { genesisChain, type LedgerRules, ledgerRules } from '../../protocol/ledger/chain.ts';
-import {
-  beginSharedMachines,
-  endSharedMachines,
-  hasMachineBacklog,
-} from '../../protocol/ledger/machines/shared-machines.ts';
-import { laneInput } from '../../protocol/ledger/machines/shared-turns.ts';
 import { type MachineLedger, machineLedger } from '../../protocol/ledger/machines/store.ts';
+import { laneInput } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { beginTasks, endTasks, hasTaskBacklog } from '../../protocol/ledger/task-scheduler.ts';
 import { Unexpected } from '../../protocol/machine/json.ts';
 import { laneResultCodec, runSharedLane } from '../../protocol/machine/shared-lane.ts';
 import { runTurn } from '../../protocol/machine/turn.ts';
@@ -164,7 +160,7 @@ export class SimulatedLedger {
     this.calls.push({ ...call, from: maker, answered });
     for (let count = 0; count < preparingBlockCountMax; count++) {
       await this.block(true);
-      if (this.#ledger.cursor.open().length === 0 && !hasMachineBacklog(this.#ledger)) return;
+      if (this.#ledger.cursor.open().length === 0 && !hasTaskBacklog(this.#ledger)) return;
     }
     throw new SimulationError('SIMULATION_ENDLESS', `the machines do not rest after ${what}`);
   }
@@ -190,10 +186,10 @@ export class SimulatedLedger {
     const serial = counts().next;
     cursor.load = { weight: 0, transactions: 0, priced: 0, weighed: new Set(), faulted: new Map() };
     cursor.setOrdered([]);
-    beginSharedMachines(cursor, block, this.#rules);
+    beginTasks(cursor, block, this.#rules);
     for (const call of this.calls.splice(0)) await this.#send(call);
     for (const id of cursor.open()) if (endsAll || due[hex(id)]! <= timeMs) this.#endJob(id);
-    endSharedMachines(cursor, block, this.#rules, []);
+    endTasks(cursor, block, this.#rules, []);
     cursor.setRecent({ ...own, hash: zeroDigest });
     for (let at = serial; at < counts().next; at++)
       for (const account of this.#accounts) this.#receive(account, at);

@@ -189,20 +189,20 @@ export function claimName(job: Uint8Array, lane: number, claim: LaneClaim): Dige
  * A proof that only a seat that knows the claim can compute. It is different for every seat.
  * @see spec/protocol/hidden.md H2
  */
-export function claimProof(subject: HiddenSubject, claim: LaneClaim): Digest {
+export function claimProof(subject: ClaimSubject, claim: LaneClaim): Digest {
   mark('H2');
   const { drawId, job, lane, seat } = subject;
   return hash('claim-proof', drawId, job, lane, seat, laneClaimCodec.encode(claim));
 }
 
 /** The seat, lane and draw that a proof is about. */
-export type HiddenSubject = Pick<Name, 'drawId' | 'job' | 'lane' | 'seat'>;
+export type ClaimSubject = Pick<Name, 'drawId' | 'job' | 'lane' | 'seat'>;
 
 /**
  * The commitment that a `name` statement must open. The salt prevents others from testing guesses.
  * @see spec/protocol/hidden.md H3
  */
-export function hiddenCommit(opened: Omit<Name, 'wave'>): Digest {
+export function nameCommit(opened: Omit<Name, 'wave'>): Digest {
   mark('H3');
   const { drawId, job, lane, seat, salt, name, proof } = opened;
   return hash('hidden-commit', drawId, job, lane, seat, salt, name, proof);

@@ -12,6 +12,7 @@
  * - `legacy/lane.ts`: seats reveal their claims after the commits have closed (rules 1).
  */
 import { assert, mark } from '../assert.ts';
+import { sameBytes } from '../bytes.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import { fixedBytes, oneOf, type ShapeOf, struct, uint } from '../codec/schema.ts';
 import { instanceFuel } from '../execution/fuel.ts';
@@ -44,7 +45,7 @@ export const logEntryCodec: Codec<LogEntry> = codec('log entry', 128, logEntrySh
 export const laneOutcomes = ['open', 'accepted', 'contradiction', 'abstained', 'expired'] as const;
 
 /** The constants of a lane. */
-export type LaneRules = {
+export type CommonLaneRules = {
   /** The number of seats in the epoch (n), and how many of them are assumed adversarial (K). */
   readonly seats: number;
   readonly adversarial: number;
@@ -80,7 +81,7 @@ export type LaneRules = {
 /** The skipped views of each draw that a lane had. @see spec/protocol/four.md F13 */
 export function drawnViews(
   { waves }: { readonly waves: readonly { readonly skippedViews: number }[] },
-  { hasOneOrder }: Pick<LaneRules, 'hasOneOrder'>,
+  { hasOneOrder }: Pick<CommonLaneRules, 'hasOneOrder'>,
 ): readonly number[] {
   if (!hasOneOrder) return waves.map((wave) => wave.skippedViews);
   mark('F13');
@@ -90,7 +91,7 @@ export function drawnViews(
 /** The current accept table of a lane; it gets stricter with each draw. */
 export function laneTable(
   lane: { readonly waves: readonly { readonly skippedViews: number }[] },
-  rules: LaneRules,
+  rules: CommonLaneRules,
 ): WaveTable {
   return waveTable({
     seats: rules.seats,
@@ -125,17 +126,17 @@ export function commitWindowMs(
 }
 
 /** Items that one seat of this lane executes. */
-export function laneWork(rules: LaneRules): number {
+export function laneWork(rules: CommonLaneRules): number {
   assert(rules.lane < rules.lanes, 'the lane is of its job');
   return laneItemCount(rules.items, rules.subtasks, rules.lanes, rules.lane);
 }
 
-function subtaskCount({ subtasks, lanes, lane }: LaneRules): number {
+function subtaskCount({ subtasks, lanes, lane }: CommonLaneRules): number {
   return Math.floor((subtasks - lane + lanes - 1) / lanes);
 }
 
 /** The maximum fuel of a lane's items, and of its fold if that is paid; no claim may exceed it. */
-export function laneFuelMax(rules: LaneRules): bigint {
+export function laneFuelMax(rules: CommonLaneRules): bigint {
   const fold = subtaskCount(rules) > 1 ? (rules.paid?.fuelFold ?? 0n) : 0n;
   return BigInt(laneWork(rules)) * rules.fuelItem + fold;
 }
@@ -144,7 +145,7 @@ export function laneFuelMax(rules: LaneRules): bigint {
  * The fuel that one execution is paid for, given the accepted claim, or null if none was accepted.
  * @see spec/protocol/aggregation.md A39, A40; four.md F15
  */
-export function claimFuel(claim: LaneClaim | null, rules: LaneRules): bigint {
+export function claimFuel(claim: LaneClaim | null, rules: CommonLaneRules): bigint {
   if (claim !== null) {
     mark('A39');
     if (rules.paid === undefined) return claim.mapFuel;
@@ -155,4 +156,15 @@ export function claimFuel(claim: LaneClaim | null, rules: LaneRules): bigint {
   mark('A40');
   const least = rules.fuelItem < instanceFuel ? rules.fuelItem : instanceFuel;
   return BigInt(laneWork(rules)) * least;
+}
+
+/** Whether two claims are identical. */
+export function sameClaim(a: LaneClaim, b: LaneClaim): boolean {
+  return (
+    sameBytes(a.laneRoot, b.laneRoot) &&
+    a.mapFuel === b.mapFuel &&
+    (a.valueCid === null
+      ? b.valueCid === null
+      : b.valueCid !== null && sameBytes(a.valueCid, b.valueCid))
+  );
 }

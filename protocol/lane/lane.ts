@@ -42,7 +42,7 @@ import {
   viewMax,
   waveCountMax,
 } from '../params.ts';
-import { type LaneRules, laneOutcomes, laneSlotCountMax, logEntryShape } from './common.ts';
+import { type CommonLaneRules, laneOutcomes, laneSlotCountMax, logEntryShape } from './common.ts';
 
 /** A slot has at most four messages: two commits, a name, a publication. */
 const logEntryCountMax = laneSlotCountMax * 4;
@@ -64,7 +64,7 @@ const waveShape = struct({
 });
 
 /** One draw of seats for a hidden lane. */
-export type HiddenWave = ShapeOf<typeof waveShape>;
+export type Wave = ShapeOf<typeof waveShape>;
 
 const slotShape = struct({
   wave: uint(waveCountMax),
@@ -78,7 +78,7 @@ const slotShape = struct({
 });
 
 /** What one drawn seat did in one wave. Slots are listed in the public order of the draws. */
-export type HiddenSlot = ShapeOf<typeof slotShape>;
+export type Slot = ShapeOf<typeof slotShape>;
 
 const publishedShape = struct({ name: uint(laneSlotCountMax), claim: laneClaimShape });
 
@@ -96,8 +96,8 @@ const laneShape = struct({
 });
 
 /** The state of one hidden lane, built from everything that has been ordered about it. */
-export type HiddenLane = ShapeOf<typeof laneShape>;
-export const hiddenLaneCodec: Codec<HiddenLane> = codec(
+export type LaneState = ShapeOf<typeof laneShape>;
+export const laneCodec: Codec<LaneState> = codec(
   'hidden lane',
   8 * 1024 * 1024,
   laneShape,
@@ -105,14 +105,14 @@ export const hiddenLaneCodec: Codec<HiddenLane> = codec(
 );
 
 /** The constants of a hidden lane. They include the job, because proofs are bound to it. */
-export type HiddenRules = LaneRules & {
+export type LaneRules = CommonLaneRules & {
   readonly job: Uint8Array;
   /** Whether the ledger reads the value, in which case the value must be published with its claim. */
   readonly needsValue?: boolean;
 };
 
 /** A hidden lane before its first wave. */
-export const emptyHiddenLane: HiddenLane = {
+export const emptyLane: LaneState = {
   outcome: 'open',
   accepted: null,
   closed: null,
@@ -124,13 +124,13 @@ export const emptyHiddenLane: HiddenLane = {
 };
 
 /** The last wave drawn. */
-export function lastWave(lane: HiddenLane): HiddenWave {
+export function lastWave(lane: LaneState): Wave {
   const wave = lane.waves.at(-1);
   assert(wave !== undefined, 'a drawn lane has a wave');
   return wave;
 }
 
 /** The claim that the lane accepted, or null if there is none. */
-export function acceptedClaim({ accepted, published }: HiddenLane): LaneClaim | null {
+export function acceptedClaim({ accepted, published }: LaneState): LaneClaim | null {
   return accepted === null ? null : published[accepted]!.claim;
 }

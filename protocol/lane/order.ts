@@ -5,21 +5,21 @@ import { sameBytes } from '../bytes.ts';
 import {
   type Commit,
   claimName,
-  hiddenCommit,
   type Name,
+  nameCommit,
   type Publish,
   type Statement,
 } from '../job/statement.ts';
 import { blobCid } from '../merkle/blob.ts';
 import { inlineValueBytesMax } from '../params.ts';
 import { laneFuelMax } from './common.ts';
-import type { HiddenLane, HiddenRules, HiddenSlot } from './lane.ts';
+import type { LaneRules, LaneState, Slot } from './lane.ts';
 import { closeCommits, isComplete } from './phases.ts';
 import { fitting, isEnough } from './votes.ts';
 
 /** The lane with the statement applied, or the code of the refusal. */
-export type HiddenOrdered =
-  | { readonly ok: true; readonly lane: HiddenLane }
+export type Ordered =
+  | { readonly ok: true; readonly lane: LaneState }
   | { readonly ok: false; readonly code: string };
 
 /** The block that orders a statement. */
@@ -29,13 +29,13 @@ export type OrderedAt = { readonly height: number; readonly timeMs: number };
  * Orders one statement. Its job, lane and signature have been checked by the caller.
  * @see spec/protocol/hidden.md H5 to H11
  */
-export function orderHidden(
-  lane: HiddenLane,
-  rules: HiddenRules,
+export function orderStatement(
+  lane: LaneState,
+  rules: LaneRules,
   statement: Statement,
   message: Uint8Array,
   at: OrderedAt,
-): HiddenOrdered {
+): Ordered {
   if (lane.outcome !== 'open') return refused('H5', 'LANE_CLOSED');
   const { seat, wave: number, kind } = statement;
   const place = lane.slots.findIndex((slot) => slot.wave === number && slot.seat === seat);
@@ -48,12 +48,12 @@ export function orderHidden(
 }
 
 function applied(
-  lane: HiddenLane,
-  rules: HiddenRules,
+  lane: LaneState,
+  rules: LaneRules,
   place: number,
   statement: Statement,
   at: OrderedAt,
-): HiddenLane | string {
+): LaneState | string {
   const slot = lane.slots[place]!;
   switch (statement.kind) {
     case 'commit':
@@ -72,11 +72,11 @@ function applied(
 }
 
 function commit(
-  lane: HiddenLane,
+  lane: LaneState,
   place: number,
-  slot: HiddenSlot,
+  slot: Slot,
   { digest }: Commit,
-): HiddenLane | string {
+): LaneState | string {
   if (slot.abstained !== null) return code('H6', 'LANE_ABSTAINED');
   if (lane.waves[slot.wave]!.commitClose !== null) return code('H6', 'LANE_COMMIT_LATE');
   if (slot.commit === null) return withSlot(lane, place, { ...slot, commit: digest });
@@ -86,16 +86,16 @@ function commit(
 
 /** The first name of a round closes its commits, which is allowed only if no seat would be left out. */
 function giveName(
-  lane: HiddenLane,
-  rules: HiddenRules,
+  lane: LaneState,
+  rules: LaneRules,
   place: number,
-  slot: HiddenSlot,
+  slot: Slot,
   statement: Name,
   at: OrderedAt,
-): HiddenLane | string {
+): LaneState | string {
   if (slot.name !== null) return code('H8', 'LANE_KNOWN');
   if (slot.equivocated) return code('H8', 'LANE_EQUIVOCATED');
-  if (slot.commit === null || !sameBytes(slot.commit, hiddenCommit(statement)))
+  if (slot.commit === null || !sameBytes(slot.commit, nameCommit(statement)))
     return code('H8', 'LANE_REVEAL_MISMATCH');
   let open = lane;
   if (lane.waves[slot.wave]!.commitClose === null) {
@@ -110,11 +110,11 @@ function giveName(
 
 /** A claim may be published only once it can be accepted; otherwise other seats could copy it. */
 function publish(
-  lane: HiddenLane,
-  rules: HiddenRules,
-  slot: HiddenSlot,
+  lane: LaneState,
+  rules: LaneRules,
+  slot: Slot,
   { claim, value }: Publish,
-): HiddenLane | string {
+): LaneState | string {
   const { needsValue = false } = rules;
   const fits =
     value === null
@@ -132,13 +132,13 @@ function publish(
   return { ...lane, published: [...lane.published, { name, claim }] };
 }
 
-function withSlot(lane: HiddenLane, place: number, slot: HiddenSlot): HiddenLane {
+function withSlot(lane: LaneState, place: number, slot: Slot): LaneState {
   const slots = lane.slots.slice();
   slots[place] = slot;
   return { ...lane, slots };
 }
 
-function refused(line: string, name: string): HiddenOrdered {
+function refused(line: string, name: string): Ordered {
   mark(line);
   return { ok: false, code: name };
 }

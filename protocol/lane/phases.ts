@@ -5,13 +5,7 @@ import { type AbstainClass, abstainClasses } from '../job/statement.ts';
 import { waveSize } from '../sampling/plan.ts';
 import type { WaveDraw } from './common.ts';
 import { laneSlotCountMax, laneTable } from './common.ts';
-import {
-  type HiddenLane,
-  type HiddenRules,
-  type HiddenSlot,
-  type HiddenWave,
-  lastWave,
-} from './lane.ts';
+import { type LaneRules, type LaneState, lastWave, type Slot, type Wave } from './lane.ts';
 import { commitsSuffice, distinctSeats, isSealed, ripeNames, standing } from './votes.ts';
 
 /** The number of waves for which the commit window doubles. */
@@ -25,14 +19,14 @@ const leadersMin = 3;
  * @param timeMs - Chain time of the block that draws it.
  * @see spec/protocol/hidden.md H21, H23, H24
  */
-export function drawHidden(
-  lane: HiddenLane,
-  rules: HiddenRules,
+export function drawWave(
+  lane: LaneState,
+  rules: LaneRules,
   draw: WaveDraw,
   timeMs: number,
-): HiddenLane {
+): LaneState {
   const number = lane.waves.length;
-  const wave: HiddenWave = {
+  const wave: Wave = {
     base: draw.base,
     drawId: draw.drawId,
     skippedViews: draw.skippedViews,
@@ -64,19 +58,19 @@ export function drawHidden(
   );
 }
 
-function withSeats(lane: HiddenLane, seats: readonly number[]): HiddenLane {
+function withSeats(lane: LaneState, seats: readonly number[]): LaneState {
   const wave = lane.waves.length - 1;
   const silent = { commit: null, equivocated: false, abstained: null, name: null, proof: null };
-  const slots = seats.map((seat): HiddenSlot => ({ wave, seat, ...silent }));
+  const slots = seats.map((seat): Slot => ({ wave, seat, ...silent }));
   return { ...lane, slots: [...lane.slots, ...slots] };
 }
 
-function isSilent({ commit, abstained }: HiddenSlot): boolean {
+function isSilent({ commit, abstained }: Slot): boolean {
   return commit === null && abstained === null;
 }
 
 /** Whether there are enough commits, and closing them would leave out no seat of the round. */
-export function isComplete(lane: HiddenLane, rules: HiddenRules): boolean {
+export function isComplete(lane: LaneState, rules: LaneRules): boolean {
   const { slots, waves } = lane;
   const hasSpoken = slots.every(
     (slot) => !isSilent(slot) || waves[slot.wave]!.commitClose !== null,
@@ -86,10 +80,10 @@ export function isComplete(lane: HiddenLane, rules: HiddenRules): boolean {
 
 /** Closes the commits of a round, after which its seats may give names. */
 export function closeCommits(
-  lane: HiddenLane,
-  rules: HiddenRules,
+  lane: LaneState,
+  rules: LaneRules,
   { height, timeMs }: { readonly height: number; readonly timeMs: number },
-): HiddenLane {
+): LaneState {
   const dueMs = timeMs + rules.revealWindowMs;
   const waves = lane.waves.map((wave) =>
     wave.commitClose === null ? { ...wave, commitClose: height, dueMs } : wave,
@@ -98,7 +92,7 @@ export function closeCommits(
 }
 
 /** A phase of a lane that can end by timeout. */
-export type HiddenPhase = {
+export type PhaseDeadline = {
   readonly kind: 'commit' | 'name' | 'publish';
   readonly dueMs: number;
   /** The height after which the phase began, and how many distinct leaders it must see. */
@@ -107,18 +101,18 @@ export type HiddenPhase = {
 };
 
 /** What a hidden lane needs to know about the end of a block. */
-export type HiddenBlockEnd = {
+export type BlockEnd = {
   readonly height: number;
   readonly timeMs: number;
   /** Whether chain time has reached `dueMs` and the blocks above `since` had enough distinct leaders. */
-  readonly isOver: (phase: HiddenPhase) => boolean;
+  readonly isOver: (phase: PhaseDeadline) => boolean;
 };
 
 /**
  * Advances a hidden lane at the end of a block.
  * @see spec/protocol/hidden.md H14 to H20
  */
-export function endHidden(lane: HiddenLane, rules: HiddenRules, block: HiddenBlockEnd): HiddenLane {
+export function endBlock(lane: LaneState, rules: LaneRules, block: BlockEnd): LaneState {
   if (lane.outcome !== 'open' || lane.waves.length === 0) return lane;
   if (lane.published.length > 1) return ended(lane, 'H14', 'contradiction', block.height);
   if (lane.published.length === 1) return endPublished(lane, rules, block);
@@ -132,21 +126,17 @@ export function endHidden(lane: HiddenLane, rules: HiddenRules, block: HiddenBlo
 }
 
 function ended(
-  lane: HiddenLane,
+  lane: LaneState,
   line: string,
-  outcome: HiddenLane['outcome'],
+  outcome: LaneState['outcome'],
   height: number,
-): HiddenLane {
+): LaneState {
   mark(line);
   return { ...lane, outcome, closed: height };
 }
 
 /** Accepts the single published claim, unless a rival claim may still become acceptable. */
-function endPublished(
-  lane: HiddenLane,
-  rules: HiddenRules,
-  { height, isOver }: HiddenBlockEnd,
-): HiddenLane {
+function endPublished(lane: LaneState, rules: LaneRules, { height, isOver }: BlockEnd): LaneState {
   const hasRival = ripeNames(lane, rules).some((name) => name !== lane.published[0]!.name);
   const { dueMs, commitClose, base } = lastWave(lane);
   const since = commitClose ?? base + 1;
@@ -156,7 +146,7 @@ function endPublished(
 }
 
 /** The commit phase: closes commits if there are enough, and otherwise requests another wave. */
-function endCommits(lane: HiddenLane, rules: HiddenRules, block: HiddenBlockEnd): HiddenLane {
+function endCommits(lane: LaneState, rules: LaneRules, block: BlockEnd): LaneState {
   const suffices = commitsSuffice(lane, rules);
   // Another wave only adds seats and leaves none out, so one leader is enough.
   const leaders = suffices ? leadersNeeded(lane, rules) : 1;
@@ -175,11 +165,11 @@ function endCommits(lane: HiddenLane, rules: HiddenRules, block: HiddenBlockEnd)
 
 /** The name phase: requests another wave once no claim can be accepted anymore. */
 function endNames(
-  lane: HiddenLane,
-  rules: HiddenRules,
-  { dueMs, commitClose }: HiddenWave,
-  { isOver, height }: HiddenBlockEnd,
-): HiddenLane {
+  lane: LaneState,
+  rules: LaneRules,
+  { dueMs, commitClose }: Wave,
+  { isOver, height }: BlockEnd,
+): LaneState {
   const phase = {
     kind: 'name',
     dueMs,
@@ -196,18 +186,18 @@ function endNames(
 }
 
 /** Whether every commit that can be opened was opened. */
-function haveNamed({ slots }: HiddenLane): boolean {
+function haveNamed({ slots }: LaneState): boolean {
   return slots.every(
     ({ commit, equivocated, name }) => commit === null || equivocated || name !== null,
   );
 }
 
-function leadersNeeded({ waves }: HiddenLane, { waves: most, faulty }: HiddenRules): number {
+function leadersNeeded({ waves }: LaneState, { waves: most, faulty }: LaneRules): number {
   return waves.length >= most ? faulty + 1 : Math.min(faulty + 1, leadersMin);
 }
 
 /** Requests the next wave, or ends the lane if no further wave is allowed. */
-function endWave(lane: HiddenLane, rules: HiddenRules, height: number): HiddenLane {
+function endWave(lane: LaneState, rules: LaneRules, height: number): LaneState {
   const used = new Set(lane.slots.map(({ seat }) => seat)).size;
   const isLast =
     lane.waves.length >= rules.waves || lane.slots.length + rules.seats > laneSlotCountMax;
@@ -225,8 +215,8 @@ const jobClasses: readonly AbstainClass[] = ['inadmissible', 'lawless'];
 
 /** The first class in which more than K distinct seats abstained. */
 export function abstainedWhy(
-  lane: HiddenLane,
-  { adversarial }: Pick<HiddenRules, 'adversarial'>,
+  lane: LaneState,
+  { adversarial }: Pick<LaneRules, 'adversarial'>,
   among: readonly AbstainClass[] = abstainClasses,
 ): AbstainClass | null {
   const isCommon = (name: AbstainClass): boolean =>
@@ -235,6 +225,6 @@ export function abstainedWhy(
 }
 
 /** Whether the lane waits for the draw of its next wave. */
-export function awaitsDraw(lane: HiddenLane): boolean {
+export function awaitsDraw(lane: LaneState): boolean {
   return lane.outcome === 'open' && lane.waves.length > 0 && lastWave(lane).closed !== null;
 }

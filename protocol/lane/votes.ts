@@ -4,10 +4,10 @@ import { mark } from '../assert.ts';
 import { sameBytes } from '../bytes.ts';
 import { claimProof, type LaneClaim } from '../job/statement.ts';
 import { laneTable } from './common.ts';
-import { acceptedClaim, type HiddenLane, type HiddenRules, type HiddenSlot } from './lane.ts';
+import { acceptedClaim, type LaneRules, type LaneState, type Slot } from './lane.ts';
 
 /** A predicate that selects the slots to count. */
-type Counts = (slot: HiddenSlot) => boolean;
+type Counts = (slot: Slot) => boolean;
 
 /**
  * Whether the selected slots are enough for a result: some prefix of the public order must contain as
@@ -17,7 +17,7 @@ type Counts = (slot: HiddenSlot) => boolean;
  * case more than K distinct seats are enough.
  * @see spec/protocol/hidden.md H12, H13
  */
-export function isEnough(lane: HiddenLane, rules: HiddenRules, counts: Counts): boolean {
+export function isEnough(lane: LaneState, rules: LaneRules, counts: Counts): boolean {
   if (lane.waves.some(({ reopened }) => reopened)) {
     mark('H13');
     return distinctSeats(lane, counts) > rules.adversarial;
@@ -33,7 +33,7 @@ export function isEnough(lane: HiddenLane, rules: HiddenRules, counts: Counts): 
 }
 
 /** The number of distinct seats among the selected slots. */
-export function distinctSeats({ slots }: HiddenLane, counts: Counts): number {
+export function distinctSeats({ slots }: LaneState, counts: Counts): number {
   return new Set(slots.filter(counts).map(({ seat }) => seat)).size;
 }
 
@@ -47,7 +47,7 @@ const gave =
  * Selects the slots whose proof matches a published claim. Only these are votes.
  * @see spec/protocol/hidden.md H4
  */
-export function votesFor(lane: HiddenLane, rules: HiddenRules, place: number): Counts {
+export function votesFor(lane: LaneState, rules: LaneRules, place: number): Counts {
   mark('H4');
   const { name, claim } = lane.published[place]!;
   return fitting(lane, rules, name, claim);
@@ -55,8 +55,8 @@ export function votesFor(lane: HiddenLane, rules: HiddenRules, place: number): C
 
 /** Selects the slots that gave this name with a valid proof of this claim. */
 export function fitting(
-  { waves }: HiddenLane,
-  { job, lane }: HiddenRules,
+  { waves }: LaneState,
+  { job, lane }: LaneRules,
   name: number,
   claim: LaneClaim,
 ): Counts {
@@ -68,24 +68,24 @@ export function fitting(
 }
 
 /** The *ripe* names: names that enough slots gave, whether or not their proofs are valid. */
-export function ripeNames(lane: HiddenLane, rules: HiddenRules): readonly number[] {
+export function ripeNames(lane: LaneState, rules: LaneRules): readonly number[] {
   return [...lane.names.keys()].filter((name) => isEnough(lane, rules, gave(name)));
 }
 
 /** Whether a commit of this slot may still be opened to any name. */
-export function isSealed({ waves }: HiddenLane, slot: HiddenSlot): boolean {
+export function isSealed({ waves }: LaneState, slot: Slot): boolean {
   const { commit, equivocated, name, wave } = slot;
   return commit !== null && !equivocated && name === null && waves[wave]!.commitClose === null;
 }
 
 /** Whether a result is possible if all sealed commits turn out to hold the same claim. */
-export function commitsSuffice(lane: HiddenLane, rules: HiddenRules): boolean {
+export function commitsSuffice(lane: LaneState, rules: LaneRules): boolean {
   const names = [null, ...lane.names.keys()];
   return names.some((name) => isEnough(lane, rules, mayGive(lane, name)));
 }
 
 const mayGive =
-  (lane: HiddenLane, name: number | null): Counts =>
+  (lane: LaneState, name: number | null): Counts =>
   (slot) =>
     (name !== null && slot.name === name) || isSealed(lane, slot);
 
@@ -96,8 +96,8 @@ const mayGive =
  * @see spec/protocol/hidden.md H22
  */
 export function standing(
-  lane: HiddenLane,
-  rules: HiddenRules,
+  lane: LaneState,
+  rules: LaneRules,
 ): { readonly votes: number; readonly others: number } {
   mark('H22');
   const ripe = new Set(ripeNames(lane, rules));
@@ -111,7 +111,7 @@ export function standing(
 }
 
 /** The final status of a seat's slot. It is informational, not evidence of misbehavior. */
-export type HiddenVerdict =
+export type SlotVerdict =
   | 'agreed'
   | 'dissenting'
   | 'silent'
@@ -120,7 +120,7 @@ export type HiddenVerdict =
   | 'unproven';
 
 /** Describes every slot of a lane, in the public order. */
-export function hiddenVerdicts(lane: HiddenLane, rules: HiddenRules): readonly HiddenVerdict[] {
+export function slotVerdicts(lane: LaneState, rules: LaneRules): readonly SlotVerdict[] {
   const { accepted, published } = lane;
   const agrees = acceptedClaim(lane) === null ? null : votesFor(lane, rules, accepted!);
   return lane.slots.map((slot) => {

@@ -7,7 +7,7 @@ import { jobId, type SignedJob, signedJobShape } from '../job/job.ts';
 import { type SignedStatement, signedStatementShape } from '../job/statement.ts';
 import { listRoot } from '../merkle/list.ts';
 import { gossipBytesMax } from '../params.ts';
-import { switchShape } from './epochs/ready.ts';
+import { switchShape } from './switch-certificate.ts';
 
 const itemShape = union({
   job: struct({ signed: signedJobShape }),

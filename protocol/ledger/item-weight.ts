@@ -6,26 +6,15 @@ import { blockTransactionCountMax } from '../params.ts';
 import type { BlockItem, ItemOf } from './block.ts';
 import type { LedgerRules } from './chain.ts';
 import { planOf } from './jobs/draw.ts';
-import type { BlockLoad, LaneRef, StateCursor } from './state.ts';
+import type { BlockLoad, StateCursor } from './state.ts';
 import {
   itemsWeightMax,
   jobWeight,
-  laneWeight,
+  lookWeight,
   signatureWeight,
   transactionsWeightMax,
   transactionWeight,
 } from './weight.ts';
-
-/** The weight of checking a lane. Any check can end the job, which is charged once per block. */
-export function lookWeight(
-  cursor: StateCursor,
-  { weighed }: BlockLoad,
-  { job, lane }: LaneRef,
-): number {
-  const state = cursor.hidden(job, lane);
-  if (state === null) return 0;
-  return laneWeight(state) + (weighed.has(hex(job)) ? 0 : jobWeight(cursor.job(job)!.plan!));
-}
 
 function weightOf(
   cursor: StateCursor,

@@ -2,23 +2,29 @@
 
 import { knowsStatement } from '../job/statement.ts';
 import { isKnownVersion } from '../versions.ts';
-import { forgetNonces, forgetSomeNonces } from './accounts/nonces.ts';
+import { forgetNonces } from './accounts/nonces.ts';
 import { followLoad } from './accounts/price.ts';
 import { orderTransaction } from './accounts/transactions.ts';
 import type { BlockItem, ItemOf } from './block.ts';
 import type { LedgerRules } from './chain.ts';
 import type { BlockContext } from './context.ts';
 import { beginEpoch, endEpoch } from './epochs/epoch-change.ts';
-import { drawJobs, drawWaves } from './jobs/draw.ts';
-import { type EndedJob, endLanes } from './jobs/end.ts';
-import { drawHiddenJobs, endHiddenJobs, fullPace } from './jobs/jobs.ts';
+import type { EndedJob } from './jobs/end.ts';
+import { drawJobs, endJobs } from './jobs/jobs.ts';
 import { orderJob, orderSeatStatement } from './jobs/order.ts';
-import { drawWeighedJobs, endWeighedJobs } from './jobs/within-weight.ts';
-import { endMachines } from './machines/machines.ts';
-import { beginSharedMachines, endSharedMachines } from './machines/shared-machines.ts';
+import { drawJobsWithinWeight, endJobsWithinWeight } from './jobs/within-weight.ts';
+import {
+  drawLegacyJobs,
+  drawLegacyWaves,
+  endLegacyJobs,
+  orderInLegacyLane,
+} from './legacy/jobs.ts';
+import { endLegacyMachines } from './legacy/machines.ts';
+import { forgetAllNonces, unlimitedPace } from './legacy/unlimited.ts';
 import { machineLedger } from './machines/store.ts';
 import type { StateCursor } from './state.ts';
 import { endLateStoring } from './tables/storing.ts';
+import { beginTasks, endTasks } from './task-scheduler.ts';
 
 /** Orders one item. Returns null, or the code of a refusal, which leaves the state as it was. */
 type OrderItem<Item> = (
@@ -51,33 +57,41 @@ const jobItems: LedgerModule['order'] = {
   statement: (cursor, { signed }, block, rules) => orderSeatStatement(cursor, signed, block, rules),
 };
 
-/** Jobs whose seats reveal their claims. */
-const revealedJobs: LedgerModule = {
+/** The jobs of rules 1, whose seats reveal their claims. */
+const rules1Jobs: LedgerModule = {
   begin: (cursor, block, rules) => {
-    drawJobs(cursor, block, rules);
-    drawWaves(cursor, block, rules);
+    drawLegacyJobs(cursor, block, rules);
+    drawLegacyWaves(cursor, block, rules);
   },
-  order: jobItems,
-  end: endLanes,
+  order: {
+    ...jobItems,
+    statement: (cursor, { signed }, block, rules) =>
+      orderSeatStatement(cursor, signed, block, rules, orderInLegacyLane),
+  },
+  end: endLegacyJobs,
 };
 
-/** Jobs whose claims stay hidden until they are accepted. */
-const hiddenJobs: LedgerModule = {
-  begin: (cursor, block, rules) => drawHiddenJobs(cursor, block, rules, fullPace),
+/** The jobs of rules 2 and 3, without a limit on the work of a block. */
+const rules2Jobs: LedgerModule = {
+  begin: (cursor, block, rules) => drawJobs(cursor, block, rules, unlimitedPace),
   order: jobItems,
-  end: (cursor, block, rules) => endHiddenJobs(cursor, block, rules, fullPace),
+  end: (cursor, block, rules) => endJobs(cursor, block, rules, unlimitedPace),
 };
 
-/** Hidden jobs, limited by the weight of a block. */
-const weighedJobs: LedgerModule = { begin: drawWeighedJobs, order: jobItems, end: endWeighedJobs };
+/** Jobs, limited by the weight of a block. */
+const jobs: LedgerModule = {
+  begin: drawJobsWithinWeight,
+  order: jobItems,
+  end: endJobsWithinWeight,
+};
 
-const nonces: LedgerModule = { begin: forgetNonces, order: {}, end: () => [] };
+const legacyNonces: LedgerModule = { begin: forgetAllNonces, order: {}, end: () => [] };
 
 /** Tracks the block's weight, and prices transactions by the weight of earlier ones. */
 const weights: LedgerModule = {
   begin: (cursor, block) => {
     cursor.load = { weight: 0, transactions: 0, priced: 0, weighed: new Set(), faulted: new Map() };
-    forgetSomeNonces(cursor, block);
+    forgetNonces(cursor, block);
   },
   order: {},
   end: (cursor, block) => {
@@ -106,27 +120,27 @@ const epochs: LedgerModule = {
   },
 };
 
-/** Machines, whose turns are jobs. Their updates are actions of accounts. */
-const machines: LedgerModule = {
+/** The machines of rules 3, where each turn is a job. */
+const legacyMachines: LedgerModule = {
   begin: () => undefined,
   order: {},
   end: (cursor, block, rules, ended) => {
-    endMachines(cursor, block, rules, ended);
+    endLegacyMachines(cursor, block, rules, ended);
     return [];
   },
 };
 
-/** Machines whose turns share lanes. */
-const sharingMachines: LedgerModule = {
-  begin: beginSharedMachines,
+/** The tasks of machines and tables. */
+const tasks: LedgerModule = {
+  begin: beginTasks,
   order: {},
   end: (cursor, block, rules, ended) => {
-    endSharedMachines(cursor, block, rules, ended);
+    endTasks(cursor, block, rules, ended);
     return [];
   },
 };
 
-/** Tables. Their changes are actions of accounts, and their jobs share the queue of machines. */
+/** Tables. Their changes are actions of accounts, and their jobs are tasks. */
 const tables: LedgerModule = {
   begin: () => undefined,
   order: {},
@@ -139,13 +153,13 @@ const tables: LedgerModule = {
 /** The modules of a network, in the order in which they begin and end a block. */
 export function ledgerModules({ version, features }: LedgerRules): readonly LedgerModule[] {
   if (!isKnownVersion(version)) return [];
-  if (features.weights) return [weights, epochs, weighedJobs, accounts, tables, sharingMachines];
+  if (features.weights) return [weights, epochs, jobs, accounts, tables, tasks];
   return [
-    nonces,
+    legacyNonces,
     ...(features.epochs ? [epochs] : []),
-    features.hiddenLanes ? hiddenJobs : revealedJobs,
+    features.hiddenLanes ? rules2Jobs : rules1Jobs,
     ...(features.transactions ? [accounts] : []),
-    ...(features.machines ? [machines] : []),
+    ...(features.machines ? [legacyMachines] : []),
   ];
 }
 

@@ -3,13 +3,13 @@
 import { hex, sameBytes, utf8 } from '../bytes.ts';
 import { tryDecode } from '../codec/codec.ts';
 import { CodecError } from '../codec/error.ts';
-import { hiddenLaneCodec } from '../lane/lane.ts';
-import { laneCodec } from '../lane/legacy/lane.ts';
+import { laneCodec } from '../lane/lane.ts';
+import { legacyLaneCodec } from '../lane/legacy/lane.ts';
 import { heldIn, ownedEntryCodec } from '../machine/value.ts';
 import { formatCid, isCid } from '../merkle/cid.ts';
 import { emptyMap, mapUpdate } from '../merkle/map.ts';
 import { digestBytes, publicKeyBytes } from '../params.ts';
-import { type JobState, recordCodec } from './jobs/record.ts';
+import { type JobState, recordCodec } from './job-record.ts';
 import { machineCodec } from './machines/store.ts';
 import { type RecentBlock, recentHeightCount, StateCursor, seatCodec } from './state.ts';
 
@@ -80,7 +80,7 @@ function entryOf(
       return { kind, state, reason, includedHeight, endedHeight: ended };
     }
     case 'lane': {
-      const lane = value && (tryDecode(laneCodec, value) ?? tryDecode(hiddenLaneCodec, value));
+      const lane = value && (tryDecode(legacyLaneCodec, value) ?? tryDecode(laneCodec, value));
       return lane && { kind, outcome: lane.outcome, waves: lane.waves.length };
     }
     case 'entry': {

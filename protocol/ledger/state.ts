@@ -14,8 +14,8 @@ import {
   uint,
 } from '../codec/schema.ts';
 import { uint64 } from '../crypto/hash.ts';
-import { type HiddenLane, hiddenLaneCodec } from '../lane/lane.ts';
-import { type LaneState, laneCodec } from '../lane/legacy/lane.ts';
+import { type LaneState, laneCodec } from '../lane/lane.ts';
+import { type LegacyLane, legacyLaneCodec } from '../lane/legacy/lane.ts';
 import { mapGet, mapUpdate, type StateMap } from '../merkle/map.ts';
 import {
   digestBytes,
@@ -38,9 +38,9 @@ import {
   type Member,
   membersCodec,
   type SeatChange,
-} from './epochs/epoch.ts';
+} from './epoch-record.ts';
 import { type Seat, seatSetCodec, tokensMax } from './genesis.ts';
-import { type JobRecord, recordCodec } from './jobs/record.ts';
+import { type JobRecord, recordCodec } from './job-record.ts';
 
 /** How many recent heights the state remembers, for their anchors, proposers and views. */
 export const recentHeightCount = 8_192;
@@ -103,7 +103,7 @@ export const stateKeys = {
     concatBytes(utf8('charge/'), account, uint64Big(nonce)),
   ordered: () => utf8('ordered'),
   open: () => utf8('open'),
-  /** In version 2 networks: the lanes to check at a given tick, and the lanes that a block draws. */
+  /** From rules 2: the lanes to check at a given tick, and the lanes that a block draws. */
   due: (tick: number) => concatBytes(utf8('due/'), uint64(tick)),
   duePages: (tick: number) => concatBytes(utf8('due-pages/'), uint64(tick)),
   duePage: (tick: number, page: number) =>
@@ -171,7 +171,7 @@ export type BlockLoad = {
 export class StateCursor {
   readonly #base: StateMap;
   readonly #changes = new Map<string, EntryChange>();
-  /** In version 2 networks: the lanes that the current block has changed, in order. */
+  /** From rules 2: the lanes that the current block has changed, in order. */
   readonly touched = new Map<string, LaneRef>();
   /** The number of transactions that the current block has ordered. */
   transactions = 0;
@@ -247,11 +247,12 @@ export class StateCursor {
     this.#put(recordCodec, stateKeys.job(id), record);
   }
 
-  lane(id: Uint8Array, lane: number): LaneState | null {
-    return this.#get(laneCodec, stateKeys.lane(id, lane));
+  /** A lane of rules 1. For all later rules, use `hidden`. */
+  lane(id: Uint8Array, lane: number): LegacyLane | null {
+    return this.#get(legacyLaneCodec, stateKeys.lane(id, lane));
   }
-  setLane(id: Uint8Array, lane: number, state: LaneState | null): void {
-    this.#put(laneCodec, stateKeys.lane(id, lane), state);
+  setLane(id: Uint8Array, lane: number, state: LegacyLane | null): void {
+    this.#put(legacyLaneCodec, stateKeys.lane(id, lane), state);
   }
 
   hasLane(id: Uint8Array, lane: number): boolean {
@@ -260,12 +261,12 @@ export class StateCursor {
     return changed === undefined ? mapGet(this.#base, key) !== null : changed.value !== null;
   }
 
-  /** A hidden lane, as used in version 2 networks. */
-  hidden(id: Uint8Array, lane: number): HiddenLane | null {
-    return this.#get(hiddenLaneCodec, stateKeys.lane(id, lane));
+  /** A lane of rules 2 and later, which hides its claims until one is accepted. */
+  hidden(id: Uint8Array, lane: number): LaneState | null {
+    return this.#get(laneCodec, stateKeys.lane(id, lane));
   }
-  setHidden(id: Uint8Array, lane: number, state: HiddenLane): void {
-    this.#put(hiddenLaneCodec, stateKeys.lane(id, lane), state);
+  setHidden(id: Uint8Array, lane: number, state: LaneState): void {
+    this.#put(laneCodec, stateKeys.lane(id, lane), state);
   }
 
   /** The lanes that are due for a check in a tick of chain time. */

@@ -10,7 +10,7 @@
  * Each block goes through three phases, in which every module takes part:
  *
  * 1. *begin*: this block's beacon draws the lanes of the jobs in the parent block, and the next waves
- *    of open lanes (`jobs/draw.ts`).
+ *    of open lanes (`jobs/jobs.ts`).
  * 2. *order*: the items are checked and applied one by one (`jobs/order.ts`).
  * 3. *end*: lanes are closed, finished jobs are settled and paid (`jobs/end.ts`).
  *
@@ -18,6 +18,9 @@
  * checks another seat's block, and refuses the whole block if any item is refused.
  *
  * From rules 4, all of this work has a weight, and a block's total weight is limited (`weight.ts`).
+ *
+ * The folders are layers, from low to high: `epochs/` and `tasks/`, `jobs/`, `machines/` and `tables/`,
+ * `accounts/`, and `legacy/` for what only rules 1 to 3 run.
  *
  * The rules are in spec/protocol/ledger.md and four.md.
  */

@@ -7,13 +7,13 @@
  */
 import type { Action, Transaction } from '../account/transaction.ts';
 import { mark } from '../assert.ts';
-import { utf8 } from '../bytes.ts';
+import { hex, utf8 } from '../bytes.ts';
 import { codec } from '../codec/codec.ts';
 import { uint } from '../codec/schema.ts';
 import { updateWeight } from '../machine/weight.ts';
 import { timeMsMax } from '../params.ts';
-import type { JobPlan } from './jobs/record.ts';
-import type { StateCursor } from './state.ts';
+import type { JobPlan } from './job-record.ts';
+import type { BlockLoad, LaneRef, StateCursor } from './state.ts';
 
 export const blockWeightMax = 50_000;
 /** The maximum weight of a block up to its last item; and of its transactions, or of any single item. */
@@ -97,4 +97,15 @@ export function catchUp(
   while (slot < end && serve(slot)) slot++;
   const after = slot < end ? slot : null;
   if (after !== before) place.set(after);
+}
+
+/** The weight of checking a lane. Any check can end the job, which is charged once per block. */
+export function lookWeight(
+  cursor: StateCursor,
+  { weighed }: BlockLoad,
+  { job, lane }: LaneRef,
+): number {
+  const state = cursor.hidden(job, lane);
+  if (state === null) return 0;
+  return laneWeight(state) + (weighed.has(hex(job)) ? 0 : jobWeight(cursor.job(job)!.plan!));
 }

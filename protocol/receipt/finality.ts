@@ -28,7 +28,7 @@ import {
   seatSetHash,
 } from '../ledger/genesis.ts';
 import { type Header, headerHash } from '../ledger/header.ts';
-import { hidesClaims, type JobPlan, type JobRecord, recordCodec } from '../ledger/jobs/record.ts';
+import { hidesClaims, type JobPlan, type JobRecord, recordCodec } from '../ledger/job-record.ts';
 import { stateKeys } from '../ledger/state.ts';
 import { verifyInclusion } from '../merkle/list.ts';
 import { verifyMapProof } from '../merkle/proof.ts';

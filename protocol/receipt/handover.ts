@@ -17,7 +17,7 @@ import { bytesUpTo, list, type ShapeOf, struct, uint } from '../codec/schema.ts'
 import type { Certificate } from '../consensus/message.ts';
 import type { Digest } from '../crypto/hash.ts';
 import type { CryptoSuite } from '../crypto/suite.ts';
-import { epochCodec } from '../ledger/epochs/epoch.ts';
+import { epochCodec } from '../ledger/epoch-record.ts';
 import { type Seat, seatSetHash } from '../ledger/genesis.ts';
 import { type Header, headerHash, headerShape } from '../ledger/header.ts';
 import { StateCursor, seatCodec, stateKeys } from '../ledger/state.ts';

@@ -1,7 +1,7 @@
 /** What a reader should know about the seats whose signatures a receipt or state proof relies on. */
 import { hex } from '../bytes.ts';
 import { faultyMax } from '../consensus/seats.ts';
-import { heldEpochCount } from '../ledger/epochs/epoch.ts';
+import { heldEpochCount } from '../ledger/epoch-record.ts';
 import type { Genesis } from '../ledger/genesis.ts';
 import type { SeatSet } from './handover.ts';
 import { confirmedRenewal } from './trust/renewal.ts';

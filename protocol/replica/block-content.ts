@@ -5,16 +5,16 @@ import { type Hex, hex, sameBytes } from '../bytes.ts';
 import { lifeFits } from '../job/admit.ts';
 import type { Job, SignedJob } from '../job/job.ts';
 import type { SignedStatement, Statement, StatementKind } from '../job/statement.ts';
-import { sameClaim } from '../lane/legacy/lane.ts';
+import { sameClaim } from '../lane/common.ts';
 import type { BlockItem } from '../ledger/block.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import { refusalOf, unlessFault } from '../ledger/item-fault.ts';
+import { hidesClaims } from '../ledger/job-record.ts';
 import { jobEscrow } from '../ledger/jobs/order.ts';
-import { hidesClaims } from '../ledger/jobs/record.ts';
-import { hasMachineBacklog } from '../ledger/machines/shared-machines.ts';
 import { machineStore } from '../ledger/machines/store.ts';
 import { entryOf } from '../ledger/pricing.ts';
 import { StateCursor } from '../ledger/state.ts';
+import { hasTaskBacklog } from '../ledger/task-scheduler.ts';
 import { blockItemCountMax, blockJobCountMax } from '../params.ts';
 import type { Pool, PooledJob } from './mempool.ts';
 import type { ReplicaState } from './state.ts';
@@ -179,7 +179,7 @@ export function awaitsDraw(chain: ChainState): boolean {
 
 export function hasBacklog(chain: ChainState): boolean {
   if (chain.header.version === undefined) return false;
-  const has = backlogs.get(chain) ?? hasMachineBacklog(machineStore(new StateCursor(chain.map)));
+  const has = backlogs.get(chain) ?? hasTaskBacklog(machineStore(new StateCursor(chain.map)));
   backlogs.set(chain, has);
   return has;
 }

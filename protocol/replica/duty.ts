@@ -9,14 +9,14 @@ import { lastWave } from '../lane/lane.ts';
 import { currentWave } from '../lane/legacy/lane.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { seatsOf } from '../ledger/epochs/epoch-change.ts';
-import { featuresOfJob, hidesClaims, type JobRecord } from '../ledger/jobs/record.ts';
+import { featuresOfJob, hidesClaims, type JobRecord } from '../ledger/job-record.ts';
 import { machineStore } from '../ledger/machines/store.ts';
 import { machinePrice } from '../ledger/pricing.ts';
 import { type LaneRef, StateCursor } from '../ledger/state.ts';
 import { openJobs } from './block-content.ts';
 import { seatIndex } from './epoch.ts';
-import { followHidden } from './lane-statements.ts';
-import { followShown } from './legacy/lane-statements.ts';
+import { followLane } from './lane-statements.ts';
+import { followLegacyLane } from './legacy/lane-statements.ts';
 import type { DutyState, ReplicaState } from './state.ts';
 
 /** Minimum and maximum time to look for one blob, in milliseconds. */
@@ -179,8 +179,8 @@ function followDuty(state: ReplicaState, held: DutyState, cursor: StateCursor): 
     mark('R47');
     return false;
   }
-  if (hidden !== null) return followHidden(state, held, record!, hidden);
-  return followShown(state, held, record!, lane!, lane!.waves[at]!);
+  if (hidden !== null) return followLane(state, held, record!, hidden);
+  return followLegacyLane(state, held, record!, lane!, lane!.waves[at]!);
 }
 
 function dropDuty(state: ReplicaState, { duty: { key } }: DutyState): void {

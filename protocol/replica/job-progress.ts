@@ -5,17 +5,17 @@ import type { LaneClaim } from '../job/statement.ts';
 import { laneTable } from '../lane/common.ts';
 import {
   acceptedClaim,
-  type HiddenLane,
-  type HiddenRules,
-  type HiddenSlot,
+  type LaneRules,
+  type LaneState,
   lastWave,
+  type Slot,
 } from '../lane/lane.ts';
-import { currentWave, type LaneState, slotVotes, type Wave } from '../lane/legacy/lane.ts';
+import { currentWave, type LegacyLane, type LegacyWave, slotVotes } from '../lane/legacy/lane.ts';
 import { leadingClaim } from '../lane/legacy/votes.ts';
 import { standing } from '../lane/votes.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
-import { rulesOfLane } from '../ledger/jobs/order.ts';
-import { hiddenRules, hidesClaims, type JobRecord } from '../ledger/jobs/record.ts';
+import { hidesClaims, type JobRecord, rulesOfLane } from '../ledger/job-record.ts';
+import { rulesOfLegacyLane } from '../ledger/legacy/jobs.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { one, type Ratio, ratio } from '../ratio.ts';
 import { jointBound, laneBound } from '../sampling/accept.ts';
@@ -68,11 +68,11 @@ export function describeJob(
   for (let lane = 0; lane < plan.lanes; lane++) {
     lanes.push(
       hidesClaims(record)
-        ? describeHidden(
+        ? describeLane(
             cursor.hidden(id, lane)!,
-            hiddenRules(id, record, rules.genesis.parameters, lane),
+            rulesOfLane(id, record, rules.genesis.parameters, lane),
           )
-        : describeLane(cursor.lane(id, lane)!, rulesOfLane(record, rules, lane)),
+        : describeLegacyLane(cursor.lane(id, lane)!, rulesOfLegacyLane(record, rules, lane)),
     );
   }
   const worst = lanes.reduce(
@@ -86,7 +86,10 @@ function isLarger(a: Ratio, b: Ratio): boolean {
   return a.numerator * b.denominator > b.numerator * a.denominator;
 }
 
-function describeLane(state: LaneState, rules: ReturnType<typeof rulesOfLane>): ProvisionalLane {
+function describeLegacyLane(
+  state: LegacyLane,
+  rules: ReturnType<typeof rulesOfLegacyLane>,
+): ProvisionalLane {
   const { claim, votes, others } = foremost(state);
   const wave = currentWave(state);
   const phase = phaseOf(state);
@@ -110,7 +113,7 @@ function describeLane(state: LaneState, rules: ReturnType<typeof rulesOfLane>): 
 }
 
 /** Describes a hidden lane. Its leading claim is only known once that claim can be accepted. */
-function describeHidden(state: HiddenLane, rules: HiddenRules): ProvisionalLane {
+function describeLane(state: LaneState, rules: LaneRules): ProvisionalLane {
   const { outcome, waves, slots, published } = state;
   const wave = lastWave(state);
   const isDrawing = wave.closed !== null;
@@ -122,7 +125,7 @@ function describeHidden(state: HiddenLane, rules: HiddenRules): ProvisionalLane 
         : wave.commitClose === null
           ? 'committing'
           : 'revealing';
-  const isAwaited = (slot: HiddenSlot): boolean => {
+  const isAwaited = (slot: Slot): boolean => {
     if (slot.abstained !== null || slot.equivocated) return false;
     if (phase === 'committing') return slot.commit === null;
     return phase === 'revealing' && slot.commit !== null && slot.name === null;
@@ -145,7 +148,7 @@ function describeHidden(state: HiddenLane, rules: HiddenRules): ProvisionalLane 
 }
 
 /** An accepted claim stays in the lead, however many votes for other claims were ordered with it. */
-function foremost(state: LaneState): ReturnType<typeof leadingClaim> {
+function foremost(state: LegacyLane): ReturnType<typeof leadingClaim> {
   const { accepted, slots } = state;
   if (accepted === null) return leadingClaim(state);
   const voting = slots.filter((slot) => slotVotes(slot) && slot.claim === accepted);
@@ -158,7 +161,7 @@ function claimed({ valueCid }: LaneClaim): LeadingClaim {
 }
 
 /** The deadline of a phase. A draw has none, because it waits for a block. */
-function untilMs(phase: LanePhase, wave: Wave): number | null {
+function untilMs(phase: LanePhase, wave: LegacyWave): number | null {
   switch (phase) {
     case 'committing':
       return wave.commitByMs;
@@ -173,7 +176,7 @@ function untilMs(phase: LanePhase, wave: Wave): number | null {
   }
 }
 
-function phaseOf(state: LaneState): LanePhase {
+function phaseOf(state: LegacyLane): LanePhase {
   const wave = currentWave(state);
   if (state.outcome !== 'open') return 'closed';
   if (wave.closed !== null) return 'drawing';
@@ -182,7 +185,7 @@ function phaseOf(state: LaneState): LanePhase {
   return 'revealing';
 }
 
-function awaits(phase: LanePhase, slot: LaneState['slots'][number]): boolean {
+function awaits(phase: LanePhase, slot: LegacyLane['slots'][number]): boolean {
   if (slot.abstained !== null || slot.equivocated) return false;
   if (phase === 'committing') return slot.commit === null;
   if (phase === 'closed' || phase === 'drawing') return false;

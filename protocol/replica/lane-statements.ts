@@ -1,9 +1,9 @@
 /** Our seat's statements in a hidden lane: commits, names and publishes its claim. */
 import { assert, mark } from '../assert.ts';
 import { sameBytes } from '../bytes.ts';
-import { claimName, claimProof, hiddenCommit, type Statement } from '../job/statement.ts';
-import type { HiddenLane } from '../lane/lane.ts';
-import { hiddenRules, type JobRecord } from '../ledger/jobs/record.ts';
+import { claimName, claimProof, nameCommit, type Statement } from '../job/statement.ts';
+import type { LaneState } from '../lane/lane.ts';
+import { type JobRecord, rulesOfLane } from '../ledger/job-record.ts';
 import { say, subject } from './own-statements.ts';
 import { withHeard, withOne } from './pending-lanes.ts';
 import type { DutyState, ReplicaState } from './state.ts';
@@ -20,11 +20,11 @@ const unsigned = new Uint8Array(32);
  * received statements are ordered.
  * @see spec/protocol/replica.md R74, R75, R76
  */
-export function followHidden(
+export function followLane(
   state: ReplicaState,
   held: DutyState,
   record: JobRecord,
-  lane: HiddenLane,
+  lane: LaneState,
 ): boolean {
   const { duty, outcome } = held;
   const slot = lane.slots.find(({ wave, seat }) => wave === duty.wave && seat === duty.seat);
@@ -44,14 +44,14 @@ export function followHidden(
   const name = claimName(duty.job, duty.lane, claim);
   const proof = claimProof(about, claim);
   const named = { kind: 'name', ...about, salt: duty.saltKey, name, proof } as const;
-  const digest = hiddenCommit(named);
+  const digest = nameCommit(named);
   if (slot.commit === null) {
     mark('R74');
     say(state, duty.key, { kind: 'commit', ...about, digest });
   } else if (!sameBytes(slot.commit, digest)) return true;
-  const rules = hiddenRules(duty.job, record, state.rules.ledger.genesis.parameters, duty.lane);
+  const rules = rulesOfLane(duty.job, record, state.rules.ledger.genesis.parameters, duty.lane);
   const at = { height: state.final.header.height + 1, timeMs: state.now };
-  const ordered = (before: HiddenLane, statement: Statement): HiddenLane | null =>
+  const ordered = (before: LaneState, statement: Statement): LaneState | null =>
     withOne(before, rules, { statement }, unsigned, at);
   let heard = withHeard(state.pool, lane, rules, at);
   if (slot.name === null) {
@@ -70,7 +70,7 @@ export function followHidden(
 }
 
 /** Whether the lane already contains our name statement. */
-function hasGiven({ slots }: HiddenLane, { duty }: DutyState): boolean {
+function hasGiven({ slots }: LaneState, { duty }: DutyState): boolean {
   return slots.some(
     ({ wave, seat, name }) => wave === duty.wave && seat === duty.seat && name !== null,
   );

@@ -1,13 +1,13 @@
 /** Hidden lanes as they will be once the statements in the mempool are ordered. */
 import { hex, unhex } from '../bytes.ts';
 import type { SignedStatement } from '../job/statement.ts';
-import type { HiddenLane, HiddenRules } from '../lane/lane.ts';
-import { type OrderedAt, orderHidden } from '../lane/order.ts';
-import { awaitsDraw, endHidden, isComplete } from '../lane/phases.ts';
+import type { LaneRules, LaneState } from '../lane/lane.ts';
+import { type OrderedAt, orderStatement } from '../lane/order.ts';
+import { awaitsDraw, endBlock, isComplete } from '../lane/phases.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import type { NetworkParameters } from '../ledger/genesis.ts';
 import { unlessFault } from '../ledger/item-fault.ts';
-import { hiddenRules } from '../ledger/jobs/record.ts';
+import { rulesOfLane } from '../ledger/job-record.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { isOrderable, rankOf } from './block-content.ts';
 import type { Pool } from './mempool.ts';
@@ -16,14 +16,14 @@ import { hasOffer } from './transactions.ts';
 
 /** The lane after one more statement; null if it is refused. */
 export function withOne(
-  lane: HiddenLane,
-  rules: HiddenRules,
+  lane: LaneState,
+  rules: LaneRules,
   { statement }: Pick<SignedStatement, 'statement'>,
   message: Uint8Array,
   at: OrderedAt,
-): HiddenLane | null {
+): LaneState | null {
   const change = unlessFault(
-    () => orderHidden(lane, rules, statement, message, at),
+    () => orderStatement(lane, rules, statement, message, at),
     () => null,
   );
   return change?.ok ? change.lane : null;
@@ -32,10 +32,10 @@ export function withOne(
 /** The lane after all statements about it that wait in the pool. */
 export function withHeard(
   { statements, ofLane }: Pool,
-  lane: HiddenLane,
-  rules: HiddenRules,
+  lane: LaneState,
+  rules: LaneRules,
   at: OrderedAt,
-): HiddenLane {
+): LaneState {
   const ids = ofLane.get(`${hex(rules.job)}/${rules.lane}`) ?? [];
   const waiting = [...ids].map((id) => ({ id, signed: statements.get(id)!.signed }));
   waiting.sort((a, b) => rankOf(a.signed) - rankOf(b.signed));
@@ -103,12 +103,12 @@ function moveOf(
   const record = cursor.job(job);
   const lane = record === null ? null : cursor.hidden(job, number);
   if (lane === null || lane.outcome !== 'open') return 'none';
-  const rules = hiddenRules(job, record!, parameters, number);
+  const rules = rulesOfLane(job, record!, parameters, number);
   const { height, timeMs } = chain.header;
   const at = { height: height + 1, timeMs };
   const heard = withHeard(pool, lane, rules, at);
   // Future deadlines are handled by the agenda.
-  const after = endHidden(heard, rules, { ...at, isOver: ({ dueMs }) => timeMs >= dueMs });
+  const after = endBlock(heard, rules, { ...at, isOver: ({ dueMs }) => timeMs >= dueMs });
   if (after.outcome === 'accepted') return 'accepts';
   if (after.outcome !== 'open' || awaitsDraw(after)) return 'urgent';
   // If a seat is silent, no seat sends its name until a block has closed the commits.

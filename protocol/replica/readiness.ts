@@ -5,9 +5,9 @@ import { mark } from '../assert.ts';
 import { faultyMax } from '../consensus/seats.ts';
 import type { ItemOf } from '../ledger/block.ts';
 import type { ChainState } from '../ledger/chain.ts';
-import { type Ready, readyCodec, readyMessage, readyQuorum } from '../ledger/epochs/ready.ts';
 import { isUpgrade } from '../ledger/epochs/switch.ts';
 import { StateCursor } from '../ledger/state.ts';
+import { type Ready, readyCodec, readyMessage, readyQuorum } from '../ledger/switch-certificate.ts';
 import { seatIndex } from './epoch.ts';
 import type { Leadership, Readiness, ReplicaState } from './state.ts';
 

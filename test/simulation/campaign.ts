@@ -1,8 +1,8 @@
 /** Derives a world from a seed, runs it, and reports the violations. */
 
 import { type Job, jobId, type SignedJob } from '../../protocol/job/job.ts';
-import { sameClaim } from '../../protocol/lane/legacy/lane.ts';
-import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
+import { sameClaim } from '../../protocol/lane/common.ts';
+import type { JobRecord } from '../../protocol/ledger/job-record.ts';
 import { defaultRules } from '../../protocol/versions.ts';
 import type { Role } from './adversaries.ts';
 import { type Behaviour, modelClaim } from './lane.ts';

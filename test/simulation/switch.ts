@@ -1,8 +1,8 @@
 /** Worlds whose machines run different releases, and whose operators signal readiness for new rules. */
 import { hex } from '../../protocol/bytes.ts';
 import { jobId } from '../../protocol/job/job.ts';
-import { readyCodec, readyMessage } from '../../protocol/ledger/epochs/ready.ts';
 import type { Header } from '../../protocol/ledger/header.ts';
+import { readyCodec, readyMessage } from '../../protocol/ledger/switch-certificate.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { asRelease, type Release } from '../support/ledger/rules-switch.ts';
 import { type EpochCase, epochWorld } from './epochs.ts';

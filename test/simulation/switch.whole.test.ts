@@ -4,7 +4,7 @@
 // caught.
 import { expect, test } from 'vitest';
 import { signedJobCodec } from '../../protocol/job/job.ts';
-import { readyCodec, readyMessage } from '../../protocol/ledger/epochs/ready.ts';
+import { readyCodec, readyMessage } from '../../protocol/ledger/switch-certificate.ts';
 import { judgeGossip, judgeRules } from '../../protocol/replica/validate-gossip.ts';
 import { asRelease } from '../support/ledger/rules-switch.ts';
 import { linesElsewhere } from '../support/spec/line-shares.ts';

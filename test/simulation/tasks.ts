@@ -1,9 +1,9 @@
 /** Runs the lanes that the ledger orders for machines and tables, without a sandbox. */
 import { taskOutcome } from '../../node/runtime/machines/ledger-task.ts';
 import { utf8 } from '../../protocol/bytes.ts';
-import { laneInput } from '../../protocol/ledger/machines/shared-turns.ts';
+import { turnInput } from '../../protocol/ledger/machines/outcome.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
-import { turnInput } from '../../protocol/ledger/machines/turns.ts';
+import { laneInput } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { runTableLane } from '../../protocol/ledger/tables/work.ts';
 import { encodedTurns } from '../../protocol/machine/shared-lane.ts';

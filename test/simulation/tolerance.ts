@@ -1,6 +1,6 @@
 /** Predicts and measures job outcomes on ten seats with lost messages, crashed seats and one liar. */
 import { jobId } from '../../protocol/job/job.ts';
-import { sameClaim } from '../../protocol/lane/legacy/lane.ts';
+import { sameClaim } from '../../protocol/lane/common.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
 import { modelClaim } from './lane.ts';
 import { simulatedJob } from './network.ts';

@@ -19,7 +19,7 @@ const twins: readonly Twin[] = [
   },
   {
     name: 'a claim that is the same with another fuel lets a minority set what is paid',
-    cuts: [{ file: 'lane/legacy/lane.ts', text: '    a.mapFuel === b.mapFuel &&\n', by: '' }],
+    cuts: [{ file: 'lane/common.ts', text: '    a.mapFuel === b.mapFuel &&\n', by: '' }],
     one: { version: 1, seats: 7, role: 'miscounting', weather: 'calm' },
     pattern: /I12 soundness/,
     from: 2,

@@ -1,5 +1,5 @@
 /** The commands under `job`: list, show, watch, result, receipt, cancel. */
-import { jobStates } from '../../../protocol/ledger/jobs/record.ts';
+import { jobStates } from '../../../protocol/ledger/job-record.ts';
 import type { Client, JobEvent, JobView } from '../../client/http/http.ts';
 import { plainText } from '../../text.ts';
 import {

@@ -8,7 +8,7 @@ import { itemCount, type Job } from '../../../protocol/job/job.ts';
 import { escrowFuel, foldFuelOf, paysCombines } from '../../../protocol/job/paid-fuel.ts';
 import { claimFuel } from '../../../protocol/lane/common.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import { hiddenRules, type JobRecord } from '../../../protocol/ledger/jobs/record.ts';
+import { type JobRecord, rulesOfLane } from '../../../protocol/ledger/job-record.ts';
 import { contractsOf } from '../../../protocol/ledger/pricing.ts';
 import { total } from '../../../protocol/machine/value.ts';
 import { subtaskCountMax } from '../../../protocol/params.ts';
@@ -259,7 +259,7 @@ export function billOf(
   const mapFuel = lanes.reduce((sum, { claim }) => sum + claim.mapFuel, 0n);
   const isPaid = (record.fuelFold ?? 0n) > 0n;
   const fuels = lanes.map(({ claim, lane }) =>
-    isPaid ? claimFuel(claim, hiddenRules(zeroDigest, record, parameters, lane)) : claim.mapFuel,
+    isPaid ? claimFuel(claim, rulesOfLane(zeroDigest, record, parameters, lane)) : claim.mapFuel,
   );
   const each = lanes.map((lane, at) => lanePrice(lane, fuels[at]!, record));
   const all = isPaid ? { paidFuel: total(fuels) } : {};

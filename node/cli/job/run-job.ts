@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { type Hex, hex, utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import type { JobRecord } from '../../../protocol/ledger/jobs/record.ts';
+import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
 import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { defaultRules } from '../../../protocol/versions.ts';

@@ -1,7 +1,7 @@
 /** Follows a submitted job until it ends, and resubmits it if it was lost. */
 import { hex } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
-import type { JobRecord } from '../../../protocol/ledger/jobs/record.ts';
+import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
 import { jobLifeMsMax } from '../../../protocol/params.ts';
 import { stallMs } from '../../api-schema/schemas.ts';
 import { awakeClock, wait } from '../../async.ts';

@@ -8,7 +8,7 @@ import {
   type JobState,
   jobStates,
   recordCodec,
-} from '../../../protocol/ledger/jobs/record.ts';
+} from '../../../protocol/ledger/job-record.ts';
 import { leastFee } from '../../../protocol/ledger/pricing.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';

@@ -22,7 +22,7 @@ import {
   adversaryDenominators,
   adversaryWords,
 } from '../../../protocol/job/job.ts';
-import type { JobRecord, JobState } from '../../../protocol/ledger/jobs/record.ts';
+import type { JobRecord, JobState } from '../../../protocol/ledger/job-record.ts';
 import { lossExponentMax, lossExponentMin } from '../../../protocol/params.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis, parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts';

@@ -1,6 +1,7 @@
 /** Waits for the answers to all of an account's messages, using one request at a time. */
 import { unhex } from '../../../protocol/bytes.ts';
-import { machineKeys, nextSerialOf } from '../../../protocol/ledger/machines/store.ts';
+import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
+import { nextSerialOf } from '../../../protocol/ledger/tasks/store.ts';
 import { type OwnedEntry, ownedEntryCodec } from '../../../protocol/machine/value.ts';
 import { serialOf } from '../../program/machine.ts';
 import { type InboxParts, nextMessages } from './listen.ts';

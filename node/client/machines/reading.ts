@@ -1,6 +1,7 @@
 /** Tries a message on proved state first, so that a read-only message needs no turn. */
 import { hex, unhex } from '../../../protocol/bytes.ts';
-import { machineKeys, nextSerialOf } from '../../../protocol/ledger/machines/store.ts';
+import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
+import { nextSerialOf } from '../../../protocol/ledger/tasks/store.ts';
 import { recent } from '../../../protocol/lru.ts';
 import type { Message } from '../../../protocol/machine/value.ts';
 import { ClientError } from '../../program/error.ts';

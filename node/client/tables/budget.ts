@@ -1,10 +1,11 @@
 /** Chooses a message's fuel limit and a transition's budget, using the ledger's own jobs and escrows. */
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import type { MachineLedger, TableTask } from '../../../protocol/ledger/machines/store.ts';
+import type { MachineLedger } from '../../../protocol/ledger/machines/store.ts';
 import { contractsOf, machinePrice } from '../../../protocol/ledger/pricing.ts';
 import { tableDepositOf } from '../../../protocol/ledger/tables/run.ts';
 import type { TableHead, TableRun } from '../../../protocol/ledger/tables/store.ts';
 import { gatherTask, stepTask } from '../../../protocol/ledger/tables/task.ts';
+import type { TableTask } from '../../../protocol/ledger/tasks/store.ts';
 import { lesser } from '../../../protocol/machine/value.ts';
 import { pageLimits } from '../../../protocol/table/page.ts';
 import { messageFuelMax, partCountMax, roundBytesMax } from '../../../protocol/table/round.ts';

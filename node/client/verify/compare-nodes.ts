@@ -2,7 +2,7 @@
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { portableSuite } from '../../../protocol/crypto/signature.ts';
-import { recordCodec } from '../../../protocol/ledger/jobs/record.ts';
+import { recordCodec } from '../../../protocol/ledger/job-record.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';

@@ -10,7 +10,7 @@
 import { mark } from '../../../protocol/assert.ts';
 import { concatBytes, hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import type { ChainState } from '../../../protocol/ledger/chain.ts';
-import { recordCodec } from '../../../protocol/ledger/jobs/record.ts';
+import { recordCodec } from '../../../protocol/ledger/job-record.ts';
 import {
   type MachineStore,
   machineCodec,

@@ -16,10 +16,11 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { zeroDigest } from '../../../protocol/crypto/hash.ts';
 import { foldFuelOf } from '../../../protocol/job/paid-fuel.ts';
-import { laneInput } from '../../../protocol/ledger/machines/shared-turns.ts';
-import { type LedgerTask, machineStore } from '../../../protocol/ledger/machines/store.ts';
-import { turnInput } from '../../../protocol/ledger/machines/turns.ts';
+import { turnInput } from '../../../protocol/ledger/machines/outcome.ts';
+import { machineStore } from '../../../protocol/ledger/machines/store.ts';
+import { laneInput } from '../../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
+import type { LedgerTask } from '../../../protocol/ledger/tasks/store.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { encodedTurns, type SharedTurn } from '../../../protocol/machine/shared-lane.ts';
 import type { TurnInput } from '../../../protocol/machine/turn.ts';

@@ -8,14 +8,14 @@ import { concatBytes, hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { codec } from '../../../protocol/codec/codec.ts';
 import { struct, uint } from '../../../protocol/codec/schema.ts';
 import { acceptedClaim } from '../../../protocol/lane/lane.ts';
-import { slotVerdict } from '../../../protocol/lane/legacy/lane.ts';
-import { hiddenVerdicts } from '../../../protocol/lane/votes.ts';
+import { legacySlotVerdict } from '../../../protocol/lane/legacy/lane.ts';
+import { slotVerdicts } from '../../../protocol/lane/votes.ts';
 import { jobsIn } from '../../../protocol/ledger/block.ts';
 import type { ChainState, LedgerRules } from '../../../protocol/ledger/chain.ts';
 import type { NetworkParameters, Seat } from '../../../protocol/ledger/genesis.ts';
 import { jobFaultCode } from '../../../protocol/ledger/item-fault.ts';
+import { rulesOfLane } from '../../../protocol/ledger/job-record.ts';
 import type { EndedJob } from '../../../protocol/ledger/jobs/end.ts';
-import { hiddenRules } from '../../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { textOf } from '../../../protocol/machine/value.ts';
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
@@ -59,12 +59,12 @@ function answersOf({ id, record, lanes, hidden }: EndedJob, parameters: NetworkP
     ...lanes.flatMap(({ slots, accepted }) =>
       accepted === null
         ? []
-        : slots.map((slot) => ({ seat: slot.seat, verdict: slotVerdict(slot, accepted) })),
+        : slots.map((slot) => ({ seat: slot.seat, verdict: legacySlotVerdict(slot, accepted) })),
     ),
     ...hidden.flatMap((lane, number) =>
       acceptedClaim(lane) === null
         ? []
-        : hiddenVerdicts(lane, hiddenRules(id, record, parameters, number)).map((verdict, at) => ({
+        : slotVerdicts(lane, rulesOfLane(id, record, parameters, number)).map((verdict, at) => ({
             seat: lane.slots[at]!.seat,
             verdict,
           })),

@@ -14,26 +14,26 @@
 
 import { concatBytes, hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { uint64 } from '../../../protocol/crypto/hash.ts';
-import type { HiddenLane } from '../../../protocol/lane/lane.ts';
+import type { LaneState } from '../../../protocol/lane/lane.ts';
 import {
   currentWave,
-  type LaneState,
-  type Slot,
+  type LegacyLane,
+  type LegacySlot,
+  type LegacyWave,
   slotVotes,
-  type Wave,
 } from '../../../protocol/lane/legacy/lane.ts';
-import { laneFuel } from '../../../protocol/lane/legacy/phases.ts';
+import { legacyLaneFuel } from '../../../protocol/lane/legacy/phases.ts';
 import type { ChainState, LedgerRules } from '../../../protocol/ledger/chain.ts';
 import { jobFaultCode, unlessFault } from '../../../protocol/ledger/item-fault.ts';
-import { type EndedJob, paidSlots } from '../../../protocol/ledger/jobs/end.ts';
-import { paidHiddenSlots } from '../../../protocol/ledger/jobs/jobs.ts';
-import { rulesOfLane } from '../../../protocol/ledger/jobs/order.ts';
-import { hiddenRules, hidesClaims, type JobRecord } from '../../../protocol/ledger/jobs/record.ts';
+import { hidesClaims, type JobRecord, rulesOfLane } from '../../../protocol/ledger/job-record.ts';
+import type { EndedJob } from '../../../protocol/ledger/jobs/end.ts';
+import { paidSlots } from '../../../protocol/ledger/jobs/jobs.ts';
+import { paidLegacySlots, rulesOfLegacyLane } from '../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { digestBytes } from '../../../protocol/params.ts';
 import type { DutyView } from '../../api-schema/duty-view.ts';
 import type { Store, StoreChange } from '../../interfaces.ts';
-import { hiddenRows } from './duty-outcome.ts';
+import { dutyRows } from './duty-outcome.ts';
 import { type DutyRow, type DutyStatus, dutyRowCodec, lawlessWhy } from './duty-row.ts';
 
 /** Maximum number of rows per page. */
@@ -65,16 +65,16 @@ export function dutyChanges(
   const { parameters } = rules.genesis;
   for (const { id, record, lanes, hidden, payments } of ended) {
     if (!isOf(record)) continue;
-    const shown = paidTo(seat, lanes.flatMap(paidSlots), payments);
+    const shown = paidTo(seat, lanes.flatMap(paidLegacySlots), payments);
     for (const [number, lane] of lanes.entries())
-      dutyRows({ id, record, number, lane, paid: shown }, rules, seat).forEach(put);
+      legacyDutyRows({ id, record, number, lane, paid: shown }, rules, seat).forEach(put);
     const putHidden = (): void => {
       const unshown = hidden.flatMap((lane, number) =>
-        paidHiddenSlots(lane, hiddenRules(id, record, parameters, number)),
+        paidSlots(lane, rulesOfLane(id, record, parameters, number)),
       );
       const paid = paidTo(seat, unshown, payments);
       for (const [number, lane] of hidden.entries())
-        hiddenRows({ id, record, number, lane, paid }, parameters, seat).forEach(put);
+        dutyRows({ id, record, number, lane, paid }, parameters, seat).forEach(put);
     };
     // The job's lanes may trigger the same bug that the ledger has just recovered from.
     if (record.reason === jobFaultCode) unlessFault(putHidden, () => undefined, 'F24');
@@ -97,12 +97,12 @@ export function dutyChanges(
       if (hidesClaims(record)) {
         const known = old.hidden(id, number);
         const lane = now.hidden(id, number)!;
-        const rowsAt = (one: HiddenLane) => hiddenRows({ ...at, lane: one }, parameters, seat);
+        const rowsAt = (one: LaneState) => dutyRows({ ...at, lane: one }, parameters, seat);
         if (known !== lane) putChanged(known === null ? [] : rowsAt(known), rowsAt(lane));
       } else {
         const known = old.lane(id, number);
         const lane = now.lane(id, number)!;
-        const rowsAt = (one: LaneState) => dutyRows({ ...at, lane: one }, rules, seat);
+        const rowsAt = (one: LegacyLane) => legacyDutyRows({ ...at, lane: one }, rules, seat);
         if (known !== lane) putChanged(known === null ? [] : rowsAt(known), rowsAt(lane));
       }
     }
@@ -116,10 +116,10 @@ export function dutyChanges(
  */
 function paidTo<S extends { readonly seat: number }>(
   seat: number,
-  paidSlots: readonly S[],
+  paidLegacySlots: readonly S[],
   payments: EndedJob['payments'],
 ): ReadonlyMap<S, bigint> {
-  const slots = paidSlots.filter((slot) => slot.seat === seat);
+  const slots = paidLegacySlots.filter((slot) => slot.seat === seat);
   const paid = new Map(slots.map((slot) => [slot, 0n]));
   for (const [index, { tokens }] of payments.filter((one) => one.seat === seat).entries()) {
     const slot = slots[Math.min(index, slots.length - 1)];
@@ -172,17 +172,21 @@ function dutyView({ job, paid, ...rest }: DutyRow): DutyView {
 // Describes the outcome of one draw of a seat, and its reason.
 
 /** One lane of a job, at one block. */
-export type LaneAt = {
+export type LegacyLaneAt = {
   readonly id: Uint8Array;
   readonly record: JobRecord;
   readonly number: number;
-  readonly lane: LaneState;
+  readonly lane: LegacyLane;
   /** Payments for the slots of the seat; null until the job ends. */
-  readonly paid: ReadonlyMap<Slot, bigint> | null;
+  readonly paid: ReadonlyMap<LegacySlot, bigint> | null;
 };
 
 /** The rows of a seat in one lane, one per draw. */
-export function dutyRows(at: LaneAt, rules: LedgerRules, seat: number): readonly DutyRow[] {
+export function legacyDutyRows(
+  at: LegacyLaneAt,
+  rules: LedgerRules,
+  seat: number,
+): readonly DutyRow[] {
   const { id, record, number, lane } = at;
   return lane.slots
     .filter((slot) => slot.seat === seat)
@@ -203,7 +207,7 @@ export function dutyRows(at: LaneAt, rules: LedgerRules, seat: number): readonly
     });
 }
 
-function statusOf(at: LaneAt, slot: Slot): DutyStatus {
+function statusOf(at: LegacyLaneAt, slot: LegacySlot): DutyStatus {
   const { lane, record } = at;
   const wave = lane.waves[slot.wave]!;
   if (slot.equivocated)
@@ -217,7 +221,7 @@ function statusOf(at: LaneAt, slot: Slot): DutyStatus {
 }
 
 /** The state of a slot in a lane that has accepted a result. */
-function acceptedStatus(lane: LaneState, slot: Slot, wave: Wave): DutyStatus {
+function acceptedStatus(lane: LegacyLane, slot: LegacySlot, wave: LegacyWave): DutyStatus {
   const since = `the lane accepted at height ${lane.closed}`;
   if (slotVotes(slot))
     return slot.claim === lane.accepted
@@ -230,7 +234,11 @@ function acceptedStatus(lane: LaneState, slot: Slot, wave: Wave): DutyStatus {
 }
 
 /** The state of a slot if the lane or its job ended without a result of the lane. */
-function noResultStatus({ lane, record }: LaneAt, slot: Slot, wave: Wave): DutyStatus {
+function noResultStatus(
+  { lane, record }: LegacyLaneAt,
+  slot: LegacySlot,
+  wave: LegacyWave,
+): DutyStatus {
   const missed = missedStatus(slot, wave);
   if (missed !== null) return missed;
   const end =
@@ -246,7 +254,7 @@ function noResultStatus({ lane, record }: LaneAt, slot: Slot, wave: Wave): DutyS
 }
 
 /** The step that a seat missed before its deadline; null if it missed none. */
-function missedStatus(slot: Slot, wave: Wave): DutyStatus | null {
+function missedStatus(slot: LegacySlot, wave: LegacyWave): DutyStatus | null {
   if (slot.commit === null)
     return wave.commitClose === null
       ? null
@@ -266,7 +274,7 @@ function missedStatus(slot: Slot, wave: Wave): DutyStatus | null {
 }
 
 /** The state of a slot in an open lane. */
-function openStatus(lane: LaneState, slot: Slot, wave: Wave): DutyStatus {
+function openStatus(lane: LegacyLane, slot: LegacySlot, wave: LegacyWave): DutyStatus {
   if (slot.commit === null)
     return (
       missedStatus(slot, wave) ?? [
@@ -298,8 +306,8 @@ function openStatus(lane: LaneState, slot: Slot, wave: Wave): DutyStatus {
 
 /** Why a slot was paid or not; null if that is undecided or does not apply. */
 function payText(
-  { record, number, lane, paid }: LaneAt,
-  slot: Slot,
+  { record, number, lane, paid }: LegacyLaneAt,
+  slot: LegacySlot,
   rules: LedgerRules,
 ): string | null {
   if (paid === null)
@@ -307,7 +315,7 @@ function payText(
       ? 'it is paid when the job ends'
       : null;
   const tokens = paid.get(slot);
-  const fuel = laneFuel(lane, rulesOfLane(record, rules, number));
+  const fuel = legacyLaneFuel(lane, rulesOfLegacyLane(record, rules, number));
   if (tokens !== undefined && tokens > 0n) return `paid for ${fuel} units of fuel`;
   if (tokens !== undefined)
     return record.fee === 0n

@@ -3,35 +3,35 @@
 import { claimFuel } from '../../../protocol/lane/common.ts';
 import {
   acceptedClaim,
-  type HiddenLane,
-  type HiddenRules,
-  type HiddenSlot,
+  type LaneRules,
+  type LaneState,
+  type Slot,
 } from '../../../protocol/lane/lane.ts';
-import { type HiddenVerdict, hiddenVerdicts } from '../../../protocol/lane/votes.ts';
+import { type SlotVerdict, slotVerdicts } from '../../../protocol/lane/votes.ts';
 import type { NetworkParameters } from '../../../protocol/ledger/genesis.ts';
 import { jobFaultCode } from '../../../protocol/ledger/item-fault.ts';
-import { hiddenRules, type JobRecord } from '../../../protocol/ledger/jobs/record.ts';
+import { type JobRecord, rulesOfLane } from '../../../protocol/ledger/job-record.ts';
 import { type DutyRow, type DutyStatus, lawlessWhy } from './duty-row.ts';
 
 /** One hidden lane of a job, at one block. */
-export type HiddenLaneAt = {
+export type LaneAt = {
   readonly id: Uint8Array;
   readonly record: JobRecord;
   readonly number: number;
-  readonly lane: HiddenLane;
+  readonly lane: LaneState;
   /** Payments for the slots of the seat; null until the job ends. */
-  readonly paid: ReadonlyMap<HiddenSlot, bigint> | null;
+  readonly paid: ReadonlyMap<Slot, bigint> | null;
 };
 
 /** The rows of a seat in one hidden lane, one per draw. */
-export function hiddenRows(
-  at: HiddenLaneAt,
+export function dutyRows(
+  at: LaneAt,
   parameters: NetworkParameters,
   seat: number,
 ): readonly DutyRow[] {
   const { id, record, number, lane, paid } = at;
-  const rules = hiddenRules(id, record, parameters, number);
-  const verdicts = hiddenVerdicts(lane, rules);
+  const rules = rulesOfLane(id, record, parameters, number);
+  const verdicts = slotVerdicts(lane, rules);
   return lane.slots.flatMap((slot, index) => {
     if (slot.seat !== seat) return [];
     const [state, why] = statusOf(at, slot, verdicts[index]!);
@@ -52,11 +52,7 @@ export function hiddenRows(
   });
 }
 
-function statusOf(
-  { lane, record }: HiddenLaneAt,
-  slot: HiddenSlot,
-  verdict: HiddenVerdict,
-): DutyStatus {
+function statusOf({ lane, record }: LaneAt, slot: Slot, verdict: SlotVerdict): DutyStatus {
   const { closed, outcome } = lane;
   const accepted = acceptedClaim(lane) !== null;
   const since = `the lane accepted at height ${closed}`;
@@ -95,11 +91,7 @@ function statusOf(
 }
 
 /** Why a slot was paid or not; null if that is undecided or does not apply. */
-function payText(
-  { record, lane, paid }: HiddenLaneAt,
-  slot: HiddenSlot,
-  rules: HiddenRules,
-): string | null {
+function payText({ record, lane, paid }: LaneAt, slot: Slot, rules: LaneRules): string | null {
   if (paid === null) return null;
   if (record.reason === jobFaultCode) return 'not paid: the job ran into a bug, and was voided';
   const tokens = paid.get(slot);

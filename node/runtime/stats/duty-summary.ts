@@ -1,7 +1,7 @@
 /** Summarizes the latest draws, and computes how likely it was that a seat was not drawn. */
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import type { ChainState } from '../../../protocol/ledger/chain.ts';
-import { hidesClaims, type JobPlan, type JobRecord } from '../../../protocol/ledger/jobs/record.ts';
+import { hidesClaims, type JobPlan, type JobRecord } from '../../../protocol/ledger/job-record.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { formatRatio, type Ratio, ratio } from '../../../protocol/ratio.ts';
 import { type DutySummaryView, type DutyView, dutyStates } from '../../api-schema/duty-view.ts';

@@ -2,14 +2,11 @@
 
 import { mark, unreachable } from '../../../protocol/assert.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
-import {
-  machineKeys,
-  machineStore,
-  type TableTask,
-} from '../../../protocol/ledger/machines/store.ts';
+import { machineKeys, machineStore } from '../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { runTableLane } from '../../../protocol/ledger/tables/work.ts';
+import type { TableTask } from '../../../protocol/ledger/tasks/store.ts';
 import { listBlobStretches } from '../../../protocol/merkle/blob.ts';
 import { type Cid, cidCodec, rawCodec } from '../../../protocol/merkle/cid.ts';
 import { mapGet } from '../../../protocol/merkle/map.ts';

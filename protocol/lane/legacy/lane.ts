@@ -15,7 +15,6 @@
  */
 
 import { assert } from '../../assert.ts';
-import { sameBytes } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import {
   bool,
@@ -27,7 +26,7 @@ import {
   struct,
   uint,
 } from '../../codec/schema.ts';
-import { abstainClasses, type LaneClaim, laneClaimShape } from '../../job/statement.ts';
+import { abstainClasses, laneClaimShape } from '../../job/statement.ts';
 import {
   digestBytes,
   heightMax,
@@ -66,7 +65,7 @@ const waveShape = struct({
 });
 
 /** One draw of seats for a lane. */
-export type Wave = ShapeOf<typeof waveShape>;
+export type LegacyWave = ShapeOf<typeof waveShape>;
 
 const slotShape = struct({
   wave: uint(waveCountMax),
@@ -82,7 +81,7 @@ const slotShape = struct({
 });
 
 /** What one drawn seat did in one wave. Slots are listed in the public order of the draw. */
-export type Slot = ShapeOf<typeof slotShape>;
+export type LegacySlot = ShapeOf<typeof slotShape>;
 
 const laneShape = struct({
   outcome: oneOf(laneOutcomes),
@@ -96,11 +95,16 @@ const laneShape = struct({
 });
 
 /** The state of one lane, built from everything that has been ordered about it. */
-export type LaneState = ShapeOf<typeof laneShape>;
-export const laneCodec: Codec<LaneState> = codec('lane', 8 * 1024 * 1024, laneShape, 2 ** 20);
+export type LegacyLane = ShapeOf<typeof laneShape>;
+export const legacyLaneCodec: Codec<LegacyLane> = codec(
+  'lane',
+  8 * 1024 * 1024,
+  laneShape,
+  2 ** 20,
+);
 
 /** A lane before its first wave. */
-export const emptyLane: LaneState = {
+export const emptyLegacyLane: LegacyLane = {
   outcome: 'open',
   accepted: null,
   closed: null,
@@ -111,7 +115,7 @@ export const emptyLane: LaneState = {
 };
 
 /** The current wave, or the last one. */
-export function currentWave(lane: LaneState): Wave {
+export function currentWave(lane: LegacyLane): LegacyWave {
   const wave = lane.waves.at(-1);
   assert(wave !== undefined, 'a drawn lane has a wave');
   return wave;
@@ -119,28 +123,17 @@ export function currentWave(lane: LaneState): Wave {
 
 /** A seat's slot in a wave, with its index in the public order; null if the seat was not drawn. */
 export function findSlot(
-  lane: LaneState,
+  lane: LegacyLane,
   wave: number,
   seat: number,
-): { readonly slot: Slot; readonly place: number } | null {
+): { readonly slot: LegacySlot; readonly place: number } | null {
   const place = lane.slots.findIndex((slot) => slot.wave === wave && slot.seat === seat);
   return place < 0 ? null : { slot: lane.slots[place]!, place };
 }
 
 /** Whether a slot's claim counts as a vote: it was revealed and, if required, opened. */
-export function slotVotes(slot: Slot): boolean {
+export function slotVotes(slot: LegacySlot): boolean {
   return slot.claim !== null && !slot.equivocated && (slot.wave === 0 || slot.opened);
-}
-
-/** Whether two claims are identical. */
-export function sameClaim(a: LaneClaim, b: LaneClaim): boolean {
-  return (
-    sameBytes(a.laneRoot, b.laneRoot) &&
-    a.mapFuel === b.mapFuel &&
-    (a.valueCid === null
-      ? b.valueCid === null
-      : b.valueCid !== null && sameBytes(a.valueCid, b.valueCid))
-  );
 }
 
 /** Copies a list with one entry replaced. */
@@ -154,7 +147,7 @@ export function replaced<T>(values: readonly T[], place: number, value: T): read
  * The final status of a seat's slot. It is information for users and receipts, not evidence of
  * misbehavior.
  */
-export type SlotVerdict =
+export type LegacySlotVerdict =
   | 'agreed'
   | 'dissenting'
   | 'silent'
@@ -162,7 +155,7 @@ export type SlotVerdict =
   | 'equivocating'
   | 'unopened';
 
-export function slotVerdict(slot: Slot, accepted: number | null): SlotVerdict {
+export function legacySlotVerdict(slot: LegacySlot, accepted: number | null): LegacySlotVerdict {
   if (slot.equivocated) return 'equivocating';
   if (slot.abstained !== null) return 'abstaining';
   if (slot.claim === null) return 'silent';

@@ -17,25 +17,25 @@ import {
 } from '../../job/statement.ts';
 import { blobCid } from '../../merkle/blob.ts';
 import { openedItemCount } from '../../params.ts';
-import { type LaneRules, laneFuelMax } from '../common.ts';
-import { findSlot, type LaneState, replaced, type Slot, sameClaim, type Wave } from './lane.ts';
+import { type CommonLaneRules, laneFuelMax, sameClaim } from '../common.ts';
+import { findSlot, type LegacyLane, type LegacySlot, type LegacyWave, replaced } from './lane.ts';
 
 /** The lane with the statement applied, or the code of the refusal. */
-export type Ordered =
-  | { readonly ok: true; readonly lane: LaneState }
+export type LegacyOrdered =
+  | { readonly ok: true; readonly lane: LegacyLane }
   | { readonly ok: false; readonly code: string };
 
 /**
  * Orders one statement at a height. Its job, lane and signature have been checked by the caller.
  * @see spec/protocol/aggregation.md A1 to A22
  */
-export function orderStatement(
-  lane: LaneState,
-  rules: LaneRules,
+export function orderLegacyStatement(
+  lane: LegacyLane,
+  rules: CommonLaneRules,
   statement: Statement,
   message: Uint8Array,
   height: number,
-): Ordered {
+): LegacyOrdered {
   if (lane.outcome !== 'open') return refused('A1', 'LANE_CLOSED');
   const wave = lane.waves[statement.wave];
   const found = findSlot(lane, statement.wave, statement.seat);
@@ -58,13 +58,13 @@ export function orderStatement(
   };
 }
 
-type Change = { readonly slot: Slot; readonly claims?: readonly LaneClaim[] };
+type Change = { readonly slot: LegacySlot; readonly claims?: readonly LaneClaim[] };
 
 function changeSlot(
-  lane: LaneState,
-  rules: LaneRules,
-  wave: Wave,
-  slot: Slot,
+  lane: LegacyLane,
+  rules: CommonLaneRules,
+  wave: LegacyWave,
+  slot: LegacySlot,
   statement: Statement,
   height: number,
 ): Change | string {
@@ -82,7 +82,7 @@ function changeSlot(
   }
 }
 
-function commitSlot(wave: Wave, slot: Slot, commit: Commit): Change | string {
+function commitSlot(wave: LegacyWave, slot: LegacySlot, commit: Commit): Change | string {
   if (slot.abstained !== null) return code('A3', 'LANE_ABSTAINED');
   if (wave.commitClose !== null) return code('A4', 'LANE_COMMIT_LATE');
   if (slot.commit === null) {
@@ -94,7 +94,7 @@ function commitSlot(wave: Wave, slot: Slot, commit: Commit): Change | string {
   return { slot: { ...slot, equivocated: true } };
 }
 
-function abstainSlot(slot: Slot, abstain: Abstain): Change | string {
+function abstainSlot(slot: LegacySlot, abstain: Abstain): Change | string {
   if (slot.commit !== null) return code('A8', 'LANE_COMMITTED');
   if (slot.abstained !== null) return code('A9', 'LANE_KNOWN');
   mark('A10');
@@ -102,10 +102,10 @@ function abstainSlot(slot: Slot, abstain: Abstain): Change | string {
 }
 
 function revealSlot(
-  lane: LaneState,
-  rules: LaneRules,
-  wave: Wave,
-  slot: Slot,
+  lane: LegacyLane,
+  rules: CommonLaneRules,
+  wave: LegacyWave,
+  slot: LegacySlot,
   reveal: Reveal,
   height: number,
 ): Change | string {
@@ -133,10 +133,10 @@ function valueFits({ claim, value }: Reveal): boolean {
 }
 
 function openSlot(
-  lane: LaneState,
-  rules: LaneRules,
-  wave: Wave,
-  slot: Slot,
+  lane: LegacyLane,
+  rules: CommonLaneRules,
+  wave: LegacyWave,
+  slot: LegacySlot,
   open: Open,
 ): Change | string {
   if (slot.wave === 0) return code('A17', 'LANE_OPENING_NEEDLESS');
@@ -164,7 +164,7 @@ function openSlot(
   return { slot: { ...slot, opened: true } };
 }
 
-function refused(line: string, code: string): Ordered {
+function refused(line: string, code: string): LegacyOrdered {
   mark(line);
   return { ok: false, code };
 }

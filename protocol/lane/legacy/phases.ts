@@ -4,13 +4,20 @@ import { mark } from '../../assert.ts';
 import { type AbstainClass, abstainClasses } from '../../job/statement.ts';
 import { waveSize } from '../../sampling/plan.ts';
 import {
+  type CommonLaneRules,
   claimFuel,
-  type LaneRules,
   laneSlotCountMax,
   laneTable,
   type WaveDraw,
 } from '../common.ts';
-import { currentWave, type LaneState, replaced, type Slot, slotVotes, type Wave } from './lane.ts';
+import {
+  currentWave,
+  type LegacyLane,
+  type LegacySlot,
+  type LegacyWave,
+  replaced,
+  slotVotes,
+} from './lane.ts';
 import { acceptableClaims, leadingClaim } from './votes.ts';
 
 /**
@@ -19,7 +26,7 @@ import { acceptableClaims, leadingClaim } from './votes.ts';
  * @see spec/protocol/aggregation.md A35
  */
 export function waveTimes(
-  rules: LaneRules,
+  rules: CommonLaneRules,
   wave: number,
 ): { readonly commitByMs: number; readonly revealByMs: number; readonly closeMs: number } {
   mark('A35');
@@ -35,10 +42,14 @@ export function waveTimes(
  * Draws the next wave of a lane.
  * @see spec/protocol/aggregation.md A36 to A38
  */
-export function drawWave(lane: LaneState, rules: LaneRules, draw: WaveDraw): LaneState {
+export function drawLegacyWave(
+  lane: LegacyLane,
+  rules: CommonLaneRules,
+  draw: WaveDraw,
+): LegacyLane {
   const number = lane.waves.length;
   const times = waveTimes(rules, number);
-  const wave: Wave = {
+  const wave: LegacyWave = {
     base: draw.base,
     drawId: draw.drawId,
     skippedViews: draw.skippedViews,
@@ -73,10 +84,10 @@ export function drawWave(lane: LaneState, rules: LaneRules, draw: WaveDraw): Lan
   );
 }
 
-function withSlots(lane: LaneState, seats: readonly number[]): LaneState {
+function withSlots(lane: LegacyLane, seats: readonly number[]): LegacyLane {
   const wave = lane.waves.length - 1;
   const slots = seats.map(
-    (seat): Slot => ({
+    (seat): LegacySlot => ({
       wave,
       seat,
       commit: null,
@@ -92,7 +103,7 @@ function withSlots(lane: LaneState, seats: readonly number[]): LaneState {
 }
 
 /** What a lane needs to know about the end of a block. */
-export type BlockEnd = {
+export type LegacyBlockEnd = {
   readonly height: number;
   readonly view: number;
   readonly timeMs: number;
@@ -105,7 +116,11 @@ export type BlockEnd = {
  * Advances a lane at the end of a block: checks for acceptance, then for voiding, then its phases.
  * @see spec/protocol/aggregation.md A26 to A34
  */
-export function endBlock(lane: LaneState, rules: LaneRules, block: BlockEnd): LaneState {
+export function endLegacyBlock(
+  lane: LegacyLane,
+  rules: CommonLaneRules,
+  block: LegacyBlockEnd,
+): LegacyLane {
   if (lane.outcome !== 'open' || lane.waves.length === 0) return lane;
   const seen = seeOpeningBeacons(lane, block);
   const acceptable = acceptableClaims(seen, rules);
@@ -119,16 +134,16 @@ export function endBlock(lane: LaneState, rules: LaneRules, block: BlockEnd): La
 }
 
 function closed(
-  lane: LaneState,
+  lane: LegacyLane,
   line: string,
-  outcome: LaneState['outcome'],
+  outcome: LegacyLane['outcome'],
   height: number,
-): LaneState {
+): LegacyLane {
   mark(line);
   return { ...lane, outcome, closed: height };
 }
 
-function seeOpeningBeacons(lane: LaneState, block: BlockEnd): LaneState {
+function seeOpeningBeacons(lane: LegacyLane, block: LegacyBlockEnd): LegacyLane {
   const place = lane.waves.length - 1;
   const wave = lane.waves[place]!;
   if (wave.commitClose === null || wave.commitClose + 1 !== block.height) return lane;
@@ -139,7 +154,7 @@ function seeOpeningBeacons(lane: LaneState, block: BlockEnd): LaneState {
 
 /** The first class in which more than K distinct seats of the lane abstained, over all waves. */
 export function abstainedClass(
-  lane: LaneState,
+  lane: LegacyLane,
   rules: { readonly adversarial: number },
 ): AbstainClass | null {
   const isCommon = (name: AbstainClass): boolean => {
@@ -149,7 +164,7 @@ export function abstainedClass(
   return abstainClasses.find(isCommon) ?? null;
 }
 
-function followPhases(lane: LaneState, rules: LaneRules, block: BlockEnd): LaneState {
+function followPhases(lane: LegacyLane, rules: CommonLaneRules, block: LegacyBlockEnd): LegacyLane {
   const place = lane.waves.length - 1;
   const wave = currentWave(lane);
   if (wave.closed !== null) return lane;
@@ -182,16 +197,21 @@ function followPhases(lane: LaneState, rules: LaneRules, block: BlockEnd): LaneS
 }
 
 /** A phase ends at its deadline, and not before f + 1 distinct leaders have had a block in it. */
-function phaseOver(deadlineMs: number, start: number, rules: LaneRules, block: BlockEnd): boolean {
+function phaseOver(
+  deadlineMs: number,
+  start: number,
+  rules: CommonLaneRules,
+  block: LegacyBlockEnd,
+): boolean {
   return block.timeMs >= deadlineMs && block.leadersSince(start) > rules.faulty;
 }
 
 /** Whether the lane awaits a draw from the block after the one that closed its wave. */
-export function awaitsWave(lane: LaneState): boolean {
+export function awaitsWave(lane: LegacyLane): boolean {
   return lane.outcome === 'open' && lane.waves.length > 0 && currentWave(lane).closed !== null;
 }
 
 /** Units of fuel that one execution of a lane is paid for. */
-export function laneFuel({ accepted, claims }: LaneState, rules: LaneRules): bigint {
+export function legacyLaneFuel({ accepted, claims }: LegacyLane, rules: CommonLaneRules): bigint {
   return claimFuel(accepted === null ? null : claims[accepted]!, rules);
 }

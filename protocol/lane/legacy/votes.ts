@@ -1,8 +1,8 @@
 /** Finds the acceptable claims of a lane by counting votes in the public order of its seats. */
 
 import { mark } from '../../assert.ts';
-import { type LaneRules, laneTable } from '../common.ts';
-import { type LaneState, type Slot, slotVotes } from './lane.ts';
+import { type CommonLaneRules, laneTable } from '../common.ts';
+import { type LegacyLane, type LegacySlot, slotVotes } from './lane.ts';
 
 /** Whether the lane was opened again for seats that had been drawn before. */
 export function isReopened(lane: {
@@ -20,7 +20,7 @@ export function isReopened(lane: {
  * @returns Indexes into the lane's list of claims, in ascending order.
  * @see spec/protocol/aggregation.md A24, A25
  */
-export function acceptableClaims(lane: LaneState, rules: LaneRules): readonly number[] {
+export function acceptableClaims(lane: LegacyLane, rules: CommonLaneRules): readonly number[] {
   if (lane.claims.length === 0) return [];
   if (isReopened(lane)) {
     mark('A25');
@@ -41,7 +41,7 @@ export function acceptableClaims(lane: LaneState, rules: LaneRules): readonly nu
   return [...lane.claims.keys()].filter((claim) => acceptable.has(claim));
 }
 
-function distinctVoters(slots: readonly Slot[], claim: number): number {
+function distinctVoters(slots: readonly LegacySlot[], claim: number): number {
   const voters = new Set<number>();
   for (const slot of slots) if (slotVotes(slot) && slot.claim === claim) voters.add(slot.seat);
   return voters.size;
@@ -51,7 +51,7 @@ function distinctVoters(slots: readonly Slot[], claim: number): number {
  * The claim with the most votes, its votes (0 if there is no such claim), and the number of other
  * slots.
  */
-export function leadingClaim(lane: LaneState): {
+export function leadingClaim(lane: LegacyLane): {
   readonly claim: number | null;
   readonly votes: number;
   readonly others: number;

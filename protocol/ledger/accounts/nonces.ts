@@ -4,21 +4,14 @@ import type { BlockContext } from '../context.ts';
 import type { StateCursor } from '../state.ts';
 import { behind, catchUp } from '../weight.ts';
 
-const secondOf = (timeMs: number): number => Math.floor(timeMs / 1_000);
-
-/** @see spec/protocol/ledger.md L18 */
-export function forgetNonces(cursor: StateCursor, { parent, timeMs }: BlockContext): void {
-  mark('L18');
-  for (let second = secondOf(parent.timeMs); second < secondOf(timeMs); second++)
-    cursor.forgetNonces(second);
-}
+export const secondOf = (timeMs: number): number => Math.floor(timeMs / 1_000);
 
 /** More nonces than one block can use, so that the backlog shrinks. */
 const forgottenCountMax = 256;
 const nonceWeight = 30;
 
-/** Like `forgetNonces`, but removes a limited number per block. @see spec/protocol/four.md F23 */
-export function forgetSomeNonces(cursor: StateCursor, { parent, timeMs }: BlockContext): void {
+/** Removes a limited number of expired nonces per block. @see spec/protocol/four.md F23 */
+export function forgetNonces(cursor: StateCursor, { parent, timeMs }: BlockContext): void {
   mark('F23');
   let room = forgottenCountMax;
   catchUp(behind(cursor, 'nonces'), secondOf(parent.timeMs), secondOf(timeMs), (second) => {

@@ -1,4 +1,17 @@
-/** Tracks epochs in the state: which seats a block has, and what changes when an epoch begins. */
+/**
+ * Epochs: periods of the chain with one set of seats, in networks whose genesis allows seats to change.
+ *
+ * - An epoch ends with the first block after `epochMs` of chain time, its *closing block*.
+ * - A *member* is a seat together with its owner (an account) and its *bond*: tokens that are slashed
+ *   if the seat signs two conflicting messages (`evidence.ts`).
+ * - A *change* is an owner's request to join, to leave, or to replace a seat's keys. Changes wait
+ *   until the next epoch begins, when the members of the epoch after that are chosen (`members.ts`).
+ *   This way, keys are fixed before any randomness that they could be chosen to exploit, and a new
+ *   validator has one epoch to catch up.
+ *
+ * This file tracks which seats a block has, and what changes when an epoch begins. The stored formats
+ * are in `../epoch-record.ts`, and the rules in spec/protocol/epochs.md.
+ */
 import { assert, mark } from '../../assert.ts';
 import { type Hex, hex, sameBytes } from '../../bytes.ts';
 import { leaderOf } from '../../consensus/seats.ts';
@@ -6,10 +19,10 @@ import type { Digest } from '../../crypto/hash.ts';
 import { versionAt } from '../../versions.ts';
 import { type ChainState, inVersion, type LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
+import { type Epoch, heldEpochCount, type Member } from '../epoch-record.ts';
 import { type Seat, seatSetCodec, seatSetHash } from '../genesis.ts';
-import type { JobPlan } from '../jobs/record.ts';
+import type { JobPlan } from '../job-record.ts';
 import { StateCursor } from '../state.ts';
-import { type Epoch, heldEpochCount, type Member } from './epoch.ts';
 import { changeMembers, type MemberChanges, missedViewsMax, unheard } from './members.ts';
 import { switchedIn } from './switch.ts';
 

@@ -9,7 +9,7 @@ import { type Statement, signedStatementCodec, statementMessage } from '../../jo
 import { publicKeyBytes } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
 import { headerHash, proposalMessage, sealedHeaderCodec } from '../header.ts';
-import { featuresOfJob, type JobRecord } from '../jobs/record.ts';
+import { featuresOfJob, type JobRecord } from '../job-record.ts';
 import type { StateCursor } from '../state.ts';
 
 /** The key that signed both messages, and the last epoch in which it could have signed them. */

@@ -4,7 +4,7 @@ import { mark } from '../../assert.ts';
 import { type Hex, hex, sameBytes } from '../../bytes.ts';
 import { quorum } from '../../consensus/seats.ts';
 import { seatCountMax, seatCountMin } from '../../params.ts';
-import { type Member, type SeatChange, standInEpochCount } from './epoch.ts';
+import { type Member, type SeatChange, standInEpochCount } from '../epoch-record.ts';
 
 export type MemberChanges = {
   readonly members: readonly Member[];

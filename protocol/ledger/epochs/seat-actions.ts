@@ -4,11 +4,11 @@ import type { ActionOf } from '../../account/transaction.ts';
 import { code, mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import type { LedgerRules } from '../chain.ts';
+import { heldEpochCount, joinCountMax, type Member, type SeatChange } from '../epoch-record.ts';
 import type { Seat } from '../genesis.ts';
 import { pricingOf } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
 import { takeAdmission } from './admission.ts';
-import { heldEpochCount, joinCountMax, type Member, type SeatChange } from './epoch.ts';
 import { offenderOf } from './evidence.ts';
 import { unheard } from './members.ts';
 

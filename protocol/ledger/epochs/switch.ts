@@ -7,7 +7,7 @@ import { epochMax } from '../../params.ts';
 import { featuresOf, isKnownVersion } from '../../versions.ts';
 import { type ChainState, inVersion, type LedgerRules } from '../chain.ts';
 import type { StateCursor } from '../state.ts';
-import { readyMessage, readyQuorum, type SwitchCertificate } from './ready.ts';
+import { readyMessage, readyQuorum, type SwitchCertificate } from '../switch-certificate.ts';
 
 const switchedCodec = codec('switched', 16, uint(epochMax));
 

@@ -1,6 +1,6 @@
-/** The agenda in the state of version 2 networks: which lanes to check, and when. */
+/** The agenda in the state: which lanes to check, and when. */
 import { hex } from '../../bytes.ts';
-import { type HiddenLane, lastWave } from '../../lane/lane.ts';
+import { type LaneState, lastWave } from '../../lane/lane.ts';
 import type { LaneRef, StateCursor } from '../state.ts';
 import { behind } from '../weight.ts';
 
@@ -13,8 +13,8 @@ const pageLaneCount = 128;
 export function keepLane(
   cursor: StateCursor,
   ref: LaneRef,
-  before: HiddenLane | null,
-  after: HiddenLane,
+  before: LaneState | null,
+  after: LaneState,
 ): void {
   cursor.setHidden(ref.job, ref.lane, after);
   cursor.touched.set(`${hex(ref.job)}/${ref.lane}`, ref);

@@ -1,19 +1,16 @@
-/** Closes lanes at the end of a block, and ends and pays the jobs that are done. */
+/** Decides how a job ends from the outcomes of its lanes, and pays its seats. */
 
 import type { JobEnd, Settlement } from '../../../contracts-sim/contracts.ts';
 import { assert, mark } from '../../assert.ts';
 import type { AbstainClass } from '../../job/statement.ts';
-import type { HiddenLane } from '../../lane/lane.ts';
-import { type LaneState, type Slot, slotVotes } from '../../lane/legacy/lane.ts';
-import { abstainedClass, endBlock, laneFuel } from '../../lane/legacy/phases.ts';
+import type { LaneState } from '../../lane/lane.ts';
+import type { LegacyLane } from '../../lane/legacy/lane.ts';
 import { mapGet, type StateMap } from '../../merkle/map.ts';
 import { type MapProof, proveKey } from '../../merkle/proof.ts';
 import type { LedgerRules } from '../chain.ts';
-import { type BlockContext, leadersSince } from '../context.ts';
 import { seatsOf } from '../epochs/epoch-change.ts';
+import type { JobRecord } from '../job-record.ts';
 import { type StateCursor, stateKeys } from '../state.ts';
-import { rulesOfLane } from './order.ts';
-import { closeLane, type JobPlan, type JobRecord } from './record.ts';
 
 /**
  * A snapshot of a job from the block that ended it. That block removes the job's lanes from the state.
@@ -21,9 +18,9 @@ import { closeLane, type JobPlan, type JobRecord } from './record.ts';
 export type EndedJob = {
   readonly id: Uint8Array;
   readonly record: JobRecord;
-  /** The job's lanes. In version 2 networks they are in `hidden` instead. */
-  readonly lanes: readonly LaneState[];
-  readonly hidden: readonly HiddenLane[];
+  /** The job's lanes: in `lanes` under rules 1, and in `hidden` under all later rules. */
+  readonly lanes: readonly LegacyLane[];
+  readonly hidden: readonly LaneState[];
   readonly payments: Settlement['payments'];
   /** Set in version 2 networks, once the block is final. */
   readonly end?: ProvedEnd;
@@ -38,71 +35,14 @@ export function proveEnd(map: StateMap, id: Uint8Array): ProvedEnd {
   return { record: mapGet(map, key)!, proof: proveKey(map, key) };
 }
 
-/**
- * Evaluates every open lane after the items of a block, and settles what can be settled. Returns
- * the jobs that end.
- * @see spec/protocol/ledger.md L34 to L38
- */
-export function endLanes(
-  cursor: StateCursor,
-  block: BlockContext,
-  rules: LedgerRules,
-): readonly EndedJob[] {
-  const open = cursor.open();
-  const ended: EndedJob[] = [];
-  const left = open.filter((id) => {
-    const record = cursor.job(id);
-    assert(record !== null, 'an open job has a record');
-    if (record.plan === null) return true;
-    const lanes: LaneState[] = [];
-    for (let lane = 0; lane < record.plan.lanes; lane++) {
-      const before = cursor.lane(id, lane)!;
-      const laneRules = rulesOfLane(record, rules, lane);
-      const enough = laneRules.faulty + 1;
-      const after = endBlock(before, laneRules, {
-        height: block.height,
-        view: block.view,
-        timeMs: block.timeMs,
-        beacon: block.beacon,
-        leadersSince: (height) => leadersSince(cursor, block, height, enough),
-      });
-      if (after !== before) cursor.setLane(id, lane, after);
-      lanes.push(after);
-    }
-    const { plan } = record;
-    const end = jobEnd(lanes.map((lane) => laneEnd(lane, plan)));
-    if (end === null) return true;
-    const work = paidWork(lanes, record, rules);
-    const closed = { lanes: lanes.map(closeLane), ended: block.height };
-    ended.push({
-      id,
-      ...endJob(cursor, id, { ...record, ...closed }, end, work, rules),
-      lanes,
-      hidden: [],
-    });
-    return false;
-  });
-  if (left.length !== open.length) cursor.setOpen(left);
-  return ended;
-}
-
 /** How a lane ended, or that it is still open. */
 export type LaneEnd = {
-  readonly outcome: LaneState['outcome'];
+  readonly outcome: LegacyLane['outcome'];
   /** Whether its accepted claim has a value. */
   readonly hasValue: boolean;
   /** Why most of its seats abstained. */
   readonly abstained: AbstainClass | null;
 };
-
-function laneEnd(lane: LaneState, plan: JobPlan): LaneEnd {
-  const { outcome, accepted, claims } = lane;
-  return {
-    outcome,
-    hasValue: accepted !== null && claims[accepted]!.valueCid !== null,
-    abstained: outcome === 'abstained' ? abstainedClass(lane, plan) : null,
-  };
-}
 
 type End = { readonly state: JobEnd['outcome']; readonly reason: string };
 
@@ -150,31 +90,6 @@ export function endJob(
   const last: JobRecord = { ...record, state, reason, escrow: 0n };
   cursor.setJob(id, last);
   return { record: last, payments };
-}
-
-/** The slots that a lane pays for: at most one per seat, the first that qualifies. */
-export function paidSlots({ accepted, slots }: LaneState): readonly Slot[] {
-  const seats = new Set<number>();
-  return slots.filter((slot) => {
-    const worked =
-      accepted !== null
-        ? slotVotes(slot) && slot.claim === accepted
-        : slot.commit !== null && !slot.equivocated;
-    if (!worked || seats.has(slot.seat)) return false;
-    seats.add(slot.seat);
-    return true;
-  });
-}
-
-function paidWork(
-  lanes: readonly LaneState[],
-  record: JobRecord,
-  rules: LedgerRules,
-): JobEnd['work'] {
-  return lanes.flatMap((lane, place) => {
-    const fuel = laneFuel(lane, rulesOfLane(record, rules, place));
-    return paidSlots(lane).map(({ seat }) => ({ seat, fuel }));
-  });
 }
 
 /**

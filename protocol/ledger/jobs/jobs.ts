@@ -1,5 +1,5 @@
 /**
- * Draws, advances and ends the jobs of version 2 networks.
+ * Draws, advances and ends jobs.
  *
  * A block checks only the lanes that its items touched and the lanes that are due. The state keeps an
  * agenda of lanes by *tick* of chain time, so open jobs that are only waiting cost a block nothing.
@@ -11,30 +11,24 @@ import { byteText, hex } from '../../bytes.ts';
 import { claimFuel, type WaveDraw } from '../../lane/common.ts';
 import {
   acceptedClaim,
-  emptyHiddenLane,
-  type HiddenLane,
-  type HiddenRules,
-  type HiddenSlot,
+  emptyLane,
+  type LaneRules,
+  type LaneState,
   lastWave,
+  type Slot,
 } from '../../lane/lane.ts';
-import {
-  abstainedWhy,
-  awaitsDraw,
-  drawHidden,
-  endHidden,
-  type HiddenBlockEnd,
-} from '../../lane/phases.ts';
+import { abstainedWhy, awaitsDraw, type BlockEnd, drawWave, endBlock } from '../../lane/phases.ts';
 import { votesFor } from '../../lane/votes.ts';
 import { recent } from '../../lru.ts';
 import { cutLane, drawSeats, laneCut, laneOrder } from '../../sampling/draw.ts';
 import { skippedWaveViews } from '../../sampling/plan.ts';
 import type { LedgerRules } from '../chain.ts';
 import { type BlockContext, leadersSince } from '../context.ts';
+import { closeLane, featuresOfJob, type JobRecord, rulesOfLane } from '../job-record.ts';
 import type { LaneRef, StateCursor } from '../state.ts';
 import { keepLane, lookAt, tickMs } from './agenda.ts';
 import { permutation, planJob, waveDrawId } from './draw.ts';
 import { type EndedJob, endJob, jobEnd, type LaneEnd } from './end.ts';
-import { closeHidden, featuresOfJob, hiddenRules, type JobRecord } from './record.ts';
 
 /** The number of blocks for which the record of an ended job stays in the state. */
 export const recordStayBlocks = 8_192;
@@ -47,26 +41,11 @@ export type JobPace = {
   readonly work: <T>(cursor: StateCursor, job: Uint8Array, work: () => T) => T | null;
 };
 
-/** Does everything that is due. A bug stops the node. */
-export const fullPace: JobPace = {
-  due: (cursor, block) => {
-    const [before, now] = [block.parent.timeMs, block.timeMs].map((ms) => Math.floor(ms / tickMs));
-    const due: (readonly LaneRef[])[] = [];
-    for (let tick = before! + 1; tick <= now!; tick++)
-      if (cursor.due(tick).length > 0) {
-        due.push(cursor.due(tick));
-        cursor.setDue(tick, []);
-      }
-    return due.flat();
-  },
-  work: (_cursor, _job, work) => work(),
-};
-
 /**
  * Draws the jobs that the parent block ordered, and the next waves of lanes that wait for one.
  * @see spec/protocol/ledger.md L43, L44
  */
-export function drawHiddenJobs(
+export function drawJobs(
   cursor: StateCursor,
   block: BlockContext,
   rules: LedgerRules,
@@ -114,9 +93,9 @@ function drawJob(
   const named = { base: block.parent.height, drawId: waveDrawId(block, 0, rules), skippedViews };
   return Array.from({ length: plan.lanes }, (_, lane) => {
     const draw = { ...named, order: cutLane(order, perLane, laneCut({ offset, lane, lanesMax })) };
-    const laneRules = hiddenRules(id, running, rules.genesis.parameters, lane);
+    const laneRules = rulesOfLane(id, running, rules.genesis.parameters, lane);
     const ref = { job: id, lane };
-    keepLane(cursor, ref, null, drawHidden(emptyHiddenLane, laneRules, draw, block.timeMs));
+    keepLane(cursor, ref, null, drawWave(emptyLane, laneRules, draw, block.timeMs));
     return ref;
   });
 }
@@ -137,8 +116,8 @@ function drawFurther(
       ? firstOrder(record, ref.lane, rules)
       : freshOrder(cursor, record, lane, block, rules)),
   };
-  const laneRules = hiddenRules(ref.job, record, rules.genesis.parameters, ref.lane);
-  keepLane(cursor, ref, lane, drawHidden(lane, laneRules, draw, block.timeMs));
+  const laneRules = rulesOfLane(ref.job, record, rules.genesis.parameters, ref.lane);
+  keepLane(cursor, ref, lane, drawWave(lane, laneRules, draw, block.timeMs));
 }
 
 type WaveOrder = Pick<WaveDraw, 'order' | 'skippedViews'>;
@@ -160,7 +139,7 @@ const permutations = recent<readonly number[]>(64);
 function freshOrder(
   cursor: StateCursor,
   { plan }: JobRecord,
-  lane: HiddenLane,
+  lane: LaneState,
   block: BlockContext,
   rules: LedgerRules,
 ): WaveOrder {
@@ -178,7 +157,7 @@ function freshOrder(
  * Advances the lanes that this block touched and the lanes that are due, and ends finished jobs.
  * @see spec/protocol/ledger.md L45 to L47
  */
-export function endHiddenJobs(
+export function endJobs(
   cursor: StateCursor,
   block: BlockContext,
   rules: LedgerRules,
@@ -208,21 +187,21 @@ export function endHiddenJobs(
 function followLane(
   cursor: StateCursor,
   ref: LaneRef,
-  before: HiddenLane,
+  before: LaneState,
   block: BlockContext,
   rules: LedgerRules,
-): HiddenLane {
+): LaneState {
   mark('L45');
   const { height, timeMs } = block;
   let isOverdue = timeMs >= lastWave(before).dueMs;
-  const isOver: HiddenBlockEnd['isOver'] = ({ dueMs, since, leaders }) => {
+  const isOver: BlockEnd['isOver'] = ({ dueMs, since, leaders }) => {
     if (timeMs < dueMs) return false;
     const hasLeaders = leadersSince(cursor, block, since, leaders) >= leaders;
     isOverdue ||= !hasLeaders;
     return hasLeaders;
   };
-  const laneRules = hiddenRules(ref.job, cursor.job(ref.job)!, rules.genesis.parameters, ref.lane);
-  const after = endHidden(before, laneRules, { height, timeMs, isOver });
+  const laneRules = rulesOfLane(ref.job, cursor.job(ref.job)!, rules.genesis.parameters, ref.lane);
+  const after = endBlock(before, laneRules, { height, timeMs, isOver });
   if (after !== before) keepLane(cursor, ref, before, after);
   // The deadline has passed, but the lane is still waiting for something else: check again next tick.
   else if (isOverdue) lookAt(cursor, ref, Math.floor(timeMs / tickMs) + 1);
@@ -237,13 +216,13 @@ function endIfDone(
 ): readonly EndedJob[] {
   const record = cursor.job(id)!;
   const lanes = Array.from({ length: record.plan!.lanes }, (_, lane) => cursor.hidden(id, lane)!);
-  const rulesOf = (lane: number): HiddenRules =>
-    hiddenRules(id, record, rules.genesis.parameters, lane);
+  const rulesOf = (lane: number): LaneRules =>
+    rulesOfLane(id, record, rules.genesis.parameters, lane);
   const end = jobEnd(lanes.map((lane, number) => laneEnd(lane, rulesOf(number))));
   if (end === null) return [];
   mark('L46');
   const work = lanes.flatMap((lane, number) => paidWork(lane, rulesOf(number)));
-  const last = { ...record, lanes: lanes.map(closeHidden), ended: block.height };
+  const last = { ...record, lanes: lanes.map(closeLane), ended: block.height };
   return [{ id, ...endJob(cursor, id, last, end, work, rules), lanes: [], hidden: lanes }];
 }
 
@@ -260,7 +239,7 @@ export function retire(cursor: StateCursor, ended: readonly EndedJob[], height: 
   cursor.setLeaving(leaves, [...cursor.leaving(leaves), ...ids]);
 }
 
-function laneEnd(lane: HiddenLane, rules: HiddenRules): LaneEnd {
+function laneEnd(lane: LaneState, rules: LaneRules): LaneEnd {
   const { outcome } = lane;
   return {
     outcome,
@@ -270,15 +249,14 @@ function laneEnd(lane: HiddenLane, rules: HiddenRules): LaneEnd {
 }
 
 /** The slots that a hidden lane pays for: those that voted for its claim, at most one per seat. */
-export function paidHiddenSlots(lane: HiddenLane, rules: HiddenRules): readonly HiddenSlot[] {
+export function paidSlots(lane: LaneState, rules: LaneRules): readonly Slot[] {
   const { accepted, slots, waves } = lane;
   // Without a claim no proof can be checked, and a commit made after the first names may be a copy.
   const isBlind = (wave: number): boolean => waves[wave]!.commitClose === waves[0]!.commitClose;
   const worked =
     accepted !== null
       ? votesFor(lane, rules, accepted)
-      : ({ commit, equivocated, wave }: HiddenSlot) =>
-          commit !== null && !equivocated && isBlind(wave);
+      : ({ commit, equivocated, wave }: Slot) => commit !== null && !equivocated && isBlind(wave);
   const seats = new Set<number>();
   return slots.filter((slot) => {
     if (!worked(slot) || seats.has(slot.seat)) return false;
@@ -288,7 +266,7 @@ export function paidHiddenSlots(lane: HiddenLane, rules: HiddenRules): readonly 
 }
 
 /** The executions that a lane pays for. */
-export function paidWork(lane: HiddenLane, rules: HiddenRules): JobEnd['work'] {
+export function paidWork(lane: LaneState, rules: LaneRules): JobEnd['work'] {
   const fuel = claimFuel(acceptedClaim(lane), rules);
-  return paidHiddenSlots(lane, rules).map(({ seat }) => ({ seat, fuel }));
+  return paidSlots(lane, rules).map(({ seat }) => ({ seat, fuel }));
 }

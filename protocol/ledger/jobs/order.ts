@@ -1,15 +1,15 @@
 /**
  * Orders one job or one statement, or returns why it is refused.
  *
- * From the block that orders it, a job has a *record* in the state (`record.ts`). Its stages are:
+ * From the block that orders it, a job has a *record* in the state (`../job-record.ts`). Its stages are:
  *
  * 1. *order*: the job is admitted, and its submitter's tokens are held in escrow.
  * 2. *draw*: the beacon of the next block draws the seats of its lanes (`draw.ts`).
  * 3. The *statements* of those seats are ordered into the lanes (`../../lane/`).
  * 4. *end*: once its lanes have closed, the job is settled, failed or expired, and paid (`end.ts`).
  *
- * With hidden lanes, `hidden-jobs.ts` does steps 2 and 4, and checks only the lanes that the agenda
- * (`agenda.ts`) lists. The rules are in spec/protocol/ledger.md.
+ * `jobs.ts` drives steps 2 and 4, and checks only the lanes that the agenda (`agenda.ts`) lists.
+ * `within-weight.ts` limits how much of that one block does. The rules are in spec/protocol/ledger.md.
  */
 
 import { code, mark } from '../../assert.ts';
@@ -18,17 +18,16 @@ import { admitJob, lifeFits } from '../../job/admit.ts';
 import { itemCount, type Job, jobId, type SignedJob } from '../../job/job.ts';
 import { escrowFuel } from '../../job/paid-fuel.ts';
 import { messageHash, type SignedStatement, statementMessage } from '../../job/statement.ts';
-import { orderStatement } from '../../lane/legacy/order.ts';
-import { orderHidden } from '../../lane/order.ts';
+import { orderStatement } from '../../lane/order.ts';
 import { blockJobCountMax, openJobCountMax } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
 import { seatsOf } from '../epochs/epoch-change.ts';
-import { machineStore } from '../machines/store.ts';
+import { type JobRecord, recordedTerms, rulesOfLane } from '../job-record.ts';
 import { entryOf } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
+import { taskStore } from '../tasks/store.ts';
 import { keepLane } from './agenda.ts';
-import { hiddenRules, type JobRecord, laneRules, recordedTerms } from './record.ts';
 
 /**
  * Orders a job. From then on the job is guaranteed to end without further action. Returns null, or the
@@ -101,6 +100,7 @@ export function openJob(
 
 /**
  * Orders a seat's statement about its lane. Returns null, or the code of the refusal.
+ * @param order - Applies the statement to its lane. Only rules 1 replace it.
  * @see spec/protocol/ledger.md L29 to L32
  */
 export function orderSeatStatement(
@@ -108,6 +108,7 @@ export function orderSeatStatement(
   signed: SignedStatement,
   block: BlockContext,
   rules: LedgerRules,
+  order: OrderStatement = orderInLane,
 ): string | null {
   const { statement } = signed;
   const record = cursor.job(statement.job);
@@ -118,13 +119,12 @@ export function orderSeatStatement(
   const message = statementMessage(statement, rules.network);
   if (seat === undefined || !rules.suite.verify(seat.publicKey, message, signed.signature))
     return code('L31', 'STATEMENT_SIGNATURE');
-  const orderIt = rules.features.hiddenLanes ? orderInHiddenLane : orderInRevealedLane;
-  const refusal = orderIt(cursor, record, signed, block, rules);
+  const refusal = order(cursor, record, signed, block, rules);
   if (refusal === null) mark('L32');
   return refusal;
 }
 
-type OrderStatement = (
+export type OrderStatement = (
   cursor: StateCursor,
   record: JobRecord,
   signed: SignedStatement,
@@ -132,27 +132,16 @@ type OrderStatement = (
   rules: LedgerRules,
 ) => string | null;
 
-const orderInRevealedLane: OrderStatement = (cursor, record, signed, { height }, rules) => {
+const orderInLane: OrderStatement = (cursor, record, signed, block, rules) => {
   const { statement } = signed;
   const { job, lane } = statement;
-  const laneRules = rulesOfLane(record, rules, lane);
-  const before = cursor.lane(job, lane)!;
-  const change = orderStatement(before, laneRules, statement, messageHash(signed), height);
-  if (!change.ok) return change.code;
-  cursor.setLane(job, lane, change.lane);
-  return null;
-};
-
-const orderInHiddenLane: OrderStatement = (cursor, record, signed, block, rules) => {
-  const { statement } = signed;
-  const { job, lane } = statement;
-  const laneRules = hiddenRules(job, record, rules.genesis.parameters, lane);
+  const laneRules = rulesOfLane(job, record, rules.genesis.parameters, lane);
   const before = cursor.hidden(job, lane)!;
-  const change = orderHidden(before, laneRules, statement, messageHash(signed), block);
+  const change = orderStatement(before, laneRules, statement, messageHash(signed), block);
   if (!change.ok) return change.code;
   keepLane(cursor, { job, lane }, before, change.lane);
   if (statement.kind === 'publish' && laneRules.needsValue)
-    machineStore(cursor).result(job).set(statement.value);
+    taskStore(cursor).result(job).set(statement.value);
   return null;
 };
 
@@ -160,13 +149,4 @@ const orderInHiddenLane: OrderStatement = (cursor, record, signed, block, rules)
 export function jobEscrow(job: Job, { contracts, seats }: LedgerRules): bigint {
   const fuelItem = escrowFuel(job, seats.length);
   return contracts.escrow({ items: itemCount(job), fuelItem, fee: job.fee, seats: seats.length });
-}
-
-/** The rules of a lane of a drawn job. */
-export function rulesOfLane(
-  record: JobRecord,
-  rules: LedgerRules,
-  lane: number,
-): ReturnType<typeof laneRules> {
-  return laneRules(record, record.plan!, rules.genesis.parameters, lane);
 }

@@ -4,17 +4,16 @@ import { hex } from '../../bytes.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
 import { jobFaultCode, survives } from '../item-fault.ts';
-import { lookWeight } from '../item-weight.ts';
 import type { LaneRef, StateCursor } from '../state.ts';
-import { backlogLimit, behind, catchUp, jobWeight, laneWeight } from '../weight.ts';
+import { backlogLimit, behind, catchUp, jobWeight, laneWeight, lookWeight } from '../weight.ts';
 import { duePage, tickMs } from './agenda.ts';
 import type { EndedJob } from './end.ts';
-import { drawHiddenJobs, endHiddenJobs, type JobPace, retire } from './jobs.ts';
+import { drawJobs, endJobs, type JobPace, retire } from './jobs.ts';
 
 /** The weight of a stale deadline that an ended lane left in the agenda. */
 const staleWeight = 5;
 
-const weighedPace: JobPace = {
+const limitedPace: JobPace = {
   due: (cursor, block) => {
     mark('F25');
     const load = cursor.load!;
@@ -49,26 +48,26 @@ const weighedPace: JobPace = {
   },
 };
 
-export function drawWeighedJobs(
+export function drawJobsWithinWeight(
   cursor: StateCursor,
   block: BlockContext,
   rules: LedgerRules,
 ): void {
   const ordered = cursor.ordered();
   const further = cursor.undrawn();
-  drawHiddenJobs(cursor, block, rules, weighedPace);
+  drawJobs(cursor, block, rules, limitedPace);
   const load = cursor.load!;
   for (const { plan } of ordered.map((id) => cursor.job(id)!))
     load.weight += plan ? jobWeight(plan) : 0;
   for (const { job, lane } of further) load.weight += laneWeight(cursor.hidden(job, lane)!);
 }
 
-export function endWeighedJobs(
+export function endJobsWithinWeight(
   cursor: StateCursor,
   block: BlockContext,
   rules: LedgerRules,
 ): readonly EndedJob[] {
-  const ended = endHiddenJobs(cursor, block, rules, weighedPace);
+  const ended = endJobs(cursor, block, rules, limitedPace);
   const voided = [...cursor.load!.faulted.values()].map((id) => voidJob(cursor, id, block.height));
   retire(cursor, voided, block.height);
   return [...ended, ...voided];

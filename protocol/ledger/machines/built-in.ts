@@ -33,15 +33,9 @@ import {
 import { type Cid, cidCodec, cidDigest, listCodec, parseCid } from '../../merkle/cid.ts';
 import { itemCountMax, lossExponentMax, timeMsMax } from '../../params.ts';
 import { jobEscrow } from '../jobs/order.ts';
+import { enqueue } from '../tasks/queue.ts';
 import { batchMs, finishing, taskJob } from '../tasks/task.ts';
-import {
-  changeMachine,
-  enqueue,
-  holdBatch,
-  type MachineLedger,
-  revoke,
-  waitingCountMax,
-} from './store.ts';
+import { changeMachine, holdBatch, type MachineLedger, revoke, waitingCountMax } from './store.ts';
 
 /** The deposit for a machine's record and program, which every node stores, in units of price. */
 const machineDepositPrices = 1_024n;

@@ -16,12 +16,12 @@ import {
   type Update,
 } from '../../machine/value.ts';
 import { type Cid, formatCid } from '../../merkle/cid.ts';
+import { enqueue } from '../tasks/queue.ts';
 import { builtIns, Declined } from './built-in.ts';
 import { addWaiting, hasPlaceFor, inTurnOrder, waitingCount } from './inbox.ts';
 import {
   type BatchFailure,
   changeMachine,
-  enqueue,
   holdBatch,
   type MachineLedger,
   ownerAt,
@@ -61,8 +61,8 @@ export function deliver(ledger: MachineLedger, batch: Batch, evicts = true): voi
   if (failure !== null) giveBack(ledger, batch, failure);
   else if (builtIn !== null) toBuiltIn(ledger, builtIn, batch);
   else if (ledger.machine(target).get() === null) toAccount(ledger, target, batch);
-  else if (ledger.rules.features.sharedLanes) toPagedInbox(ledger, target, batch);
-  else toMachine(ledger, target, batch, evicts);
+  else if (ledger.rules.features.sharedLanes) toInbox(ledger, target, batch);
+  else toLegacyInbox(ledger, target, batch, evicts);
 }
 
 /** @param detail - Stored in the state, so its wording is sealed (test/sealed-strings.test.ts). */
@@ -150,7 +150,7 @@ function toAccount(
 }
 
 /** A machine with waiting batches has a turn, or is in the queue. @see spec/protocol/machine.md U17 */
-function toMachine(
+function toLegacyInbox(
   ledger: MachineLedger,
   address: Uint8Array,
   batch: Batch,
@@ -178,7 +178,7 @@ function placeOf({ from, messages, upgrade }: Batch): Omit<WaitingBatch, 'batch'
   return { from, priority, isUpgrade: upgrade !== null };
 }
 
-function toPagedInbox(ledger: MachineLedger, address: Uint8Array, batch: Batch): void {
+function toInbox(ledger: MachineLedger, address: Uint8Array, batch: Batch): void {
   const place = placeOf(batch);
   if (!hasPlaceFor(ledger, address, place)) {
     giveBack(ledger, batch, failureOf('MACHINE_INBOX_FULL'));

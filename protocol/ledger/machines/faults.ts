@@ -3,8 +3,8 @@ import { total } from '../../machine/value.ts';
 import { jobFaultCode, survives } from '../item-fault.ts';
 import { failureOf, giveBack } from './delivery.ts';
 import { removeWaiting } from './inbox.ts';
+import { becomeIdle } from './outcome.ts';
 import { changeMachine, type MachineLedger, takeBatch } from './store.ts';
-import { becomeIdle } from './turns.ts';
 
 /** The last resort: the batch's tokens are refunded, its capabilities are lost, and no notice is sent. */
 export function dropBatch(ledger: MachineLedger, number: number): void {

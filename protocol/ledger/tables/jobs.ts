@@ -6,9 +6,9 @@ import { jobId } from '../../job/job.ts';
 import { countMax, type Gathered, gatheredCodec } from '../../table/round.ts';
 import type { BlockContext } from '../context.ts';
 import { jobFaultCode, survives } from '../item-fault.ts';
+import type { JobRecord } from '../job-record.ts';
 import { jobEscrow, openJob } from '../jobs/order.ts';
-import type { JobRecord } from '../jobs/record.ts';
-import type { MachineLedger, TableTask } from '../machines/store.ts';
+import type { TableTask, TaskLedger } from '../tasks/store.ts';
 import { turnLossExponent } from '../tasks/task.ts';
 import { dropTask } from './places.ts';
 import { endRun, failRun, goOn, requestFault } from './run.ts';
@@ -17,7 +17,7 @@ import { beginStoring } from './storing.ts';
 import { gatherTask, stepTask } from './task.ts';
 
 /** The run that is waiting for a task; null if the run has ended in the meantime. */
-function runOf({ cursor }: MachineLedger, { table, job }: TableTask): TableRun | null {
+function runOf({ cursor }: TaskLedger, { table, job }: TableTask): TableRun | null {
   const run = tableStore(cursor).run(table).get();
   return run?.stage.kind === 'computing' && sameBytes(run.stage.job, jobId(job)) ? run : null;
 }
@@ -31,7 +31,7 @@ function obstacle(head: TableHead, run: TableRun): string | null {
 }
 
 /** @see spec/protocol/table.md Z40 */
-export function orderTableTask(ledger: MachineLedger, block: BlockContext, task: TableTask): void {
+export function orderTableTask(ledger: TaskLedger, block: BlockContext, task: TableTask): void {
   mark('Z40');
   const { job, table, kind } = task;
   const store = tableStore(ledger.cursor);
@@ -56,7 +56,7 @@ export function orderTableTask(ledger: MachineLedger, block: BlockContext, task:
 
 /** @param value - What the seats of a gather have published. @see spec/protocol/table.md Z41 */
 export function endTableTask(
-  ledger: MachineLedger,
+  ledger: TaskLedger,
   task: TableTask,
   record: JobRecord,
   value: Uint8Array | null,
@@ -84,7 +84,7 @@ export function endTableTask(
 const typicalLineBytes = 32;
 
 function afterGather(
-  ledger: MachineLedger,
+  ledger: TaskLedger,
   table: Uint8Array,
   head: TableHead,
   before: TableRun,
@@ -106,7 +106,7 @@ function afterGather(
 }
 
 /** Gives up on a task after a bug. If even this fails, the run stays until it is canceled. */
-export function abandonTableTask(ledger: MachineLedger, task: TableTask): void {
+export function abandonTableTask(ledger: TaskLedger, task: TableTask): void {
   dropTask(ledger, jobId(task.job));
   if (runOf(ledger, task) !== null)
     survives(ledger.cursor, () => failRun(ledger, task.table, jobFaultCode));

@@ -1,13 +1,14 @@
 /** Limits how many table jobs are in progress; the others wait in a separate queue. */
 import { mark } from '../../assert.ts';
-import { enqueue, type MachineLedger } from '../machines/store.ts';
+import { enqueue } from '../tasks/queue.ts';
+import type { TaskLedger } from '../tasks/store.ts';
 import { placeCountMax, tableStore } from './store.ts';
 
 /**
- * Adds a task to the queue of machines, now or as soon as a slot is free. @see spec/protocol/table.md
+ * Adds a task to the task queue, now or as soon as a slot is free. @see spec/protocol/table.md
  * Z48
  */
-export function askForPlace(ledger: MachineLedger, task: Uint8Array): void {
+export function askForPlace(ledger: TaskLedger, task: Uint8Array): void {
   const { places, waiting } = tableStore(ledger.cursor);
   const before = places().get() ?? { taken: 0, head: 0, tail: 0 };
   if (before.taken < placeCountMax) {
@@ -21,7 +22,7 @@ export function askForPlace(ledger: MachineLedger, task: Uint8Array): void {
 }
 
 /** Removes a task that held a slot, and gives the slot to the task that has waited longest. */
-export function dropTask(ledger: MachineLedger, task: Uint8Array): void {
+export function dropTask(ledger: TaskLedger, task: Uint8Array): void {
   const { places, waiting } = tableStore(ledger.cursor);
   const { taken, head, tail } = places().get()!;
   ledger.task(task).set(null);

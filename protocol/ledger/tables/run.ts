@@ -6,7 +6,7 @@ import { tableFailure } from '../../table/failure.ts';
 import { emptyTableList } from '../../table/page.ts';
 import { listEntryCost, type TableSize } from '../../table/round.ts';
 import { defaultTableBytes } from '../genesis.ts';
-import type { MachineLedger, TableTask } from '../machines/store.ts';
+import type { TableTask, TaskLedger } from '../tasks/store.ts';
 import { askForPlace } from './places.ts';
 import {
   type TableHead,
@@ -37,14 +37,14 @@ export function tableDepositOf(size: TableSize, price: bigint): bigint {
   return price * (headPrices + (BigInt(storedBytes(size)) + 1_023n) / 1_024n);
 }
 
-export function resize({ cursor }: MachineLedger, from: TableSize, to: TableSize): void {
+export function resize({ cursor }: TaskLedger, from: TableSize, to: TableSize): void {
   const place = tableStore(cursor).bytes();
   place.set((place.get() ?? 0) + storedBytes(to) - storedBytes(from) || null);
 }
 
 /** Why a table cannot grow to a size, or null. */
 export function lackOfRoom(
-  { cursor, rules, price }: MachineLedger,
+  { cursor, rules, price }: TaskLedger,
   head: TableHead,
   size: TableSize,
   budget: bigint,
@@ -78,12 +78,12 @@ export function requestFault(head: TableHead, wish: TransitionRequest): string |
 
 type UnstagedRun = Omit<TableRun, 'stage'>;
 
-export function unbegun({ timeMs }: MachineLedger, wish: TransitionRequest): UnstagedRun {
+export function unbegun({ timeMs }: TaskLedger, wish: TransitionRequest): UnstagedRun {
   return { ...wish, timeMs, round: 0, messages: 0, refusals: null, refused: 0 };
 }
 
 /** Begins the first queued batch, unless a transition is in progress. @see spec/protocol/table.md Z37 */
-export function beginNext(ledger: MachineLedger, table: Uint8Array): void {
+export function beginNext(ledger: TaskLedger, table: Uint8Array): void {
   const store = tableStore(ledger.cursor);
   const [wish, ...rest] = store.queue(table).get() ?? [];
   if (wish === undefined || store.run(table).get() !== null) return;
@@ -100,12 +100,7 @@ export function beginNext(ledger: MachineLedger, table: Uint8Array): void {
 }
 
 /** Makes a task the next task of a run. */
-export function goOn(
-  ledger: MachineLedger,
-  run: UnstagedRun,
-  size: TableSize,
-  task: TableTask,
-): void {
+export function goOn(ledger: TaskLedger, run: UnstagedRun, size: TableSize, task: TableTask): void {
   const job = jobId(task.job);
   ledger.task(job).set(task);
   askForPlace(ledger, job);
@@ -116,7 +111,7 @@ export function goOn(
 
 /** Writes a transition's record and refunds the rest of its budget. @see spec/protocol/table.md Z45 */
 export function writeRecord(
-  ledger: MachineLedger,
+  ledger: TaskLedger,
   table: Uint8Array,
   run: UnstagedRun,
   outcome: TransitionRecord['outcome'],
@@ -157,7 +152,7 @@ export function writeRecord(
 
 /** Ends the current run. A job that it has already ordered keeps running, and its result is ignored. */
 export function endRun(
-  ledger: MachineLedger,
+  ledger: TaskLedger,
   table: Uint8Array,
   outcome: TransitionRecord['outcome'],
 ): void {
@@ -176,6 +171,6 @@ export function endRun(
   beginNext(ledger, table);
 }
 
-export function failRun(ledger: MachineLedger, table: Uint8Array, code: string, detail = ''): void {
+export function failRun(ledger: TaskLedger, table: Uint8Array, code: string, detail = ''): void {
   endRun(ledger, table, { kind: 'failed', failure: tableFailure(code, detail) });
 }

@@ -8,7 +8,7 @@ import { type HolderSeats, holdersOf } from '../../table/holders.ts';
 import type { TableSize } from '../../table/round.ts';
 import type { BlockContext } from '../context.ts';
 import { survives } from '../item-fault.ts';
-import type { MachineLedger } from '../machines/store.ts';
+import type { TaskLedger } from '../tasks/store.ts';
 import { backlogLimit, behind, catchUp } from '../weight.ts';
 import { endRun, failRun, lackOfRoom, sizeOf } from './run.ts';
 import { dueCountMax, type TableHead, type TableRun, tableStore } from './store.ts';
@@ -29,7 +29,7 @@ export function tableHolders(
 
 /** @see spec/protocol/table.md Z42 */
 export function beginStoring(
-  ledger: MachineLedger,
+  ledger: TaskLedger,
   table: Uint8Array,
   run: TableRun,
   size: TableSize,
@@ -55,7 +55,7 @@ export function beginStoring(
 }
 
 /** Completes the run if there is still room, which other tables may have taken in the meantime. */
-function complete(ledger: MachineLedger, table: Uint8Array, size: TableSize): void {
+function complete(ledger: TaskLedger, table: Uint8Array, size: TableSize): void {
   const { head, run } = tableStore(ledger.cursor);
   const lack = lackOfRoom(ledger, head(table).get()!, size, run(table).get()!.budget);
   if (lack === null) endRun(ledger, table, { kind: 'done', ...sizeOf(size) });
@@ -64,7 +64,7 @@ function complete(ledger: MachineLedger, table: Uint8Array, size: TableSize): vo
 
 /** @see spec/protocol/table.md Z43 */
 export function noteStored(
-  ledger: MachineLedger,
+  ledger: TaskLedger,
   key: Uint8Array,
   { table, root, seatSet }: TableChangeOf<'stored'>,
 ): string | null {
@@ -89,7 +89,7 @@ export function noteStored(
 }
 
 /** Fails the transitions whose holders are late. @see spec/protocol/table.md Z46 */
-export function endLateStoring(ledger: MachineLedger, block: BlockContext): void {
+export function endLateStoring(ledger: TaskLedger, block: BlockContext): void {
   const { cursor, timeMs } = ledger;
   const store = tableStore(cursor);
   const load = cursor.load!;

@@ -6,7 +6,7 @@
  * 1. A transaction puts it into the table's *queue* (this file).
  * 2. It becomes the table's only *run* (`run.ts`).
  * 3. The ledger orders its gathers and steps as jobs, one after another (`jobs.ts`). They wait in the
- *    queue of machines, so they are subject to the block's weight limit. `work.ts` is what their seats
+ *    task queue, so they are subject to the block's weight limit. `work.ts` is what their seats
  *    compute.
  * 4. When no messages are left, the holders of the new pages confirm that they store them
  *    (`storing.ts`).
@@ -23,7 +23,7 @@ import { cidCodec, isCid, listCodec } from '../../merkle/cid.ts';
 import { type TableChange, type TableChangeOf, tableAddress } from '../../table/change.ts';
 import { tableFailure } from '../../table/failure.ts';
 import { InvalidRow, parseJsonText, valueText } from '../../table/row.ts';
-import type { MachineLedger } from '../machines/store.ts';
+import type { TaskLedger } from '../tasks/store.ts';
 import {
   beginNext,
   emptySize,
@@ -48,7 +48,7 @@ const recordPriceBytes = 256;
 
 /** Applies one change by an account. Returns null, or the code of a refusal. */
 export function changeTable(
-  ledger: MachineLedger,
+  ledger: TaskLedger,
   account: Uint8Array,
   change: TableChange,
 ): string | null {
@@ -75,7 +75,7 @@ export function changeTable(
 }
 
 function create(
-  ledger: MachineLedger,
+  ledger: TaskLedger,
   owner: Uint8Array,
   { kind: _, ...asked }: TableChangeOf<'create'>,
 ): string | null {
@@ -112,7 +112,7 @@ function isCanonical(text: string): boolean {
 }
 
 function queueBatch(
-  ledger: MachineLedger,
+  ledger: TaskLedger,
   writer: Uint8Array,
   head: TableHead,
   { kind: _, table, ...asked }: TableChangeOf<'apply'>,
@@ -143,7 +143,7 @@ export function queueFee(taken: number, each: string | null, price: bigint): big
 }
 
 function cancel(
-  ledger: MachineLedger,
+  ledger: TaskLedger,
   { table, writer, tag }: TableChangeOf<'cancel'>,
 ): string | null {
   mark('Z35');
@@ -164,7 +164,7 @@ function cancel(
 }
 
 /** Queued batches fail as they come up, so that a single block does not have to end them all. */
-function remove(ledger: MachineLedger, table: Uint8Array): void {
+function remove(ledger: TaskLedger, table: Uint8Array): void {
   mark('Z36');
   const store = tableStore(ledger.cursor);
   if (store.run(table).get() !== null)

@@ -15,7 +15,7 @@ import {
   partCountMax,
   roundBytesMax,
 } from '../../table/round.ts';
-import type { MachineLedger, TableTask } from '../machines/store.ts';
+import type { TableTask, TaskLedger } from '../tasks/store.ts';
 import { batchMs, taskJob } from '../tasks/task.ts';
 import type { TableHead, TableRun } from './store.ts';
 
@@ -26,7 +26,7 @@ const msBytes = 2_048;
 
 /** @param work - For the whole job: the bytes that it handles, and the fuel of its program. */
 function tableJob(
-  ledger: MachineLedger,
+  ledger: TaskLedger,
   { lossExponent, adversary }: TableHead,
   own: Pick<Job, 'program' | 'subtasks' | 'fuelItem'>,
   work: { readonly bytes: number; readonly fuel: bigint },
@@ -51,7 +51,7 @@ function tableJob(
  * @see spec/protocol/table.md Z38
  */
 export function gatherTask(
-  ledger: MachineLedger,
+  ledger: TaskLedger,
   table: Uint8Array,
   head: TableHead,
   input: GatherInput,
@@ -72,7 +72,7 @@ export function gatherTask(
 
 /** @see spec/protocol/table.md Z39 */
 export function stepTask(
-  ledger: MachineLedger,
+  ledger: TaskLedger,
   table: Uint8Array,
   head: TableHead,
   { writer, timeMs, round, each, isEdit, fuel, program }: Omit<TableRun, 'stage'>,

@@ -8,7 +8,7 @@ import type { TableWork } from '../../table/host.ts';
 import { type PageLimits, pageLimits } from '../../table/page.ts';
 import { callBaseFuel, gatheredCodec, type SteppedPart, steppedCodec } from '../../table/round.ts';
 import { stepPart } from '../../table/step.ts';
-import type { TableTask } from '../machines/store.ts';
+import type { TableTask } from '../tasks/store.ts';
 
 /** The value of a lane, and the fuel of its claim. */
 export type TableLaneResult = { readonly value: Uint8Array; readonly fuel: bigint };

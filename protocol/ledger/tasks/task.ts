@@ -20,14 +20,14 @@ import { batchFuelMax } from '../../machine/turn.ts';
 import { costTableVersion, protocolVersion, rewriterVersion, waveCountMin } from '../../params.ts';
 import { featuresOf } from '../../versions.ts';
 import type { BlockContext } from '../context.ts';
-import type { MachineLedger, MachineRecord } from '../machines/store.ts';
+import type { TaskLedger } from './store.ts';
 
 /** The time that deadlines allow for a batch that uses all its fuel, in milliseconds. */
 export const batchMs = 250;
 
 /** A job of one item. Its nonce is a serial number, which makes its id unique. */
 export function taskJob(
-  { rules, count }: MachineLedger,
+  { rules, count }: TaskLedger,
   own: Pick<Job, 'program' | 'lossExponent' | 'adversary'> & Partial<Job>,
 ): Job {
   return {
@@ -76,7 +76,10 @@ export function finishing(job: Job): Job {
  * @see spec/protocol/machine.md U20
  */
 export function turnLossExponent(
-  { lossExponent, createdHeight }: Pick<MachineRecord, 'lossExponent' | 'createdHeight'>,
+  {
+    lossExponent,
+    createdHeight,
+  }: { readonly lossExponent: number; readonly createdHeight: number },
   height: number,
 ): number {
   mark('U20');

@@ -3,9 +3,14 @@
 import { mark } from '../../assert.ts';
 import { faultyMax } from '../../consensus/seats.ts';
 import type { Job } from '../../job/job.ts';
-import { drawnViews, type LaneRules } from '../../lane/common.ts';
+import { type CommonLaneRules, drawnViews } from '../../lane/common.ts';
 import { isReopened } from '../../lane/legacy/votes.ts';
-import { featuresOfJob, hiddenRules, hidesClaims, laneRules } from '../../ledger/jobs/record.ts';
+import {
+  commonLaneRules,
+  featuresOfJob,
+  hidesClaims,
+  rulesOfLane,
+} from '../../ledger/job-record.ts';
 import { compare, formatRatio, larger, one, type Ratio, ratio, zero } from '../../ratio.ts';
 import { jointBound, laneBound } from '../../sampling/accept.ts';
 import { acceptedRisk, drawBudget } from '../../sampling/plan.ts';
@@ -77,8 +82,8 @@ export function assuranceOf(
       if (fixedOrder && voters(state).length > bad) return most;
       if (isTimed(state)) return larger(most, firstWaveBound(state, plan, bad));
       const rules = hidesClaims(record)
-        ? hiddenRules(id, record, genesis.parameters, lane)
-        : laneRules(record, plan, genesis.parameters, lane);
+        ? rulesOfLane(id, record, genesis.parameters, lane)
+        : commonLaneRules(record, plan, genesis.parameters, lane);
       return larger(most, acceptedBound(state, rules, bad));
     }, zero);
   const bound = worst(adversarial);
@@ -158,7 +163,11 @@ function conditionOf(tier: Job['tier'], adversarial: number, seats: number): str
 }
 
 /** The bound of an accepted lane. A reopened lane needs more than K distinct seats. */
-function acceptedBound(lane: Pick<AuditedLane, 'waves'>, rules: LaneRules, bad: number): Ratio {
+function acceptedBound(
+  lane: Pick<AuditedLane, 'waves'>,
+  rules: CommonLaneRules,
+  bad: number,
+): Ratio {
   if (isReopened(lane)) return bad > rules.adversarial ? one : zero;
   return acceptedRisk({ ...rules, skippedViews: drawnViews(lane, rules) }, bad);
 }

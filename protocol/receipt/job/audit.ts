@@ -32,7 +32,7 @@ import type { FoldFuel } from '../../execution/evaluate.ts';
 import type { Job } from '../../job/job.ts';
 import { foldFuelOf } from '../../job/paid-fuel.ts';
 import { laneSubtasks } from '../../job/split.ts';
-import type { JobPlan, JobRecord } from '../../ledger/jobs/record.ts';
+import type { JobPlan, JobRecord } from '../../ledger/job-record.ts';
 import { blobCid, formatCid } from '../../merkle/blob.ts';
 import type { Cid } from '../../merkle/cid.ts';
 import { ReceiptError } from '../error.ts';

@@ -6,13 +6,13 @@ import { admitJob, lifeFits } from '../../job/admit.ts';
 import { itemCount, type Job } from '../../job/job.ts';
 import { blockItemCodec } from '../../ledger/block.ts';
 import { headerHash } from '../../ledger/header.ts';
-import { planOf } from '../../ledger/jobs/draw.ts';
 import {
   type JobPlan,
   type JobRecord,
   recordCodec,
   recordedTerms,
-} from '../../ledger/jobs/record.ts';
+} from '../../ledger/job-record.ts';
+import { planOf } from '../../ledger/jobs/draw.ts';
 import { blockJobCountMax } from '../../params.ts';
 import { skippedViews } from '../../sampling/plan.ts';
 import { featuresOf, versionAt } from '../../versions.ts';

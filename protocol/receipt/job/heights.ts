@@ -1,5 +1,5 @@
 /** The heights whose headers a receipt needs. */
-import { hidesClaims, type JobRecord } from '../../ledger/jobs/record.ts';
+import { hidesClaims, type JobRecord } from '../../ledger/job-record.ts';
 
 /** What determines the needed headers; all of it is proved by a final state root. */
 export type HeightQuestion = {

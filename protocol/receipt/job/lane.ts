@@ -7,19 +7,19 @@ import type { Job } from '../../job/job.ts';
 import { laneSubtasks, subtaskItems } from '../../job/split.ts';
 import { type LaneClaim, statementMessage } from '../../job/statement.ts';
 import type { WaveDraw } from '../../lane/common.ts';
-import { type SlotVerdict, slotVerdict } from '../../lane/legacy/lane.ts';
-import { type HiddenVerdict, hiddenVerdicts } from '../../lane/votes.ts';
+import { type LegacySlotVerdict, legacySlotVerdict } from '../../lane/legacy/lane.ts';
+import { type SlotVerdict, slotVerdicts } from '../../lane/votes.ts';
 import { headerHash } from '../../ledger/header.ts';
 import {
   type ClosedLane,
-  closeHidden,
   closeLane,
+  commonLaneRules,
   featuresOfJob,
-  hiddenRules,
   hidesClaims,
-  laneRules,
   recordCodec,
-} from '../../ledger/jobs/record.ts';
+  rulesOfLane,
+} from '../../ledger/job-record.ts';
+import { closeLegacyLane } from '../../ledger/legacy/jobs.ts';
 import { blobCid } from '../../merkle/blob.ts';
 import { listRoot } from '../../merkle/list.ts';
 import { cutLane, drawId, drawSeats, laneCut, laneOrder } from '../../sampling/draw.ts';
@@ -27,7 +27,7 @@ import { skippedWaveViews } from '../../sampling/plan.ts';
 import type { HeaderAt, Network, ProvedRecord } from '../finality.ts';
 import { type CheckOutcome, fails, holds } from '../finding.ts';
 import type { LoggedStatement, ReceiptLane } from './receipt.ts';
-import { logEntries, replayHidden, replayLane } from './replay.ts';
+import { logEntries, replayLane, replayLegacyLane } from './replay.ts';
 
 /** What the checks of a lane need. */
 export type LaneAuditInput = {
@@ -58,7 +58,7 @@ export function permutations(
 }
 
 /** What a drawn seat did in a wave. */
-export type SeatVerdict = SlotVerdict | HiddenVerdict;
+export type SeatVerdict = LegacySlotVerdict | SlotVerdict;
 
 /** A replayed lane, in a form that is independent of the network's version. */
 type ReplayedLane = {
@@ -112,8 +112,8 @@ export function checkLane(
   const statementFault = unsigned(lane, carried.log, question);
   if (statementFault !== null) return wrong('V31', 'AUDIT_STATEMENT', statementFault);
   const state = hidesClaims(record)
-    ? replayedHidden(lane, carried, question)
-    : replayed(lane, carried, question);
+    ? replayed(lane, carried, question)
+    : replayedLegacy(lane, carried, question);
   if (typeof state === 'string')
     return wrong('V32', 'AUDIT_REPLAY', `the log cannot have been ordered: ${state}`);
   const encode = (end: typeof closed): Uint8Array =>
@@ -185,7 +185,7 @@ function drawsOf(lane: number, question: LaneAuditInput): (wave: number) => Wave
   };
 }
 
-function replayed(
+function replayedLegacy(
   lane: number,
   { log }: ReceiptLane,
   question: LaneAuditInput,
@@ -194,8 +194,8 @@ function replayed(
   const { record, plan } = proved;
   const closed = record.lanes[lane]!;
   const later = closed.waves.slice(1);
-  const state = replayLane({
-    rules: laneRules(record, plan, network.genesis.parameters, lane),
+  const state = replayLegacyLane({
+    rules: commonLaneRules(record, plan, network.genesis.parameters, lane),
     closed,
     log,
     drawOf: drawsOf(lane, question),
@@ -210,13 +210,13 @@ function replayed(
   const seats = state.slots.map((slot) => ({
     seat: slot.seat,
     wave: slot.wave,
-    verdict: slotVerdict(slot, state.accepted),
+    verdict: legacySlotVerdict(slot, state.accepted),
   }));
-  return { closed: closeLane(state), waves: state.waves, seats };
+  return { closed: closeLegacyLane(state), waves: state.waves, seats };
 }
 
 /** @see spec/protocol/receipt.md V71 */
-function replayedHidden(
+function replayed(
   lane: number,
   { log }: ReceiptLane,
   question: LaneAuditInput,
@@ -224,13 +224,13 @@ function replayedHidden(
   mark('V71');
   const { network, proved } = question;
   const { record, id } = proved;
-  const rules = hiddenRules(id, record, network.genesis.parameters, lane);
+  const rules = rulesOfLane(id, record, network.genesis.parameters, lane);
   const closed = record.lanes[lane]!;
-  const state = replayHidden({ rules, closed, log, drawOf: drawsOf(lane, question) });
+  const state = replayLane({ rules, closed, log, drawOf: drawsOf(lane, question) });
   if (typeof state === 'string') return state;
-  const verdicts = hiddenVerdicts(state, rules);
+  const verdicts = slotVerdicts(state, rules);
   const seats = state.slots.map(({ seat, wave }, at) => ({ seat, wave, verdict: verdicts[at]! }));
-  return { closed: closeHidden(state), waves: state.waves, seats };
+  return { closed: closeLane(state), waves: state.waves, seats };
 }
 
 /** Why leaves are not a valid result of this lane; null if they are. */

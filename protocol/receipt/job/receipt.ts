@@ -18,7 +18,7 @@ import { signedJobShape } from '../../job/job.ts';
 import { signedStatementShape } from '../../job/statement.ts';
 import { genesisCodec } from '../../ledger/genesis.ts';
 import { headerShape } from '../../ledger/header.ts';
-import { recordCodec } from '../../ledger/jobs/record.ts';
+import { recordCodec } from '../../ledger/job-record.ts';
 import { listProofShape } from '../../merkle/list.ts';
 import { mapProofShape } from '../../merkle/proof.ts';
 import {

@@ -3,19 +3,24 @@
 import { mark } from '../../assert.ts';
 import { zeroDigest } from '../../crypto/hash.ts';
 import { messageHash } from '../../job/statement.ts';
-import { type LaneRules, logEntryCodec, type WaveDraw } from '../../lane/common.ts';
-import { emptyHiddenLane, type HiddenLane, type HiddenRules } from '../../lane/lane.ts';
-import { emptyLane, type LaneState } from '../../lane/legacy/lane.ts';
-import { orderStatement } from '../../lane/legacy/order.ts';
-import { awaitsWave, type BlockEnd, drawWave, endBlock } from '../../lane/legacy/phases.ts';
-import { orderHidden } from '../../lane/order.ts';
-import { awaitsDraw, drawHidden, endHidden } from '../../lane/phases.ts';
-import type { ClosedLane } from '../../ledger/jobs/record.ts';
+import { type CommonLaneRules, logEntryCodec, type WaveDraw } from '../../lane/common.ts';
+import { emptyLane, type LaneRules, type LaneState } from '../../lane/lane.ts';
+import { emptyLegacyLane, type LegacyLane } from '../../lane/legacy/lane.ts';
+import { orderLegacyStatement } from '../../lane/legacy/order.ts';
+import {
+  awaitsWave,
+  drawLegacyWave,
+  endLegacyBlock,
+  type LegacyBlockEnd,
+} from '../../lane/legacy/phases.ts';
+import { orderStatement } from '../../lane/order.ts';
+import { awaitsDraw, drawWave, endBlock } from '../../lane/phases.ts';
+import type { ClosedLane } from '../../ledger/job-record.ts';
 import type { LoggedStatement } from './receipt.ts';
 
 /** The input for the replay of a lane. */
-export type ReplayQuestion = {
-  readonly rules: LaneRules;
+export type LegacyReplayInput = {
+  readonly rules: CommonLaneRules;
   /** The lane in the job's record, of which only heights are used. */
   readonly closed: ClosedLane;
   readonly log: readonly LoggedStatement[];
@@ -42,19 +47,25 @@ export function logEntries(log: readonly LoggedStatement[]): readonly Uint8Array
  * leaders had a block in each phase.
  * @see spec/protocol/receipt.md V27 to V29
  */
-export function replayLane(question: ReplayQuestion): LaneState | string {
+export function replayLegacyLane(question: LegacyReplayInput): LegacyLane | string {
   const { rules, closed, log, drawOf } = question;
-  let lane = drawWave(emptyLane, rules, drawOf(0));
+  let lane = drawLegacyWave(emptyLegacyLane, rules, drawOf(0));
   let at = 0;
   for (const height of eventHeights(closed, log)) {
     const next = closed.waves[lane.waves.length];
     if (next !== undefined && next.base === height - 1) {
       if (!awaitsWave(lane)) return refused('REPLAY_WAVE');
-      lane = drawWave(lane, rules, drawOf(lane.waves.length));
+      lane = drawLegacyWave(lane, rules, drawOf(lane.waves.length));
     }
     for (let entry = log[at]; entry?.height === height; entry = log[++at]) {
       const { statement } = entry.signed;
-      const ordered = orderStatement(lane, rules, statement, messageHash(entry.signed), height);
+      const ordered = orderLegacyStatement(
+        lane,
+        rules,
+        statement,
+        messageHash(entry.signed),
+        height,
+      );
       if (!ordered.ok) return refused(ordered.code);
       lane = ordered.lane;
     }
@@ -87,12 +98,12 @@ function eventHeights(closed: ClosedLane, log: readonly LoggedStatement[]): read
 }
 
 /** The lane at the end of a block; its phases end where the record says. */
-function endedBlock(lane: LaneState, question: ReplayQuestion, height: number): LaneState {
+function endedBlock(lane: LegacyLane, question: LegacyReplayInput, height: number): LegacyLane {
   const { rules, closed } = question;
   const waveIndex = lane.waves.length - 1;
   const isClose = closed.waves[waveIndex]?.commitClose === height;
   const isBase = closed.waves[waveIndex + 1]?.base === height;
-  const block = (timeMs: number): BlockEnd => ({
+  const block = (timeMs: number): LegacyBlockEnd => ({
     height,
     view: 0, // Only c's view matters, and the next draw reads it from c's header.
     timeMs,
@@ -100,16 +111,16 @@ function endedBlock(lane: LaneState, question: ReplayQuestion, height: number): 
     leadersSince: () => rules.faulty + 1,
   });
   if (lane.waves[waveIndex]!.commitClose === null)
-    return endBlock(lane, rules, block(isClose ? Number.MAX_SAFE_INTEGER : 0));
-  if (!isBase) return endBlock(lane, rules, block(0));
+    return endLegacyBlock(lane, rules, block(isClose ? Number.MAX_SAFE_INTEGER : 0));
+  if (!isBase) return endLegacyBlock(lane, rules, block(0));
   // The end of the reveal phase is not recorded; it only matters that it was before this block.
   const end = block(question.timeMsAt(height) ?? 0);
-  return endBlock(endBlock(lane, rules, end), rules, end);
+  return endLegacyBlock(endLegacyBlock(lane, rules, end), rules, end);
 }
 
 /** The input for the replay of a lane that hides its claims. */
-export type HiddenReplay = {
-  readonly rules: HiddenRules;
+export type ReplayInput = {
+  readonly rules: LaneRules;
   readonly closed: ClosedLane;
   readonly log: readonly LoggedStatement[];
   readonly drawOf: (wave: number) => WaveDraw;
@@ -120,19 +131,19 @@ export type HiddenReplay = {
  * else follows from the log.
  * @see spec/protocol/receipt.md V72
  */
-export function replayHidden({ rules, closed, log, drawOf }: HiddenReplay): HiddenLane | string {
+export function replayLane({ rules, closed, log, drawOf }: ReplayInput): LaneState | string {
   mark('V72');
-  let lane = drawHidden(emptyHiddenLane, rules, drawOf(0), 0);
+  let lane = drawWave(emptyLane, rules, drawOf(0), 0);
   let at = 0;
   for (const height of eventHeights(closed, log)) {
     if (closed.waves[lane.waves.length]?.base === height - 1) {
       if (!awaitsDraw(lane)) return refused('REPLAY_WAVE');
-      lane = drawHidden(lane, rules, drawOf(lane.waves.length), 0);
+      lane = drawWave(lane, rules, drawOf(lane.waves.length), 0);
     }
     for (let entry = log[at]; entry?.height === height; entry = log[++at]) {
       const message = messageHash(entry.signed);
       const time = { height, timeMs: 0 };
-      const ordered = orderHidden(lane, rules, entry.signed.statement, message, time);
+      const ordered = orderStatement(lane, rules, entry.signed.statement, message, time);
       if (!ordered.ok) return refused(ordered.code);
       lane = ordered.lane;
     }
@@ -143,7 +154,7 @@ export function replayHidden({ rules, closed, log, drawOf }: HiddenReplay): Hidd
       name: isDrawn,
       publish: closed.closed === height,
     };
-    lane = endHidden(lane, rules, { height, timeMs: 0, isOver: ({ kind }) => ends[kind] });
+    lane = endBlock(lane, rules, { height, timeMs: 0, isOver: ({ kind }) => ends[kind] });
     if (lane.outcome !== 'open') break;
   }
   return at === log.length ? lane : refused('REPLAY_REST');

@@ -15,10 +15,10 @@ import {
   uint,
 } from '../../codec/schema.ts';
 import type { Certificate } from '../../consensus/message.ts';
-import { laneCodec } from '../../lane/legacy/lane.ts';
+import { legacyLaneCodec } from '../../lane/legacy/lane.ts';
 import { type Genesis, genesisCodec } from '../../ledger/genesis.ts';
 import { type Header, headerHash, headerShape } from '../../ledger/header.ts';
-import { recordCodec } from '../../ledger/jobs/record.ts';
+import { recordCodec } from '../../ledger/job-record.ts';
 import { listProofShape } from '../../merkle/list.ts';
 import { mapGet, mapPath, mapRoot, type StateMap } from '../../merkle/map.ts';
 import { mapProofShape, proveKey } from '../../merkle/proof.ts';
@@ -40,7 +40,7 @@ const entryKeyBytesMax = 128;
 /** Maximum bytes of a value. Lanes and job records are the largest values. */
 export const stateValueBytesMax = 8 * 1024 * 1024;
 assert(
-  stateValueBytesMax >= Math.max(laneCodec.bytesMax, recordCodec.bytesMax),
+  stateValueBytesMax >= Math.max(legacyLaneCodec.bytesMax, recordCodec.bytesMax),
   'every value of the state fits into a proof',
 );
 /**

@@ -12,7 +12,7 @@
  */
 import { assert, mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
-import { epochCodec, heldEpochCount } from '../../ledger/epochs/epoch.ts';
+import { epochCodec, heldEpochCount } from '../../ledger/epoch-record.ts';
 import { type Genesis, genesisCodec } from '../../ledger/genesis.ts';
 import { isFuture, whyImpossible } from '../chain-time.ts';
 import type { Receipt } from '../job/receipt.ts';

@@ -16,21 +16,21 @@ import { openItem } from '../../algebra/transcript.ts';
 import { assert, mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { commitDigest, type Reveal, type Statement } from '../../job/statement.ts';
-import type { LaneState, Slot, Wave } from '../../lane/legacy/lane.ts';
+import type { LegacyLane, LegacySlot, LegacyWave } from '../../lane/legacy/lane.ts';
 import { pickedItems } from '../../lane/legacy/order.ts';
-import { rulesOfLane } from '../../ledger/jobs/order.ts';
-import type { JobRecord } from '../../ledger/jobs/record.ts';
+import type { JobRecord } from '../../ledger/job-record.ts';
+import { rulesOfLegacyLane } from '../../ledger/legacy/jobs.ts';
 import type { LaneOutcome } from '../input.ts';
 import { say, subject } from '../own-statements.ts';
 import type { DutyState, ReplicaState } from '../state.ts';
 
 /** Sends the statements that are due for a lane. Returns whether the duty continues. */
-export function followShown(
+export function followLegacyLane(
   state: ReplicaState,
   held: DutyState,
   record: JobRecord,
-  lane: LaneState,
-  wave: Wave,
+  lane: LegacyLane,
+  wave: LegacyWave,
 ): boolean {
   const { duty, outcome } = held;
   const slot = lane.slots.find(({ wave: w, seat }) => w === duty.wave && seat === duty.seat);
@@ -84,11 +84,11 @@ function openStatement(
   held: DutyState,
   outcome: Done,
   record: JobRecord,
-  wave: Wave,
-  slot: Slot,
+  wave: LegacyWave,
+  slot: LegacySlot,
 ): Statement {
   const { duty } = held;
-  const rules = rulesOfLane(record, state.rules.ledger, duty.lane);
+  const rules = rulesOfLegacyLane(record, state.rules.ledger, duty.lane);
   assert(wave.openingBeacon !== null, 'the opening beacon is known');
   const picks = pickedItems(wave.openingBeacon, duty.drawId, slot.seat, rules);
   const openings = picks.map(({ subtask, item }) => openItem(outcome.transcript!, subtask, item));

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { createBacklog } from '../../../node/api/backlog.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
-import type { JobRecord } from '../../../protocol/ledger/jobs/record.ts';
+import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { emptyMap } from '../../../protocol/merkle/map.ts';
 import { emptyPool } from '../../../protocol/replica/mempool.ts';

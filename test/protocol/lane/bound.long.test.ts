@@ -7,8 +7,8 @@ import { describe, expect, test } from 'vitest';
 import { nativeSha256 } from '../../../node/crypto.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
-import { hiddenVerdicts } from '../../../protocol/lane/votes.ts';
-import { paidHiddenSlots } from '../../../protocol/ledger/jobs/jobs.ts';
+import { slotVerdicts } from '../../../protocol/lane/votes.ts';
+import { paidSlots } from '../../../protocol/ledger/jobs/jobs.ts';
 import { acceptedRisk, planFor } from '../../../protocol/sampling/plan.ts';
 import { cast, type Habit, isLie, madeUp, play } from '../../simulation/habits.ts';
 
@@ -63,8 +63,8 @@ describe('a copying seat', () => {
       for (let run = 0; run < 1_000; run++) {
         const scene = play({ plan: seven, habits: cast(7, run, ...groups), run });
         expect(isLie(scene)).toBe(false);
-        const verdicts = hiddenVerdicts(scene.lane, scene.rules);
-        const paid = new Set(paidHiddenSlots(scene.lane, scene.rules));
+        const verdicts = slotVerdicts(scene.lane, scene.rules);
+        const paid = new Set(paidSlots(scene.lane, scene.rules));
         for (const [at, slot] of scene.lane.slots.entries()) {
           if (slot.proof === null || !sameBytes(slot.proof, madeUp(slot.seat, slot.wave))) continue;
           copies += 1;

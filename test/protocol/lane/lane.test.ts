@@ -5,8 +5,8 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
-import { hiddenVerdicts } from '../../../protocol/lane/votes.ts';
-import { paidHiddenSlots } from '../../../protocol/ledger/jobs/jobs.ts';
+import { slotVerdicts } from '../../../protocol/lane/votes.ts';
+import { paidSlots } from '../../../protocol/ledger/jobs/jobs.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { claimOf, HiddenScene, truth } from '../../support/lane/hidden-scene.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
@@ -36,7 +36,7 @@ describe('a claim', () => {
     expect(scene.lane).toMatchObject({ outcome: 'accepted', accepted: 0, closed: height });
     expect(scene.lane.published[0]!.claim).toEqual(truth);
     expect(scene.say(scene.abstain(1))).toBe('LANE_CLOSED');
-    expect(hiddenVerdicts(scene.lane, scene.rules)).toEqual(['agreed', 'agreed', 'agreed']);
+    expect(slotVerdicts(scene.lane, scene.rules)).toEqual(['agreed', 'agreed', 'agreed']);
   });
 
   test('cannot be published before it has enough votes', () => {
@@ -72,7 +72,7 @@ describe('a claim', () => {
     for (const seat of [3, 4]) scene.say(scene.name(seat));
     expect(scene.say(scene.publish(3))).toBe(null);
     expect(scene.end().lane.outcome).toBe('accepted');
-    expect(hiddenVerdicts(scene.lane, scene.rules)).toEqual([
+    expect(slotVerdicts(scene.lane, scene.rules)).toEqual([
       'agreed',
       'agreed',
       'unproven',
@@ -271,5 +271,5 @@ test('a lane without a result pays no seat that could have copied a name', () =>
   for (const seat of [0, 1, 2]) scene.say(scene.name(seat, seat === 2 ? lie : truth));
   scene.end().draw();
   expect(scene.say(scene.commit(3, truth, hash('dev', 'made up')))).toBe(null);
-  expect(paidHiddenSlots(scene.lane, scene.rules).map(({ seat }) => seat)).toEqual([0, 1, 2]);
+  expect(paidSlots(scene.lane, scene.rules).map(({ seat }) => seat)).toEqual([0, 1, 2]);
 });

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { nativeSha256 } from '../../../node/crypto.ts';
 import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
-import { type JobRecord, recordCodec } from '../../../protocol/ledger/jobs/record.ts';
+import { type JobRecord, recordCodec } from '../../../protocol/ledger/job-record.ts';
 import { StateCursor, stateKeys } from '../../../protocol/ledger/state.ts';
 import { mapUpdate } from '../../../protocol/merkle/map.ts';
 import { assuranceSentence } from '../../../protocol/receipt/job/assurance.ts';

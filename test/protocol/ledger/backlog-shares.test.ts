@@ -3,8 +3,8 @@
 
 import { expect, test } from 'vitest';
 import { planOf } from '../../../protocol/ledger/jobs/draw.ts';
-import { planTurn } from '../../../protocol/ledger/machines/shared-turns.ts';
 import { machineLedger } from '../../../protocol/ledger/machines/store.ts';
+import { planTurn } from '../../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { earlyWeightMax, itemsWeightMax, laneWeight } from '../../../protocol/ledger/weight.ts';
 import { emptyUpdate, jsonValue, plainMessage } from '../../../protocol/machine/value.ts';

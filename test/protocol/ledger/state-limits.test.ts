@@ -8,11 +8,11 @@ import { expect, test } from 'vitest';
 import { CodecError } from '../../../protocol/codec/error.ts';
 import { laneSlotCountMax } from '../../../protocol/lane/common.ts';
 import { excessMax, excessOf } from '../../../protocol/ledger/accounts/price.ts';
+import { heldEpochCount, joinCountMax } from '../../../protocol/ledger/epoch-record.ts';
 import { admissions, admittedCountMax } from '../../../protocol/ledger/epochs/admission.ts';
-import { heldEpochCount, joinCountMax } from '../../../protocol/ledger/epochs/epoch.ts';
 import { switchedIn } from '../../../protocol/ledger/epochs/switch.ts';
 import { tokensMax as tokens } from '../../../protocol/ledger/genesis.ts';
-import type { JobRecord } from '../../../protocol/ledger/jobs/record.ts';
+import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
 import {
   inboxCountMax,
   inboxPageCount,

@@ -9,7 +9,7 @@ import { tryDecode } from '../../../protocol/codec/codec.ts';
 import type { Wire } from '../../../protocol/codec/schema.ts';
 import { hash, zeroDigest } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
-import { recordCodec } from '../../../protocol/ledger/jobs/record.ts';
+import { recordCodec } from '../../../protocol/ledger/job-record.ts';
 import { type Audit, auditReceipt, concludeAudit } from '../../../protocol/receipt/job/audit.ts';
 import { issueReceipt } from '../../../protocol/receipt/job/issue.ts';
 import {

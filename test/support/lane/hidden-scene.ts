@@ -4,14 +4,14 @@ import {
   type AbstainClass,
   claimName,
   claimProof,
-  hiddenCommit,
   type LaneClaim,
   messageHash,
+  nameCommit,
   type Statement,
 } from '../../../protocol/job/statement.ts';
-import { emptyHiddenLane, type HiddenLane, type HiddenRules } from '../../../protocol/lane/lane.ts';
-import { type HiddenOrdered, orderHidden } from '../../../protocol/lane/order.ts';
-import { drawHidden, endHidden, type HiddenPhase } from '../../../protocol/lane/phases.ts';
+import { emptyLane, type LaneRules, type LaneState } from '../../../protocol/lane/lane.ts';
+import { type Ordered, orderStatement } from '../../../protocol/lane/order.ts';
+import { drawWave, endBlock, type PhaseDeadline } from '../../../protocol/lane/phases.ts';
 import { sceneRules } from './legacy-scene.ts';
 
 const job = hash('dev', 'a hidden job');
@@ -24,12 +24,12 @@ export const truth = claimOf(0);
 
 /** A lane with seven seats, K = 2 and three seats per lane. By default, no phase times out. */
 export class HiddenScene {
-  readonly rules: HiddenRules;
-  lane: HiddenLane = emptyHiddenLane;
+  readonly rules: LaneRules;
+  lane: LaneState = emptyLane;
   height = 10;
   timeMs = 1_000_000;
 
-  constructor(rules: Partial<HiddenRules> = {}) {
+  constructor(rules: Partial<LaneRules> = {}) {
     this.rules = { ...sceneRules, job, commitWindowMs: 1_000, revealWindowMs: 1_000, ...rules };
   }
 
@@ -37,7 +37,7 @@ export class HiddenScene {
   draw(order: readonly number[] = [0, 1, 2, 3, 4, 5, 6], skippedViews = 0): this {
     const { height, lane, rules, timeMs } = this;
     const drawId = hash('draw-id', height, lane.waves.length);
-    this.lane = drawHidden(lane, rules, { base: height, drawId, skippedViews, order }, timeMs);
+    this.lane = drawWave(lane, rules, { base: height, drawId, skippedViews, order }, timeMs);
     this.height += 1;
     return this;
   }
@@ -46,7 +46,7 @@ export class HiddenScene {
   say(statement: Statement): string | null {
     const message = messageHash({ statement, signature: new Uint8Array(64) });
     const { lane, rules, height, timeMs } = this;
-    const ordered: HiddenOrdered = orderHidden(lane, rules, statement, message, { height, timeMs });
+    const ordered: Ordered = orderStatement(lane, rules, statement, message, { height, timeMs });
     if (ordered.ok) this.lane = ordered.lane;
     return ordered.ok ? null : ordered.code;
   }
@@ -55,9 +55,9 @@ export class HiddenScene {
   end(stepMs = 0, leaders = this.rules.seats): this {
     this.timeMs += stepMs;
     const { height, timeMs, rules } = this;
-    const isOver = (phase: HiddenPhase): boolean =>
+    const isOver = (phase: PhaseDeadline): boolean =>
       timeMs >= phase.dueMs && leaders >= phase.leaders;
-    this.lane = endHidden(this.lane, rules, { height, timeMs, isOver });
+    this.lane = endBlock(this.lane, rules, { height, timeMs, isOver });
     this.height += 1;
     return this;
   }
@@ -82,7 +82,7 @@ export class HiddenScene {
   }
 
   commit(seat: number, claim = truth, proof?: Uint8Array): Extract<Statement, { kind: 'commit' }> {
-    const digest = hiddenCommit(this.name(seat, claim, proof));
+    const digest = nameCommit(this.name(seat, claim, proof));
     return { kind: 'commit', ...this.subject(seat), digest };
   }
 

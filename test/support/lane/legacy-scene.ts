@@ -11,10 +11,14 @@ import {
   type Reveal,
   type Statement,
 } from '../../../protocol/job/statement.ts';
-import type { LaneRules } from '../../../protocol/lane/common.ts';
-import { emptyLane, findSlot, type LaneState } from '../../../protocol/lane/legacy/lane.ts';
-import { type Ordered, orderStatement, pickedItems } from '../../../protocol/lane/legacy/order.ts';
-import { drawWave, endBlock } from '../../../protocol/lane/legacy/phases.ts';
+import type { CommonLaneRules } from '../../../protocol/lane/common.ts';
+import { emptyLegacyLane, findSlot, type LegacyLane } from '../../../protocol/lane/legacy/lane.ts';
+import {
+  type LegacyOrdered,
+  orderLegacyStatement,
+  pickedItems,
+} from '../../../protocol/lane/legacy/order.ts';
+import { drawLegacyWave, endLegacyBlock } from '../../../protocol/lane/legacy/phases.ts';
 import { genesisChain } from '../../../protocol/ledger/chain.ts';
 import { ratio } from '../../../protocol/ratio.ts';
 import { type Lie, simulatedLimits, simulateLane } from '../../simulation/lane.ts';
@@ -24,7 +28,7 @@ const network = simulatedNetwork(4, 0);
 const genesisHeader = genesisChain(network.rules).header;
 
 /** Rules of the first of two lanes of a job of 12 items in 6 subtasks; 7 seats, K = 2. */
-export const sceneRules: LaneRules = {
+export const sceneRules: CommonLaneRules = {
   seats: 7,
   adversarial: 2,
   faulty: 2,
@@ -55,14 +59,14 @@ type Work = Extract<ReturnType<typeof simulateLane>, { kind: 'done' }>;
 
 /** A lane with its rules and the current height. */
 export class LaneScene {
-  readonly rules: LaneRules;
+  readonly rules: CommonLaneRules;
   readonly signed: SignedJob;
   readonly job: Uint8Array;
-  lane: LaneState = emptyLane;
+  lane: LegacyLane = emptyLegacyLane;
   height = 10;
   timeMs: number;
 
-  constructor(rules: Partial<LaneRules> = {}) {
+  constructor(rules: Partial<CommonLaneRules> = {}) {
     this.rules = { ...sceneRules, ...rules };
     const { items, subtasks, drawnMs } = this.rules;
     const input = { kind: 'generated', items } as const;
@@ -79,16 +83,16 @@ export class LaneScene {
   draw(order: readonly number[], skippedViews = 0): this {
     const { height, lane, rules } = this;
     const drawId = hash('draw-id', height, lane.waves.length);
-    this.lane = drawWave(lane, rules, { base: height, drawId, skippedViews, order });
+    this.lane = drawLegacyWave(lane, rules, { base: height, drawId, skippedViews, order });
     this.height += 1;
     return this;
   }
 
   /** Offers a statement to the lane, which records it if the rules allow it. */
-  say(statement: Statement): Ordered {
+  say(statement: Statement): LegacyOrdered {
     const signature = network.keys(statement.seat).sign(this.job);
     const message = messageHash({ statement, signature });
-    const ordered = orderStatement(this.lane, this.rules, statement, message, this.height);
+    const ordered = orderLegacyStatement(this.lane, this.rules, statement, message, this.height);
     if (ordered.ok) this.lane = ordered.lane;
     return ordered;
   }
@@ -105,7 +109,7 @@ export class LaneScene {
   } = {}): this {
     this.timeMs = timeMs;
     const block = { height: this.height, view: this.height, timeMs, beacon, leadersSince };
-    this.lane = endBlock(this.lane, this.rules, block);
+    this.lane = endLegacyBlock(this.lane, this.rules, block);
     this.height += 1;
     return this;
   }
@@ -191,6 +195,6 @@ export class LaneScene {
 }
 
 /** The code of a refusal, or null. */
-export function codeOf(ordered: Ordered): string | null {
+export function codeOf(ordered: LegacyOrdered): string | null {
   return ordered.ok ? null : ordered.code;
 }

@@ -4,7 +4,7 @@
 import { expect } from 'vitest';
 import { hex } from '../../../protocol/bytes.ts';
 import { waitingAt } from '../../../protocol/ledger/machines/inbox.ts';
-import { turnsOf } from '../../../protocol/ledger/machines/shared-turns.ts';
+import { turnsOf } from '../../../protocol/ledger/machines/turns.ts';
 import { readStateKey, type StateKeyKind, toNumber } from '../../../protocol/ledger/state-entry.ts';
 import { mapEntries, type StateMap } from '../../../protocol/merkle/map.ts';
 import type { MachineWorld } from '../machines/world.ts';

@@ -12,8 +12,8 @@ import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { signedStatementCodec } from '../../../protocol/job/statement.ts';
 import { type BlockItem, blockItemCodec } from '../../../protocol/ledger/block.ts';
 import { tokensMax } from '../../../protocol/ledger/genesis.ts';
-import { laneInput, readLane } from '../../../protocol/ledger/machines/shared-turns.ts';
-import { turnInput } from '../../../protocol/ledger/machines/turns.ts';
+import { turnInput } from '../../../protocol/ledger/machines/outcome.ts';
+import { laneInput, readLane } from '../../../protocol/ledger/machines/turns.ts';
 import { entryOf } from '../../../protocol/ledger/pricing.ts';
 import {
   builtInAt,

@@ -1,7 +1,7 @@
 /** Switches the rules of a ledger, and simulates releases that support other versions. */
 import type { ItemOf } from '../../../protocol/ledger/block.ts';
 import { isClosed } from '../../../protocol/ledger/epochs/epoch-change.ts';
-import { readyMessage, readyQuorum } from '../../../protocol/ledger/epochs/ready.ts';
+import { readyMessage, readyQuorum } from '../../../protocol/ledger/switch-certificate.ts';
 import { rulesVersions } from '../../../protocol/versions.ts';
 import { changingGenesis } from './changing-world.ts';
 import { devWorld, type LedgerWorld } from './world.ts';

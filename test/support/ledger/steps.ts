@@ -6,7 +6,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { leaderOf } from '../../../protocol/consensus/seats.ts';
 import { hash, sha256 } from '../../../protocol/crypto/hash.ts';
 import { jobId, type SignedJob } from '../../../protocol/job/job.ts';
-import { laneCodec } from '../../../protocol/lane/legacy/lane.ts';
+import { legacyLaneCodec } from '../../../protocol/lane/legacy/lane.ts';
 import type { BlockItem } from '../../../protocol/ledger/block.ts';
 import type { ChainState } from '../../../protocol/ledger/chain.ts';
 import type { BlockContext } from '../../../protocol/ledger/context.ts';
@@ -93,7 +93,7 @@ function lanesOf({ map }: ChainState): string {
     .open()
     .flatMap((id) =>
       Array.from({ length: cursor.job(id)!.plan?.lanes ?? 0 }, (_, lane) =>
-        hex(sha256(laneCodec.encode(cursor.lane(id, lane)!))),
+        hex(sha256(legacyLaneCodec.encode(cursor.lane(id, lane)!))),
       ),
     );
   return lanes.join();

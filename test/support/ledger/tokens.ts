@@ -5,8 +5,8 @@ import {
   changesCodec,
   heldBondsCodec,
   membersCodec,
-} from '../../../protocol/ledger/epochs/epoch.ts';
-import { recordCodec } from '../../../protocol/ledger/jobs/record.ts';
+} from '../../../protocol/ledger/epoch-record.ts';
+import { recordCodec } from '../../../protocol/ledger/job-record.ts';
 import { machineCodec } from '../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { readStateKey, type StateKey } from '../../../protocol/ledger/state-entry.ts';

@@ -23,15 +23,15 @@ import {
   claimName,
   claimProof,
   commitDigest,
-  hiddenCommit,
   type LaneClaim,
+  nameCommit,
   type Reveal,
   type SignedStatement,
   type Statement,
   statementMessage,
 } from '../../../protocol/job/statement.ts';
-import type { HiddenLane, HiddenSlot } from '../../../protocol/lane/lane.ts';
-import type { LaneState, Slot } from '../../../protocol/lane/legacy/lane.ts';
+import type { LaneState, Slot } from '../../../protocol/lane/lane.ts';
+import type { LegacyLane, LegacySlot } from '../../../protocol/lane/legacy/lane.ts';
 import { pickedItems } from '../../../protocol/lane/legacy/order.ts';
 import type { BlockItem } from '../../../protocol/ledger/block.ts';
 import {
@@ -42,9 +42,9 @@ import {
 } from '../../../protocol/ledger/chain.ts';
 import { isClosed, rulesOnParent, seatsOf } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { devParameters, type Genesis, type Seat } from '../../../protocol/ledger/genesis.ts';
+import { hidesClaims, type JobRecord } from '../../../protocol/ledger/job-record.ts';
 import { type EndedJob, proveEnd } from '../../../protocol/ledger/jobs/end.ts';
-import { rulesOfLane } from '../../../protocol/ledger/jobs/order.ts';
-import { hidesClaims, type JobRecord } from '../../../protocol/ledger/jobs/record.ts';
+import { rulesOfLegacyLane } from '../../../protocol/ledger/legacy/jobs.ts';
 import { contractsOf } from '../../../protocol/ledger/pricing.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { applyBlock, type BlockSeal, draftBlock } from '../../../protocol/ledger/transition.ts';
@@ -279,8 +279,8 @@ export class LedgerWorld {
     id: Uint8Array,
     record: JobRecord,
     lane: number,
-    state: HiddenLane,
-    slot: HiddenSlot,
+    state: LaneState,
+    slot: Slot,
   ): readonly Statement[] {
     const { drawId, commitClose } = state.waves[slot.wave]!;
     const subject = { seat: slot.seat, job: id, lane, wave: slot.wave, drawId };
@@ -298,7 +298,7 @@ export class LedgerWorld {
     const proof =
       role === 'unproven' ? hash('dev', 'made up', slot.seat) : claimProof(subject, claim);
     const name = { ...subject, salt: saltKey, name: claimName(id, lane, claim), proof };
-    const commit = { kind: 'commit', ...subject, digest: hiddenCommit(name) } as const;
+    const commit = { kind: 'commit', ...subject, digest: nameCommit(name) } as const;
     const other = { ...commit, digest: sha256(commit.digest) };
     const statements: Statement[] = [];
     if (commitClose === null) statements.push(commit, ...(role === 'equivocate' ? [other] : []));
@@ -326,8 +326,8 @@ export class LedgerWorld {
     id: Uint8Array,
     record: JobRecord,
     lane: number,
-    state: LaneState,
-    slot: Slot,
+    state: LegacyLane,
+    slot: LegacySlot,
   ): readonly Statement[] {
     const wave = state.waves[slot.wave]!;
     const { drawId } = wave;
@@ -359,7 +359,7 @@ export class LedgerWorld {
       wave.openingBeacon,
       drawId,
       slot.seat,
-      rulesOfLane(record, this.rules, lane),
+      rulesOfLegacyLane(record, this.rules, lane),
     );
     const openings = picks.map(({ subtask, item }) => openItem(work.transcript, subtask, item));
     return [{ kind: 'open', ...subject, openings }];
@@ -377,7 +377,7 @@ export class LedgerWorld {
     id: Uint8Array,
     record: JobRecord,
     lane: number,
-    slot: Pick<Slot, 'seat' | 'wave'>,
+    slot: Pick<LegacySlot, 'seat' | 'wave'>,
     drawId: Uint8Array,
     lie: Lie | null,
   ): {

@@ -359,11 +359,9 @@ export function programs(seed: number, twin?: MachineTwin, rules: WorldRules = 3
   };
 }
 
-const [update, delivery, turns] = [
-  'machine/update.ts',
-  'ledger/machines/delivery.ts',
-  'ledger/machines/turns.ts',
-];
+const update = 'machine/update.ts';
+const delivery = 'ledger/machines/delivery.ts';
+const outcome = 'ledger/machines/outcome.ts';
 
 /** Planted bugs, each with the law that it breaks and the world that is designed to expose it. */
 export const plantedBugs = [
@@ -380,7 +378,7 @@ export const plantedBugs = [
   [
     'a revoked right never works',
     writers,
-    turns,
+    outcome,
     'barred = accessFailure(ledger, batch)',
     'barred = null',
   ],
@@ -408,7 +406,7 @@ export const plantedBugs = [
   ],
 ] as const;
 
-const sharedTurns = 'ledger/machines/shared-turns.ts';
+const sharedTurns = 'ledger/machines/turns.ts';
 
 /** Planted bugs in the code that is specific to rules 4. */
 export const plantedSharedBugs = [

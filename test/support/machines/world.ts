@@ -9,12 +9,12 @@ import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { codec } from '../../../protocol/codec/codec.ts';
 import type { BlockItem } from '../../../protocol/ledger/block.ts';
 import { rulesOnParent } from '../../../protocol/ledger/epochs/epoch-change.ts';
-import { readyMessage, readyQuorum } from '../../../protocol/ledger/epochs/ready.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import { recordCodec } from '../../../protocol/ledger/jobs/record.ts';
-import { laneInput, turnsOf } from '../../../protocol/ledger/machines/shared-turns.ts';
+import { recordCodec } from '../../../protocol/ledger/job-record.ts';
+import { turnInput } from '../../../protocol/ledger/machines/outcome.ts';
 import { type MachineStore, machineCodec } from '../../../protocol/ledger/machines/store.ts';
-import { turnInput } from '../../../protocol/ledger/machines/turns.ts';
+import { laneInput, turnsOf } from '../../../protocol/ledger/machines/turns.ts';
+import { readyMessage, readyQuorum } from '../../../protocol/ledger/switch-certificate.ts';
 import {
   type BuiltInName,
   builtInAddress,

@@ -7,7 +7,7 @@ import { hex, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import type { Statement } from '../../../protocol/job/statement.ts';
-import { sameClaim } from '../../../protocol/lane/legacy/lane.ts';
+import { sameClaim } from '../../../protocol/lane/common.ts';
 import { blockItemCodec } from '../../../protocol/ledger/block.ts';
 import type { ChainState, LedgerRules } from '../../../protocol/ledger/chain.ts';
 import type { EndedJob } from '../../../protocol/ledger/jobs/end.ts';

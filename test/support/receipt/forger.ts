@@ -14,7 +14,7 @@ import {
   type ClosedLane,
   type JobRecord,
   recordCodec,
-} from '../../../protocol/ledger/jobs/record.ts';
+} from '../../../protocol/ledger/job-record.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
 import { mapRoot, mapUpdate } from '../../../protocol/merkle/map.ts';

@@ -1,7 +1,7 @@
 /** Forgeries about one job that a quorum signed, each with the code that rejects it. */
 import { utf8 } from '../../../protocol/bytes.ts';
 import { hash, zeroDigest } from '../../../protocol/crypto/hash.ts';
-import type { ClosedLane, JobRecord } from '../../../protocol/ledger/jobs/record.ts';
+import type { ClosedLane, JobRecord } from '../../../protocol/ledger/job-record.ts';
 import {
   type LoggedStatement,
   parseReceipt,

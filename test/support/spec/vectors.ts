@@ -27,7 +27,7 @@ import { messageHash } from '../../../protocol/job/statement.ts';
 import { blockItemCodec } from '../../../protocol/ledger/block.ts';
 import { networkId, seatSetHash } from '../../../protocol/ledger/genesis.ts';
 import { headerHash } from '../../../protocol/ledger/header.ts';
-import { recordCodec } from '../../../protocol/ledger/jobs/record.ts';
+import { recordCodec } from '../../../protocol/ledger/job-record.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { inclusionProof, leafHash, listRoot } from '../../../protocol/merkle/list.ts';

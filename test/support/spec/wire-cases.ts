@@ -38,8 +38,8 @@ import {
   signedStatementCodec,
 } from '../../../protocol/job/statement.ts';
 import { laneOutcomes, logEntryCodec } from '../../../protocol/lane/common.ts';
-import { type HiddenLane, hiddenLaneCodec } from '../../../protocol/lane/lane.ts';
-import { type LaneState, laneCodec } from '../../../protocol/lane/legacy/lane.ts';
+import { type LaneState, laneCodec } from '../../../protocol/lane/lane.ts';
+import { type LegacyLane, legacyLaneCodec } from '../../../protocol/lane/legacy/lane.ts';
 import { blockItemCodec } from '../../../protocol/ledger/block.ts';
 import {
   changesCodec,
@@ -49,8 +49,7 @@ import {
   keptSetsCodec,
   membersCodec,
   type SeatChange,
-} from '../../../protocol/ledger/epochs/epoch.ts';
-import { readyCodec } from '../../../protocol/ledger/epochs/ready.ts';
+} from '../../../protocol/ledger/epoch-record.ts';
 import {
   contractNames,
   devParameters,
@@ -63,8 +62,9 @@ import {
   proposalCodec,
   sealedHeaderCodec,
 } from '../../../protocol/ledger/header.ts';
-import { jobStates, recordCodec } from '../../../protocol/ledger/jobs/record.ts';
+import { jobStates, recordCodec } from '../../../protocol/ledger/job-record.ts';
 import { seatCodec } from '../../../protocol/ledger/state.ts';
+import { readyCodec } from '../../../protocol/ledger/switch-certificate.ts';
 import { listBlobCodec, manifestCodec } from '../../../protocol/merkle/blob.ts';
 import { rawCid } from '../../../protocol/merkle/cid.ts';
 import { blobBlockBytes } from '../../../protocol/params.ts';
@@ -193,7 +193,7 @@ const logEntry = (d: Draw) => ({
   ...{ kind: d.pick(shownKinds), seat: d.int(seat), wave: d.int(64), height: d.int(height) },
   message: d.digest(),
 });
-const lane = (d: Draw): LaneState => ({
+const lane = (d: Draw): LegacyLane => ({
   ...{ outcome: d.pick(laneOutcomes), accepted: d.maybe(() => d.int(16_384)) },
   closed: d.maybe(() => d.int(height)),
   waves: d.many(3, () => ({
@@ -274,7 +274,7 @@ const sealedBlock = (d: Draw): SealedBlock => ({
   signature: d.bytes(64),
   items: d.many(3, () => d.bytes(d.below(50))),
 });
-const hiddenLane = (d: Draw): HiddenLane => ({
+const hiddenLane = (d: Draw): LaneState => ({
   ...{ outcome: d.pick(laneOutcomes), accepted: d.maybe(() => d.int(16_384)) },
   closed: d.maybe(() => d.int(height)),
   waves: d.many(3, () => ({
@@ -407,7 +407,7 @@ export const wireTypes: readonly WireType[] = [
   wireType(laneClaimCodec, claim),
   wireType(signedStatementCodec, signedStatement),
   wireType(logEntryCodec, logEntry),
-  wireType(laneCodec, lane),
+  wireType(legacyLaneCodec, lane),
   wireType(laneLeafCodec, laneLeaf),
   wireType(voteCodec, vote),
   wireType(certificateCodec, certificate),
@@ -438,7 +438,7 @@ export const wireTypes: readonly WireType[] = [
       ? { kind: 'vote' as const, vote: vote(d) }
       : { kind: 'certificate' as const, certificate: certificate(d) },
   ),
-  wireType(hiddenLaneCodec, hiddenLane),
+  wireType(laneCodec, hiddenLane),
   wireType(signedTransactionCodec, signedTransaction),
   wireType(epochCodec, (d) => ({
     ...{ number: d.int(2 ** 32), height: d.int(height), view: d.int(view), endMs: d.int(time) },

@@ -6,8 +6,8 @@ import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { codec } from '../../../protocol/codec/codec.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import { recordCodec } from '../../../protocol/ledger/jobs/record.ts';
-import { machineStore, type TableTask } from '../../../protocol/ledger/machines/store.ts';
+import { recordCodec } from '../../../protocol/ledger/job-record.ts';
+import { machineStore } from '../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { emptySize } from '../../../protocol/ledger/tables/run.ts';
 import {
@@ -18,6 +18,7 @@ import {
 } from '../../../protocol/ledger/tables/store.ts';
 import { tableHolders } from '../../../protocol/ledger/tables/storing.ts';
 import { runTableLane, type TableLaneResult } from '../../../protocol/ledger/tables/work.ts';
+import type { TableTask } from '../../../protocol/ledger/tasks/store.ts';
 import { tokensShape, total } from '../../../protocol/machine/value.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { mapEntries } from '../../../protocol/merkle/map.ts';

@@ -21,7 +21,7 @@ import { ClientError } from '../../../../node/program/error.ts';
 import { limitsOf } from '../../../../node/program/fuel.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { jobId } from '../../../../protocol/job/job.ts';
-import type { JobRecord } from '../../../../protocol/ledger/jobs/record.ts';
+import type { JobRecord } from '../../../../protocol/ledger/job-record.ts';
 import { devAccountSeed, devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules } from '../../../../protocol/versions.ts';
 import { signPrimes } from '../../../support/nodes/in-process.ts';

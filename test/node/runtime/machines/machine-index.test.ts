@@ -11,7 +11,7 @@ import {
 } from '../../../../node/runtime/machines/catalog.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import type { ChainState } from '../../../../protocol/ledger/chain.ts';
-import { recordCodec } from '../../../../protocol/ledger/jobs/record.ts';
+import { recordCodec } from '../../../../protocol/ledger/job-record.ts';
 import { machineCodec } from '../../../../protocol/ledger/machines/store.ts';
 import { readStateKey } from '../../../../protocol/ledger/state-entry.ts';
 import { heldIn, ownedEntryCodec, textOf } from '../../../../protocol/machine/value.ts';

@@ -12,7 +12,7 @@ import {
 } from '../../../../node/runtime/stats/duty-summary.ts';
 import { hash, installSha256 } from '../../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../../protocol/job/job.ts';
-import type { JobPlan } from '../../../../protocol/ledger/jobs/record.ts';
+import type { JobPlan } from '../../../../protocol/ledger/job-record.ts';
 import { compare, one, ratio } from '../../../../protocol/ratio.ts';
 import { cutLane, drawSeats, laneCut } from '../../../../protocol/sampling/draw.ts';
 import { finished } from '../../../support/ledger/steps.ts';

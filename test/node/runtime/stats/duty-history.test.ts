@@ -8,7 +8,8 @@ import { dutyChanges, readDuties } from '../../../../node/runtime/stats/duty-his
 import { hex } from '../../../../protocol/bytes.ts';
 import { installSha256 } from '../../../../protocol/crypto/hash.ts';
 import { type ChainState, genesisChain } from '../../../../protocol/ledger/chain.ts';
-import { type EndedJob, paidSlots } from '../../../../protocol/ledger/jobs/end.ts';
+import type { EndedJob } from '../../../../protocol/ledger/jobs/end.ts';
+import { paidLegacySlots } from '../../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { applyBlock } from '../../../../protocol/ledger/transition.ts';
 import { runCase } from '../../../simulation/campaign.ts';
@@ -160,7 +161,7 @@ describe('invariants', () => {
         expect(lanes.map(({ outcome }) => outcome)).toEqual(
           record.lanes.map(({ outcome }) => outcome),
         );
-        for (const lane of lanes) expect(paidSlots(lane).length).toBeGreaterThan(0);
+        for (const lane of lanes) expect(paidLegacySlots(lane).length).toBeGreaterThan(0);
         for (const { seat, tokens } of payments) earned[seat]! += tokens;
       }
       const tokensAt = ({ map }: ChainState) =>

@@ -8,8 +8,8 @@ import { instanceFuel } from '../../../../protocol/execution/fuel.ts';
 import { laneItemCount } from '../../../../protocol/job/split.ts';
 import { commitDigest } from '../../../../protocol/job/statement.ts';
 import { laneFuelMax, laneWork } from '../../../../protocol/lane/common.ts';
-import { slotVerdict } from '../../../../protocol/lane/legacy/lane.ts';
-import { laneFuel } from '../../../../protocol/lane/legacy/phases.ts';
+import { legacySlotVerdict } from '../../../../protocol/lane/legacy/lane.ts';
+import { legacyLaneFuel } from '../../../../protocol/lane/legacy/phases.ts';
 import { acceptableClaims } from '../../../../protocol/lane/legacy/votes.ts';
 import { fuelCallMax, itemCountMax } from '../../../../protocol/params.ts';
 import { simulatedFuel } from '../../../simulation/lane.ts';
@@ -58,7 +58,7 @@ describe('a claim with different fuel', () => {
     expect(scene.end().lane.outcome).toBe('accepted');
     const { accepted, claims, slots } = scene.lane;
     expect(claims[accepted!]!.mapFuel).toBe(scene.work(3).claim.mapFuel);
-    const verdicts = slots.map((slot) => slotVerdict(slot, accepted));
+    const verdicts = slots.map((slot) => legacySlotVerdict(slot, accepted));
     expect(verdicts.filter((word) => word === 'dissenting')).toHaveLength(2);
 
     const torn = committed(all, [0, 1, 2]);
@@ -131,16 +131,16 @@ describe('the fuel of a lane', () => {
     const fuel = scene.work(3).claim.mapFuel;
     const items = BigInt(laneWork(scene.rules));
     const least = limit < items * instanceFuel ? limit : items * instanceFuel;
-    expect(laneFuel(scene.lane, scene.rules)).toBe(least);
+    expect(legacyLaneFuel(scene.lane, scene.rules)).toBe(least);
     scene.say(scene.reveal(0, miscount));
     scene.say(scene.reveal(1, miscount));
-    expect(laneFuel(scene.lane, scene.rules)).toBe(least);
+    expect(legacyLaneFuel(scene.lane, scene.rules)).toBe(least);
     for (const fuelItem of [1n, instanceFuel, 2n ** 36n])
-      expect(laneFuel(scene.lane, { ...scene.rules, fuelItem })).toBe(
+      expect(legacyLaneFuel(scene.lane, { ...scene.rules, fuelItem })).toBe(
         items * (fuelItem < instanceFuel ? fuelItem : instanceFuel),
       );
     // The accepted claim decides, however many seats report something else.
-    expect(laneFuel({ ...scene.lane, accepted: 0 }, scene.rules)).toBe(fuel - 1n);
+    expect(legacyLaneFuel({ ...scene.lane, accepted: 0 }, scene.rules)).toBe(fuel - 1n);
   });
 
   test('never exceeds the limit of its items, whatever the seats claim', () => {
@@ -163,7 +163,7 @@ describe('the fuel of a lane', () => {
         scene.end();
         for (const reveal of reveals)
           expect(scene.say(reveal).ok).toBe(reveal.claim.mapFuel <= limit);
-        expect(laneFuel(scene.end().lane, scene.rules)).toBeLessThanOrEqual(limit);
+        expect(legacyLaneFuel(scene.end().lane, scene.rules)).toBeLessThanOrEqual(limit);
       }),
       { numRuns: 15 },
     );

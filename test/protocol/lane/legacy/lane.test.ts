@@ -9,7 +9,7 @@ import { hash } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';
 import { laneSubtasks, subtaskItems } from '../../../../protocol/job/split.ts';
 import { abstainClasses, commitDigest } from '../../../../protocol/job/statement.ts';
-import { slotVerdict } from '../../../../protocol/lane/legacy/lane.ts';
+import { legacySlotVerdict } from '../../../../protocol/lane/legacy/lane.ts';
 import { pickedItems } from '../../../../protocol/lane/legacy/order.ts';
 import { abstainedClass } from '../../../../protocol/lane/legacy/phases.ts';
 import { acceptableClaims } from '../../../../protocol/lane/legacy/votes.ts';
@@ -230,7 +230,7 @@ describe('an opening', () => {
     expect(scene.say(scene.reveal(3)).ok).toBe(true);
     for (const seat of [2, 3])
       expect(codeOf(scene.say(scene.open(seat)))).toBe('LANE_OPENING_LATE');
-    const verdicts = [0, 2, 3].map((seat) => slotVerdict(scene.slot(seat), 0));
+    const verdicts = [0, 2, 3].map((seat) => legacySlotVerdict(scene.slot(seat), 0));
     expect(verdicts).toEqual(['agreed', 'unopened', 'unopened']);
   });
 

@@ -5,14 +5,18 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hash } from '../../../../protocol/crypto/hash.ts';
-import { type LaneRules, laneTable } from '../../../../protocol/lane/common.ts';
+import { type CommonLaneRules, laneTable } from '../../../../protocol/lane/common.ts';
 import {
-  emptyLane,
-  type LaneState,
-  type Slot,
+  emptyLegacyLane,
+  type LegacyLane,
+  type LegacySlot,
   slotVotes,
 } from '../../../../protocol/lane/legacy/lane.ts';
-import { awaitsWave, drawWave, endBlock } from '../../../../protocol/lane/legacy/phases.ts';
+import {
+  awaitsWave,
+  drawLegacyWave,
+  endLegacyBlock,
+} from '../../../../protocol/lane/legacy/phases.ts';
 import { acceptableClaims, isReopened } from '../../../../protocol/lane/legacy/votes.ts';
 import { compare, divide, type Ratio, ratio, zero } from '../../../../protocol/ratio.ts';
 import { drawBudget } from '../../../../protocol/sampling/plan.ts';
@@ -36,8 +40,8 @@ function arrangements(seats: number, bad: number): boolean[][] {
 }
 
 /** Fills the slots with the claims that `tells` returns. Null leaves a seat silent. */
-function told(lane: LaneState, tells: (seat: number, wave: number) => number | null): LaneState {
-  const slots = lane.slots.map((slot): Slot => {
+function told(lane: LegacyLane, tells: (seat: number, wave: number) => number | null): LegacyLane {
+  const slots = lane.slots.map((slot): LegacySlot => {
     const said = tells(slot.seat, slot.wave);
     return { ...slot, claim: said, opened: said !== null };
   });
@@ -45,9 +49,9 @@ function told(lane: LaneState, tells: (seat: number, wave: number) => number | n
 }
 
 /** Draws a wave in which seat i is at index i of the permutation. */
-function nextWave(lane: LaneState, rules: LaneRules, perLane: number): LaneState {
+function nextWave(lane: LegacyLane, rules: CommonLaneRules, perLane: number): LegacyLane {
   const order = Array.from({ length: rules.seats }, (_, seat) => seat);
-  return drawWave(lane, rules, {
+  return drawLegacyWave(lane, rules, {
     base: 10,
     drawId: hash('draw-id', lane.waves.length),
     skippedViews: 0,
@@ -60,12 +64,12 @@ function nextWave(lane: LaneState, rules: LaneRules, perLane: number): LaneState
  * the first accepted claim, `both` if two are accepted in one block, or null.
  */
 function course(
-  rules: LaneRules,
+  rules: CommonLaneRules,
   perLane: number,
   tells: (seat: number, wave: number, now: number) => number | null,
   walk = acceptableClaims,
 ): number | 'both' | null {
-  let lane = emptyLane;
+  let lane = emptyLegacyLane;
   for (let now = 0; now < 8; now++) {
     lane = nextWave(lane, rules, perLane);
     if (isReopened(lane)) return null;
@@ -80,7 +84,12 @@ function course(
 }
 
 /** Rules of a lane whose first table is built with `delta`. */
-function rulesWith(seats: number, adversarial: number, delta: Ratio, perLane: number): LaneRules {
+function rulesWith(
+  seats: number,
+  adversarial: number,
+  delta: Ratio,
+  perLane: number,
+): CommonLaneRules {
   const lanesMax = 2;
   const budget = ratio(drawBudget([0]) * BigInt(lanesMax));
   const loss = divide(delta, divide(ratio(1n), budget));
@@ -128,7 +137,7 @@ describe('theorem 3, through the waves of a lane', () => {
   );
 
   /** A naive majority rule: seats that are not heard are left out of the prefix. */
-  function skippingOthers(lane: LaneState, rules: LaneRules): readonly number[] {
+  function skippingOthers(lane: LegacyLane, rules: CommonLaneRules): readonly number[] {
     const slots = lane.slots.filter((slot) => slot.claim === lie);
     const table = laneTable({ ...lane, waves: lane.waves.slice(0, 1) }, rules);
     return slots.length > 0 && slots.length >= table.needed(0) ? [lie] : [];
@@ -199,7 +208,7 @@ describe('a reopened lane', () => {
       { maxLength: 20 },
     );
     const rules = { ...sceneRules, seats: 7, adversarial: 2 };
-    const first = nextWave(nextWave(emptyLane, rules, 7), rules, 7);
+    const first = nextWave(nextWave(emptyLegacyLane, rules, 7), rules, 7);
     expect(isReopened(first)).toBe(true);
     fc.assert(
       fc.property(slots, (made) => {
@@ -239,7 +248,7 @@ describe('the acceptance walk', () => {
       fc.property(lanes, ({ seats, loss, tells }) => {
         const adversarial = Math.floor((seats - 1) / 3);
         const rules = { ...sceneRules, seats, adversarial, loss };
-        const drawn = nextWave(emptyLane, rules, 1);
+        const drawn = nextWave(emptyLegacyLane, rules, 1);
         const slots = tells.slice(0, seats).map((tell) => ({ ...drawn.slots[0]!, ...tell }));
         const lane = { ...drawn, slots, claims: [claim(0), claim(1), claim(2)] };
         const table = laneTable(lane, rules);
@@ -263,7 +272,7 @@ describe('the acceptance walk', () => {
       fc.property(lanes, fc.nat(50), ({ seats, loss, tells }, skipped) => {
         const adversarial = Math.floor((seats - 1) / 3);
         const rules = { ...sceneRules, seats, adversarial, loss };
-        const drawn = nextWave(emptyLane, rules, 1);
+        const drawn = nextWave(emptyLegacyLane, rules, 1);
         const slots = tells.slice(0, seats).map((tell) => ({ ...drawn.slots[0]!, ...tell }));
         const lane = { ...drawn, slots, claims: [claim(0), claim(1), claim(2)] };
         const stricter = {
@@ -282,7 +291,7 @@ test('a lane always ends, regardless of its seats and leaders', () => {
   fc.assert(
     fc.property(turns, fc.integer({ min: 1, max: 5 }), (stream, waves) => {
       const rules = { ...sceneRules, waves };
-      let lane = nextWave(emptyLane, rules, 3);
+      let lane = nextWave(emptyLegacyLane, rules, 3);
       let timeMs = rules.drawnMs;
       for (let height = 12; lane.outcome === 'open'; height++) {
         expect(height).toBeLessThan(2_000);
@@ -297,7 +306,7 @@ test('a lane always ends, regardless of its seats and leaders', () => {
           lane = { ...lane, slots };
         }
         timeMs += 4_000;
-        lane = endBlock(lane, rules, {
+        lane = endLegacyBlock(lane, rules, {
           height,
           view: height,
           timeMs,

@@ -10,12 +10,12 @@ import {
   laneWork,
 } from '../../../../protocol/lane/common.ts';
 import {
-  laneCodec,
-  type Slot,
-  type SlotVerdict,
-  slotVerdict,
+  type LegacySlot,
+  type LegacySlotVerdict,
+  legacyLaneCodec,
+  legacySlotVerdict,
 } from '../../../../protocol/lane/legacy/lane.ts';
-import { awaitsWave, endBlock, waveTimes } from '../../../../protocol/lane/legacy/phases.ts';
+import { awaitsWave, endLegacyBlock, waveTimes } from '../../../../protocol/lane/legacy/phases.ts';
 import { acceptableClaims, leadingClaim } from '../../../../protocol/lane/legacy/votes.ts';
 import { ratio } from '../../../../protocol/ratio.ts';
 import { waveTable } from '../../../../protocol/sampling/plan.ts';
@@ -95,7 +95,7 @@ describe('phases', () => {
     expect(codeOf(scene.say(scene.reveal(4)))).toBe('LANE_CLOSED');
     expect(scene.end({ timeMs: 2 ** 47 }).lane).toBe(closed);
     expect(awaitsWave(closed)).toBe(false);
-    expect(laneCodec.decode(laneCodec.encode(closed))).toEqual(closed);
+    expect(legacyLaneCodec.decode(legacyLaneCodec.encode(closed))).toEqual(closed);
   });
 
   test('two claims that are acceptable in one block are a contradiction', () => {
@@ -277,7 +277,7 @@ describe('waves', () => {
   });
 
   test('expire the lane if another wave might not fit in the state', () => {
-    const blank: Slot = {
+    const blank: LegacySlot = {
       ...{ wave: 0, seat: 0, commit: null, equivocated: false, abstained: null, claim: null },
       ...{ saltKey: null, workRoot: null, opened: false },
     };
@@ -287,7 +287,8 @@ describe('waves', () => {
       const wave = { ...lane.waves[0]!, revealClose: 12 };
       const full = { ...lane, waves: [wave], slots: Array.from({ length: slots }, () => blank) };
       const block = { height: 20, timeMs: wave.closeMs, beacon: hash('beacon') };
-      return endBlock(full, rules, { ...block, view: block.height, leadersSince: () => 7 }).outcome;
+      return endLegacyBlock(full, rules, { ...block, view: block.height, leadersSince: () => 7 })
+        .outcome;
     };
     expect(closedWith(laneSlotCountMax - 7)).toBe('open');
     expect(closedWith(laneSlotCountMax - 6)).toBe('expired');
@@ -309,7 +310,7 @@ describe('waves', () => {
       },
       closed: 2 ** 48,
     };
-    const slot: Slot = {
+    const slot: LegacySlot = {
       ...{ wave: 64, seat: 4_095, commit: digest, equivocated: true, abstained: 'inadmissible' },
       ...{ claim: many, saltKey: digest, workRoot: digest, opened: true },
     };
@@ -326,10 +327,12 @@ describe('waves', () => {
       ...{ outcome: 'expired' as const, accepted: many, closed: 2 ** 48, waves: fill(65, wave) },
       ...{ slots: fill(many, slot), claims: fill(many, claim), log: fill(logs, entry) },
     };
-    const bytes = laneCodec.encode(largest);
-    expect(bytes.length).toBeLessThan(laneCodec.bytesMax);
-    expect(laneCodec.decode(bytes).log).toHaveLength(logs);
-    expect(() => laneCodec.encode({ ...largest, slots: fill(many + 1, slot) })).toThrow('entries');
+    const bytes = legacyLaneCodec.encode(largest);
+    expect(bytes.length).toBeLessThan(legacyLaneCodec.bytesMax);
+    expect(legacyLaneCodec.decode(bytes).log).toHaveLength(logs);
+    expect(() => legacyLaneCodec.encode({ ...largest, slots: fill(many + 1, slot) })).toThrow(
+      'entries',
+    );
   });
 });
 
@@ -342,6 +345,8 @@ test("each slot gets the verdict that matches its seat's behavior", () => {
   scene.commitAll([0]);
   scene.say(scene.reveal(0));
   scene.say(scene.reveal(1, { lie: 'value' }));
-  const verdicts = [0, 1, 2, 3, 4].map((seat): SlotVerdict => slotVerdict(scene.slot(seat), 0));
+  const verdicts = [0, 1, 2, 3, 4].map(
+    (seat): LegacySlotVerdict => legacySlotVerdict(scene.slot(seat), 0),
+  );
   expect(verdicts).toEqual(['agreed', 'dissenting', 'silent', 'abstaining', 'equivocating']);
 });

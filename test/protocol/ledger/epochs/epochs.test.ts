@@ -19,7 +19,7 @@ import {
   joinCountMax,
   type Member,
   type SeatChange,
-} from '../../../../protocol/ledger/epochs/epoch.ts';
+} from '../../../../protocol/ledger/epoch-record.ts';
 import { isClosed } from '../../../../protocol/ledger/epochs/epoch-change.ts';
 import { changeCountMax, changeMembers } from '../../../../protocol/ledger/epochs/members.ts';
 import { proposalMessage, sealedHeaderCodec } from '../../../../protocol/ledger/header.ts';

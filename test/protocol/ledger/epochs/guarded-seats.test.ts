@@ -13,7 +13,7 @@ import { jobId } from '../../../../protocol/job/job.ts';
 import {
   claimName,
   claimProof,
-  hiddenCommit,
+  nameCommit,
   type SignedStatement,
   type Statement,
   signedStatementCodec,
@@ -26,7 +26,7 @@ import {
   type Genesis,
   genesisCodec,
 } from '../../../../protocol/ledger/genesis.ts';
-import { hiddenRules } from '../../../../protocol/ledger/jobs/record.ts';
+import { rulesOfLane } from '../../../../protocol/ledger/job-record.ts';
 import { StateCursor, stateKeys } from '../../../../protocol/ledger/state.ts';
 import { earlyVotes } from '../../../../protocol/receipt/early-votes.ts';
 import type { StateProof } from '../../../../protocol/receipt/state/proof.ts';
@@ -243,7 +243,7 @@ describe('a seat that abstains, overhears the claim, and commits to it in its ow
     const subject = { seat, job, lane: 0, wave: 0, drawId: laneNow().waves[0]!.drawId };
     const abstention = world.sign({ kind: 'abstain', ...subject, class: 'timeout' });
     // What honest seats send once they have received the abstention (R75, R76).
-    const rules = hiddenRules(job, world.record(job)!, world.genesis.parameters, 0);
+    const rules = rulesOfLane(job, world.record(job)!, world.genesis.parameters, 0);
     const at = { height: world.tip.header.height + 1, timeMs: world.tip.header.timeMs };
     let heard = laneNow();
     const [, ...said] = [abstention, ...world.due()].filter((one) => {
@@ -256,7 +256,7 @@ describe('a seat that abstains, overhears the claim, and commits to it in its ow
       ...{ ...subject, salt: hash('dev', 1) },
       ...{ name: claimName(job, 0, claim), proof: claimProof(subject, claim) },
     };
-    const commit = world.sign({ kind: 'commit', ...subject, digest: hiddenCommit(name) });
+    const commit = world.sign({ kind: 'commit', ...subject, digest: nameCommit(name) });
     const all = [commit, world.sign({ kind: 'name', ...name }), ...said];
     world.block(statements(all.sort((a, b) => rankOf(a) - rankOf(b))));
     const accuse = (...both: SignedStatement[]) => {

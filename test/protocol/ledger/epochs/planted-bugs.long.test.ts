@@ -9,7 +9,7 @@ import {
   epochCodec,
   type Member,
   type SeatChange,
-} from '../../../../protocol/ledger/epochs/epoch.ts';
+} from '../../../../protocol/ledger/epoch-record.ts';
 import { isClosed, rulesOnParent } from '../../../../protocol/ledger/epochs/epoch-change.ts';
 import { changeMembers, missedViewsMax } from '../../../../protocol/ledger/epochs/members.ts';
 import { seatSetHash } from '../../../../protocol/ledger/genesis.ts';

@@ -17,15 +17,15 @@ import {
   type SignedStatement,
 } from '../../../../protocol/job/statement.ts';
 import { logEntryCodec } from '../../../../protocol/lane/common.ts';
-import type { LaneState, Slot } from '../../../../protocol/lane/legacy/lane.ts';
+import type { LegacyLane, LegacySlot } from '../../../../protocol/lane/legacy/lane.ts';
 import { blockItemCodec } from '../../../../protocol/ledger/block.ts';
 import { type ChainState, genesisChain, ledgerRules } from '../../../../protocol/ledger/chain.ts';
-import { endLanes } from '../../../../protocol/ledger/jobs/end.ts';
 import {
   type JobRecord,
   type JobState,
   recordCodec,
-} from '../../../../protocol/ledger/jobs/record.ts';
+} from '../../../../protocol/ledger/job-record.ts';
+import { endLegacyJobs } from '../../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { listRoot } from '../../../../protocol/merkle/list.ts';
 import { mapEntries } from '../../../../protocol/merkle/map.ts';
@@ -103,7 +103,7 @@ describe('the end of a job', () => {
   });
 
   /** Alters the lanes of a running job as no honest network would, and returns the job's record. */
-  function bent(change: (lane: LaneState, at: number) => LaneState) {
+  function bent(change: (lane: LegacyLane, at: number) => LegacyLane) {
     const world = fakeWorld(4, 35, { version: 1 });
     const signed = world.job(smallProgram);
     world.block([{ kind: 'job', signed }]);
@@ -112,13 +112,14 @@ describe('the end of a job', () => {
     const id = jobId(signed.job);
     const { lanes } = cursor.job(id)!.plan!;
     for (let at = 0; at < lanes; at++) cursor.setLane(id, at, change(cursor.lane(id, at)!, at));
-    endLanes(cursor, nextBlock(world), world.rules);
+    endLegacyJobs(cursor, nextBlock(world), world.rules);
     return cursor.job(id)!;
   }
 
   test('uses the first reason that applies: contradiction, abstention, expiry', () => {
-    const outcome = (name: LaneState['outcome'], only?: number) => (lane: LaneState, at: number) =>
-      only === undefined || only === at ? { ...lane, outcome: name, closed: 2 } : lane;
+    const outcome =
+      (name: LegacyLane['outcome'], only?: number) => (lane: LegacyLane, at: number) =>
+        only === undefined || only === at ? { ...lane, outcome: name, closed: 2 } : lane;
     expect(bent((lane) => lane).state).toBe('running');
     expect(bent(outcome('contradiction', 1))).toMatchObject({
       state: 'voided',
@@ -144,7 +145,7 @@ describe('the end of a job', () => {
     ['inadmissible', 'PROGRAM_INADMISSIBLE'],
     ['lawless', 'PROGRAM_LAWLESS'],
   ] as const)('by abstentions of class %s has the reason %s', (name, reason) => {
-    const abstains = (slot: Slot, at: number, by: AbstainClass): Slot => ({
+    const abstains = (slot: LegacySlot, at: number, by: AbstainClass): LegacySlot => ({
       ...slot,
       abstained: by,
       seat: at,
@@ -184,14 +185,14 @@ describe('the end of a job', () => {
     const id = jobId(signed.job);
     world.block([{ kind: 'job', signed }]);
     world.block();
-    let last: LaneState | null = null;
+    let last: LegacyLane | null = null;
     for (let lane = laneAt(); lane !== null; lane = laneAt()) {
       last = lane;
       // In the second wave the seats wake up.
       if (lane.waves.length === 2) world.roles.clear();
       world.block(world.due().map((one) => ({ kind: 'statement', signed: one })));
     }
-    function laneAt(): LaneState | null {
+    function laneAt(): LegacyLane | null {
       return new StateCursor(world.tip.map).lane(id, 0);
     }
     const [closed] = world.record(id)!.lanes;

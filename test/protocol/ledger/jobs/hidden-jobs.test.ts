@@ -5,11 +5,11 @@ import { describe, expect, test } from 'vitest';
 import { hex } from '../../../../protocol/bytes.ts';
 import { type Job, jobId } from '../../../../protocol/job/job.ts';
 import type { SignedStatement } from '../../../../protocol/job/statement.ts';
-import { endHidden } from '../../../../protocol/lane/phases.ts';
+import { endBlock } from '../../../../protocol/lane/phases.ts';
 import { itemsRoot } from '../../../../protocol/ledger/block.ts';
 import type { Header } from '../../../../protocol/ledger/header.ts';
+import { type JobState, rulesOfLane } from '../../../../protocol/ledger/job-record.ts';
 import { recordStayBlocks } from '../../../../protocol/ledger/jobs/jobs.ts';
-import { hiddenRules, type JobState } from '../../../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { applyBlock } from '../../../../protocol/ledger/transition.ts';
 import { openJobCountMax, spareCountMax } from '../../../../protocol/params.ts';
@@ -48,7 +48,7 @@ function forgotten({ tip, rules }: LedgerWorld): readonly string[] {
     const record = cursor.job(id)!;
     return Array.from({ length: record.plan?.lanes ?? 0 }, (_, lane) => lane).flatMap((lane) => {
       const state = cursor.hidden(id, lane)!;
-      const end = endHidden(state, hiddenRules(id, record, rules.genesis.parameters, lane), {
+      const end = endBlock(state, rulesOfLane(id, record, rules.genesis.parameters, lane), {
         height,
         timeMs,
         // Being one tick late is allowed.

@@ -10,9 +10,10 @@ import { none } from '../../../../contracts-sim/none.ts';
 import { nativeSha256 } from '../../../../node/crypto.ts';
 import { hash, installSha256 } from '../../../../protocol/crypto/hash.ts';
 import { type Job, jobId, type SignedJob } from '../../../../protocol/job/job.ts';
-import type { LaneState } from '../../../../protocol/lane/legacy/lane.ts';
+import type { LegacyLane } from '../../../../protocol/lane/legacy/lane.ts';
 import { type BlockContext, leadersSince } from '../../../../protocol/ledger/context.ts';
 import { orderJob, orderSeatStatement } from '../../../../protocol/ledger/jobs/order.ts';
+import { orderInLegacyLane } from '../../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { cutLane, drawId, drawSeats, laneCut } from '../../../../protocol/sampling/draw.ts';
 import { drawPlan } from '../../../../protocol/sampling/plan.ts';
@@ -232,7 +233,7 @@ describe('the draw', () => {
     for (let seat = 0; seat < 4; seat++) world.roles.set(seat, 'silent');
     const signed = world.job(smallProgram, { subtasks: 1 });
     world.block([{ kind: 'job', signed }]);
-    const lane = (): LaneState => new StateCursor(world.tip.map).lane(jobId(signed.job), 0)!;
+    const lane = (): LegacyLane => new StateCursor(world.tip.map).lane(jobId(signed.job), 0)!;
     world.block([], { skip: 7 });
     while (lane().waves[0]!.commitClose === null) world.block();
     world.block([], { skip: 4 });
@@ -247,7 +248,7 @@ describe('the draw', () => {
     const signed = world.job(smallProgram, { subtasks: 1 });
     const id = jobId(signed.job);
     world.block([{ kind: 'job', signed }]);
-    const lane = (): LaneState => new StateCursor(world.tip.map).lane(id, 0)!;
+    const lane = (): LegacyLane => new StateCursor(world.tip.map).lane(id, 0)!;
     world.block();
     while (lane().waves[0]!.closed === null) world.block();
     const closing = world.tip;
@@ -299,7 +300,13 @@ describe('ordering a statement', () => {
     const subject = { seat: 1, job: id, lane: 0, wave: 0, drawId: hash('draw-id') };
     const early = world.sign({ kind: 'abstain', ...subject, class: 'timeout' });
     const take = (statement: typeof early): string | null =>
-      orderSeatStatement(new StateCursor(world.tip.map), statement, blockOf(world), world.rules);
+      orderSeatStatement(
+        new StateCursor(world.tip.map),
+        statement,
+        blockOf(world),
+        world.rules,
+        orderInLegacyLane,
+      );
     expect(take(early)).toBe('STATEMENT_JOB_NOT_RUNNING');
     expect(take(world.sign({ ...early.statement, job: hash('job') }))).toBe(
       'STATEMENT_JOB_UNKNOWN',

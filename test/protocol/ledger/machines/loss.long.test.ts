@@ -33,7 +33,7 @@ function wrongShare(seats: number, lives: number, twin?: MachineWorld['transitio
 
 test.each([16, 31])('the loss holds with %i seats, a third of them lying', async (seats) => {
   const cut = {
-    file: 'ledger/machines/machines.ts',
+    file: 'ledger/legacy/machines.ts',
     text: 'turnLossExponent(machine, block.height)',
     by: 'machine.lossExponent',
   };

@@ -4,8 +4,8 @@
 import { expect, test } from 'vitest';
 import { hex } from '../../../../protocol/bytes.ts';
 import { waitingAt } from '../../../../protocol/ledger/machines/inbox.ts';
-import { turnsOf } from '../../../../protocol/ledger/machines/shared-turns.ts';
-import type { SharedTask } from '../../../../protocol/ledger/machines/store.ts';
+import { turnsOf } from '../../../../protocol/ledger/machines/turns.ts';
+import type { SharedTask } from '../../../../protocol/ledger/tasks/store.ts';
 import { turnLossExponent } from '../../../../protocol/ledger/tasks/task.ts';
 import { madeBy, narrowed, publicCapability } from '../../../../protocol/machine/capability.ts';
 import { type Capability, emptyUpdate, jsonValue } from '../../../../protocol/machine/value.ts';

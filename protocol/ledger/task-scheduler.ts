@@ -1,57 +1,41 @@
-/** Machines from version 4: their work at the start and end of a block, within its weight limit. */
+/** Applies and orders the tasks of machines and tables, within the weight limit of a block. */
 
-import { mark } from '../../assert.ts';
-import { type CarriedValue, jsonValue } from '../../machine/value.ts';
-import { turnWeight } from '../../machine/weight.ts';
-import type { LedgerRules } from '../chain.ts';
-import type { BlockContext } from '../context.ts';
-import { jobFaultCode, survives } from '../item-fault.ts';
-import { planOf } from '../jobs/draw.ts';
-import type { EndedJob } from '../jobs/end.ts';
-import type { StateCursor } from '../state.ts';
-import { abandonTableTask, endTableTask, orderTableTask } from '../tables/jobs.ts';
+import { mark } from '../assert.ts';
+import { turnWeight } from '../machine/weight.ts';
+import type { LedgerRules } from './chain.ts';
+import type { BlockContext } from './context.ts';
+import { jobFaultCode, survives } from './item-fault.ts';
+import { planOf } from './jobs/draw.ts';
+import type { EndedJob } from './jobs/end.ts';
+import { sendAnswers } from './machines/answers.ts';
+import { endComputation, failComputation, orderComputation } from './machines/compute.ts';
+import { abandonTurn, dropBatch } from './machines/faults.ts';
+import { inTurnOrder, waitingAt } from './machines/inbox.ts';
+import { earnersOf, payTurn } from './machines/payment.ts';
+import { type MachineLedger, type MachineStore, machineLedger } from './machines/store.ts';
 import {
-  backlogLimit,
-  behind,
-  blockWeightMax,
-  catchUp,
-  earlyWeightMax,
-  jobWeight,
-  taskWeight,
-} from '../weight.ts';
-import { abandonTurn, dropBatch } from './faults.ts';
-import { inTurnOrder, waitingAt } from './inbox.ts';
-import {
-  dequeue,
-  drawRandom,
-  earnersOf,
-  endComputation,
-  failComputation,
-  isOldFor,
-  orderComputation,
-  payTurn,
-  placesLeft,
-  sendHeld,
-} from './machines.ts';
-import {
+  applyLane,
   canJoin,
-  closeLane,
   orderLane,
   type PlannedTurn,
   planTurn,
   readLane,
   turnsOf,
-} from './shared-turns.ts';
+} from './machines/turns.ts';
+import type { StateCursor } from './state.ts';
+import { abandonTableTask, endTableTask, orderTableTask } from './tables/jobs.ts';
+import { dequeue, placesLeft } from './tasks/queue.ts';
+import type { ComputeTask, TableTask } from './tasks/store.ts';
 import {
-  type ComputeTask,
-  type MachineLedger,
-  type MachineStore,
-  machineLedger,
-  type TableTask,
-} from './store.ts';
+  backlogLimit,
+  behind,
+  blockWeightMax,
+  earlyWeightMax,
+  jobWeight,
+  taskWeight,
+} from './weight.ts';
 
-/** The weight of a `clock` or `random` answer, and of beginning or ending a `compute` or table job. */
-const answerWeight = 100;
+/** The weight of beginning or ending a `compute` or table job. */
 const computationWeight = 1_000;
 
 /**
@@ -59,16 +43,12 @@ const computationWeight = 1_000;
  * more is accepted. Only every second block does this; otherwise heavy results could keep heavy items
  * out forever.
  */
-export function beginSharedMachines(
-  cursor: StateCursor,
-  block: BlockContext,
-  rules: LedgerRules,
-): void {
+export function beginTasks(cursor: StateCursor, block: BlockContext, rules: LedgerRules): void {
   if (block.height % 2 === 0) applyFinished(machineLedger(cursor, block, rules), earlyWeightMax, 1);
 }
 
 /** Ends a block: applies the tasks that have ended, sends what is due, and orders new tasks. */
-export function endSharedMachines(
+export function endTasks(
   cursor: StateCursor,
   block: BlockContext,
   rules: LedgerRules,
@@ -126,7 +106,7 @@ function applyTask(ledger: MachineLedger, id: Uint8Array, take: (weight: number)
   }
   const lane = readLane(ledger, task, value);
   if (!take(lane.weight)) return;
-  const tokens = closeLane(ledger, lane, record.reason);
+  const tokens = applyLane(ledger, lane, record.reason);
   payTurn(ledger, lane.result === null ? [] : ledger.earners(id).get()!, tokens);
   ledger.task(id).set(null);
   ledger.count('turns', -1);
@@ -145,32 +125,6 @@ function abandonTask(ledger: MachineLedger, id: Uint8Array): void {
     ledger.count('turns', -1);
   }
   ledger.task(id).set(null);
-}
-
-function sendOrDrop(ledger: MachineLedger, answer: number, value: CarriedValue): void {
-  if (!survives(ledger.cursor, () => sendHeld(ledger, answer, value))) dropBatch(ledger, answer);
-}
-
-/** Sends the due answers of `random` and `clock`. @see spec/protocol/four.md F39 */
-function sendAnswers(ledger: MachineLedger, block: BlockContext): void {
-  mark('F39');
-  const { cursor, timeMs } = ledger;
-  const load = cursor.load!;
-  const limit = backlogLimit(cursor);
-  const room = (): number => Math.floor((limit - load.weight) / answerWeight);
-  const most = Math.floor(room() / 2);
-  const drawn = drawRandom(ledger, block.beacon, isOldFor(ledger, block), most, sendOrDrop);
-  load.weight += drawn * answerWeight;
-  const [since, now] = [block.parent.timeMs, timeMs].map((ms) => Math.floor(ms / 1_000));
-  catchUp(behind(cursor, 'wakes'), since!, now!, (second) => {
-    const due = ledger.wake(second).get() ?? [];
-    const sent = due.slice(0, room());
-    if (sent.length > 0)
-      ledger.wake(second).set(sent.length < due.length ? due.slice(sent.length) : null);
-    for (const answer of sent) sendOrDrop(ledger, answer, jsonValue(timeMs));
-    load.weight += sent.length * answerWeight;
-    return sent.length === due.length;
-  });
 }
 
 function orderTasks(ledger: MachineLedger, block: BlockContext): void {
@@ -221,8 +175,8 @@ function orderTasks(ledger: MachineLedger, block: BlockContext): void {
       for (const { turn } of lane) abandonTurn(ledger, turn.machine, turn.batches[0]!);
 }
 
-/** Whether machines have work that waits for a block. */
-export function hasMachineBacklog(store: MachineStore): boolean {
+/** Whether machines or tables have work that waits for a block. */
+export function hasTaskBacklog(store: MachineStore): boolean {
   const { head, tail } = store.counts();
   return (
     head < tail || store.finished().get() !== null || behind(store.cursor, 'wakes').get() !== null

@@ -1,7 +1,7 @@
 /** The job record in the state, which a receipt proves. */
 
-import { mark } from '../../assert.ts';
-import { type Codec, codec } from '../../codec/codec.ts';
+import { mark } from '../assert.ts';
+import { type Codec, codec } from '../codec/codec.ts';
 import {
   bigUint,
   bool,
@@ -14,15 +14,20 @@ import {
   struct,
   text,
   uint,
-} from '../../codec/schema.ts';
-import { faultyMax } from '../../consensus/seats.ts';
-import { adversaryWords, itemCount, type Job, tiers } from '../../job/job.ts';
-import { paidFuelOf } from '../../job/paid-fuel.ts';
-import { laneClaimShape } from '../../job/statement.ts';
-import { commitWindowMs, type LaneRules, laneOutcomes, logEntryCodec } from '../../lane/common.ts';
-import { acceptedClaim, type HiddenLane, type HiddenRules } from '../../lane/lane.ts';
-import type { LaneState } from '../../lane/legacy/lane.ts';
-import { listRoot } from '../../merkle/list.ts';
+} from '../codec/schema.ts';
+import { faultyMax } from '../consensus/seats.ts';
+import { adversaryWords, itemCount, type Job, tiers } from '../job/job.ts';
+import { paidFuelOf } from '../job/paid-fuel.ts';
+import { laneClaimShape } from '../job/statement.ts';
+import {
+  type CommonLaneRules,
+  commitWindowMs,
+  laneOutcomes,
+  logEntryCodec,
+} from '../lane/common.ts';
+import { acceptedClaim, type LaneRules, type LaneState } from '../lane/lane.ts';
+import type { LegacyLane } from '../lane/legacy/lane.ts';
+import { listRoot } from '../merkle/list.ts';
 import {
   digestBytes,
   fuelMax,
@@ -37,11 +42,11 @@ import {
   timeMsMax,
   viewMax,
   waveCountMax,
-} from '../../params.ts';
-import { ratio } from '../../ratio.ts';
-import { withoutSpare } from '../../sampling/plan.ts';
-import { featuresOf, type RulesFeatures } from '../../versions.ts';
-import { type NetworkParameters, tokensMax } from '../genesis.ts';
+} from '../params.ts';
+import { ratio } from '../ratio.ts';
+import { withoutSpare } from '../sampling/plan.ts';
+import { featuresOf, type RulesFeatures } from '../versions.ts';
+import { type NetworkParameters, tokensMax } from './genesis.ts';
 
 /** The state of a job. The last four are final. */
 export const jobStates = ['ordered', 'running', 'settled', 'failed', 'expired', 'voided'] as const;
@@ -154,13 +159,13 @@ export const recordCodec: Codec<JobRecord> = codec(
   4 * 1024 * 1024,
 );
 
-/** The rules of one lane, from the record of its job. */
-export function laneRules(
+/** The constants that lanes have under all rules, from the record of their job. */
+export function commonLaneRules(
   record: JobRecord,
   plan: JobPlan,
   parameters: NetworkParameters,
   lane: number,
-): LaneRules {
+): CommonLaneRules {
   return {
     seats: plan.seats,
     adversarial: plan.adversarial,
@@ -186,22 +191,12 @@ export function laneRules(
   };
 }
 
-/**
- * What the record keeps of a lane.
- * @see spec/protocol/ledger.md L39
- */
-export function closeLane(lane: LaneState): ClosedLane {
-  mark('L39');
-  const claim = lane.accepted === null ? null : lane.claims[lane.accepted]!;
-  return { outcome: lane.outcome, claim, ...closedParts(lane) };
-}
-
-function closedParts({
+export function closedParts({
   closed,
   waves,
   slots,
   log,
-}: LaneState | HiddenLane): Omit<ClosedLane, 'outcome' | 'claim'> {
+}: LegacyLane | LaneState): Omit<ClosedLane, 'outcome' | 'claim'> {
   const seats = slots.map(({ wave }) => wave);
   return {
     closed,
@@ -217,19 +212,19 @@ function closedParts({
   };
 }
 
-/** The rules of one lane in a network of version 2. @see spec/protocol/hidden.md H26 */
-export function hiddenRules(
+/** The rules of one lane of a drawn job. @see spec/protocol/hidden.md H26 */
+export function rulesOfLane(
   id: Uint8Array,
   record: JobRecord,
   parameters: NetworkParameters,
   lane: number,
-): HiddenRules {
+): LaneRules {
   mark('H26');
   const plan = record.plan!;
   const { slowItemMs, items, spare = 0, fuelCombine, fuelFold = 0n, fuelProgram = 0n } = record;
   const itemsOfLane = Math.floor((items + plan.lanes - 1) / plan.lanes);
   return {
-    ...laneRules(record, plan, parameters, lane),
+    ...commonLaneRules(record, plan, parameters, lane),
     job: id,
     hasOneOrder: featuresOfJob(record).fixedOrder,
     ...(fuelCombine === undefined ? {} : { paid: { fuelCombine, fuelFold, fuelProgram } }),
@@ -243,7 +238,7 @@ export function hiddenRules(
 const slowWindowFactor = 2;
 
 /** What the record keeps of a hidden lane. */
-export function closeHidden(lane: HiddenLane): ClosedLane {
+export function closeLane(lane: LaneState): ClosedLane {
   return {
     outcome: lane.outcome,
     claim: acceptedClaim(lane),

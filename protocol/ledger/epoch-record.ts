@@ -1,18 +1,6 @@
-/**
- * Epochs: periods of the chain with one set of seats, in networks whose genesis allows seats to change.
- *
- * - An epoch ends with the first block after `epochMs` of chain time, its *closing block*.
- * - A *member* is a seat together with its owner (an account) and its *bond*: tokens that are slashed
- *   if the seat signs two conflicting messages (`evidence.ts`).
- * - A *change* is an owner's request to join, to leave, or to replace a seat's keys. Changes wait
- *   until the next epoch begins, when the members of the epoch after that are chosen (`members.ts`).
- *   This way, keys are fixed before any randomness that they could be chosen to exploit, and a new
- *   validator has one epoch to catch up.
- *
- * `epoch-change.ts` applies this to the state. The rules are in spec/protocol/epochs.md.
- */
-import { seatShape } from '../../account/seat.ts';
-import { type Codec, codec } from '../../codec/codec.ts';
+/** What the state stores about epochs: members, pending changes, bonds and seat sets. */
+import { seatShape } from '../account/seat.ts';
+import { type Codec, codec } from '../codec/codec.ts';
 import {
   bigUint,
   bool,
@@ -23,7 +11,7 @@ import {
   struct,
   uint,
   union,
-} from '../../codec/schema.ts';
+} from '../codec/schema.ts';
 import {
   digestBytes,
   epochMax,
@@ -32,8 +20,8 @@ import {
   seatCountMax,
   timeMsMax,
   viewMax,
-} from '../../params.ts';
-import { tokensMax } from '../genesis.ts';
+} from '../params.ts';
+import { tokensMax } from './genesis.ts';
 
 /** For how many epochs after a seat's last epoch its bond is held and evidence against it is accepted. */
 export const heldEpochCount = 2;

@@ -1,11 +1,11 @@
 /** What seats sign to change their network's rules: a readiness message, and a certificate of enough of them. */
-import { concatBytes } from '../../bytes.ts';
-import { type Codec, codec } from '../../codec/codec.ts';
-import { fixedBytes, list, type ShapeOf, struct, uint } from '../../codec/schema.ts';
-import { quorum } from '../../consensus/seats.ts';
-import { uint64 } from '../../crypto/hash.ts';
-import { signedMessage } from '../../crypto/signature.ts';
-import { epochMax, seatCountMax, signatureBytes } from '../../params.ts';
+import { concatBytes } from '../bytes.ts';
+import { type Codec, codec } from '../codec/codec.ts';
+import { fixedBytes, list, type ShapeOf, struct, uint } from '../codec/schema.ts';
+import { quorum } from '../consensus/seats.ts';
+import { uint64 } from '../crypto/hash.ts';
+import { signedMessage } from '../crypto/signature.ts';
+import { epochMax, seatCountMax, signatureBytes } from '../params.ts';
 
 const signerFields = { seat: uint(seatCountMax - 1), signature: fixedBytes(signatureBytes) };
 const readyShape = struct({ epoch: uint(epochMax), version: uint(255), ...signerFields });

@@ -1,0 +1,36 @@
+/** Pays the seats that ran the turns of machines. */
+
+import { mark } from '../../assert.ts';
+import { builtInAddress } from '../../machine/capability.ts';
+import { seatsOf } from '../epochs/epoch-change.ts';
+import { rulesOfLane } from '../job-record.ts';
+import type { EndedJob } from '../jobs/end.ts';
+import { paidSlots } from '../jobs/jobs.ts';
+import { pricingOf } from '../pricing.ts';
+import type { MachineLedger } from './store.ts';
+
+/** The keys of the seats that a settled turn pays. */
+export function earnersOf(
+  { cursor, rules }: MachineLedger,
+  { id, record, hidden }: EndedJob,
+): readonly Uint8Array[] {
+  const lane = hidden[0]!;
+  const worked = paidSlots(lane, rulesOfLane(id, record, rules.genesis.parameters, 0));
+  const seats = seatsOf(cursor, record.plan!, rules);
+  return (worked.length > 0 ? worked : lane.slots).map(({ seat }) => seats[seat]!.publicKey);
+}
+
+/** @see spec/protocol/machine.md U22 */
+export function payTurn(
+  { rules, credit }: MachineLedger,
+  keys: readonly Uint8Array[],
+  tokens: bigint,
+): void {
+  mark('U22');
+  if (keys.length === 0) {
+    credit(builtInAddress('null'), tokens);
+    return;
+  }
+  const shares = pricingOf(rules).share(tokens, keys.length);
+  for (const [place, key] of keys.entries()) credit(key, shares[place]!);
+}
