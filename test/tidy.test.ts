@@ -114,6 +114,21 @@ const oddWords: readonly (readonly [word: RegExp, instead: string])[] = [
   [/\b(wish(es|ed)?|patience)\b/i, 'request, option, timeout'],
 ];
 
+/** Files that classify or trim the message of a library that offers no code, and that library. */
+const messageReaders: Readonly<Record<string, string>> = {
+  'node/cli/frame/frame.ts': 'commander',
+  'node/network/network.ts': 'libp2p',
+  'node/operator/config.ts': 'smol-toml',
+  'node/storage/error.ts': 'LevelDB',
+};
+
+/** Searching, rewriting or comparing the `message` or `hint` of an error. */
+const messageReading = [
+  /\b(message|hint)[?!]?\.(startsWith|endsWith|includes|indexOf|search|match|replace|split)\w*\(/,
+  /\.(test|exec)\([^()]*\b(message|hint)\)/,
+  /\.(message|hint) [=!]== '[^']/,
+];
+
 const lineCountMax = 700;
 const sentenceLengthMax = 120;
 /** The allowed length, in lines, of the overview at the top of a folder's main file. */
@@ -219,6 +234,15 @@ const rules = {
     const memory = /\b(SharedArrayBuffer|Atomics|SharedWorker|shared: true)\b/.exec(codeOf(text));
     const threads = importsOf(text).filter((name) => /^(node:)?worker_threads$/.test(name));
     return [...(memory?.slice(0, 1) ?? []), ...threads].map((word) => `${word}: send a message`);
+  },
+  'no code reads the message of an error': (path, text) => {
+    if (!/^(protocol|node|pages)\//.test(path) || path in messageReaders) return [];
+    // Joining lines is only layout.
+    const code = text.replace(comments, '').replaceAll(".replaceAll('\\n', ' ')", '');
+    return messageReading.flatMap((pattern) => {
+      const found = pattern.exec(code);
+      return found === null ? [] : [`${found[0]}: give the error a field`];
+    });
   },
   'nothing is exported by default': (_path, text) =>
     /^export (default\b|\{[^}]*\bas default\b)/m.test(text) ? ['exports by default'] : [],
@@ -471,6 +495,9 @@ const twins: readonly (readonly [keyof typeof rules, string, string, string])[] 
   ['processes and workers share no memory', 'pages/a.ts', 'Atomics.wait(a, 0, 0)', 'Atomics'],
   ['processes and workers share no memory', 'node/a.ts', 'new Memory({ shared: true })', 'shared'],
   ['processes and workers share no memory', 'node/a.ts', "from 'node:worker_threads'", 'threads'],
+  ['no code reads the message of an error', 'node/a.ts', "e.hint.startsWith('No')", 'startsWith'],
+  ['no code reads the message of an error', 'pages/a.ts', '/full/.test(e.message)', 'test'],
+  ['no code reads the message of an error', 'node/a.ts', "e.message === 'full'", '==='],
   ['nothing is exported by default', 'node/a.ts', 'export default 1;', 'default'],
   ['nothing is exported by default', 'node/a.ts', 'export { a as default };', 'default'],
   ['a file has at most 700 lines', 'test/a.ts', 'x\n'.repeat(701), '701 lines'],

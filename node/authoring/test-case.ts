@@ -70,10 +70,12 @@ const failed = (fault: string, differing: ResultDifference | null = null): Fault
 
 /** Rewords an error about the input or parameters for the files of a test. */
 function caseMessage(error: ClientError | InputError, { name }: Case): string {
-  switch (error.code) {
+  const { detail } = error;
+  switch (detail.code) {
     case 'PARAMETERS_NOT_JSON':
+      return `tests/${name}.json is not JSON: ${detail.reason}`;
     case 'PARAMETERS_TOO_LONG':
-      return error.message.replace('--params', `tests/${name}.json`);
+      return `tests/${name}.json has ${detail.bytes} bytes, at most ${detail.bytesMax} are allowed`;
     case 'INPUT_NEEDLESS':
       return `tests/${name}.input is not used: the program generates its items from its parameters`;
     case 'INPUT_EMPTY':

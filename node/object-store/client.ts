@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import { z } from 'zod';
 import { prefixAddress, type StoreAccess } from './allowed.ts';
 import { type StoreEnvironment, userSettings } from './credentials.ts';
-import { StoreError } from './error.ts';
+import { EmptyPrefixError, StoreError } from './error.ts';
 import { defaultRegion, escaped, isEndpoint, isRegion, nameOf } from './names.ts';
 import {
   answerText,
@@ -212,8 +212,7 @@ async function listBelow(
     tokens.add(token);
     more = `&continuation-token=${escaped(token)}`;
   }
-  if (objects.size === 0)
-    throw new StoreError('OBJECT_MISSING', target.url, 'no object lies there');
+  if (objects.size === 0) throw new EmptyPrefixError(target.url);
   return [...objects]
     .map(([key, object]) => ({ order: Buffer.from(key), object }))
     .sort((a, b) => a.order.compare(b.order))

@@ -23,16 +23,30 @@ export type StoreErrorDetail = {
 
 /** An object that cannot be read or written. The message is one line and contains no secrets. */
 export class StoreError extends ProtocolError<StoreErrorDetail> {
+  /** What went wrong, without the URL. */
+  readonly reason: string;
+
   constructor(code: StoreErrorCode, url: string, reason: string, cause?: unknown) {
     const shown = shownUrl(url);
-    const message = `${shown}: ${plainText(reason, 400)}`;
-    super({ code, url: shown }, message, cause === undefined ? undefined : { cause });
+    const line = plainText(reason, 400);
+    super({ code, url: shown }, `${shown}: ${line}`, cause === undefined ? undefined : { cause });
+    this.reason = line;
   }
 }
 
-/** Encodes an error as the reason of a subtask's outcome, which a worker may send to its seat. */
-export function errorReason({ code, message }: StoreError): string {
-  return `${code} ${message}`;
+/** The bucket exists and can be listed, but has no object under the prefix. */
+export class EmptyPrefixError extends StoreError {
+  constructor(url: string) {
+    super('OBJECT_MISSING', url, 'there is no object with this name or prefix');
+  }
+}
+
+/**
+ * Encodes an error as the reason of a subtask's outcome: `CODE URL: REASON`. Workers send this format to
+ * their seat, which may run another release, so it must not change.
+ */
+export function errorReason({ code, detail, reason }: StoreError): string {
+  return `${code} ${detail.url}: ${reason}`;
 }
 
 /** Decodes such a reason. @param url - The object to name if the reason has another format. */

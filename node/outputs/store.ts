@@ -2,7 +2,8 @@
 import { buffer } from 'node:stream/consumers';
 import { valueBytesMax } from '../../protocol/params.ts';
 import { mapLimit } from '../async.ts';
-import { type ObjectStore, openStore, StoreError } from '../object-store/client.ts';
+import { type ObjectStore, openStore } from '../object-store/client.ts';
+import { EmptyPrefixError } from '../object-store/error.ts';
 import type { InputFile } from '../program/input.ts';
 import { hashedFile, type OutputCopy } from './compare.ts';
 import type { FileSink } from './files.ts';
@@ -44,7 +45,7 @@ export async function storeSink(url: string, user: StoreUser): Promise<FileSink>
   const prefix = asPrefix(url);
   const store = await openStore(prefix, user);
   const found = await storedFiles(store, prefix, user.signal).catch((error: unknown) => {
-    if (error instanceof StoreError && error.message.includes('no object lies there')) return [];
+    if (error instanceof EmptyPrefixError) return [];
     throw error;
   });
   const there = new Map(found.map((file) => [file.name, file]));

@@ -1,52 +1,38 @@
 /** The errors of programs and of jobs. */
-import { messageOf, ProtocolError } from '../../protocol/errors.ts';
+import { type DetailOf, messageOf, ProtocolError } from '../../protocol/errors.ts';
 import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
 import { type RequestErrorDetail, requestMessages } from '../api-schema/request-errors.ts';
 import { awaitedQuorum, shellWord } from '../text.ts';
 import type { PredictedFailure } from './failure.ts';
 
-export type AuthoringErrorDetail = Readonly<
-  | { code: 'PROGRAM_TOOL_MISSING'; tool: string; remedy: string }
-  | { code: 'PROGRAM_BUILD_FAILED'; compiler: string; said: string }
-  | { code: 'PROGRAM_PROJECT'; folder: string; reason: string }
-  | { code: 'PROGRAM_NAME'; name: string; like: string }
-  | { code: 'PROGRAM_EXISTS'; folder: string }
-  | { code: 'PROGRAM_NO_TESTS'; folder: string }
-  | { code: 'PROGRAM_TEST_FILE'; file: string; reason: string }
-  | { code: 'PROGRAM_NOT_BUILT'; file: string; folder: string }
-  | { code: 'PROGRAM_STALE'; file: string; folder: string; reason: string }
->;
+const authoringMessages = {
+  PROGRAM_TOOL_MISSING: (detail: { tool: string; remedy: string }) =>
+    `${detail.tool} is not installed: ${detail.remedy}`,
+  PROGRAM_BUILD_FAILED: (detail: { compiler: string; said: string }) =>
+    `${detail.compiler} failed:\n${detail.said}`,
+  PROGRAM_PROJECT: (detail: { folder: string; reason: string }) =>
+    `${detail.folder} is not the folder of a program: ${detail.reason}`,
+  PROGRAM_NAME: (detail: { name: string; like: string }) =>
+    `${JSON.stringify(detail.name)} is not a valid program name: use lower-case letters, ` +
+    `digits and -, starting with a letter, and not too long; such as ${detail.like}`,
+  PROGRAM_EXISTS: (detail: { folder: string }) =>
+    `${detail.folder} already exists and was not changed`,
+  PROGRAM_NO_TESTS: (detail: { folder: string }) =>
+    `${detail.folder} has no tests: no file NAME.expected or NAME.input`,
+  PROGRAM_TEST_FILE: (detail: { file: string; reason: string }) =>
+    `${detail.file}: ${detail.reason}`,
+  PROGRAM_NOT_BUILT: (detail: { file: string; folder: string }) =>
+    `${detail.file} does not exist: the program was not built. ${buildText(detail.folder)}`,
+  PROGRAM_STALE: (detail: { file: string; folder: string; reason: string }) =>
+    `${detail.file} is outdated: ${detail.reason}. ${buildText(detail.folder)}`,
+};
+
+export type AuthoringErrorDetail = DetailOf<typeof authoringMessages>;
 
 /** An error in a project, or in the tools installed on the author's computer. */
 export class AuthoringError extends ProtocolError<AuthoringErrorDetail> {
   constructor(detail: AuthoringErrorDetail, options?: ErrorOptions) {
-    super(detail, describeAuthoring(detail), options);
-  }
-}
-
-function describeAuthoring(detail: AuthoringErrorDetail): string {
-  switch (detail.code) {
-    case 'PROGRAM_TOOL_MISSING':
-      return `${detail.tool} is not installed: ${detail.remedy}`;
-    case 'PROGRAM_BUILD_FAILED':
-      return `${detail.compiler} failed:\n${detail.said}`;
-    case 'PROGRAM_PROJECT':
-      return `${detail.folder} is not the folder of a program: ${detail.reason}`;
-    case 'PROGRAM_NAME':
-      return (
-        `${JSON.stringify(detail.name)} is not a valid program name: use lower-case letters, ` +
-        `digits and -, starting with a letter, and not too long; such as ${detail.like}`
-      );
-    case 'PROGRAM_EXISTS':
-      return `${detail.folder} already exists and was not changed`;
-    case 'PROGRAM_NO_TESTS':
-      return `${detail.folder} has no tests: no file NAME.expected or NAME.input`;
-    case 'PROGRAM_TEST_FILE':
-      return `${detail.file}: ${detail.reason}`;
-    case 'PROGRAM_NOT_BUILT':
-      return `${detail.file} does not exist: the program was not built. ${buildText(detail.folder)}`;
-    case 'PROGRAM_STALE':
-      return `${detail.file} is outdated: ${detail.reason}. ${buildText(detail.folder)}`;
+    super(detail, messageOf(authoringMessages, detail), options);
   }
 }
 

@@ -35,7 +35,8 @@ export const rust: Compiler = {
     try {
       await runTool('rustc', rustc, [...options, entry, '-o', file], { cwd, env, ...rest });
     } catch (error) {
-      if (error instanceof AuthoringError && /linker `\S+` not found/.test(error.message))
+      const detail = error instanceof AuthoringError ? error.detail : null;
+      if (detail?.code === 'PROGRAM_BUILD_FAILED' && /linker `\S+` not found/.test(detail.said))
         throw missing(`the linker for ${rustc}`, 'lld');
       throw error;
     }
