@@ -60,6 +60,19 @@ const nodeRows = [
   ['cli'],
 ];
 
+/** Folders of node/cli/, low to high, by the same rule. The list of commands is the top row. */
+const cliRows = [
+  ['frame'],
+  ['connection'],
+  ['account', 'data'],
+  ['verify'],
+  ['state'],
+  ['machine', 'table'],
+  ['job'],
+  ['collection', 'program', 'node', 'network', 'fleet', 'help'],
+  [''],
+];
+
 /** The command line's entry point is at the root of node/, but may import from the top layer. */
 const nodeEntry = 'node/main.ts';
 
@@ -173,6 +186,15 @@ function nodeRowOf(path: string): number {
   return nodeRows.findIndex((folders) => folders.includes(nodeFolder(path)));
 }
 
+/** Returns `job` for `node/cli/job/run.ts`, and an empty string for `node/cli/commands.ts`. */
+function cliFolder(path: string): string {
+  return path.split('/').slice(2, -1)[0] ?? '';
+}
+
+function cliRowOf(path: string): number {
+  return cliRows.findIndex((folders) => folders.includes(cliFolder(path)));
+}
+
 type Rule = (path: string, text: string) => readonly string[];
 
 const rules = {
@@ -208,6 +230,18 @@ const rules = {
       return part === own || rowOfPart(part) < rowOfPart(own) ? [] : [`imports ${target}`];
     });
   },
+  'imports inside the command line point down': (path, text) => {
+    if (!path.startsWith('node/cli/')) return [];
+    if (cliRowOf(path) < 0) return [`${cliFolder(path)} is not a folder of node/cli/`];
+    return importsOf(text)
+      .filter((specifier) => specifier.startsWith('.'))
+      .map((specifier) => normalize(join(dirname(path), specifier)))
+      .filter((target) => target.startsWith('node/cli/') && cliFolder(target) !== cliFolder(path))
+      .filter((target) => cliRowOf(target) >= cliRowOf(path))
+      .map((target) => `imports ${target}`);
+  },
+  'pages do not import the command line': (path, text) =>
+    path.startsWith('pages/') ? importsOf(text).filter((name) => name.includes('/node/cli/')) : [],
   'packages stay in their places': (path, text) =>
     importsOf(text).flatMap((specifier) => {
       if (specifier.startsWith('.')) return [];
@@ -538,6 +572,20 @@ const twins: readonly (readonly [keyof typeof rules, string, string, string])[] 
     'if (genesis.version > 1)',
     'version > 1',
   ],
+  [
+    'imports inside the command line point down',
+    'node/cli/frame/a.ts',
+    "from '../job/b.ts'",
+    'job/b.ts',
+  ],
+  [
+    'imports inside the command line point down',
+    'node/cli/table/a.ts',
+    "import('../machine/b.ts')",
+    'b.ts',
+  ],
+  ['imports inside the command line point down', 'node/cli/shared/a.ts', '', 'not a folder'],
+  ['pages do not import the command line', 'pages/a.ts', "from '../node/cli/frame/b.ts'", 'b.ts'],
   ['names say something', 'node/storage/store-utils.ts', '', 'store-utils'],
   ['a test file says its goal and its method', 'test/a.test.ts', '// Goal: x.\nimport 1', 'Method'],
   ['a test file says its goal and its method', 'test/a.test.ts', 'test()\n// Goal: x.', 'Goal'],

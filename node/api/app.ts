@@ -17,11 +17,8 @@
  */
 
 import { hash, timingSafeEqual } from 'node:crypto';
-import { readFile, stat } from 'node:fs/promises';
 import { OpenAPIHono } from '@hono/zod-openapi';
 import type { Context } from 'hono';
-import { savedText } from '../saved-text.ts';
-import { systemReason } from '../system-error.ts';
 import { accountRoutes } from './accounts.ts';
 import { addressRoutes } from './addresses.ts';
 import { createBacklog } from './backlog.ts';
@@ -187,12 +184,6 @@ export function documentOf(app: App, software: string) {
 // The guard accepts only known host names, rejects cross-origin requests, and requires the token if one
 // is configured. Without a token, it rejects requests that come through a proxy.
 
-/** Minimum and maximum length of a token. */
-const tokenLengthMin = 32;
-const tokenLengthMax = 512;
-/** Room for the longest token in UTF-16, and for empty lines. */
-const tokenFileBytesMax = 2_048;
-
 const loopbackHost = /^(localhost|127\.0\.0\.1|\[::1\])(:\d{1,5})?$/;
 
 export type GuardOptions = {
@@ -262,20 +253,4 @@ function refuseForeignPages(headers: Headers, host: string): void {
 /** Hashes both tokens to equal lengths for a constant-time comparison. */
 function digest(text: string): Buffer {
   return hash('sha256', text, 'buffer');
-}
-
-/** Reads a token file, which must be private to its owner. @throws ApiServerError API_TOKEN_FILE */
-export async function readTokenFile(path: string): Promise<string> {
-  const refuse = (reason: string, cause?: unknown): never => {
-    throw new ApiServerError({ code: 'API_TOKEN_FILE', path, reason }, { cause });
-  };
-  const unreadable = (cause: unknown): never => refuse(systemReason(cause), cause);
-  const found = await stat(path).catch(unreadable);
-  if (!found.isFile() || found.size > tokenFileBytesMax) refuse('it is not a short file');
-  if (process.platform !== 'win32' && (found.mode & 0o077) !== 0)
-    refuse(`others may read it: run "chmod 600 ${path}"`);
-  const token = savedText(await readFile(path).catch(unreadable))?.trim() ?? '';
-  if (!new RegExp(`^[!-~]{${tokenLengthMin},${tokenLengthMax}}$`).test(token))
-    refuse(`expected one word of ${tokenLengthMin} to ${tokenLengthMax} printable characters`);
-  return token;
 }

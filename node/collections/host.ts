@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { latest, suppliedAlgebras } from '../../protocol/collections/algebras.ts';
 import type { Definition } from '../../protocol/collections/entry.ts';
 import { CollectionError } from '../../protocol/collections/error.ts';
-import { readTokenFile } from '../api/app.ts';
+import { readTokenFile } from '../api/token-file.ts';
 import { wait } from '../async.ts';
 import type { OperatorPaths } from '../operator/paths.ts';
 import type { ServerStart } from '../operator/start.ts';

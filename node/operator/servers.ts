@@ -1,9 +1,10 @@
 /** Starts the servers that run alongside a node: first its HTTP API, then its metrics. */
 import { readFileSync } from 'node:fs';
-import { createApi, readTokenFile } from '../api/app.ts';
+import { createApi } from '../api/app.ts';
 import { type ApiEvent, boundedLog } from '../api/dependencies.ts';
 import { createMetrics, createMetricsApp, type Metrics } from '../api/metrics.ts';
 import { startApi } from '../api/server.ts';
+import { readTokenFile } from '../api/token-file.ts';
 import type { Peer } from '../api-schema/schemas.ts';
 import { isLoopback } from '../loopback.ts';
 import { tokenFileOf } from './config.ts';

@@ -1,30 +1,15 @@
 /** The commands under `account`: new, key, show, send. */
 
 import { hex } from '../../../protocol/bytes.ts';
-import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
-import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import { parseCid } from '../../../protocol/merkle/cid.ts';
-import { publicKeyBytes } from '../../../protocol/params.ts';
-import { makeKey, readAccountKey } from '../../operator/keys.ts';
+import { makeKey } from '../../operator/keys.ts';
 import { shellWord } from '../../text.ts';
 import { askNode, nodeOptions, shortened } from '../connection/connect.ts';
 import { bondText, turnText } from '../connection/print-seats.ts';
 import { catalogued, costText, orderActions } from '../connection/transaction.ts';
-import { type Context, defineCommand } from '../frame/command.ts';
+import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkTarget } from '../frame/options.ts';
-
-export const keyFile = {
-  kind: 'source',
-  placeholder: 'FILE',
-  describe: 'Key of your account. Default on development networks: dev0.',
-} as const;
-
-/** The ways to specify an account on the command line. */
-export const keyForms = '64 hexadecimal digits, or dev0 to dev9 on development networks';
-
-/** The prefix of a printed address, which keeps it from being mistaken for a key. */
-export const addressPrefix = 'address:';
+import { accountKey, keyFile, keyForms, keysIn, ownKeys, parseTokens } from './keys.ts';
 
 export const accountNew = defineCommand({
   name: 'account new',
@@ -145,59 +130,4 @@ export const accountSend = defineCommand({
     }),
 });
 
-/** @throws OperatorError KEY_MISSING, KEY_MODE, KEY_MALFORMED */
-export async function keysIn(file: string): Promise<SeatKeys> {
-  const { nativeKeys } = await import('../../crypto.ts');
-  return nativeKeys(await readAccountKey(file));
-}
-
-export async function ownKeys(genesis: Genesis, file: string | undefined, context: Context) {
-  if (file !== undefined) return keysIn(file);
-  const { submitterKeys } = await import('../job/remote-job.ts');
-  return submitterKeys(genesis, file, context);
-}
-
-/**
- * Parses an account key.
- * @throws CliError USAGE, including for a key that nobody can own, since tokens sent to it would be
- * lost
- */
-export async function accountKey(text: string, genesis: Genesis): Promise<Uint8Array> {
-  const [, index] = /^dev(\d)$/.exec(text) ?? [];
-  if (index !== undefined) {
-    const [{ devAccount }, { isDevGenesis }] = await Promise.all([
-      import('../../../protocol/receipt/trust/dev-keys.ts'),
-      import('../../../protocol/receipt/trust/trust.ts'),
-    ]);
-    // The private key of a dev account is public, so on other networks anyone could take its tokens.
-    if (!isDevGenesis(genesis))
-      throw usageError(`${text} is an account of development networks`, 'Give a public key.');
-    return devAccount(Number(index)).publicKey;
-  }
-  const { savedBytes } = await import('../../saved-text.ts');
-  const key = savedBytes(text, publicKeyBytes);
-  if (key === null) throw usageError(notAKey(text), `Expected ${keyForms}.`);
-  const { nativeSuite } = await import('../../crypto.ts');
-  if (nativeSuite.validKey(key)) return key;
-  throw usageError(
-    `${text} is the key of nobody`,
-    'A digit is wrong, or this is an address or id and not the key of an account. Copy it again.',
-  );
-}
-
-/** Explains why a string is not a key. An invitation is a secret, so it is not echoed. */
-function notAKey(text: string): string {
-  if (text.includes('anwansi:')) return 'expected a public key, but this is an invitation';
-  if (text.startsWith(addressPrefix))
-    return `${text} is a published address, not a public key; \`anwansi address find\` shows the key of its owner`;
-  return `${text} is ${parseCid(text) === null ? 'no' : 'a content id, not a'} public key`;
-}
-
-export function parseTokens(text: string | undefined, option = '--tokens'): bigint {
-  const tokens = /^[1-9]\d{0,19}$/.test(text ?? '') ? BigInt(text!) : 0n;
-  if (tokens > 0n && tokens < 2n ** 64n) return tokens;
-  throw usageError(
-    text === undefined ? `missing ${option}` : `${option} ${text}: no number of tokens`,
-    `Give a whole number from 1 on, without separators: ${option} 1000.`,
-  );
-}
+export const accountCommands = [accountNew, accountPublicKey, accountShow, accountSend];

@@ -5,8 +5,8 @@ import { askNode, nodeOptions } from '../connection/connect.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { accountOptions, keysOf, parseFor } from '../machine/machine.ts';
-import { accountKey, addressPrefix, keyForms } from './account.ts';
+import { parseFor } from '../frame/options.ts';
+import { accountKey, accountOptions, addressPrefix, keyForms, keysOf } from './keys.ts';
 
 const repeated = (placeholder: string, describe: string) =>
   ({ kind: 'repeated', placeholder, describe }) as const;

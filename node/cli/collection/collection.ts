@@ -1,16 +1,21 @@
 /** The commands under `collection` that need no validator. */
 
+import { createReadStream } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { hex } from '../../../protocol/bytes.ts';
 import { suppliedAlgebras } from '../../../protocol/collections/algebras.ts';
 import { collectionId } from '../../../protocol/collections/entry.ts';
 import { parseJson } from '../../../protocol/json.ts';
+import { readTokenFile } from '../../api/token-file.ts';
 import { fired } from '../../async.ts';
+import { putBlob, streamBlob } from '../../collections/blobs.ts';
 import type { Collection } from '../../collections/collection.ts';
+import { checkHeldKey, isPublicKey } from '../../collections/collection.ts';
 import { defaultHost, defaultPorts } from '../../defaults.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 import { systemReason } from '../../system-error.ts';
 import { withoutControls } from '../../text.ts';
-import { keyFile, ownKeys } from '../account/account.ts';
+import { keyFile, ownKeys } from '../account/keys.ts';
 import {
   dataDirectory,
   dataDirOption,
@@ -127,7 +132,6 @@ const collectionNew = defineCommand({
       order = `machine:${(await node.status()).network}:${hex(await account.locate(values.machine))}`;
     }
     const writers = values.writers.length === 0 ? null : values.writers.map(keyOf);
-    const { checkHeldKey, isPublicKey } = await import('../../collections/collection.ts');
     const ids = (await peer.definitions()).map((one) => hex(collectionId(one)));
     // Check the keys here. The library accepts any definition, because an existing one cannot be
     // corrected.
@@ -248,10 +252,6 @@ const writing = (verb: 'put' | 'add', summary: string, example: readonly [string
       if ((values.value === undefined) === (values.file === undefined))
         throw usageError('expected either a VALUE or --file', 'Give one of them.');
       const collection = await openNamed(context, values);
-      const [{ putBlob }, { createReadStream }] = await Promise.all([
-        import('../../collections/blobs.ts'),
-        import('node:fs'),
-      ]);
       await collection[verb](
         values.key,
         values.file === undefined
@@ -301,10 +301,6 @@ export async function writeBlob(
   mode = 0o666,
 ): Promise<void> {
   await checkTarget(out);
-  const [{ streamBlob }, { writeFile }] = await Promise.all([
-    import('../../collections/blobs.ts'),
-    import('node:fs/promises'),
-  ]);
   // Detect missing pieces before the file is overwritten.
   for await (const _ of streamBlob(collection, blob)) context.signal.throwIfAborted();
   await writeFile(out, streamBlob(collection, blob), { mode }).catch((cause: Error) => {
@@ -457,9 +453,10 @@ const collectionServe = defineCommand({
     context,
     { dataDir, host, port, peer: peers, gossip, tokenFile, origin: origins },
   ) => {
-    const [{ serveStore, storeOfDataDirectory }, { readTokenFile }, { warnOf }] = await Promise.all(
-      [import('../../collections/host.ts'), import('../../api/app.ts'), import('./peer.ts')],
-    );
+    const [{ serveStore, storeOfDataDirectory }, { warnOf }] = await Promise.all([
+      import('../../collections/host.ts'),
+      import('./peer.ts'),
+    ]);
     const token = tokenFile === undefined ? undefined : await readTokenFile(tokenFile);
     const store = storeOfDataDirectory(await operatorPaths(dataDirectory(context, dataDir)));
     const warn = warnOf(context);

@@ -1,5 +1,10 @@
 /** The command `collection demo`: sensors average their readings despite a partition, and get paid. */
+
+import { devTrust as trust } from '../../../protocol/receipt/trust/trust.ts';
 import { wait } from '../../async.ts';
+import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
+import { openNodePeer } from '../../collections/node-peer.ts';
+import { reactor, rules } from '../../collections/react.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { nodeFor } from './prove.ts';
 
@@ -21,14 +26,10 @@ export const collectionDemo = defineCommand({
 });
 
 async function demonstrate(context: Context): Promise<void> {
-  const [{ duplexPair, latest }, { openNodePeer }, { reactor, rules }, proving, programs] =
-    await Promise.all([
-      import('../../collections/index.ts'),
-      import('../../collections/node-peer.ts'),
-      import('../../collections/react.ts'),
-      import('../../collections/prove.ts'),
-      import('../../authoring/load-program.ts'),
-    ]);
+  const [{ duplexPair, latest }, proving] = await Promise.all([
+    import('../../collections/index.ts'),
+    import('../../collections/prove.ts'),
+  ]);
   const { output, signal } = context;
   const average = rules({
     combine: {
@@ -80,12 +81,11 @@ async function demonstrate(context: Context): Promise<void> {
 
   output.note('Sensor 1 makes a cut, and validators compute its mean.');
   const { node } = await nodeFor({ api: 'embedded', tokenFile: undefined }, false, context);
-  const { bytes: program } = await programs.loadProgram(programs.bundledProgram('mean'), String);
+  const { bytes: program } = await loadProgram(bundledProgram('mean'), String);
   await proving.prove(sensors[0]!, { program, params: { column: '[1].S' } }, { node, signal });
   await reactor(sensors[5]!, average).emit('reading', { S: 22, N: 1, T: 1 });
   await settle(0, readings.length);
   output.note('Sensor 6 writes again. Sensor 12 audits the receipt against its own entries.');
-  const { devTrust: trust } = await import('../../../protocol/receipt/trust/trust.ts');
   const [proved] = await proving.provedResults(sensors.at(-1)!, { trust, programs: [program] });
   const { mean, count } = JSON.parse(new TextDecoder().decode(proved!.result));
   const since = proved!.since.length;

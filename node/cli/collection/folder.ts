@@ -1,12 +1,15 @@
 /** The commands under `folder`. */
+
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { isAbsolute, relative, resolve, sep } from 'node:path';
 import type { CollectionError } from '../../../protocol/collections/error.ts';
 import { wait } from '../../async.ts';
 import type { Collection } from '../../collections/collection.ts';
+import { checkPresent, makeOwnFolder } from '../../collections/folder/files.ts';
 import type { FolderEvent } from '../../collections/folder/folder.ts';
 import type { FileHistory, StoredVersion } from '../../collections/folder/history.ts';
+import { folderHistory, restoreFiles } from '../../collections/folder/history.ts';
 import { nearestWord, withoutControls } from '../../text.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -46,9 +49,8 @@ async function collectionToSync(
   values: SyncValues,
   { output }: Context,
 ): Promise<{ readonly collection: Collection; readonly isKnown: boolean }> {
-  const [{ differingTerms }, { makeOwnFolder }, { chooseCollection, isBound }] = await Promise.all([
+  const [{ differingTerms }, { chooseCollection, isBound }] = await Promise.all([
     import('./peer.ts'),
-    import('../../collections/folder/files.ts'),
     import('../../collections/folder/identity.ts'),
   ]);
   const { name, noted, fresh } = await chooseCollection(
@@ -121,17 +123,12 @@ const folderSync = defineCommand({
   run: async (context, values) => {
     const { output, signal } = context;
     const { folder, ignore } = values;
-    const [
-      { commandPeer, noteStatus },
-      { syncFolder },
-      { checkPresent },
-      { bindFolder, chooseCollection },
-    ] = await Promise.all([
-      import('./peer.ts'),
-      import('../../collections/folder/folder.ts'),
-      import('../../collections/folder/files.ts'),
-      import('../../collections/folder/identity.ts'),
-    ]);
+    const [{ commandPeer, noteStatus }, { syncFolder }, { bindFolder, chooseCollection }] =
+      await Promise.all([
+        import('./peer.ts'),
+        import('../../collections/folder/folder.ts'),
+        import('../../collections/folder/identity.ts'),
+      ]);
     if (values.peer !== undefined && (await contains(folder, context.resolvePath(values.peer))))
       throw usageError(
         `${folder} contains the data directory of --peer`,
@@ -206,17 +203,12 @@ type FoundHistory = {
 };
 
 async function findHistory(context: Context, values: HistoryValues): Promise<FoundHistory> {
-  const [
-    { commandPeer },
-    { folderHistory },
-    { chooseCollection, earlierCollections },
-    { openDefined },
-  ] = await Promise.all([
-    import('./peer.ts'),
-    import('../../collections/folder/history.ts'),
-    import('../../collections/folder/identity.ts'),
-    import('../../collections/host.ts'),
-  ]);
+  const [{ commandPeer }, { chooseCollection, earlierCollections }, { openDefined }] =
+    await Promise.all([
+      import('./peer.ts'),
+      import('../../collections/folder/identity.ts'),
+      import('../../collections/host.ts'),
+    ]);
   const { folder, file = '.' } = values;
   const { peer, paths, open } = await commandPeer(context, values);
   const { name } = await chooseCollection({ peer, data: paths.data }, folder, values.name);
@@ -340,7 +332,6 @@ const folderRestore = defineCommand({
       }
       [collection, files] = [source.collection, [{ path, versions: [version] }]];
     }
-    const { restoreFiles } = await import('../../collections/folder/history.ts');
     const restored = [];
     for await (const { path, version } of restoreFiles(collection, folder, files, !isOneFile)) {
       restored.push({ path, id: versionId(version) });

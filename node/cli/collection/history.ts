@@ -1,7 +1,11 @@
 /** The commands `collection log`, `collection diff` and `collection patch`. */
+import { readFile, stat } from 'node:fs/promises';
 import type { LoggedEntry } from '../../collections/history.ts';
+import { compareEntries, diffValues, keyLog, patchValue } from '../../collections/history.ts';
+import { machineOrder } from '../../collections/machine-order.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
+import { readTrust } from '../verify/audit-files.ts';
 import {
   asJson,
   key,
@@ -27,11 +31,6 @@ async function logOf(
   context: Context,
   values: { dataDir: string | undefined; name: string; key: string; trust: string | undefined },
 ): Promise<LoggedEntry[]> {
-  const [{ keyLog }, { readTrust }, { machineOrder }] = await Promise.all([
-    import('../../collections/history.ts'),
-    import('../verify/audit-files.ts'),
-    import('../../collections/machine-order.ts'),
-  ]);
   const collection = await openNamed(context, values);
   const trust = await readTrust(values.trust ?? null, context);
   const log = await keyLog(
@@ -51,7 +50,6 @@ const collectionLog = defineCommand({
   options,
   run: async (context, values) => {
     const log = await logOf(context, values);
-    const { compareEntries } = await import('../../collections/history.ts');
     const entries = log.map((entry) => {
       const all = (order: string): LoggedEntry[] =>
         log.filter((other) => compareEntries(entry, other) === order);
@@ -101,7 +99,6 @@ const collectionDiff = defineCommand({
   options,
   run: async (context, values) => {
     const log = await logOf(context, values);
-    const { compareEntries, diffValues } = await import('../../collections/history.ts');
     const [from, to] = [values.from, values.to].map((id, at) => {
       const entry = id === undefined ? log.at(at - 2) : log.find((one) => idOf(one) === id);
       if (entry !== undefined) return entry;
@@ -128,10 +125,6 @@ const collectionPatch = defineCommand({
   arguments: { name, key, file: { kind: 'source', describe: 'The patch.' } },
   options: local,
   run: async (context, values) => {
-    const [{ patchValue }, { readFile, stat }] = await Promise.all([
-      import('../../collections/history.ts'),
-      import('node:fs/promises'),
-    ]);
     const file = await stat(values.file);
     if (!file.isFile() || file.size > patchBytesMax)
       throw catalogued('COLLECTION_PATCH', `a patch is a file of at most ${patchBytesMax} bytes`);

@@ -1,10 +1,10 @@
 /** The commands for a collection's owner, and `collection writers`. */
+
 import type { Collection } from '../../collections/collection.ts';
+import { forget, readCharter, revoke, setQuota } from '../../collections/owner.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { local, name, openNamed, printLines } from './collection.ts';
-
-const owner = () => import('../../collections/owner.ts');
 
 function warnIfOpen({ output }: Context, { definition }: Collection): void {
   if (definition.writers === null)
@@ -47,7 +47,7 @@ const collectionForget = defineCommand({
   run: async (context, values) => {
     const collection = await openNamed(context, values);
     const { bytes: before } = await collection.status();
-    const cut = await (await owner()).forget(collection, values);
+    const cut = await forget(collection, values);
     const { bytes } = await collection.status();
     const line = `forgot up to cut ${cut}: about ${bytes} bytes, ${before} before`;
     return printLines(context, { cut, bytes, before }, [line]);
@@ -63,7 +63,6 @@ const collectionRevoke = defineCommand({
   run: async (context, values) => {
     const collection = await openNamed(context, values);
     const key = values.key.toLowerCase();
-    const { readCharter, revoke } = await owner();
     const { writers } = await readCharter(collection);
     await revoke(collection, key);
     if (!Object.hasOwn(writers, key))
@@ -87,7 +86,7 @@ const collectionQuota = defineCommand({
       );
     const collection = await openNamed(context, values);
     const quota = Number(values.bytes);
-    await (await owner()).setQuota(collection, quota);
+    await setQuota(collection, quota);
     warnIfOpen(context, collection);
     return printLines(context, { quota }, [`each writer has ${quota} bytes`]);
   },
@@ -100,7 +99,7 @@ const collectionWriters = defineCommand({
   arguments: { name },
   options: local,
   run: async (context, values) => {
-    const summary = await (await owner()).readCharter(await openNamed(context, values));
+    const summary = await readCharter(await openNamed(context, values));
     const { quota, forgotten, revoked } = summary;
     const state = (key: string): string =>
       key === summary.owner ? '  owner' : revoked.includes(key) ? '  revoked' : '';

@@ -1,9 +1,12 @@
 /** The commands `collection cut`, `collection input` and `collection prove`. */
+
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
+import { loadProgram } from '../../authoring/load-program.ts';
 import type { Client } from '../../client/http/http.ts';
 import type { Sequencer } from '../../collections/cuts.ts';
+import { makeCut } from '../../collections/cuts.ts';
 import { defaultLoss } from '../../defaults.ts';
-import { keyFile, ownKeys } from '../account/account.ts';
+import { keyFile, ownKeys } from '../account/keys.ts';
 import {
   askNode,
   findNode,
@@ -12,9 +15,11 @@ import {
   shortened,
   toldError,
 } from '../connection/connect.ts';
+import { sandboxFor } from '../connection/sandbox.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkTarget, parseLoss, programArgument, writeTarget } from '../frame/options.ts';
+import { chosenTrust } from '../verify/trust.ts';
 import {
   entriesText,
   local,
@@ -45,8 +50,7 @@ async function accessTo(
   isOrdered: boolean,
   context: Context,
 ): Promise<NetworkAccess> {
-  const [{ chosenTrust }, { openAccount }, { machineOrder }] = await Promise.all([
-    import('../job/remote-job.ts'),
+  const [{ openAccount }, { machineOrder }] = await Promise.all([
     import('../../client/machines/machines.ts'),
     import('../../collections/prove.ts'),
   ]);
@@ -66,7 +70,6 @@ export const collectionCut = defineCommand({
   options,
   run: async (context, values) => {
     const collection = await openNamed(context, values);
-    const { makeCut } = await import('../../collections/cuts.ts');
     const cuts = collection.definition.order?.startsWith('machine:')
       ? await askNode(values, context, async (node) =>
           makeCut(collection, (await accessTo(node, values, true, context)).sequencer),
@@ -97,10 +100,7 @@ export const collectionInput = defineCommand({
   },
   run: async (context, values) => {
     const collection = await openNamed(context, values);
-    const [{ cutInput, machineOrder }, { chosenTrust }] = await Promise.all([
-      import('../../collections/prove.ts'),
-      import('../job/remote-job.ts'),
-    ]);
+    const { cutInput, machineOrder } = await import('../../collections/prove.ts');
     const named = await askNode(values, context, async (node) => {
       const sequencer = collection.definition.order?.startsWith('machine:')
         ? machineOrder(await chosenTrust(node, values.trust, context))
@@ -142,13 +142,10 @@ export const collectionProve = defineCommand({
     if (values.program === undefined) throw usageError('missing --program', 'Add --program mean.');
     const loss = Number(`1e-${parseLoss(values.loss)}`);
     if (values.receipt !== undefined) await checkTarget(values.receipt);
-    const [{ loadProgram }, { prove }, { sandboxFor }, { provedDocument, provedLines }] =
-      await Promise.all([
-        import('../../authoring/load-program.ts'),
-        import('../../collections/prove.ts'),
-        import('../connection/sandbox.ts'),
-        import('./print-proof.ts'),
-      ]);
+    const [{ prove }, { provedDocument, provedLines }] = await Promise.all([
+      import('../../collections/prove.ts'),
+      import('./print-proof.ts'),
+    ]);
     const { bytes: program } = await loadProgram(values.program, resolvePath);
     const collection = await openNamed(context, values);
     const isOrdered = collection.definition.order?.startsWith('machine:') === true;
@@ -197,3 +194,5 @@ export async function nodeFor(
   const networkOptions = { seats: 7, faulty: 0, fault: null, seed: null, looking: true };
   return localNode(await startNetwork(networkOptions, context));
 }
+
+export const collectionProofCommands = [collectionCut, collectionInput, collectionProve];

@@ -1,9 +1,12 @@
 /** The command `rules check`. */
+
 import { readFile } from 'node:fs/promises';
 import { registerHooks } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import type { RuleCheck, RulesReport } from '../../../protocol/collections/confluence.ts';
+import { exampleCountMax, reportRules } from '../../../protocol/collections/confluence.ts';
 import type { NamedRule, StatedFact } from '../../../protocol/collections/rules.ts';
+import { contestText, isStatedFact } from '../../../protocol/collections/rules.ts';
 import { systemReason } from '../../system-error.ts';
 import { withoutControls } from '../../text.ts';
 import { catalogued } from '../connection/transaction.ts';
@@ -21,10 +24,6 @@ export const rulesCheck = defineCommand({
     file: { kind: 'path', describe: 'A module in JavaScript or TypeScript. It is executed.' },
   },
   run: async (context, { file }) => {
-    const [{ reportRules, exampleCountMax }, { contestText, isStatedFact }] = await Promise.all([
-      import('../../../protocol/collections/confluence.ts'),
-      import('../../../protocol/collections/rules.ts'),
-    ]);
     const invalid = (error: unknown): never => {
       throw catalogued(
         'RULES_INVALID',

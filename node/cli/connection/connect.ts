@@ -1,9 +1,15 @@
 /** Connects a command to a node: its URL, its token, and its errors. */
+
 import { connect } from 'node:net';
+import { installSha256 } from '../../../protocol/crypto/hash.ts';
+import { readTokenFile } from '../../api/token-file.ts';
 import { wait } from '../../async.ts';
+import { ApiError, isTransient } from '../../client/http/error.ts';
 import type { Client, JobView, Page } from '../../client/http/http.ts';
 import { codeEntry } from '../../codes.ts';
+import { nativeSha256 } from '../../crypto.ts';
 import { defaultHost, defaultPorts } from '../../defaults.ts';
+import { ClientError } from '../../program/error.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../temporary.ts';
 import { spanText } from '../../text.ts';
 import type { Context } from '../frame/command.ts';
@@ -40,11 +46,7 @@ export async function openClient(
   context: Context,
   retries: number = retriesOf.question,
 ): Promise<Client> {
-  const [{ createClient }, { installSha256 }, { nativeSha256 }] = await Promise.all([
-    import('../../client/http/http.ts'),
-    import('../../../protocol/crypto/hash.ts'),
-    import('../../crypto.ts'),
-  ]);
+  const { createClient } = await import('../../client/http/http.ts');
   installSha256(nativeSha256);
   const { api = defaultApi } = values;
   const token = await tokenFor(api, values, context);
@@ -73,7 +75,6 @@ async function tokenFor(
     const { settledToken } = await import('./own-node.ts');
     return settledToken(url, dataDirectory(context, dataDir), environment);
   }
-  const { readTokenFile } = await import('../../api/app.ts');
   return readTokenFile(path);
 }
 
@@ -94,7 +95,6 @@ export async function askNode<T>(
 
 /** Converts a node's API error to a CliError. Other errors are returned unchanged. */
 export async function toldError(error: unknown): Promise<unknown> {
-  const { ApiError } = await import('../../client/http/error.ts');
   if (!(error instanceof ApiError)) return error;
   const { code, status, remedy } = error.detail;
   const entry = codeEntry(code);
@@ -279,11 +279,7 @@ type Probe = {
 };
 
 async function probe({ url, token, answerMs, signal }: Probe): Promise<Probed> {
-  const [{ createClient }, { ClientError }, { ApiError, isTransient }] = await Promise.all([
-    import('../../client/http/http.ts'),
-    import('../../program/error.ts'),
-    import('../../client/http/error.ts'),
-  ]);
+  const { createClient } = await import('../../client/http/http.ts');
   const client = createClient({ url, token, retries: 0, answerMs });
   const late = AbortSignal.timeout(answerMs);
   try {
@@ -352,4 +348,9 @@ export function dataDirectory(
   if (flag !== undefined) return flag;
   const named = environment.ANWANSI_DATA_DIR?.trim() ?? '';
   return named === '' ? null : resolvePath(named);
+}
+
+/** Returns a callback that reports that the node is unavailable and that the command is waiting. */
+export function toldAway(url: string, { output }: Context): () => void {
+  return () => output.note(`the node at ${url} does not answer: waiting for it`);
 }

@@ -7,8 +7,7 @@ import type { Client } from '../../client/http/http.ts';
 import { codeEntry } from '../../codes.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
-import { toldAway } from '../job/print-job.ts';
-import { shortened } from './connect.ts';
+import { shortened, toldAway } from './connect.ts';
 
 /**
  * Signs and submits a transaction, and waits until it is final.

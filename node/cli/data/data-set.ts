@@ -23,8 +23,8 @@ import { oneLine } from '../../text.ts';
 import type { Context } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';
-import { openListed, setsFolder } from '../job/data-job.ts';
-import { shownReading } from '../job/print-work.ts';
+import { shownReading } from '../frame/print-work.ts';
+import { openListed, setsFolder } from './open.ts';
 
 type Named = { readonly name: string };
 type StoreValues = Readonly<Record<'to' | 'endpoint' | 'credentialsFile', string | undefined>>;

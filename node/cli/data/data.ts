@@ -1,8 +1,10 @@
 /** The commands `data put` and `data get`: files on a node, by content id. */
+
 import { randomUUID } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
 import { rename, rm, stat } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
+import { formatCid } from '../../../protocol/merkle/blob.ts';
 import { type Cid, parseCid } from '../../../protocol/merkle/cid.ts';
 import { blobBytesMax } from '../../../protocol/params.ts';
 import type { Client } from '../../client/http/http.ts';
@@ -22,7 +24,6 @@ export const dataPut = defineCommand({
     askNode(values, context, async (client) => {
       const { output, signal } = context;
       const bytes = await checkFile(values.file);
-      const { formatCid } = await import('../../../protocol/merkle/blob.ts');
       const source = createReadStream(values.file, { highWaterMark: 1024 * 1024 });
       const sent = client.putBlob(counted(source, bytes, context), { signal });
       const cid = formatCid(await sent.finally(() => source.destroy()));
@@ -135,3 +136,5 @@ async function getFile(
   }
   return bytes;
 }
+
+export const blobCommands = [dataPut, dataGet];

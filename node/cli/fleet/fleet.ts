@@ -8,8 +8,8 @@ import { plainText, shellWord } from '../../text.ts';
 import { dataDirectory, dataDirOption } from '../connection/connect.ts';
 import { defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
+import { orphaned } from '../frame/orphaned.ts';
 import { table } from '../frame/output.ts';
-import { orphaned } from '../node/start.ts';
 
 /** Milliseconds that tasks may keep running after SIGTERM. Kubernetes kills a pod after 30 s. */
 const drainMs = 20_000;
@@ -140,7 +140,7 @@ function workerTable(workers: FleetStatus['workers']): string {
   ]);
 }
 
-const workerStart = defineCommand({
+export const workerStart = defineCommand({
   name: 'worker start',
   summary: 'Run the subtasks of a seat on this machine, until you stop it.',
   examples: [['anwansi worker start --config rack1.toml', 'With the file of `fleet add`.']],
@@ -178,4 +178,4 @@ const workerStart = defineCommand({
   },
 });
 
-export const fleetCommands = [fleetInit, fleetAdd, fleetStatus, workerStart];
+export const fleetCommands = [fleetInit, fleetAdd, fleetStatus];

@@ -90,10 +90,11 @@ type ArgumentValue<A> = A extends { many: true }
     ? string | undefined
     : string;
 
+/** The parsed values of a set of options, by name: `OptionValues<typeof nodeOptions>`. */
+export type OptionValues<O> = { readonly [K in keyof O]: OptionValue<O[K]> };
+
 /** The parsed values of a command's arguments and options, by name. */
-export type Values<A, O> = { readonly [K in keyof A]: ArgumentValue<A[K]> } & {
-  readonly [K in keyof O]: OptionValue<O[K]>;
-};
+export type Values<A, O> = { readonly [K in keyof A]: ArgumentValue<A[K]> } & OptionValues<O>;
 
 export type CommandSpec<A extends Arguments, O extends Options> = {
   /** One word, or a noun and a verb: `job list`. */
@@ -196,32 +197,16 @@ export function defineCommand<const A extends Arguments, const O extends Options
   return { name: spec.name, summary: spec.summary, register };
 }
 
-/** The summary of each command group. */
-const nounSummaries: Readonly<Record<string, string>> = {
-  address: 'Publish and find where the owner of a key can be reached.',
-  job: 'List, show, watch and cancel jobs; fetch results and receipts.',
-  data: 'Name data sets for jobs; store files on a node, and fetch them.',
-  account: 'Make keys of accounts, show their tokens and bonds, and send tokens.',
-  machine: 'Create machines with state, send them messages, and share access.',
-  table: 'Keep millions of rows on the network, and change them in batches.',
-  collection: 'Write, replicate and prove data that needs no coordination.',
-  folder: 'Keep a folder equal on several machines.',
-  rules: 'Check reaction rules.',
-  state: 'Show state entries, with proofs.',
-  node: 'Run and monitor a node.',
-  fleet: 'Set up and watch the machines that work for a seat.',
-  worker: 'Work for a seat, as a machine of its fleet.',
-  genesis: 'Create a network.',
-  program: 'Create, build, check, test and measure your own programs.',
-};
+/** Declares a group of commands, such as `job`. Register it before its subcommands. */
+export function defineGroup(name: string, summary: string): Command {
+  return { name, summary, register: (program) => void nounOf(program, [name]).summary(summary) };
+}
 
 /** Returns the parent of a subcommand, creating it on first use. */
 function nounOf(program: CommanderCommand, nouns: readonly string[]): CommanderCommand {
   let at = program;
   for (const noun of nouns)
-    at =
-      at.commands.find((command) => command.name() === noun) ??
-      at.command(noun).summary(nounSummaries[noun] ?? '');
+    at = at.commands.find((command) => command.name() === noun) ?? at.command(noun);
   return at;
 }
 

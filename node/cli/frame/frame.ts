@@ -2,8 +2,7 @@
  * The command line: runs one command, from its arguments to the exit code.
  *
  * A *command* (`command.ts`) is an object with its name, summary, examples, arguments and options.
- * Parsing, help and usage errors are derived from it. The commands are in `commands/`; `main.ts`
- * lists them.
+ * Parsing, help and usage errors are derived from it. `../commands.ts` lists the commands.
  *
  * 1. `runProcess` describes the process to `runCommandLine`, which needs no real one, so that tests
  *    can run commands in their own process.
@@ -70,6 +69,8 @@ export type CommandLine = {
 
 /** Timeout for all cleanups together, in milliseconds. */
 const cleanUpMsMax = 5_000;
+/** Additional milliseconds for the cleanups that had not started when that timeout expired. */
+const lateCleanUpMsMax = 1_000;
 
 /** Runs a command line (without `node` and the script) and returns the exit code. Never throws. */
 export async function runCommandLine(
@@ -183,22 +184,29 @@ function stoppedBy(stop: Stop, output: OutputFrame): number {
   return report(output, new CliError({ code: 'INTERRUPTED', hint: '', ...stops[stop] }), false);
 }
 
-/** Runs the cleanups in reverse order. A failure is only a warning, and all share one timeout. */
+/**
+ * Runs the cleanups one after another, in reverse order. A failure is only a warning. After the
+ * timeout the remaining cleanups start together, so that one that hangs cannot block the others.
+ */
 async function cleanUp(
   cleanUps: (() => Promise<void> | void)[],
   output: OutputFrame,
 ): Promise<void> {
-  const all = (async () => {
-    for (const one of cleanUps.splice(0).reverse())
-      try {
-        await one();
-      } catch (error) {
-        output.warn(`cleaning up failed: ${(error as Error).message}`);
-      }
-  })();
-  await withTimeout(all, cleanUpMsMax, () =>
+  const waiting = cleanUps.splice(0).reverse();
+  const attempt = async (one: () => Promise<void> | void): Promise<void> => {
+    try {
+      await one();
+    } catch (error) {
+      output.warn(`cleaning up failed: ${(error as Error).message}`);
+    }
+  };
+  const inOrder = async (): Promise<void> => {
+    while (waiting.length > 0) await attempt(waiting.shift()!);
+  };
+  await withTimeout(inOrder(), cleanUpMsMax, () =>
     output.warn('cleaning up took too long and was not completed'),
   );
+  await withTimeout(Promise.all(waiting.splice(0).map(attempt)), lateCleanUpMsMax, () => []);
 }
 
 /** Prints an error and returns its exit code. */

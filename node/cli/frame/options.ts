@@ -198,3 +198,9 @@ export function fuelLimitsOf(values: FuelValues): Partial<FuelLimits> {
   checkLimits(requested);
   return requested;
 }
+
+export function parseFor(given: string): number {
+  const ms = durationMs(given);
+  if (!Number.isNaN(ms)) return ms;
+  throw usageError(`--for ${given} is no length of time`, 'Write it like 90s, 30min, 12h or 7d.');
+}

@@ -3,8 +3,8 @@ import { sandboxLoaded } from '../../authoring/workspace.ts';
 import type { JobOptions } from '../../client/jobs/prepare.ts';
 import type { JobInput, ReadItem } from '../../program/input.ts';
 import { measureFuel } from '../../program/measure.ts';
+import type { JobData } from '../data/open.ts';
 import type { Context } from '../frame/command.ts';
-import type { JobData } from './data-job.ts';
 
 export type ReadJob = Pick<JobOptions, 'program' | 'parameters'> & {
   readonly input: JobInput;

@@ -35,6 +35,7 @@ import {
   shortened,
   toldError,
 } from '../connection/connect.ts';
+import type { JobData } from '../data/open.ts';
 import type { Context, Values } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
 import {
@@ -49,7 +50,6 @@ import {
   writeNew,
   writeTarget,
 } from '../frame/options.ts';
-import type { JobData } from './data-job.ts';
 import type { NamedJob } from './print-forecast.ts';
 import { attachLine, leaving } from './print-job.ts';
 import type { Present } from './print-run.ts';
@@ -438,7 +438,7 @@ async function runThrough(
 ): Promise<number> {
   const { finishAndPrint, submitAndPrint } = await import('./run-job.ts');
   const { passLaws, unlookedLine } = await import('./law-check.ts');
-  const { trustWord } = await import('./remote-job.ts');
+  const { trustWord } = await import('../verify/trust.ts');
   const { output } = context;
   const { url } = connection;
   const doubts = request.isLawful

@@ -1,6 +1,11 @@
 /** The commands under `job`: list, show, watch, result, receipt, cancel. */
+
 import { jobStates } from '../../../protocol/ledger/job-record.ts';
 import type { Client, JobEvent, JobView } from '../../client/http/http.ts';
+import { retryStreamWhileDown } from '../../client/http/retry.ts';
+import { isEnd, seenJob } from '../../client/jobs/gateway.ts';
+import { resultDocument } from '../../client/verify/document.ts';
+import { hasFiles } from '../../program/output.ts';
 import { plainText } from '../../text.ts';
 import {
   agoText,
@@ -9,21 +14,19 @@ import {
   findJob,
   nodeOptions,
   shortened,
+  toldAway,
 } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { checkTarget, writeTarget } from '../frame/options.ts';
 import { table } from '../frame/output.ts';
+import { trustWord } from '../verify/trust.ts';
 import type { FailureWords } from './print-fuel.ts';
-import {
-  badEnd,
-  guessText,
-  jobLines,
-  leaving,
-  programText,
-  progressView,
-  toldAway,
-} from './print-job.ts';
+import { badEnd, guessText, jobLines, leaving, programText, progressView } from './print-job.ts';
+import { tellCertainty } from './print-question.ts';
+import { auditRemote, checkVerified, receiptBill, receiptFailure, resultOf } from './remote-job.ts';
+import { refusePrefix, writeFiles } from './result-files.ts';
+import { saveProgram, verifyLine } from './saved-program.ts';
 
 export const jobList = defineCommand({
   name: 'job list',
@@ -111,7 +114,6 @@ export const jobShow = defineCommand({
 
 /** The failure of a job according to its receipt; null if the node has no receipt. */
 async function failureOf(client: Client, id: string, { signal, output }: Context) {
-  const { receiptFailure } = await import('./remote-job.ts');
   return receiptFailure(client, id, signal).catch((error: unknown) => {
     signal.throwIfAborted();
     output.detail(`its receipt does not tell why: ${(error as Error).message}`);
@@ -159,10 +161,6 @@ async function* sightings(
   first: JobView,
   context: Context,
 ): AsyncGenerator<JobEvent, void, undefined> {
-  const [{ isEnd }, { retryStreamWhileDown }] = await Promise.all([
-    import('../../client/jobs/gateway.ts'),
-    import('../../client/http/retry.ts'),
-  ]);
   if (isEnd(first)) return yield { kind: 'ended', job: first };
   yield { kind: 'seen', job: first };
   const { signal } = context;
@@ -191,7 +189,6 @@ async function watch(
   url: string,
   { output }: Context,
 ): Promise<number> {
-  const { seenJob } = await import('../../client/jobs/gateway.ts');
   const startedAt = Date.now();
   const progress = output.progress();
   let last: JobView | null = null;
@@ -253,14 +250,10 @@ export const jobResult = defineCommand({
   run: (context, values) =>
     askNode(values, context, async (client) => {
       const { output, signal } = context;
-      const { auditRemote, receiptBill, resultOf } = await import('./remote-job.ts');
       const id = await findJob(client, values.job, signal);
       const audited = await auditRemote(client, id, values.trust, context);
       const result = resultOf(audited);
       const out = values.out ?? null;
-      const { resultDocument } = await import('../../client/verify/document.ts');
-      const { refusePrefix, writeFiles } = await import('./result-files.ts');
-      const { hasFiles } = await import('../../program/output.ts');
       const { audit } = audited;
       const fuel = receiptBill(audit);
       const document = { job: id, result: resultDocument(result, out), fuel, verdict: 'verified' };
@@ -308,14 +301,11 @@ export const jobReceipt = defineCommand({
       if (out === undefined)
         throw usageError('no file for the receipt was given', 'Add --out FILE.');
       await checkTarget(out);
-      const { auditRemote, checkVerified, trustWord } = await import('./remote-job.ts');
-      const { tellCertainty } = await import('./print-question.ts');
       const id = await findJob(client, values.job, signal);
       const audited = await auditRemote(client, id, values.trust, context);
       const { receipt, audit, trust } = audited;
       // A receipt that does not verify is saved too, because it is evidence.
       await writeTarget(out, receipt);
-      const { saveProgram, verifyLine } = await import('./saved-program.ts');
       await saveProgram(out, audit);
       checkVerified(audited, out);
       tellCertainty(audit, output);
@@ -349,3 +339,5 @@ export const jobCancel = defineCommand({
       return undefined;
     }),
 });
+
+export const jobCommands = [jobList, jobShow, jobWatch, jobResult, jobReceipt, jobCancel];

@@ -74,11 +74,6 @@ export function attachLine(id: string, url: string): string {
   return `anwansi job watch ${id} --api ${url}`;
 }
 
-/** Returns a callback that reports that the node is unavailable and that the command is waiting. */
-export function toldAway(url: string, { output }: Context): () => void {
-  return () => output.note(`the node at ${url} does not answer: waiting for it`);
-}
-
 /**
  * After an interruption or a lost connection, reports that the job continues, and how to resume
  * watching it. An embedded network has no URL and stops when the command exits.

@@ -2,23 +2,21 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
-import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
-import { type Genesis, genesisCodec } from '../../../protocol/ledger/genesis.ts';
+import { genesisCodec } from '../../../protocol/ledger/genesis.ts';
 import type { Audit, JobFailure } from '../../../protocol/receipt/job/audit.ts';
-import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { isDevGenesis, parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts';
+import { parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { Client } from '../../client/http/http.ts';
 import { remoteGateway } from '../../client/jobs/gateway.ts';
 import { fetchProgram } from '../../client/jobs/named-program.ts';
-import { nativeKeys, nativeSuite } from '../../crypto.ts';
+import { nativeSuite } from '../../crypto.ts';
 import { createExecutor } from '../../executor/pool.ts';
-import { readAccountKey } from '../../operator/keys.ts';
 import { folderFiles } from '../../program/files.ts';
 import { auditSupplied, type SettledReceipt, settleReceipt } from '../../program/result.ts';
-import { scratchFolder } from '../connection/connect.ts';
+import { ownKeys } from '../account/keys.ts';
+import { scratchFolder, toldAway } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
-import { readTrust } from '../verify/audit-files.ts';
+import { chosenTrust } from '../verify/trust.ts';
 import {
   type Bill,
   billOf,
@@ -27,7 +25,6 @@ import {
   failureWords,
   unrenderableJob,
 } from './print-fuel.ts';
-import { toldAway } from './print-job.ts';
 import type { JobConnection } from './run-job.ts';
 
 /** The user's options for a job that runs through a node. */
@@ -58,7 +55,7 @@ export async function remoteConnection(
     patience,
     jobName: values.name,
   });
-  const keys = await submitterKeys(gateway.genesis, values.keyFile, context);
+  const keys = await ownKeys(gateway.genesis, values.keyFile, context);
   const note = values.detach ? () => undefined : context.output.note;
   const trust = await chosenTrust(client, values.trust, context, note);
   const executor = await createExecutor({ readable: [scratch], children: 1 });
@@ -76,52 +73,6 @@ export async function remoteConnection(
     url: client.url,
     executed: null,
   };
-}
-
-/** The keys of the paying account: from a file, or the public dev0 on a development network. */
-export async function submitterKeys(
-  genesis: Genesis,
-  file: string | undefined,
-  { output }: Pick<Context, 'output'>,
-): Promise<SeatKeys> {
-  if (file !== undefined) return nativeKeys(await readAccountKey(file));
-  if (isDevGenesis(genesis)) {
-    output.detail('a development network: the public account dev0 pays');
-    return nativeKeys(devAccountSeed(0));
-  }
-  throw new CliError({
-    code: 'ACCOUNT_KEY_NEEDED',
-    message: 'this is not a development network: name the key of an account',
-    hint: 'Add --key-file FILE; `anwansi account new` makes one. A job can also be tried with --api embedded.',
-    exitCode: exitCodes.keys,
-  });
-}
-
-/** Loads the user's trust file, or else the node's own. `note` reports which one is used. */
-export async function chosenTrust(
-  client: Client,
-  name: string | undefined,
-  context: Context,
-  note: (note: string) => void = context.output.note,
-): Promise<Trust> {
-  const { signal } = context;
-  if (name !== undefined) {
-    const trust = (await readTrust(name, context))!;
-    if (name !== 'dev') note(`audited by the trust file ${context.resolvePath(name)}`);
-    return trust;
-  }
-  const trust = parseTrust(await client.trust({ signal }));
-  note(
-    `audited by the trust file of the node itself, network ${hex(trust.network).slice(0, 12)}: ` +
-      'to depend on nobody, give your own with --trust',
-  );
-  return trust;
-}
-
-/** The value of `--trust` with which the user can repeat the audit. */
-export function trustWord(trust: Trust, name: string | undefined): string {
-  if (name !== undefined) return name;
-  return trust.kind === 'dev' || isDevGenesis(trust) ? 'dev' : 'TRUST.json';
 }
 
 /** A receipt from a node, with the outcome of its local audit. */

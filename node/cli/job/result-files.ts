@@ -12,12 +12,12 @@ import { readKeeper } from '../../program/linked-modules.ts';
 import { hasFiles, programOutput } from '../../program/output.ts';
 import type { Program } from '../../program/program.ts';
 import { oneLine, shellWord } from '../../text.ts';
+import { toldAway } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
-import { toldAway } from './print-job.ts';
+import { shownCount } from '../frame/print-work.ts';
+import { checkFolder, filesFor, folderSink, isPrefix, unwritten } from '../verify/result-folder.ts';
 import type { Present } from './print-run.ts';
-import { shownCount } from './print-work.ts';
-import { checkFolder, filesFor, folderSink, isPrefix, unwritten } from './result-folder.ts';
 
 type OutValues = { readonly out: string | undefined };
 

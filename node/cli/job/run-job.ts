@@ -27,10 +27,10 @@ import { type Embedded, startEmbedded } from '../../runtime/embedded.ts';
 import type { FaultName } from '../../runtime/faults.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
+import { executionWork, shownInput } from '../frame/print-work.ts';
 import { measureWarnings } from './print-forecast.ts';
 import { limitsText } from './print-fuel.ts';
 import { acceptedShare, badEnd, type JobTerms, progressView } from './print-job.ts';
-import { executionWork, shownInput } from './print-work.ts';
 
 /** The settings of an embedded network, including any injected faults. */
 export type EmbeddedJobOptions = {

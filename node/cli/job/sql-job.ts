@@ -12,10 +12,10 @@ import { readSqlResult } from '../../sql/result.ts';
 import { type SqlType, sqlTypes } from '../../sql/table.ts';
 import { dataFiles } from '../../sql/table-files.ts';
 import { oneLine } from '../../text.ts';
+import type { JobData } from '../data/open.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
 import { checkApart, readableFiles, standardInput } from '../frame/files.ts';
-import type { JobData } from './data-job.ts';
 import { type ReadJob, runAgain } from './failed-item.ts';
 import type { JobWork } from './job-command.ts';
 import { type JobNetworks, runJobCommand } from './job-command.ts';
@@ -165,7 +165,7 @@ async function dataSources(tables: readonly string[], names: readonly string[], 
     );
   const sources: (SqlSource & { readonly data: JobData })[] = [];
   for (const name of tables.filter((table) => names.some((one) => isSame(table, one)))) {
-    const data = await (await import('./data-job.ts')).openData(name, context);
+    const data = await (await import('../data/open.ts')).openData(name, context);
     const files = dataFiles(data.files);
     sources.push({ name, files: files.length > 0 ? files : data.files, data });
   }

@@ -11,12 +11,12 @@ import {
 import { provedVersion } from '../../client/tables/read.ts';
 import { namedTable, openSession } from '../../client/tables/tables.ts';
 import type { Program } from '../../program/program.ts';
+import { ownKeys } from '../account/keys.ts';
 import { askNode, type NodeValues } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { tableOfWord } from '../table/command.ts';
 import { readTrust } from '../verify/audit-files.ts';
-import { submitterKeys } from './remote-job.ts';
 
 export type TableInputValues = NodeValues & {
   readonly keyFile: string | undefined;
@@ -48,7 +48,7 @@ export async function openInputTables(
       const [, name, number] = /^(.*?)(?:@(\d{1,15}))?$/s.exec(text)!;
       const requested = number === undefined ? undefined : Number(number);
       const { table, isOwn } = await tableOfWord(name!, genesis);
-      const keys = isOwn ? await submitterKeys(genesis, values.keyFile, context) : undefined;
+      const keys = isOwn ? await ownKeys(genesis, values.keyFile, context) : undefined;
       const session = await openSession({ node, keys, trust, signal });
       const version = await provedVersion(session, namedTable(session, table), requested);
       if (version.pages.every(({ rows }) => rows === 0))

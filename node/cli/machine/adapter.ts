@@ -1,6 +1,9 @@
 /** Selects the adapter from the options of `machine listen`. */
+
 import type { Client } from '../../client/http/http.ts';
 import type { ListenOptions } from '../../client/machines/listen.ts';
+import { peerWatch } from '../../client/machines/peer-watch.ts';
+import { fileAdapter, httpAdapter, logAdapter, withFixedFields } from '../../operator/adapters.ts';
 import type { Adapter } from '../../program/machine.ts';
 import { usageError } from '../frame/error.ts';
 
@@ -17,10 +20,7 @@ export async function chosenAdapter(
       '--http, --files, --log and --peers exclude each other',
       'Listen under one name for each.',
     );
-  if (peers) return (await import('../../client/machines/peer-watch.ts')).peerWatch(client);
-  const { fileAdapter, httpAdapter, logAdapter, withFixedFields } = await import(
-    '../../operator/adapters.ts'
-  );
+  if (peers) return peerWatch(client);
   if (files !== undefined) return { adapter: withFixedFields(await fileAdapter(files)) };
   if (log !== undefined) return { adapter: await logAdapter(log) };
   if (http === undefined) return { adapter: null };

@@ -1,8 +1,12 @@
 /** Creates, reads and displays invitations in their text form on the command line. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import type { Client } from '../../client/http/http.ts';
 import { capabilityText } from '../../client/machines/capability-text.ts';
+import { giftOf, parseInvitation } from '../../client/machines/invitation.ts';
 import type { GiveOptions, MachineAccount } from '../../client/machines/machines.ts';
+import { nativeKeys } from '../../crypto.ts';
+import { savedText } from '../../saved-text.ts';
 import type { Context } from '../frame/command.ts';
 import { standardInput } from '../frame/files.ts';
 
@@ -10,10 +14,6 @@ import { standardInput } from '../frame/files.ts';
 const readBytesMax = 1_024;
 
 async function opened(text: string) {
-  const [{ giftOf, parseInvitation }, { nativeKeys }] = await Promise.all([
-    import('../../client/machines/invitation.ts'),
-    import('../../crypto.ts'),
-  ]);
   const invitation = parseInvitation(text);
   return { giftOf, invitation, key: nativeKeys(invitation.seed).publicKey };
 }
@@ -47,7 +47,7 @@ export async function pastedInvitation(given: string, { stdin }: Context): Promi
     bytes = Buffer.concat([bytes, chunk]);
     if (bytes.length > readBytesMax) break;
   }
-  return (await import('../../saved-text.ts')).savedText(bytes)?.trim() ?? '';
+  return savedText(bytes)?.trim() ?? '';
 }
 
 export async function shownInvitation(

@@ -10,25 +10,29 @@ import { loadProgram } from '../../authoring/load-program.ts';
 import type { Client, EntryView, Page } from '../../client/http/http.ts';
 import { capabilityText } from '../../client/machines/capability-text.ts';
 import type { MachineAccount } from '../../client/machines/machines.ts';
+import { nativeKeys } from '../../crypto.ts';
 import { defaultBudgetFactor, defaultLoss } from '../../defaults.ts';
 import { machineProgram } from '../../program/admitted.ts';
 import { type Adapter, dataOf } from '../../program/machine.ts';
 import { sentJson, typedValue } from '../../program/machine-json.ts';
 import { cutText, plainText, withoutControls } from '../../text.ts';
-import { accountKey, keyFile, keyForms, ownKeys, parseTokens } from '../account/account.ts';
 import {
-  askNode,
-  everyPage,
-  type NodeValues,
-  nodeOptions,
-  shortened,
-} from '../connection/connect.ts';
+  type AccountValues,
+  accountKey,
+  accountOptions,
+  keyForms,
+  keysOf,
+  ownKeys,
+  parseTokens,
+} from '../account/keys.ts';
+import { askNode, everyPage, shortened, toldAway } from '../connection/connect.ts';
+import { sandboxFor } from '../connection/sandbox.ts';
 import { catalogued, orderActions } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { checkAbsent, checkTarget, durationMs, parseLoss, writeTarget } from '../frame/options.ts';
-import { toldAway } from '../job/print-job.ts';
+import { checkAbsent, checkTarget, parseFor, parseLoss, writeTarget } from '../frame/options.ts';
 import { proved } from '../state/state.ts';
+import { chosenTrust } from '../verify/trust.ts';
 import { chosenAdapter } from './adapter.ts';
 import { invited, pastedInvitation, shownInvitation } from './invitation.ts';
 
@@ -36,11 +40,6 @@ const defaultStorageMB = Math.floor((Number(defaultBudgetFactor) * depositBytes)
 
 const text = (placeholder: string, describe: string) =>
   ({ kind: 'text', placeholder, describe }) as const;
-export const accountOptions = {
-  ...nodeOptions,
-  keyFile,
-  account: text('devN', 'Act as dev0 to dev9 of a development network.'),
-};
 const trust = {
   ...text('FILE|dev', 'Trust file for the proofs (default: that of the node).'),
   orSource: true,
@@ -61,10 +60,6 @@ const message = {
   value: { kind: 'text', optional: true, describe: 'JSON; {"$capability":"NAME"} hands one over.' },
 } as const;
 
-type AccountValues = NodeValues & {
-  readonly keyFile: string | undefined;
-  readonly account: string | undefined;
-};
 type Acting = {
   readonly account: MachineAccount;
   readonly client: Client;
@@ -102,22 +97,6 @@ export function acting(
   });
 }
 
-export async function keysOf(
-  { account, keyFile: file }: AccountValues,
-  genesis: Genesis,
-  context: Context,
-) {
-  if (account === undefined) return ownKeys(genesis, file, context);
-  if (file !== undefined || !/^dev\d$/.test(account))
-    throw usageError(
-      '--account takes dev0 to dev9, and no --key-file',
-      'For any other account give only --key-file.',
-    );
-  await accountKey(account, genesis);
-  const { devAccount } = await import('../../../protocol/receipt/trust/dev-keys.ts');
-  return devAccount(Number(account.slice(3)));
-}
-
 export function parseValue(value = 'null'): unknown {
   try {
     return typedValue(value);
@@ -128,12 +107,6 @@ export function parseValue(value = 'null'): unknown {
       `A text needs two kinds of quotes: '"text"'.`,
     );
   }
-}
-
-export function parseFor(given: string): number {
-  const ms = durationMs(given);
-  if (!Number.isNaN(ms)) return ms;
-  throw usageError(`--for ${given} is no length of time`, 'Write it like 90s, 30min, 12h or 7d.');
 }
 
 function tokensOr(given: string | undefined, option: string): bigint | undefined {
@@ -218,10 +191,6 @@ const create = defineCommand({
 
 /** The trust and the sandbox for running a step locally. */
 async function askOptions(client: Client, trusted: string | undefined, context: Context) {
-  const [{ sandboxFor }, { chosenTrust }] = await Promise.all([
-    import('../connection/sandbox.ts'),
-    import('../job/remote-job.ts'),
-  ]);
   const trust = await chosenTrust(client, trusted, context);
   return { trust, executor: await sandboxFor(context) };
 }
@@ -404,7 +373,6 @@ const list = defineCommand({
 
 /** Writes the key file of a new account, before anything is sent to it. Returns its address. */
 async function writeInvitation(file: string): Promise<Uint8Array> {
-  const { nativeKeys } = await import('../../crypto.ts');
   const seed = crypto.getRandomValues(new Uint8Array(32));
   await checkAbsent(file);
   await writeFile(file, `${hex(seed)}\n`, { flag: 'wx', mode: 0o600, flush: true });

@@ -1,7 +1,9 @@
 /** The command `machine seal`. */
+
+import { accountOptions } from '../account/keys.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { accountOptions, acting, parseValue } from './machine.ts';
+import { acting, parseValue } from './machine.ts';
 
 export const machineSeal = defineCommand({
   name: 'machine seal',

@@ -15,7 +15,7 @@ import { scratchFolder } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { parseEpoch } from '../frame/options.ts';
-import { orphaned } from '../node/start.ts';
+import { orphaned } from '../frame/orphaned.ts';
 
 /** Timeout for stopping all validators, in milliseconds. */
 const stopMsMax = 30_000;

@@ -1,9 +1,12 @@
 /** The command `node compare`: queries several nodes and reports any that are wrong or behind. */
 
+import { resultDocument } from '../../client/verify/document.ts';
 import { openClient } from '../connection/connect.ts';
+import { sandboxFor } from '../connection/sandbox.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';
+import { readTrust } from '../verify/audit-files.ts';
 
 const nodeCountMax = 32;
 
@@ -39,14 +42,10 @@ export const nodeCompare = defineCommand({
       throw usageError('missing --trust', 'No node is believed: add --trust FILE, or --trust dev.');
     if (job !== undefined && !/^[0-9a-f]{64}$/.test(job))
       throw usageError('--job is no whole id', '`anwansi job show JOB` prints its 64 digits.');
-    const [{ compareNodes }, { createClient }, { readTrust }, { sandboxFor }, { resultDocument }] =
-      await Promise.all([
-        import('../../client/verify/compare-nodes.ts'),
-        import('../../client/http/http.ts'),
-        import('../verify/audit-files.ts'),
-        import('../connection/sandbox.ts'),
-        import('../../client/verify/document.ts'),
-      ]);
+    const [{ compareNodes }, { createClient }] = await Promise.all([
+      import('../../client/verify/compare-nodes.ts'),
+      import('../../client/http/http.ts'),
+    ]);
     const clients = [
       await openClient({ api: api[0], tokenFile }, context),
       ...api.slice(1).map((url) => createClient({ url, retries: 1 })),

@@ -6,6 +6,8 @@ import { ApiError } from '../../client/http/error.ts';
 import type { Client, DutyView, Finding, Peer, Status } from '../../client/http/http.ts';
 import { defaultConfigFile, defaultPorts } from '../../defaults.ts';
 import { writeOnce, writeWhole } from '../../files.ts';
+import { configTemplate } from '../../operator/config.ts';
+import { formatValidator, seatOf } from '../../operator/genesis.ts';
 import { makeKeys, readKey } from '../../operator/keys.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 import { plainText, shellWord } from '../../text.ts';
@@ -19,6 +21,7 @@ import {
   openClient,
   shortened,
 } from '../connection/connect.ts';
+import { settledApi } from '../connection/own-node.ts';
 import { epochLines, ownState } from '../connection/print-seats.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
@@ -33,17 +36,13 @@ export const nodeInit = defineCommand({
   ],
   options: { dataDir: dataDirOption },
   run: async (context, { dataDir }) => {
-    const [validator, { configTemplate }, { peerIdOf }] = await Promise.all([
-      import('../../operator/genesis.ts'),
-      import('../../operator/config.ts'),
-      import('../../network/peers.ts'),
-    ]);
+    const { peerIdOf } = await import('../../network/peers.ts');
     const directory = dataDirectory(context, dataDir);
     const paths = await operatorPaths(directory);
     const done = await makeKeys(paths);
-    const seat = validator.seatOf(await readKey(paths, paths.seatKey));
+    const seat = seatOf(await readKey(paths, paths.seatKey));
     const peerId = await peerIdOf(await readKey(paths, paths.peerKey));
-    await writeWhole(paths.validator, validator.formatValidator({ seat, peerId }));
+    await writeWhole(paths.validator, formatValidator({ seat, peerId }));
     const fresh = await writeOnce(paths.config, configTemplate());
     const made = fresh ? [...done.made, paths.config] : done.made;
     const kept = fresh ? done.kept : [...done.kept, paths.config];
@@ -250,10 +249,7 @@ export const nodeDoctor = defineCommand({
   },
   run: async (context, values) => {
     const { output, environment } = context;
-    const [{ diagnose }, { settledApi }] = await Promise.all([
-      import('./doctor.ts'),
-      import('../connection/own-node.ts'),
-    ]);
+    const { diagnose } = await import('./doctor.ts');
     const directory = dataDirectory(context, values.dataDir);
     const api =
       values.api ?? (directory && (await settledApi(directory, environment))) ?? undefined;

@@ -5,6 +5,8 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { readinessTexts } from '../../api-schema/readiness-text.ts';
 import { wait } from '../../async.ts';
 import type { Client, EpochView } from '../../client/http/http.ts';
+import { nativeKeys } from '../../crypto.ts';
+import { genesisOf } from '../../operator/genesis.ts';
 import { readKey } from '../../operator/keys.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 import {
@@ -14,6 +16,7 @@ import {
   openClient,
   toldError,
 } from '../connection/connect.ts';
+import { settledApi } from '../connection/own-node.ts';
 import { turnText } from '../connection/print-seats.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -44,7 +47,6 @@ export const nodeRules = defineCommand({
     const { output, signal, environment } = context;
     const directory = dataDirectory(context, values.dataDir);
     const requested = values.ready === undefined ? undefined : parseReady(values.ready);
-    const { settledApi } = await import('../connection/own-node.ts');
     const api = values.api ?? (await settledApi(directory, environment)) ?? undefined;
     const client = await openClient({ ...values, api }, context);
     if (requested === undefined) {
@@ -87,11 +89,7 @@ type ReadyOwner = { readonly key: string; readonly network: string };
  * @throws OperatorError unless the directory belongs to a validator whose network can switch to it
  */
 async function keepReady(directory: string | null, version: number | null): Promise<ReadyOwner> {
-  const [{ genesisOf }, { checkUpgrade, writeReady }, { nativeKeys }] = await Promise.all([
-    import('../../operator/genesis.ts'),
-    import('../../operator/readiness.ts'),
-    import('../../crypto.ts'),
-  ]);
+  const { checkUpgrade, writeReady } = await import('../../operator/readiness.ts');
   const paths = await operatorPaths(directory);
   const { publicKey } = nativeKeys(await readKey(paths, paths.seatKey));
   const { genesis, network } = await genesisOf(paths, null);

@@ -1,6 +1,7 @@
 /** The commands that owners use to change seats: `node offer`, `join`, `leave`, `rekey` and others. */
 
 import { basename } from 'node:path';
+import { offerSeat } from '../../../protocol/account/seat.ts';
 import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex, unhex, utf8 } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
@@ -8,11 +9,15 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { type Genesis, networkId } from '../../../protocol/ledger/genesis.ts';
 import { wait } from '../../async.ts';
 import type { Client, EpochSeat, EpochView } from '../../client/http/http.ts';
+import { nativeKeys } from '../../crypto.ts';
+import { readValidator } from '../../operator/genesis.ts';
 import { readKey } from '../../operator/keys.ts';
 import type { SeatOffer } from '../../operator/offer.ts';
+import { formatOffer, readOffer } from '../../operator/offer.ts';
 import { operatorPaths } from '../../operator/paths.ts';
+import { bareDigits } from '../../saved-text.ts';
 import { shellWord } from '../../text.ts';
-import { accountKey, keysIn, parseTokens } from '../account/account.ts';
+import { accountKey, keysIn, parseTokens } from '../account/keys.ts';
 import {
   askNode,
   dataDirectory,
@@ -20,11 +25,13 @@ import {
   nodeOptions,
   shortened,
 } from '../connection/connect.ts';
+import { settledApi } from '../connection/own-node.ts';
 import { admissionOf, returnText, turnText } from '../connection/print-seats.ts';
 import { catalogued, costText, orderActions } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { writeTarget } from '../frame/options.ts';
+import { accuseSigners } from './accuse.ts';
 
 const seatOptions = {
   ...nodeOptions,
@@ -75,7 +82,6 @@ type SeatGround = {
 
 /** The keys of the validator on this machine. @throws OperatorError */
 async function localKeys(values: SeatValues, context: Context): Promise<SeatKeys> {
-  const { nativeKeys } = await import('../../crypto.ts');
   const paths = await operatorPaths(dataDirectory(context, values.dataDir));
   return nativeKeys(await readKey(paths, paths.seatKey));
 }
@@ -105,7 +111,6 @@ async function withSeats(
       'this machine has no key of a validator, and no key of an owner was named',
       'As the owner of a seat, add --key-file FILE. On the machine of a validator, name its --data-dir, or run `anwansi node init`.',
     );
-  const { settledApi } = await import('../connection/own-node.ts');
   const api =
     values.api ??
     (await settledApi(dataDirectory(context, dataDir), context.environment)) ??
@@ -126,10 +131,6 @@ async function withSeats(
 
 /** The keys that the owner will register: from an offer file, or else from this machine. */
 async function offered({ values, context, genesis, owner }: SeatGround): Promise<SeatOffer> {
-  const [{ readOffer }, { offerSeat }] = await Promise.all([
-    import('../../operator/offer.ts'),
-    import('../../../protocol/account/seat.ts'),
-  ]);
   const network = networkId(genesis);
   if (values.offer !== undefined) return readOffer(values.offer, owner.publicKey, network);
   const keys = await localKeysIfAny(values, context);
@@ -199,10 +200,6 @@ export const nodeOffer = defineCommand({
     const { owner: named, out = context.resolvePath(defaultOfferFile) } = values;
     if (named === undefined)
       throw usageError('missing --owner', 'Add --owner KEY, as `anwansi account key` prints it.');
-    const [{ formatOffer }, { offerSeat }] = await Promise.all([
-      import('../../operator/offer.ts'),
-      import('../../../protocol/account/seat.ts'),
-    ]);
     const keys = await localKeys(values, context);
     return withSeats(values, context, async ({ genesis }) => {
       const owner = await accountKey(named, genesis);
@@ -337,7 +334,6 @@ export const nodeAdmit = defineCommand({
 
 async function newcomerKey(named: string, { context, genesis }: SeatGround): Promise<Uint8Array> {
   if (!/\.json$/i.test(named)) return accountKey(named, genesis);
-  const { readValidator } = await import('../../operator/genesis.ts');
   return (await readValidator(context.resolvePath(named))).seat.publicKey;
 }
 
@@ -361,7 +357,6 @@ export const nodeAccuse = defineCommand({
   },
   run: (context, values) =>
     withSeats(values, context, async (session) => {
-      const { accuseSigners } = await import('./accuse.ts');
       await accuseSigners(values.file, session);
     }),
 });
@@ -475,7 +470,7 @@ async function meantSeat(named: string | undefined, session: SeatGround): Promis
 
 /** A seat by its number in this epoch, or by the first digits of its key. @throws CliError */
 async function chosenSeat(named: string, { seats }: EpochView): Promise<EpochSeat> {
-  const text = (await import('../../saved-text.ts')).bareDigits(named);
+  const text = bareDigits(named);
   const isNumber = /^\d{1,4}$/.test(text);
   const found = seats.filter(({ seat, key }) =>
     isNumber ? seat === Number(text) : /^[0-9a-f]{8,64}$/.test(text) && key.startsWith(text),
@@ -497,3 +492,13 @@ function onlySeat(owner: string, { seats }: EpochView): EpochSeat {
   const named = owned.map(({ seat, key }) => `--seat ${seat ?? key}`).join('\n');
   throw usageError(`account ${owner} owns ${owned.length} seats`, `Name one of them:\n${named}`);
 }
+
+export const seatCommands = [
+  nodeOffer,
+  nodeJoin,
+  nodeLeave,
+  nodeRekey,
+  nodeEntrust,
+  nodeAdmit,
+  nodeAccuse,
+];

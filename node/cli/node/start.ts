@@ -3,12 +3,14 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { fired } from '../../async.ts';
 import { defaultConfigFile, defaultPorts } from '../../defaults.ts';
+import { settleConfig } from '../../operator/config.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 import type { Validator } from '../../operator/start.ts';
 import { shellWord } from '../../text.ts';
 import { dataDirectory, dataDirOption } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
+import { orphaned } from '../frame/orphaned.ts';
 
 /** Timeout for stopping; slightly longer than the timeout of the node's components. */
 const stopMsMax = 22_000;
@@ -75,8 +77,7 @@ export const nodeStart = defineCommand({
     const { output, signal, environment } = context;
     if (values.validator && values.observer)
       throw usageError('--validator and --observer exclude each other', 'Use one of them.');
-    const [{ settleConfig }, { openLog }, { startValidator }, { servers }] = await Promise.all([
-      import('../../operator/config.ts'),
+    const [{ openLog }, { startValidator }, { servers }] = await Promise.all([
       import('../../operator/log.ts'),
       import('../../operator/start.ts'),
       import('../../operator/servers.ts'),
@@ -124,13 +125,6 @@ export const nodeStart = defineCommand({
 /** Returns undefined for an omitted option, so that other sources of the setting apply. */
 function given(texts: readonly string[]): readonly string[] | undefined {
   return texts.length === 0 ? undefined : texts;
-}
-
-/** Resolves when the parent process ends, if it started this one with an IPC channel. */
-export function orphaned(): Promise<void> {
-  return new Promise((resolve) => {
-    if (process.channel !== undefined) process.once('disconnect', () => resolve());
-  });
 }
 
 /** Prints how to reach this node: one line for scripts, or several short lines on a terminal. */

@@ -3,6 +3,8 @@
 import { fuelUnit } from '../../../contracts-sim/contracts.ts';
 import { guardPicosecondsPerFuel, itemCountMax } from '../../../protocol/params.ts';
 import type { Bench, Spread } from '../../authoring/bench.ts';
+import { benchProgram } from '../../authoring/bench.ts';
+import { sandboxProgram } from '../../authoring/workspace.ts';
 import { itemText, linesText } from '../../program/forecast.ts';
 import { formatFuel } from '../../program/fuel.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -70,8 +72,6 @@ export const programBench = defineCommand({
         'Leave one of them away.',
       );
     // Loaded on demand, so that help is fast.
-    const { sandboxProgram } = await import('../../authoring/workspace.ts');
-    const { benchProgram } = await import('../../authoring/bench.ts');
     const wished = fuelLimitsOf(values);
     const sandboxed = await sandboxProgram(context, program, params ?? '');
     const itemCount = items ?? defaultItemCount;

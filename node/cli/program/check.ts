@@ -1,14 +1,25 @@
 /** The command `program check`: tests the laws of a program and shows the smallest counterexample. */
+
 import { randomBytes } from 'node:crypto';
+import { estimateItems, openItems, sandboxProgram, sizedItems } from '../../authoring/workspace.ts';
 import type { PredictedFailure } from '../../program/failure.ts';
 import { foreseenCode, foreseenSentence } from '../../program/forecast.ts';
 import { isTableProgram } from '../../program/kind.ts';
+import { checkLaws } from '../../program/laws/check.ts';
+import { seedLengthMax } from '../../program/laws/report.ts';
+import {
+  combinesNothing,
+  refusedText,
+  renderValues,
+  reportDocument,
+  reportLines,
+} from '../../program/laws/text.ts';
 import type { Program } from '../../program/program.ts';
 import { shellWord } from '../../text.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { checkTarget, programArgument, writeTarget } from '../frame/options.ts';
-import { checkProgress } from '../job/law-check.ts';
+import { checkProgress, rememberCheck } from '../job/law-check.ts';
 import {
   closerLine,
   failureHints,
@@ -17,6 +28,7 @@ import {
   type NamedJob,
 } from '../job/print-forecast.ts';
 import { foreseenOf } from '../job/print-fuel.ts';
+import { checkTableProgram } from './table-check.ts';
 
 export const programCheck = defineCommand({
   name: 'program check',
@@ -59,14 +71,6 @@ export const programCheck = defineCommand({
   },
   run: async (context, { program, runs, seed: given, input, params, report: file }) => {
     // Loaded on demand, so that help is fast.
-    const { sandboxProgram } = await import('../../authoring/workspace.ts');
-    const { openItems } = await import('../../authoring/workspace.ts');
-    const { estimateItems, sizedItems } = await import('../../authoring/workspace.ts');
-    const { checkLaws } = await import('../../program/laws/check.ts');
-    const { rememberCheck } = await import('../job/law-check.ts');
-    const { seedLengthMax } = await import('../../program/laws/report.ts');
-    const { combinesNothing, refusedText, renderValues, reportDocument, reportLines } =
-      await import('../../program/laws/text.ts');
     const seed = given ?? randomBytes(4).toString('hex');
     if (seed.length > seedLengthMax || !seed.isWellFormed())
       throw usageError(`a seed has at most ${seedLengthMax} letters`, 'Choose a shorter one.');
@@ -75,7 +79,6 @@ export const programCheck = defineCommand({
     if (isTableProgram(start.program.bytes)) {
       if (params !== undefined || file !== undefined)
         throw usageError('the check of a table has no --params or --report', 'Leave them out.');
-      const { checkTableProgram } = await import('./table-check.ts');
       return checkTableProgram(context, start, { program, input, runs, seed });
     }
     const opened = await openItems(start, input);

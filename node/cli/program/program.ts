@@ -1,14 +1,33 @@
 /** The commands `program new`, `program build` and `program test`. */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { ProtocolError } from '../../../protocol/errors.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { formatCid } from '../../../protocol/merkle/cid.ts';
+import { buildProgram } from '../../authoring/build.ts';
+import { hasAssemblyScript } from '../../authoring/languages/assemblyscript.ts';
 import { type Language, languageNames, languages } from '../../authoring/languages/languages.ts';
 import { bundledProgram } from '../../authoring/load-program.ts';
+import { testMachine } from '../../authoring/machine-test.ts';
+import { beginProject, openProject, readCases } from '../../authoring/project.ts';
+import {
+  asidePath,
+  builtModule,
+  setAside,
+  sourcesHash,
+  stampPath,
+  stampText,
+} from '../../authoring/stamp.ts';
+import { testTable } from '../../authoring/table-test.ts';
 import type { TestedCase } from '../../authoring/test-case.ts';
+import { testCase } from '../../authoring/test-case.ts';
+import { sandboxProgram } from '../../authoring/workspace.ts';
 import { resultDocument } from '../../client/verify/document.ts';
 import { makeFolder } from '../../folders.ts';
+import { AuthoringError } from '../../program/error.ts';
 import { systemReason } from '../../system-error.ts';
 import { plainText, shellWord } from '../../text.ts';
 import { defineCommand } from '../frame/command.ts';
@@ -47,7 +66,6 @@ export const programNew = defineCommand({
     if (forTable && (given ?? 'ts') !== 'ts')
       throw usageError(`there is no template of a step for --lang ${given}`, 'Use --lang ts.');
     if (machine && table) throw usageError('--machine and --table exclude each other', 'Use one.');
-    const { hasAssemblyScript } = await import('../../authoring/languages/assemblyscript.ts');
     const lang =
       given ?? (!machine && !table && !forTable && hasAssemblyScript(folder) ? 'as' : 'ts');
     if (machine && lang !== 'ts')
@@ -58,7 +76,6 @@ export const programNew = defineCommand({
         'Use --lang ts or js.',
       );
     const kind = forTable ? 'step' : machine ? 'machine' : table ? 'table' : 'lines';
-    const { beginProject } = await import('../../authoring/project.ts');
     const { recipe } = await beginProject(folder, lang as Language, kind).catch(
       (error: unknown) => {
         const { code } = error as NodeJS.ErrnoException;
@@ -97,14 +114,6 @@ export const programBuild = defineCommand({
   ],
   arguments: { folder: { kind: 'path', describe: 'A folder created by `program new`.' } },
   run: async ({ environment, output, signal }, { folder }) => {
-    const { buildProgram } = await import('../../authoring/build.ts');
-    const { AuthoringError } = await import('../../program/error.ts');
-    const { openProject } = await import('../../authoring/project.ts');
-    const { asidePath, setAside, sourcesHash, stampPath, stampText } = await import(
-      '../../authoring/stamp.ts'
-    );
-    const { formatCid } = await import('../../../protocol/merkle/cid.ts');
-    const { blobCid } = await import('../../../protocol/merkle/blob.ts');
     const project = await openProject(folder);
     const { recipe, target } = project;
     // Hash the sources before the compiler reads them, because later changes are not in the module.
@@ -148,12 +157,6 @@ export const programTest = defineCommand({
     },
   },
   run: async (context, { folder, seed: given, keep = null }) => {
-    const { sandboxProgram } = await import('../../authoring/workspace.ts');
-    const { openProject, readCases } = await import('../../authoring/project.ts');
-    const { builtModule } = await import('../../authoring/stamp.ts');
-    const { testCase } = await import('../../authoring/test-case.ts');
-    const { testMachine } = await import('../../authoring/machine-test.ts');
-    const { testTable } = await import('../../authoring/table-test.ts');
     const { output } = context;
     const seed = given ?? randomBytes(4).toString('hex');
     const project = await openProject(folder);

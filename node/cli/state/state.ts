@@ -1,14 +1,19 @@
 /** The command `state get`: shows a state entry and saves its proof. */
+
 import { sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { formatStateKey } from '../../../protocol/ledger/state-entry.ts';
+import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import type { Client } from '../../client/http/http.ts';
+import { stateDocument } from '../../client/verify/document.ts';
 import { entryDocument, entryWords } from '../../client/verify/state-entry.ts';
+import { nativeSuite } from '../../crypto.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
 import { checkTarget, writeTarget } from '../frame/options.ts';
+import { chosenTrust, trustWord } from '../verify/trust.ts';
 
 export const stateGet = defineCommand({
   name: 'state get',
@@ -106,13 +111,6 @@ export async function proved(
   context: Context,
 ): Promise<undefined> {
   await checkTarget(file);
-  const [{ chosenTrust, trustWord }, { auditStateProof }, { nativeSuite }, { stateDocument }] =
-    await Promise.all([
-      import('../job/remote-job.ts'),
-      import('../../../protocol/receipt/state/audit.ts'),
-      import('../../crypto.ts'),
-      import('../../client/verify/document.ts'),
-    ]);
   const { output, signal } = context;
   const trust = await chosenTrust(client, trustName, context);
   const bytes = await client.stateProof(key, { signal });

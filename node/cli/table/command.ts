@@ -1,15 +1,16 @@
 /** The code shared by the `table` commands: options, account and output. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { TableError } from '../../client/tables/error.ts';
 import type { TableAccount } from '../../client/tables/tables.ts';
 import { plainText, withoutControls } from '../../text.ts';
-import { accountKey, keyFile } from '../account/account.ts';
-import { askNode, dataDirOption, nodeOptions, shortened } from '../connection/connect.ts';
+import { accountKey, keyFile, keysOf } from '../account/keys.ts';
+import { askNode, dataDirOption, nodeOptions, shortened, toldAway } from '../connection/connect.ts';
+import { sandboxFor } from '../connection/sandbox.ts';
 import { catalogued } from '../connection/transaction.ts';
 import type { Context, Values } from '../frame/command.ts';
-import { toldAway } from '../job/print-job.ts';
-import { keysOf } from '../machine/machine.ts';
+import { chosenTrust } from '../verify/trust.ts';
 
 export const textOption = (placeholder: string, describe: string) =>
   ({ kind: 'text', placeholder, describe }) as const;
@@ -53,9 +54,8 @@ export function withTables(
 ): Promise<undefined> {
   return askNode(values, context, async (node) => {
     const { signal } = context;
-    const [{ openTables }, { chosenTrust }, genesis] = await Promise.all([
+    const [{ openTables }, genesis] = await Promise.all([
       import('../../client/tables/tables.ts'),
-      import('../job/remote-job.ts'),
       node.genesis({ signal }),
     ]);
     const { table: given = '' } = values;
@@ -68,7 +68,7 @@ export function withTables(
       patience: { away: toldAway(node.url, context) },
       keys: needsKey ? await keysOf(values, genesis, context) : undefined,
       trust: values.trust === undefined ? undefined : trust,
-      executor: async () => (await import('../connection/sandbox.ts')).sandboxFor(context),
+      executor: () => sandboxFor(context),
     });
     await work({ tables, table, genesis }).catch((error: unknown) => {
       const isUnknown = error instanceof TableError && error.code === 'TABLE_UNKNOWN';

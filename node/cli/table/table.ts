@@ -1,4 +1,5 @@
 /** The `table` commands that modify a table; `table-read.ts` has the others. */
+
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { adversaryDenominator, adversaryWords } from '../../../protocol/job/job.ts';
@@ -8,13 +9,15 @@ import { roundCountMax } from '../../../protocol/table/round.ts';
 import { loadProgram } from '../../authoring/load-program.ts';
 import type { AppliedBatch, ApplyProgress } from '../../client/tables/apply.ts';
 import { TableError } from '../../client/tables/error.ts';
+import { messagesIn } from '../../client/tables/json-file.ts';
 import type { TableSettings } from '../../client/tables/tables.ts';
 import { howMany, stageText, tallyText, versionText } from '../../client/tables/words.ts';
 import { codeEntry } from '../../codes.ts';
 import { defaultLoss } from '../../defaults.ts';
+import { findFiles } from '../../program/find-files.ts';
 import { tableProgram } from '../../program/kind.ts';
 import { plainText, shellWord, withoutControls } from '../../text.ts';
-import { accountKey, keyForms, parseTokens } from '../account/account.ts';
+import { accountKey, keyForms, parseTokens } from '../account/keys.ts';
 import { dataDirectory } from '../connection/connect.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -31,6 +34,7 @@ import {
   withTables,
 } from './command.ts';
 import { tableLines, tableReadCommands } from './read.ts';
+import { rowsIn } from './rows-file.ts';
 
 /** Limits how many refusals and warnings about a file are printed. */
 const shownCountMax = 5;
@@ -59,11 +63,6 @@ async function writersOf(
 
 /** Loads the file readers and finds the input file. Each distinct warning about it is printed once. */
 async function openFile(path: string, { output, signal }: Context) {
-  const [{ rowsIn }, { messagesIn }, { findFiles }] = await Promise.all([
-    import('./rows-file.ts'),
-    import('../../client/tables/json-file.ts'),
-    import('../../program/find-files.ts'),
-  ]);
   const [file, another] = await findFiles([path], { mayBeEmpty: true });
   if (another !== undefined) throw usageError(`${path} is several files`, 'Give one file.');
   const warned = new Set<string>();

@@ -16,9 +16,9 @@ import { hasFiles } from '../../program/output.ts';
 import { usageError } from '../frame/error.ts';
 import { checkTarget, writeTarget } from '../frame/options.ts';
 import type { Output } from '../frame/output.ts';
-import { checkFolder, writeFolder } from '../job/result-folder.ts';
 import { programBeside } from './audit-files.ts';
 import { printReport } from './print-report.ts';
+import { checkFolder, writeFolder } from './result-folder.ts';
 
 /**
  * Reads a file that could be a program; null for a folder, a missing file, or a file that is too

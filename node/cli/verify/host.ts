@@ -16,7 +16,7 @@ import { findFiles } from '../../program/find-files.ts';
 import { type NodeValues, openClient } from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import type { Context } from '../frame/command.ts';
-import { isPrefix } from '../job/result-folder.ts';
+import { isPrefix } from './result-folder.ts';
 
 export type CommandHost = VerifyHost & { readonly reexecution: (count: number) => Reexecution };
 

@@ -186,7 +186,7 @@ function inputSource(
         paths.length === 0 ? [] : await findFiles(paths, { mayBeEmpty }),
       ];
       for (const name of dataSets) {
-        const { openData } = await import('../job/data-job.ts');
+        const { openData } = await import('../data/open.ts');
         files.push((await openData(name, context)).files);
       }
       return files.flat();

@@ -7,7 +7,7 @@ import {
   renderProgress,
   startProgress,
 } from '../../../node/cli/frame/output.ts';
-import { executionWork, shortWorkMs, shownInput } from '../../../node/cli/job/print-work.ts';
+import { executionWork, shortWorkMs, shownInput } from '../../../node/cli/frame/print-work.ts';
 import { type JobInput, memoryFile, type ReadInput } from '../../../node/program/input.ts';
 
 beforeEach(() => void vi.useFakeTimers());

@@ -4,7 +4,7 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { readTokenFile } from '../../../node/api/app.ts';
+import { readTokenFile } from '../../../node/api/token-file.ts';
 import { accountNew, accountPublicKey } from '../../../node/cli/account/account.ts';
 import { settleConfig } from '../../../node/operator/config.ts';
 import {

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, expect, test } from 'vitest';
-import { checkFolder, writeFolder } from '../../../node/cli/job/result-folder.ts';
+import { checkFolder, writeFolder } from '../../../node/cli/verify/result-folder.ts';
 import { refuseOverflow } from '../../../node/program/forecast.ts';
 import { filesInput, memoryFile } from '../../../node/program/input.ts';
 import type { Measured } from '../../../node/program/measure.ts';

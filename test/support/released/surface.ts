@@ -1,5 +1,5 @@
 /** Lists the public interface of a checkout: exports, commands, flags, codes, routes and fields. */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
@@ -64,15 +64,24 @@ function exportedTypes(file: string): readonly string[] {
   return [...declared, ...listed, ...passedOn];
 }
 
+type Definition = { readonly register?: (...parts: unknown[]) => void };
+
+/** The command definitions of a checkout. Releases up to 0.2 import them in node/main.ts. */
+async function definitionsOf(root: string): Promise<Iterable<Definition>> {
+  const list = join(root, 'node', 'cli', 'commands.ts');
+  if (existsSync(list)) return (await import(list)).allCommands();
+  const main = readFileSync(join(root, 'node', 'main.ts'), 'utf8');
+  const commands = new Set<Definition>();
+  for (const [, file] of main.matchAll(/from '\.\/(cli\/commands\/.*)'/g))
+    for (const one of Object.values(await import(join(root, 'node', file!))).flat())
+      commands.add(one as Definition);
+  return commands;
+}
+
 export async function commandsOf(root: string): Promise<readonly Row[]> {
   const commander = await import(createRequire(join(root, 'package.json')).resolve('commander'));
   const program: Command = new commander.Command();
-  const main = readFileSync(join(root, 'node', 'main.ts'), 'utf8');
-  const commands = new Set<{ register?: (...parts: unknown[]) => void }>();
-  for (const [, file] of main.matchAll(/from '\.\/(cli\/commands\/.*)'/g))
-    for (const one of Object.values(await import(join(root, 'node', file!))).flat())
-      commands.add(one as object);
-  for (const command of commands)
+  for (const command of await definitionsOf(root))
     command.register?.(
       program,
       (path: string) => path,

@@ -1,6 +1,6 @@
 /** Shows the progress of a long operation on an input: bytes, items, and time remaining. */
 import type { JobInput } from '../../program/input.ts';
-import type { Output, WorkView } from '../frame/output.ts';
+import type { Output, WorkView } from './output.ts';
 
 /** Progress is shown only after this many milliseconds. */
 export const shortWorkMs = 2_000;

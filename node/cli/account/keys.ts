@@ -1,0 +1,116 @@
+/** Parses the options that name an account or an amount of tokens, and reads the account's keys. */
+
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { parseCid } from '../../../protocol/merkle/cid.ts';
+import { publicKeyBytes } from '../../../protocol/params.ts';
+import { devAccount, devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
+import { nativeKeys, nativeSuite } from '../../crypto.ts';
+import { readAccountKey } from '../../operator/keys.ts';
+import { savedBytes } from '../../saved-text.ts';
+import { type NodeValues, nodeOptions } from '../connection/connect.ts';
+import type { Context, OptionValues } from '../frame/command.ts';
+import { CliError, exitCodes, usageError } from '../frame/error.ts';
+
+export const keyFile = {
+  kind: 'source',
+  placeholder: 'FILE',
+  describe: 'Key of your account. Default on development networks: dev0.',
+} as const;
+
+/** The ways to specify an account on the command line. */
+export const keyForms = '64 hexadecimal digits, or dev0 to dev9 on development networks';
+
+/** The prefix of a printed address, which keeps it from being mistaken for a key. */
+export const addressPrefix = 'address:';
+
+/** @throws OperatorError KEY_MISSING, KEY_MODE, KEY_MALFORMED */
+export async function keysIn(file: string): Promise<SeatKeys> {
+  return nativeKeys(await readAccountKey(file));
+}
+
+/**
+ * Parses an account key.
+ * @throws CliError USAGE, including for a key that nobody can own, since tokens sent to it would be
+ * lost
+ */
+export async function accountKey(text: string, genesis: Genesis): Promise<Uint8Array> {
+  const [, index] = /^dev(\d)$/.exec(text) ?? [];
+  if (index !== undefined) {
+    // The private key of a dev account is public, so on other networks anyone could take its tokens.
+    if (!isDevGenesis(genesis))
+      throw usageError(`${text} is an account of development networks`, 'Give a public key.');
+    return devAccount(Number(index)).publicKey;
+  }
+  const key = savedBytes(text, publicKeyBytes);
+  if (key === null) throw usageError(notAKey(text), `Expected ${keyForms}.`);
+  if (nativeSuite.validKey(key)) return key;
+  throw usageError(
+    `${text} is the key of nobody`,
+    'A digit is wrong, or this is an address or id and not the key of an account. Copy it again.',
+  );
+}
+
+/** Explains why a string is not a key. An invitation is a secret, so it is not echoed. */
+function notAKey(text: string): string {
+  if (text.includes('anwansi:')) return 'expected a public key, but this is an invitation';
+  if (text.startsWith(addressPrefix))
+    return `${text} is a published address, not a public key; \`anwansi address find\` shows the key of its owner`;
+  return `${text} is ${parseCid(text) === null ? 'no' : 'a content id, not a'} public key`;
+}
+
+export function parseTokens(text: string | undefined, option = '--tokens'): bigint {
+  const tokens = /^[1-9]\d{0,19}$/.test(text ?? '') ? BigInt(text!) : 0n;
+  if (tokens > 0n && tokens < 2n ** 64n) return tokens;
+  throw usageError(
+    text === undefined ? `missing ${option}` : `${option} ${text}: no number of tokens`,
+    `Give a whole number from 1 on, without separators: ${option} 1000.`,
+  );
+}
+
+/** The keys of the paying account: from a file, or the public dev0 on a development network. */
+export async function ownKeys(
+  genesis: Genesis,
+  file: string | undefined,
+  { output }: Pick<Context, 'output'>,
+): Promise<SeatKeys> {
+  if (file !== undefined) return keysIn(file);
+  if (isDevGenesis(genesis)) {
+    output.detail('a development network: the public account dev0 pays');
+    return nativeKeys(devAccountSeed(0));
+  }
+  throw new CliError({
+    code: 'ACCOUNT_KEY_NEEDED',
+    message: 'this is not a development network: name the key of an account',
+    hint: 'Add --key-file FILE; `anwansi account new` makes one. A job can also be tried with --api embedded.',
+    exitCode: exitCodes.keys,
+  });
+}
+
+export const accountOptions = {
+  ...nodeOptions,
+  keyFile,
+  account: {
+    kind: 'text',
+    placeholder: 'devN',
+    describe: 'Act as dev0 to dev9 of a development network.',
+  },
+} as const;
+
+export type AccountValues = NodeValues & OptionValues<typeof accountOptions>;
+
+export async function keysOf(
+  { account, keyFile: file }: AccountValues,
+  genesis: Genesis,
+  context: Context,
+) {
+  if (account === undefined) return ownKeys(genesis, file, context);
+  if (file !== undefined || !/^dev\d$/.test(account))
+    throw usageError(
+      '--account takes dev0 to dev9, and no --key-file',
+      'For any other account give only --key-file.',
+    );
+  await accountKey(account, genesis);
+  return devAccount(Number(account.slice(3)));
+}

@@ -1,0 +1,34 @@
+/** Chooses the trust file with which a command verifies what a node sends. */
+
+import { hex } from '../../../protocol/bytes.ts';
+import { isDevGenesis, parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts';
+import type { Client } from '../../client/http/http.ts';
+import type { Context } from '../frame/command.ts';
+import { readTrust } from './audit-files.ts';
+
+/** Loads the user's trust file, or else the node's own. `note` reports which one is used. */
+export async function chosenTrust(
+  client: Client,
+  name: string | undefined,
+  context: Context,
+  note: (note: string) => void = context.output.note,
+): Promise<Trust> {
+  const { signal } = context;
+  if (name !== undefined) {
+    const trust = (await readTrust(name, context))!;
+    if (name !== 'dev') note(`audited by the trust file ${context.resolvePath(name)}`);
+    return trust;
+  }
+  const trust = parseTrust(await client.trust({ signal }));
+  note(
+    `audited by the trust file of the node itself, network ${hex(trust.network).slice(0, 12)}: ` +
+      'to depend on nobody, give your own with --trust',
+  );
+  return trust;
+}
+
+/** The value of `--trust` with which the user can repeat the audit. */
+export function trustWord(trust: Trust, name: string | undefined): string {
+  if (name !== undefined) return name;
+  return trust.kind === 'dev' || isDevGenesis(trust) ? 'dev' : 'TRUST.json';
+}
