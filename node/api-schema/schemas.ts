@@ -6,6 +6,7 @@
  *
  * - A *schema* is a zod type. Routes declare their responses with schemas, and the client checks them.
  * - A *view* is the type of a response. Amounts are decimal strings, since JSON has no 64-bit numbers.
+ * - `routes/` declares each route: its method, path, parameters and responses.
  * - `blob-set.ts` is the format for uploading many small blobs; `duty-view.ts` has a seat's duties.
  *
  * Never change or remove a released field. Add a new field instead.
@@ -21,6 +22,8 @@ export const stallMs = 20_000;
 export const cborType = 'application/vnd.ipld.dag-cbor';
 /** Media type of blobs and results. */
 export const bytesType = 'application/octet-stream';
+/** Media type of server-sent events. */
+export const eventsType = 'text/event-stream';
 
 const hexText = z.string().regex(/^([0-9a-f]{2})*$/);
 const digestText = z.string().regex(/^[0-9a-f]{64}$/);

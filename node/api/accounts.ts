@@ -1,5 +1,3 @@
-/** The routes for accounts, and for the transactions that they sign. */
-import { z } from '@hono/zod-openapi';
 import {
   type Action,
   signedTransactionCodec,
@@ -9,97 +7,49 @@ import { hex, unhex } from '../../protocol/bytes.ts';
 import { presentPrice } from '../../protocol/ledger/accounts/price.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { entryPrice, overtakes, tryTransaction } from '../../protocol/replica/transactions.ts';
-import {
-  type AccountView,
-  accountSchema,
-  cborType,
-  type TransactionView,
-  transactionSchema,
-} from '../api-schema/schemas.ts';
+import { urlOf } from '../api-schema/routes/declaration.ts';
+import { routes } from '../api-schema/routes/routes.ts';
+import type { AccountView, TransactionView } from '../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { batchMissingCode } from '../runtime/tables/batch-gate.ts';
-import { type Backlog, preferHeader } from './backlog.ts';
-import { type BodyLimits, bodyPaces, readBody } from './body.ts';
+import type { Backlog } from './backlog.ts';
 import type { ApiParts } from './dependencies.ts';
 import { bondsOf, epochOf, seatsOwnedBy } from './epoch-view.ts';
 import { ApiServerError, refused } from './error.ts';
 import { checkRecipients } from './recipients.ts';
-import { hex32, json, type Route, route } from './route.ts';
+import { json, type Route, route } from './route.ts';
 import { reasonOf } from './status-view.ts';
-
-const transactionBody: BodyLimits = { ...bodyPaces, bytesMax: signedTransactionCodec.bytesMax };
 
 /** The routes of accounts and transactions. */
 export function accountRoutes({ node }: ApiParts, backlog: Backlog): readonly Route[] {
   return [
-    route({
-      method: 'get',
-      path: '/v1/accounts/{key}',
-      summary: 'An account by its public key: its tokens, seats and bonds',
-      params: z.strictObject({ key: hex32 }),
-      answers: {
-        200: {
-          description: 'The account. One that nobody has sent anything to has no tokens.',
-          content: { 'application/json': accountSchema },
-        },
-      },
-      problems: [],
-      handle: ({ params }) => json(accountView(node, unhex(params.key)!)),
+    route(routes.account, ({ params }) => json(accountView(node, unhex(params.key)!))),
+    route(routes.submitTransaction, async ({ request, body }) => {
+      const signed = signedTransactionCodec.decode(await body());
+      const id = transactionId(signed.transaction);
+      const { actions, latestMs } = signed.transaction;
+      if (node.transaction(id) === null) checkRecipients(node, actions);
+      // Seat changes and evidence are accepted under any load.
+      const isNewWork =
+        actions.every(isWork) &&
+        latestMs >= node.state().final.header.timeMs &&
+        node.transaction(id) === null;
+      const isAhead = (): boolean => {
+        const { final, pool, rules } = node.state();
+        const { transactions } = pool;
+        return overtakes(transactions, signed, tryTransaction(final, signed, rules.ledger));
+      };
+      const submit = () => node.submitTransaction(signed);
+      let verdict = await (isNewWork ? backlog.admit(request, submit, isAhead) : submit());
+      // The batch may have been uploaded to another node. The fetch must not occupy room in the
+      // backlog, or requests for batches that nobody has would keep all other clients out.
+      const isMissing = verdict.verdict === 'reject' && verdict.code === batchMissingCode;
+      if (isMissing && (await node.fetchInputs(signed))) verdict = await submit();
+      if (verdict.verdict !== 'accept') throw refused(verdict);
+      const location = urlOf(routes.transaction, { params: { id: hex(id) } });
+      return json(transactionView(node, id), 202, { location });
     }),
-    route({
-      method: 'post',
-      path: '/v1/transactions',
-      summary: 'Submit a signed transaction; the same one again changes nothing',
-      headers: preferHeader,
-      body: { types: [cborType], bytesMax: transactionBody.bytesMax },
-      deadlineMs: null,
-      answers: {
-        202: {
-          description: 'The transaction is announced until a block orders it, or its time is over.',
-          content: { 'application/json': transactionSchema },
-        },
-      },
-      problems: [422, 503],
-      handle: async ({ request }) => {
-        const signed = signedTransactionCodec.decode(await readBody(request, transactionBody));
-        const id = transactionId(signed.transaction);
-        const { actions, latestMs } = signed.transaction;
-        if (node.transaction(id) === null) checkRecipients(node, actions);
-        // Seat changes and evidence are accepted under any load.
-        const isNewWork =
-          actions.every(isWork) &&
-          latestMs >= node.state().final.header.timeMs &&
-          node.transaction(id) === null;
-        const isAhead = (): boolean => {
-          const { final, pool, rules } = node.state();
-          const { transactions } = pool;
-          return overtakes(transactions, signed, tryTransaction(final, signed, rules.ledger));
-        };
-        const submit = () => node.submitTransaction(signed);
-        let verdict = await (isNewWork ? backlog.admit(request, submit, isAhead) : submit());
-        // The batch may have been uploaded to another node. The fetch must not occupy room in the
-        // backlog, or requests for batches that nobody has would keep all other clients out.
-        const isMissing = verdict.verdict === 'reject' && verdict.code === batchMissingCode;
-        if (isMissing && (await node.fetchInputs(signed))) verdict = await submit();
-        if (verdict.verdict !== 'accept') throw refused(verdict);
-        const location = `/v1/transactions/${hex(id)}`;
-        return json(transactionView(node, id), 202, { location });
-      },
-    }),
-    route({
-      method: 'get',
-      path: '/v1/transactions/{id}',
-      summary: 'What became of a transaction: pending, ordered, or gone',
-      params: z.strictObject({ id: hex32 }),
-      answers: {
-        200: {
-          description: 'The transaction.',
-          content: { 'application/json': transactionSchema },
-        },
-      },
-      problems: [404],
-      handle: ({ params }) => json(transactionView(node, unhex(params.id)!)),
-    }),
+    route(routes.transaction, ({ params }) => json(transactionView(node, unhex(params.id)!))),
   ];
 }
 

@@ -4,11 +4,11 @@
  * `createApi` returns an application that handles requests without a socket; `server.ts` listens.
  *
  * 1. The *guard* rejects unknown host names, cross-origin requests, and requests without a needed token.
- * 2. A *route* (`route.ts`) has a path, schemas and a handler. The routes are in `status.ts`,
- *    `jobs.ts`, `accounts.ts`, `blobs.ts`, `chain.ts` and `pages.ts`.
+ * 2. A *route* (`route.ts`) joins a declaration from `../api-schema/routes/` with a handler. The handlers
+ *    are in `status.ts`, `jobs.ts`, `accounts.ts`, `blobs.ts`, `chain.ts`, `tables.ts` and so on.
  * 3. Every refusal is a problem document with a stable code (`error.ts`, docs/reference/codes.md).
  *
- * The schemas of all responses are in `../api-schema/schemas.ts`. Clients import them too, and
+ * Clients derive their requests from the same declarations, and
  * `/openapi.json` is generated from them. `job-view.ts` and `status-view.ts` build the two largest
  * responses, `events.ts` streams the changes of a job, `results.ts` issues receipts, and `backlog.ts`
  * holds new work back under load.
@@ -19,6 +19,7 @@
 import { hash, timingSafeEqual } from 'node:crypto';
 import { OpenAPIHono } from '@hono/zod-openapi';
 import type { Context } from 'hono';
+import { routes as declared } from '../api-schema/routes/routes.ts';
 import { accountRoutes } from './accounts.ts';
 import { addressRoutes } from './addresses.ts';
 import { createBacklog } from './backlog.ts';
@@ -68,8 +69,8 @@ export function createApi(parts: ApiParts, options: ApiOptions = {}): App {
   ];
   const app = guardedApp(parts, parts.log, routes);
   let document: string | undefined;
-  app.get('/openapi.json', (context) => {
-    context.set('route', '/openapi.json');
+  app.get(declared.openApi.path, (context) => {
+    context.set('route', declared.openApi.path);
     document ??= `${JSON.stringify(documentOf(app, parts.software), null, 2)}\n`;
     return new Response(document, { headers: { 'content-type': 'application/json' } });
   });
@@ -157,12 +158,8 @@ function finish(context: Context<ApiEnv>, ms: number, log: ApiLog): void {
 
 /** The OpenAPI document of an application. */
 export function documentOf(app: App, software: string) {
-  app.openAPIRegistry.registerPath({
-    method: 'get',
-    path: '/openapi.json',
-    summary: 'This document',
-    responses: { 200: { description: 'OpenAPI 3.1.' } },
-  });
+  const { method, path, summary, answers } = declared.openApi;
+  app.openAPIRegistry.registerPath({ method, path, summary, responses: answers });
   app.openAPIRegistry.registerComponent('securitySchemes', 'token', {
     type: 'http',
     scheme: 'bearer',

@@ -1,11 +1,10 @@
-/** Back-pressure: measures the network's pending work and holds new work back. */
-import { z } from '@hono/zod-openapi';
 import { type Hex, unhex } from '../../protocol/bytes.ts';
 import { itemCount } from '../../protocol/job/job.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { openJobs } from '../../protocol/replica/block-content.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
+import { heldMsMax } from '../api-schema/routes/declaration.ts';
 import { wait } from '../async.ts';
 import { ApiServerError } from './error.ts';
 
@@ -20,23 +19,9 @@ const allowedCountMin = 64;
 const quietCountMax = 8;
 /** After this much chain time (ms), a job is long-running or stuck, and no longer indicates load. */
 const countedMsMax = 10_000;
-/** How long a request is held, in milliseconds: half the clients' timeout. */
-const heldMsMax = 15_000;
 /** Maximum number of held requests. Further ones are let through, so that connections stay free. */
 const heldCountMax = 256;
 const retrySeconds = 1;
-
-/** The header with which a client says that it handles retries itself. */
-export const preferHeader = z.object({
-  Prefer: z
-    .string()
-    .optional()
-    .openapi({
-      description:
-        '`wait=0`: answer 503 API_OVERLOADED with Retry-After while work piles up. Without it, ' +
-        `the request is held for up to ${heldMsMax / 1_000} s, and then judged as usual.`,
-    }),
-});
 
 export type Backlog = {
   /** Estimated time for the pending work; 0 on an idle network. */

@@ -1,16 +1,12 @@
-/** The routes for blobs: streaming upload and download. */
-import { z } from '@hono/zod-openapi';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import {
   blobCid,
   type Cid,
   formatCid,
   isCid,
-  listBlobBytesMax,
   listBlobCodec,
   parseCid,
 } from '../../protocol/merkle/blob.ts';
-import { cidTextLength } from '../../protocol/merkle/cid.ts';
 import {
   blobBlockBytes,
   blobBytesMax,
@@ -18,15 +14,16 @@ import {
   itemCountMax,
   smallBlobBytesMax,
 } from '../../protocol/params.ts';
-import { blobSetBytesMax, blobSetCountMax, splitBlobs } from '../api-schema/blob-set.ts';
-import { type BlobView, blobSchema, bytesType, cborType } from '../api-schema/schemas.ts';
-import { askedCountMax, lackingSchema } from '../api-schema/store-views.ts';
+import { blobSetCountMax, splitBlobs } from '../api-schema/blob-set.ts';
+import { urlOf } from '../api-schema/routes/declaration.ts';
+import { routes } from '../api-schema/routes/routes.ts';
+import { type BlobView, bytesType, cborType } from '../api-schema/schemas.ts';
 import type { Blobs } from '../storage/blobs.ts';
-import { bodyChunks, bodyPaces, places, readBody } from './body.ts';
+import { bodyChunks, bodyPaces, places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { revealedValues } from './results.ts';
-import { type ApiEnv, bytesContent, json, type Route, route } from './route.ts';
+import { type ApiEnv, json, type Route, route } from './route.ts';
 
 /** Maximum number of concurrent uploads. A blob upload buffers a few blocks, a list upload everything. */
 const uploadCountMax = 16;
@@ -35,89 +32,50 @@ const listCountMax = 2;
 const fetchCountMax = 4;
 const fetchMsMax = 20_000;
 
-const stored = {
-  201: { description: 'It is stored.', content: { 'application/json': blobSchema } },
-};
-
 /** The routes of blobs. */
 export function blobRoutes(parts: ApiParts): readonly Route[] {
   const { blobs } = parts.node;
   const uploads = places(uploadCountMax, 'uploads');
   const lists = places(listCountMax, 'uploads of lists');
   return [
-    route({
-      method: 'post',
-      path: '/v1/blobs',
-      summary: 'Store a blob',
-      body: { types: [bytesType], bytesMax: blobBytesMax },
-      deadlineMs: null,
-      answers: stored,
-      problems: [429, 507],
-      handle: ({ request }) =>
-        uploads(async () => {
-          const chunks = bodyChunks(request, { ...bodyPaces, bytesMax: blobBytesMax });
-          return storedResponse(await blobs.putStream(chunks));
-        }),
-    }),
-    route({
-      method: 'post',
-      path: '/v1/blob-sets',
-      summary: 'Store many small blobs: each behind its length, 4 bytes, big-endian',
-      body: { types: [bytesType], bytesMax: blobSetBytesMax },
-      deadlineMs: null,
-      answers: stored,
-      problems: [429, 507],
-      handle: ({ request }) =>
-        uploads(async () => {
-          const body = await readBody(request, { ...bodyPaces, bytesMax: blobSetBytesMax });
-          const set = splitBlobs(body);
-          if (set === null) {
-            const expected = `1 to ${blobSetCountMax} blobs of at most ${smallBlobBytesMax} bytes`;
-            throw new ApiServerError({ code: 'API_MALFORMED', at: 'body', expected });
-          }
-          await blobs.putAll(set, { isUpload: true });
-          // The content id of the whole body lets the client check that it arrived intact.
-          return json({ cid: formatCid(blobCid(body)), bytes: body.length }, 201);
-        }),
-    }),
-    route({
-      method: 'post',
-      path: '/v1/lists',
-      summary: 'Store a list of content ids: the input of a job',
-      body: { types: [bytesType, cborType], bytesMax: listBlobBytesMax },
-      deadlineMs: null,
-      answers: stored,
-      problems: [429, 507],
-      handle: ({ request }) =>
-        lists(async () => {
-          const bytes = await readBody(request, { ...bodyPaces, bytesMax: listBlobBytesMax });
-          const type = request.headers.get('content-type') ?? '';
-          const cid = await blobs.putList(
-            type.startsWith(cborType) ? listedIds(bytes) : joinedIds(bytes),
-          );
-          return storedResponse({ cid, bytes: (await blobs.size(cid)) ?? 0 });
-        }),
-    }),
-    route({
-      method: 'post',
-      path: '/v1/blob-checks',
-      summary: 'Which of these content ids the node lacks; it keeps the others like fresh uploads',
-      body: { types: [bytesType], bytesMax: askedCountMax * cidBytes },
-      deadlineMs: null,
-      answers: {
-        200: { description: 'What to upload.', content: { 'application/json': lackingSchema } },
-      },
-      problems: [429, 507],
-      handle: ({ request }) =>
-        uploads(async () => {
-          const body = await readBody(request, {
-            ...bodyPaces,
-            bytesMax: askedCountMax * cidBytes,
-          });
-          const present = blobs.renew(joinedIds(body) as readonly Cid[]);
-          return json({ lacking: present.flatMap((isHere, at) => (isHere ? [] : [at])) });
-        }),
-    }),
+    route(routes.putBlob, ({ request }) =>
+      uploads(async () => {
+        const chunks = bodyChunks(request, {
+          ...bodyPaces,
+          bytesMax: routes.putBlob.body.bytesMax,
+        });
+        return storedResponse(await blobs.putStream(chunks));
+      }),
+    ),
+    route(routes.putBlobSet, ({ body }) =>
+      uploads(async () => {
+        const bytes = await body();
+        const set = splitBlobs(bytes);
+        if (set === null) {
+          const expected = `1 to ${blobSetCountMax} blobs of at most ${smallBlobBytesMax} bytes`;
+          throw new ApiServerError({ code: 'API_MALFORMED', at: 'body', expected });
+        }
+        await blobs.putAll(set, { isUpload: true });
+        // The content id of the whole body lets the client check that it arrived intact.
+        return json({ cid: formatCid(blobCid(bytes)), bytes: bytes.length }, 201);
+      }),
+    ),
+    route(routes.putList, ({ request, body }) =>
+      lists(async () => {
+        const bytes = await body();
+        const type = request.headers.get('content-type') ?? '';
+        const cid = await blobs.putList(
+          type.startsWith(cborType) ? listedIds(bytes) : joinedIds(bytes),
+        );
+        return storedResponse({ cid, bytes: (await blobs.size(cid)) ?? 0 });
+      }),
+    ),
+    route(routes.checkBlobs, ({ body }) =>
+      uploads(async () => {
+        const present = blobs.renew(joinedIds(await body()) as readonly Cid[]);
+        return json({ lacking: present.flatMap((isHere, at) => (isHere ? [] : [at])) });
+      }),
+    ),
     downloadRoute(parts),
   ];
 }
@@ -125,7 +83,7 @@ export function blobRoutes(parts: ApiParts): readonly Route[] {
 function storedResponse({ cid, bytes }: { cid: Uint8Array; bytes: number }): Response {
   const text = formatCid(cid as Cid);
   const view: BlobView = { cid: text, bytes };
-  return json(view, 201, { location: `/v1/blobs/${text}` });
+  return json(view, 201, { location: urlOf(routes.blob, { params: { cid: text } }) });
 }
 
 /** Parses concatenated content ids. @throws ApiServerError API_MALFORMED */
@@ -181,46 +139,27 @@ function downloadRoute(parts: ApiParts): Route {
     else if (fetch) await fetches(() => fetchFromPeers(parts, cid, gone));
     return blobs.size(cid);
   };
-  return route({
-    method: 'get',
-    path: '/v1/blobs/{cid}',
-    summary: 'The bytes of a blob or a list; HEAD tells its size alone',
-    params: z.strictObject({
-      cid: z
-        .string()
-        .length(cidTextLength, 'a content id')
-        .refine((text) => parseCid(text) !== null, 'a content id'),
-    }),
-    query: z.strictObject({ fetch: z.enum(['true', 'false']).optional() }),
-    headers: z.object({ Range: z.string().optional(), 'If-None-Match': z.string().optional() }),
-    answers: {
-      200: { description: 'All bytes.', content: bytesContent },
-      206: { description: 'The bytes of the range.', content: bytesContent },
-      304: { description: 'The bytes that you have: a content id names nothing else.' },
-    },
-    problems: [404, 416, 429, 507],
-    handle: async ({ params, query, request, context }) => {
-      const cid = parseCid(params.cid)!;
-      const size =
-        (await blobs.size(cid)) ?? (await fetchedSize(cid, query.fetch === 'true', request.signal));
-      if (size === null) throw new ApiServerError({ code: 'API_BLOB_UNKNOWN', cid: params.cid });
-      const headers = new Headers({
-        'content-type': bytesType,
-        etag: `"${params.cid}"`,
-        'cache-control': 'public, max-age=31536000, immutable',
-        'accept-ranges': 'bytes',
-      });
-      if (namesTag(request.headers.get('if-none-match'), params.cid))
-        return new Response(null, { status: 304, headers });
-      const range = rangeOf(request, size, params.cid);
-      const [from, to] = range ?? [0, size];
-      if (range !== null) headers.set('content-range', `bytes ${from}-${to - 1}/${size}`);
-      headers.set('content-length', String(to - from));
-      const status = range === null ? 200 : 206;
-      const { signal } = request;
-      const body = blobStream(blobs, cid, { from, to, signal, env: context.env });
-      return new Response(body, { status, headers });
-    },
+  return route(routes.blob, async ({ params, query, request, context }) => {
+    const cid = parseCid(params.cid)!;
+    const size =
+      (await blobs.size(cid)) ?? (await fetchedSize(cid, query.fetch === 'true', request.signal));
+    if (size === null) throw new ApiServerError({ code: 'API_BLOB_UNKNOWN', cid: params.cid });
+    const headers = new Headers({
+      'content-type': bytesType,
+      etag: `"${params.cid}"`,
+      'cache-control': 'public, max-age=31536000, immutable',
+      'accept-ranges': 'bytes',
+    });
+    if (namesTag(request.headers.get('if-none-match'), params.cid))
+      return new Response(null, { status: 304, headers });
+    const range = rangeOf(request, size, params.cid);
+    const [from, to] = range ?? [0, size];
+    if (range !== null) headers.set('content-range', `bytes ${from}-${to - 1}/${size}`);
+    headers.set('content-length', String(to - from));
+    const status = range === null ? 200 : 206;
+    const { signal } = request;
+    const body = blobStream(blobs, cid, { from, to, signal, env: context.env });
+    return new Response(body, { status, headers });
   });
 }
 

@@ -1,5 +1,3 @@
-/** The API routes for the chain: genesis, trust file, headers, blocks, and entries of the state. */
-import { z } from '@hono/zod-openapi';
 import { hex, unhex } from '../../protocol/bytes.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { jobId } from '../../protocol/job/job.ts';
@@ -9,33 +7,23 @@ import { type Header, headerHash } from '../../protocol/ledger/header.ts';
 import { mapGet } from '../../protocol/merkle/map.ts';
 import { genesisHeader } from '../../protocol/receipt/trust/genesis-header.ts';
 import { checkpointOf, devPolicy, formatTrust } from '../../protocol/receipt/trust/trust.ts';
+import { routes } from '../api-schema/routes/routes.ts';
 import {
   type BlockView,
-  blockSchema,
   cborType,
   type HeaderView,
-  headerSchema,
-  pageOf,
   type StateEntry,
-  stateEntrySchema,
 } from '../api-schema/schemas.ts';
 import type { AnwansiNode, FinalBlock } from '../runtime/node-interface.ts';
 import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
-import { bytesResponse, cborContent, countText, json, type Route, route } from './route.ts';
+import { bytesResponse, json, type Route, route } from './route.ts';
 
 /** Maximum number of concurrent block listings. Each one reads whole blocks. */
 const listCountMax = 4;
-/** Maximum length of a state key in a request. */
-const keyBytesMax = 128;
 
 const forever = { 'cache-control': 'public, max-age=31536000, immutable' };
-
-const blockName = z
-  .string()
-  .regex(/^(final|0|[1-9]\d{0,14}|[0-9a-f]{64})$/, 'a height, a hash, or "final"');
-const blockParams = z.strictObject({ block: blockName });
 
 /** The routes of the chain. */
 export function chainRoutes(parts: ApiParts): readonly Route[] {
@@ -47,88 +35,37 @@ function networkRoutes({ node }: ApiParts): readonly Route[] {
   const bytes = genesisCodec.encode(genesis);
   const trust = formatTrust(checkpointOf(genesis, devPolicy));
   return [
-    route({
-      method: 'get',
-      path: '/v1/genesis',
-      summary: 'The genesis; its hash identifies the network',
-      answers: { 200: { description: 'The encoded genesis.', content: cborContent } },
-      problems: [],
-      handle: () => bytesResponse(bytes, cborType),
-    }),
-    route({
-      method: 'get',
-      path: '/v1/trust',
-      summary: 'A trust file for this network; compare it with another source before you use it',
-      answers: {
-        200: { description: 'The trust file.', content: { 'application/json': z.looseObject({}) } },
-      },
-      problems: [],
-      handle: () => new Response(trust, { headers: { 'content-type': 'application/json' } }),
-    }),
+    route(routes.genesis, () => bytesResponse(bytes, cborType)),
+    route(
+      routes.trust,
+      () => new Response(trust, { headers: { 'content-type': 'application/json' } }),
+    ),
   ];
 }
 
 function blockRoutes({ node }: ApiParts): readonly Route[] {
   const lists = places(listCountMax, 'lists of blocks');
   return [
-    route({
-      method: 'get',
-      path: '/v1/blocks',
-      summary: 'Final blocks, highest first',
-      query: z.strictObject({
-        from: z
-          .string()
-          .regex(/^[1-9]\d{0,14}$/, 'a height')
-          .transform(Number)
-          .optional()
-          .openapi({ type: 'integer', minimum: 1 }),
-        limit: countText(50, 20),
+    route(routes.blocks, ({ query: { from, limit } }) =>
+      lists(async () => {
+        const top = node.state().final.header.height;
+        let height = Math.min(from ?? top, top);
+        const data: BlockView[] = [];
+        // A node that started from a later block does not have the earlier ones.
+        for (; height > 0 && data.length < limit; height--) {
+          const block = await node.block(height);
+          if (block === null) return json({ data, next: null });
+          data.push(blockView(block));
+        }
+        return json({ data, next: height > 0 ? String(height) : null });
       }),
-      answers: {
-        200: {
-          description: 'A page; `next` is the `from` of the next one.',
-          content: { 'application/json': pageOf(blockSchema) },
-        },
-      },
-      problems: [429],
-      handle: ({ query: { from, limit } }) =>
-        lists(async () => {
-          const top = node.state().final.header.height;
-          let height = Math.min(from ?? top, top);
-          const data: BlockView[] = [];
-          // A node that started from a later block does not have the earlier ones.
-          for (; height > 0 && data.length < limit; height--) {
-            const block = await node.block(height);
-            if (block === null) return json({ data, next: null });
-            data.push(blockView(block));
-          }
-          return json({ data, next: height > 0 ? String(height) : null });
-        }),
-    }),
-    route({
-      method: 'get',
-      path: '/v1/blocks/{block}',
-      summary: 'A final block by its height or hash, or the last one',
-      params: blockParams,
-      answers: {
-        200: { description: 'The block.', content: { 'application/json': blockSchema } },
-      },
-      problems: [404],
-      handle: async ({ params }) => json(blockView(await finalBlock(node, params.block))),
-    }),
-    route({
-      method: 'get',
-      path: '/v1/headers/{block}',
-      summary: 'The header of a final block; that of height 0 is derived from the genesis',
-      params: blockParams,
-      answers: {
-        200: { description: 'The header.', content: { 'application/json': headerSchema } },
-      },
-      problems: [404],
-      handle: async ({ params }) => {
-        const header = await finalHeader(node, params.block);
-        return json(headerView(header), 200, params.block === 'final' ? {} : forever);
-      },
+    ),
+    route(routes.block, async ({ params }) =>
+      json(blockView(await finalBlock(node, params.block))),
+    ),
+    route(routes.header, async ({ params }) => {
+      const header = await finalHeader(node, params.block);
+      return json(headerView(header), 200, params.block === 'final' ? {} : forever);
     }),
   ];
 }
@@ -156,32 +93,10 @@ async function finalHeader(node: AnwansiNode, block: string): Promise<Header> {
 }
 
 function stateRoute({ node, stateProof }: ApiParts): Route {
-  return route({
-    method: 'get',
-    path: '/v1/state/{key}',
-    summary:
-      'An entry of the last final state, optionally with a proof that can be verified offline',
-    params: z.strictObject({
-      key: z
-        .string()
-        .max(2 * keyBytesMax, `at most ${keyBytesMax} bytes`)
-        .regex(/^([0-9a-f]{2})+$/, 'bytes in lower-case hexadecimal'),
-    }),
-    query: z.strictObject({
-      proof: z.enum(['true', 'false'], 'true or false').default('false'),
-    }),
-    answers: {
-      200: {
-        description: 'The entry; with `proof=true` the bytes of its proof.',
-        content: { 'application/json': stateEntrySchema, ...cborContent },
-      },
-    },
-    problems: [503],
-    handle: async ({ params, query }) => {
-      const key = unhex(params.key)!;
-      if (query.proof === 'false') return json(stateEntry(node, key));
-      return bytesResponse(await stateProof(key), cborType);
-    },
+  return route(routes.state, async ({ params, query }) => {
+    const key = unhex(params.key)!;
+    if (query.proof === 'false') return json(stateEntry(node, key));
+    return bytesResponse(await stateProof(key), cborType);
   });
 }
 

@@ -1,16 +1,15 @@
 /** Streams the changes of a job as server-sent events: the current state first, the end last. */
 import { type Hex, hex, sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { recent } from '../../protocol/lru.ts';
+import { routes } from '../api-schema/routes/routes.ts';
 import type { JobView } from '../api-schema/schemas.ts';
+import { eventsType } from '../api-schema/schemas.ts';
 import { withTimeout } from '../async.ts';
 import type { JobLabel } from '../runtime/job-label.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import type { ApiLog } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { labelledView } from './job-view.ts';
-
-export const eventsType = 'text/event-stream';
-export const eventsPath = '/v1/jobs/{id}/events';
 
 /** Limits for the streams of a node; tests use smaller ones. */
 export type StreamLimits = {
@@ -201,7 +200,7 @@ function streamOf(options: StreamOptions) {
       pull: async (controller) => {
         // Any failure closes the stream. The client reconnects and gets the error response.
         const text = await next().catch((reason: unknown) => {
-          log({ kind: 'unexpected', route: eventsPath, reason });
+          log({ kind: 'unexpected', route: routes.jobEvents.path, reason });
           return null;
         });
         if (cancelled) return;

@@ -1,5 +1,3 @@
-/** The read-only routes for machines and entries. Changes go through transactions. */
-import { z } from '@hono/zod-openapi';
 import { hex, unhex } from '../../protocol/bytes.ts';
 import { isRevoked } from '../../protocol/ledger/machines/delivery.ts';
 import { waitingAt, waitingCount } from '../../protocol/ledger/machines/inbox.ts';
@@ -9,177 +7,96 @@ import type { SharedTask, TurnTask } from '../../protocol/ledger/tasks/store.ts'
 import { type Capability, heldIn, ownedEntryCodec } from '../../protocol/machine/value.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import { heightMax } from '../../protocol/params.ts';
-import {
-  type EntryView,
-  entrySchema,
-  type HolderView,
-  holderSchema,
-  type MachineView,
-  machineSchema,
-  machineTurnSchema,
-  pageOf,
-  type TurnView,
-  type WaitingView,
-  waitingSchema,
+import { routes } from '../api-schema/routes/routes.ts';
+import type {
+  EntryView,
+  HolderView,
+  MachineView,
+  TurnView,
+  WaitingView,
 } from '../api-schema/schemas.ts';
 import { wait } from '../async.ts';
 import { machineOf } from '../program/machine.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
-import { hex32, json, type Route, route } from './route.ts';
+import { json, type Route, route } from './route.ts';
 
 /** A page ends early after this many characters, because entries can be large. */
 const pageLengthMax = 500_000;
-/** Maximum time that a request waits for a message. It is below the response deadline. */
-const waitMsMax = 20_000;
 /** Maximum number of waiting requests. Further ones return at once, so that connections stay free. */
 const waitingCountMax = 128;
 
-const name = z.string().max(256);
-const paging = {
-  cursor: name.optional(),
-  limit: z.coerce.number().int().min(1).max(1_000).default(100),
-};
-const answer = (description: string, schema: z.ZodType) => ({
-  200: { description, content: { 'application/json': schema } },
-});
-
 export function machineRoutes({ node }: ApiParts): readonly Route[] {
   const { machines } = node;
-  const params = z.strictObject({ address: hex32 });
   return [
-    route({
-      method: 'get',
-      path: '/v1/machines',
-      summary: 'Machines, in the order of their addresses',
-      query: z.strictObject(paging),
-      answers: answer('A page of machines.', pageOf(machineSchema)),
-      problems: [],
-      handle: ({ query }) =>
-        pageFrom(machines.addresses(query.cursor), query, (address) =>
-          machineView(machines.store(), address),
-        ),
-    }),
-    route({
-      method: 'get',
-      path: '/v1/machines/{address}',
-      summary: 'A machine: its program, tokens, inbox and turn',
-      params,
-      answers: answer('The machine.', machineSchema),
-      problems: [404],
-      handle: ({ params: { address } }) => json(machineView(machines.store(), address)),
-    }),
-    route({
-      method: 'get',
-      path: '/v1/machines/{address}/holders',
-      summary: 'Entries with a capability to use or administer a machine',
-      params,
-      query: z.strictObject(paging),
-      answers: answer('A page of holders.', pageOf(holderSchema)),
-      problems: [],
-      handle: ({ params: { address }, query }) =>
-        pageFrom(machines.holders(address, query.cursor), query, (place): HolderView => {
-          const store = machines.store();
-          const holder = place.slice(0, address.length);
-          const key = place.slice(address.length);
-          const capabilities = heldIn(store.entry(unhex(holder)!, key).get())
-            .filter((one) => hex(machineOf(one)) === address)
-            .map((one) => capabilityView(store, one));
-          return { holder, key, capabilities };
-        }),
-    }),
-    route({
-      method: 'get',
-      path: '/v1/machines/{address}/inbox',
-      summary: 'Batches that wait for a machine, in the order of their arrival',
-      params,
-      query: z.strictObject(paging),
-      answers: answer('A page of batches.', pageOf(waitingSchema)),
-      problems: [404],
-      handle: ({ params: { address }, query }) => {
+    route(routes.machines, ({ query }) =>
+      pageFrom(machines.addresses(query.cursor), query, (address) =>
+        machineView(machines.store(), address),
+      ),
+    ),
+    route(routes.machine, ({ params: { address } }) =>
+      json(machineView(machines.store(), address)),
+    ),
+    route(routes.machineHolders, ({ params: { address }, query }) =>
+      pageFrom(machines.holders(address, query.cursor), query, (place): HolderView => {
         const store = machines.store();
-        const { turn } = machineAt(store, address);
-        const task = turn && (store.task(turn).get() as SharedTask | TurnTask);
-        const begun = new Set(task ? turnsOf(task).flatMap(({ batches }) => batches) : []);
-        return pageFrom(
-          sortedFrom(
-            waitingAt(store, unhex(address)!).map(({ batch }) => sortable(batch)),
-            query,
-          ),
+        const holder = place.slice(0, address.length);
+        const key = place.slice(address.length);
+        const capabilities = heldIn(store.entry(unhex(holder)!, key).get())
+          .filter((one) => hex(machineOf(one)) === address)
+          .map((one) => capabilityView(store, one));
+        return { holder, key, capabilities };
+      }),
+    ),
+    route(routes.machineInbox, ({ params: { address }, query }) => {
+      const store = machines.store();
+      const { turn } = machineAt(store, address);
+      const task = turn && (store.task(turn).get() as SharedTask | TurnTask);
+      const begun = new Set(task ? turnsOf(task).flatMap(({ batches }) => batches) : []);
+      return pageFrom(
+        sortedFrom(
+          waitingAt(store, unhex(address)!).map(({ batch }) => sortable(batch)),
           query,
-          (number): WaitingView => {
-            const { from, messages, budget } = store.batch(Number(number)).get()!;
-            const running = begun.has(Number(number));
-            return {
-              from: hex(from),
-              methods: messages.map(({ method }) => method),
-              budget: `${budget}`,
-              running,
-            };
-          },
-        );
-      },
+        ),
+        query,
+        (number): WaitingView => {
+          const { from, messages, budget } = store.batch(Number(number)).get()!;
+          const running = begun.has(Number(number));
+          return {
+            from: hex(from),
+            methods: messages.map(({ method }) => method),
+            budget: `${budget}`,
+            running,
+          };
+        },
+      );
     }),
-    route({
-      method: 'get',
-      path: '/v1/machines/{address}/turns',
-      summary: 'Turns of a machine whose jobs the state still has, the latest first',
-      params,
-      query: z.strictObject(paging),
-      answers: answer('A page of turns.', pageOf(machineTurnSchema)),
-      problems: [404],
-      handle: ({ params: { address }, query }) => {
-        const store = machines.store();
-        machineAt(store, address);
-        const turns = new Map<string, TurnView>();
-        for (const job of machines.turns(address)) {
-          const { state, includedHeight: height, ended } = store.cursor.job(unhex(job)!)!;
-          turns.set(sortable(heightMax - height), { job, state, height, endedHeight: ended });
-        }
-        return pageFrom(sortedFrom([...turns.keys()], query), query, (place) => turns.get(place));
-      },
+    route(routes.machineTurns, ({ params: { address }, query }) => {
+      const store = machines.store();
+      machineAt(store, address);
+      const turns = new Map<string, TurnView>();
+      for (const job of machines.turns(address)) {
+        const { state, includedHeight: height, ended } = store.cursor.job(unhex(job)!)!;
+        turns.set(sortable(heightMax - height), { job, state, height, endedHeight: ended });
+      }
+      return pageFrom(sortedFrom([...turns.keys()], query), query, (place) => turns.get(place));
     }),
-    route({
-      method: 'get',
-      path: '/v1/accounts/{key}/entries',
-      summary: 'Entries of an account or a machine, in the order of their keys',
-      params: z.strictObject({ key: hex32 }),
-      query: z.strictObject({ ...paging, prefix: name.default('') }),
-      answers: answer('A page of entries.', pageOf(entrySchema)),
-      problems: [],
-      handle: ({ params: { key: owner }, query: { prefix, cursor = '', ...page } }) => {
+    route(
+      routes.accountEntries,
+      ({ params: { key: owner }, query: { prefix, cursor = '', ...page } }) => {
         const keys = withPrefix(machines.keys(owner, cursor > prefix ? cursor : prefix), prefix);
         return pageFrom(keys, page, (key) => entryView(machines.store(), unhex(owner)!, key));
       },
-    }),
+    ),
     inboxRoute(node),
   ];
 }
 
 function inboxRoute({ machines, watch }: ApiParts['node']): Route {
   let waiting = 0;
-  return route({
-    method: 'get',
-    path: '/v1/accounts/{key}/inbox',
-    summary: 'Messages to an account, the oldest first; waits up to waitMs if there is none',
-    params: z.strictObject({ key: hex32 }),
-    query: z.strictObject({
-      ...paging,
-      cursor: z
-        .string()
-        .regex(/^\d{1,16}$/)
-        .optional(),
-      context: name.optional(),
-      from: hex32.optional(),
-      waitMs: z.coerce.number().int().min(0).max(waitMsMax).default(0),
-    }),
-    answers: answer('A page of entries inbox/N. A cursor is the least N.', pageOf(entrySchema)),
-    problems: [],
-    handle: async ({
-      request,
-      params: { key },
-      query: { cursor, limit, context, from, waitMs },
-    }) => {
+  return route(
+    routes.accountInbox,
+    async ({ request, params: { key }, query: { cursor, limit, context, from, waitMs } }) => {
       const address = unhex(key)!;
       let minSerial = Number(cursor ?? 0);
       const look = (): Response | null => {
@@ -214,7 +131,7 @@ function inboxRoute({ machines, watch }: ApiParts['node']): Route {
       }
       return page ?? json({ data: [], next: null });
     },
-  });
+  );
 }
 
 function sortable(number: number): string {

@@ -1,8 +1,7 @@
-/** A node's Prometheus metrics, served on a separate port. */
-import { z } from '@hono/zod-openapi';
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from '@prometheus-io/client';
 import { hex } from '../../protocol/bytes.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { routes } from '../api-schema/routes/routes.ts';
 import type { Peer } from '../api-schema/schemas.ts';
 import type { AnwansiNode, NodeEvent } from '../runtime/node-interface.ts';
 import { type App, type GuardOptions, guardedApp } from './app.ts';
@@ -187,18 +186,13 @@ function countAnswers(registry: Registry): (event: ApiEvent) => void {
 /** An application that serves only the metrics, for a separate server. */
 export function createMetricsApp(metrics: Metrics, options: GuardOptions, log: ApiLog): App {
   const { registry } = metrics;
-  const type = 'text/plain';
   return guardedApp(options, log, [
-    route({
-      method: 'get',
-      path: '/metrics',
-      summary: 'Metrics for Prometheus',
-      answers: { 200: { description: 'All metrics.', content: { [type]: z.string() } } },
-      problems: [],
-      handle: async () =>
+    route(
+      routes.metrics,
+      async () =>
         new Response(await registry.metrics(), {
           headers: { 'content-type': registry.contentType },
         }),
-    }),
+    ),
   ]);
 }

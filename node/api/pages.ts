@@ -4,15 +4,14 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { z } from '@hono/zod-openapi';
+import { routes } from '../api-schema/routes/routes.ts';
 import { ApiServerError } from './error.ts';
-import { type Route, route } from './route.ts';
+import type { Route } from './route.ts';
+import { route } from './route.ts';
 
 const builder = fileURLToPath(new URL('../../packaging/build.mjs', import.meta.url));
 const buildMsMax = 25_000;
 const pageBytesMax = 4 * 1024 * 1024;
-
-const pageAnswer = { 200: { description: 'The page.', content: { 'text/html': z.string() } } };
 
 /** The routes of the pages that a node serves. */
 export function pageRoutes(): readonly Route[] {
@@ -20,27 +19,7 @@ export function pageRoutes(): readonly Route[] {
   // The sandbox gives the page its own origin, so that it cannot make requests to the node.
   const alone = "frame-ancestors 'none'; sandbox allow-scripts allow-downloads";
   const auditPage = pageAnswers('audit', alone);
-  return [
-    route({
-      method: 'get',
-      path: '/',
-      summary: 'The console: a page that shows the network and runs jobs; only for browsers',
-      isPublic: true,
-      isForBrowsers: true,
-      answers: pageAnswer,
-      problems: [404, 503],
-      handle: consolePage,
-    }),
-    route({
-      method: 'get',
-      path: '/audit',
-      summary: 'A page that verifies receipts and state proofs; it also works from a file',
-      isPublic: true,
-      answers: pageAnswer,
-      problems: [503],
-      handle: auditPage,
-    }),
-  ];
+  return [route(routes.consolePage, consolePage), route(routes.auditPage, auditPage)];
 }
 
 /** Serves a page, which is read or built on the first request. */

@@ -1,10 +1,11 @@
-/** Defines a route: its path, its schemas, its handler, and how errors become HTTP responses. */
+/** Joins the declaration of a route with its handler, and turns errors into HTTP responses. */
 import { type RouteConfig, z } from '@hono/zod-openapi';
 import type { Context } from 'hono';
 import { ProtocolError } from '../../protocol/errors.ts';
-import { bytesType, cborType, type Problem, problemSchema } from '../api-schema/schemas.ts';
+import { binary, type RouteDeclaration } from '../api-schema/routes/declaration.ts';
+import { type Problem, problemSchema } from '../api-schema/schemas.ts';
 import { codeEntry } from '../codes.ts';
-import { checkBody, inTime } from './body.ts';
+import { bodyPaces, checkBody, inTime, readBody } from './body.ts';
 import { ApiServerError, type ApiServerErrorDetail, apiStatuses, RulingError } from './error.ts';
 
 /** What the server provides in addition to the request; nothing in tests without a socket. */
@@ -19,33 +20,22 @@ export type RouteCall<P, Q> = {
   readonly query: Q;
   readonly request: Request;
   readonly context: Context<ApiEnv>;
+  /** Reads the whole body, within the route's size limit. */
+  readonly body: () => Promise<Uint8Array>;
 };
 
-/** A kind of response: its description, and its body by media type. */
-export type RouteAnswer = {
-  readonly description: string;
-  readonly content?: Readonly<Record<string, z.ZodType>>;
-};
+type Parsed<R, K extends string> = R extends Readonly<Record<K, infer S>> ? z.output<S> : object;
 
-type Spec<P extends z.ZodType, Q extends z.ZodType> = {
-  readonly method: 'get' | 'post' | 'delete';
-  /** In OpenAPI syntax: `/v1/jobs/{id}`. */
-  readonly path: string;
-  readonly summary: string;
-  readonly params?: P;
-  readonly query?: Q;
-  readonly headers?: z.ZodObject;
-  readonly body?: { readonly types: readonly string[]; readonly bytesMax: number };
-  readonly answers: Readonly<Record<number, RouteAnswer>>;
-  /** The statuses of refusals that are specific to this route. */
-  readonly problems: readonly number[];
-  /** Milliseconds until the response must start; null if the body has its own deadlines. */
-  readonly deadlineMs?: number | null;
-  /** For a static page: anyone who reaches the node may open it, without a token. */
-  readonly isPublic?: boolean;
-  /** Only responds to browsers that request a page (`Accept: text/html`); other clients get a 404. */
-  readonly isForBrowsers?: boolean;
-  readonly handle: (call: RouteCall<z.infer<P>, z.infer<Q>>) => Response | Promise<Response>;
+/** The validated path parameters of a route. */
+export type ParamsOf<R> = Parsed<R, 'params'>;
+
+type RouteHandler<R> = (
+  call: RouteCall<ParamsOf<R>, Parsed<R, 'query'>>,
+) => Response | Promise<Response>;
+
+type RouteOptions = {
+  /** Milliseconds until the response must start. A request's body has deadlines of its own instead. */
+  readonly deadlineMs?: number;
 };
 
 /** A route, ready to be registered. */
@@ -65,37 +55,34 @@ const answerMsMax = 30_000;
 
 const nothing = z.strictObject({});
 
-/** The OpenAPI schema of binary data. */
-export const binary = z.string().openapi({ format: 'binary' });
-export const cborContent = { [cborType]: binary };
-export const bytesContent = { [bytesType]: binary };
-
-/** Makes a route from its description. */
-export function route<P extends z.ZodType = typeof nothing, Q extends z.ZodType = typeof nothing>(
-  spec: Spec<P, Q>,
+/** Makes a route from its declaration in `../api-schema/routes/` and its handler. */
+export function route<R extends RouteDeclaration>(
+  declaration: R,
+  handle: RouteHandler<R>,
+  { deadlineMs = answerMsMax }: RouteOptions = {},
 ): Route {
-  const { method, path, params, query, body } = spec;
+  const { method, path, params, query, body } = declaration;
   return {
     method,
     path,
-    isPublic: spec.isPublic ?? false,
-    isForBrowsers: spec.isForBrowsers ?? false,
-    document: documentOf(spec as unknown as Spec<z.ZodType, z.ZodType>),
+    isPublic: declaration.isPublic ?? false,
+    isForBrowsers: declaration.isForBrowsers ?? false,
+    document: documentOf(declaration),
     answer: async (context) => {
       context.set('route', path);
       const request = context.req.raw;
-      checkContent(request, body ?? null);
+      checkContent(request, body);
       const handled = Promise.resolve(
-        spec.handle({
-          params: checked(params ?? nothing, context.req.param() ?? {}, 'path') as z.infer<P>,
-          query: checked(query ?? nothing, queryOf(context), 'query') as z.infer<Q>,
+        handle({
+          params: checked(params ?? nothing, context.req.param() ?? {}, 'path') as ParamsOf<R>,
+          query: checked(query ?? nothing, queryOf(context), 'query') as Parsed<R, 'query'>,
           request,
           context,
+          body: () => readBody(request, { ...bodyPaces, bytesMax: body?.bytesMax ?? 0 }),
         }),
       );
-      const { deadlineMs = answerMsMax } = spec;
       const response =
-        deadlineMs === null ? await handled : await inTime(handled, deadlineMs, 'the answer');
+        body !== undefined ? await handled : await inTime(handled, deadlineMs, 'the answer');
       if (context.req.method !== 'HEAD') return response;
       // A HEAD response has no body, so cancel the stream.
       await response.body?.cancel();
@@ -131,8 +118,8 @@ function checked(schema: z.ZodType, given: unknown, place: string): unknown {
 }
 
 /** Uses only the headers to reject bodies that a cross-origin page could send, or that are too long. */
-function checkContent({ headers }: Request, body: Spec<never, never>['body'] | null): void {
-  if (body === null || body === undefined) {
+function checkContent({ headers }: Request, body: RouteDeclaration['body']): void {
+  if (body === undefined) {
     const empty = headers.get('content-length') ?? '0';
     if (empty !== '0' || headers.has('transfer-encoding'))
       throw new ApiServerError({ code: 'API_MALFORMED', at: 'body', expected: 'none' });
@@ -145,8 +132,8 @@ function checkContent({ headers }: Request, body: Spec<never, never>['body'] | n
   checkBody(headers, body.bytesMax);
 }
 
-function documentOf(spec: Spec<z.ZodType, z.ZodType>): RouteConfig {
-  const { method, path, summary, params, query, headers, body, answers, problems } = spec;
+function documentOf(declaration: RouteDeclaration): RouteConfig {
+  const { method, path, summary, params, query, headers, body, answers, problems } = declaration;
   const responses: RouteConfig['responses'] = {};
   for (const [status, { description, content }] of Object.entries(answers))
     responses[status] = {
@@ -210,29 +197,6 @@ export function bytesResponse(
     headers: { 'content-type': type, 'content-length': String(bytes.length), ...headers },
   });
 }
-
-/** Path parameters that several routes use. */
-export const hex32 = z
-  .string()
-  .regex(/^[0-9a-f]{64}$/, '64 lower-case hexadecimal digits')
-  .openapi({ example: '00'.repeat(32) });
-
-/** A count in a query, with its default. */
-export function countText(max: number, fallback: number) {
-  const expected = `a whole number from 1 to ${max}`;
-  return z
-    .string()
-    .regex(/^[1-9]\d{0,5}$/, expected)
-    .transform(Number)
-    .refine((count) => count <= max, expected)
-    .default(fallback)
-    .openapi({ type: 'integer', minimum: 1, maximum: max, default: fallback });
-}
-
-export const cursorText = z
-  .string()
-  .regex(/^[!-~]{1,512}$/, 'a cursor as the page before gave it')
-  .optional();
 
 // Converts errors to responses: status, stable code, meaning, remedy.
 

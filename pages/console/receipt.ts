@@ -1,4 +1,6 @@
 /** Checks the receipt of a job in this browser, and shows the verdict and the result. */
+
+import { routes } from '../../node/api-schema/routes/routes.ts';
 import type { JobView } from '../../node/client/http/http.ts';
 import { reportView } from '../audit/report.ts';
 import { element } from '../elements.ts';
@@ -91,7 +93,7 @@ function trustNote(): HTMLElement {
     'p',
     { className: 'hint' },
     'Checked in this browser, against the trust file of this node. To depend on nobody, save the receipt and open it on the ',
-    element('a', { href: '/audit' }, 'audit page'),
+    element('a', { href: routes.auditPage.path }, 'audit page'),
     ' with a trust file of your own.',
   );
 }

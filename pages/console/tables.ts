@@ -3,7 +3,7 @@
 import type { TableView, TransitionView } from '../../node/api-schema/table-views.ts';
 import type { Client } from '../../node/client/http/http.ts';
 import { short } from '../../node/client/machines/capability-text.ts';
-import { type TableQuestions, tableQuestions } from '../../node/client/tables/questions.ts';
+import { type TableEndpoints, tableEndpoints } from '../../node/client/tables/endpoints.ts';
 import {
   batchText,
   endText,
@@ -22,7 +22,7 @@ const pageCountMax = 2_048;
 
 /** Returns a function that refreshes the panel. */
 export function openTablePanel(node: Client): () => void {
-  const ask = tableQuestions(node);
+  const ask = tableEndpoints(node);
   const search = byId('table-search') as HTMLInputElement;
   let chosen: string | undefined;
   /** Cached, because the pages of a version never change and may have to be fetched from a holder. */
@@ -120,7 +120,7 @@ function endedParts(ended: TransitionView | undefined): readonly HTMLElement[] {
   return stages(`Transition ${number}`, count, round, visible(endText(ended)));
 }
 
-async function pageParts(ask: TableQuestions, table: Uint8Array, version: number) {
+async function pageParts(ask: TableEndpoints, table: Uint8Array, version: number) {
   const { data, next } = await ask.pages(table, version, { limit: pageCountMax });
   const fresh = data.filter(({ changed }) => changed).length;
   const news = data[0]?.changed === null ? '' : `, of which ${fresh} changed with this version`;

@@ -62,14 +62,16 @@ let listening: Listening;
 const requests: string[] = [];
 
 beforeAll(async () => {
-  const secret = route({
-    method: 'get',
-    path: '/secret',
-    summary: 'What needs the token',
-    answers: { 200: { description: 'It.' } },
-    problems: [],
-    handle: () => json('secret'),
-  });
+  const secret = route(
+    {
+      method: 'get',
+      path: '/secret',
+      summary: 'What needs the token',
+      answers: { 200: { description: 'It.' } },
+      problems: [],
+    },
+    () => json('secret'),
+  );
   const log = () => {};
   app = guardedApp({ token: 't'.repeat(40), allowedHosts: [] }, log, [...pageRoutes(), secret]);
   listening = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log });

@@ -42,9 +42,9 @@ async function openOnNode(
   node: NodeValues,
   context: Context,
 ): Promise<TableVersion> {
-  const { tableQuestions } = await import('../../client/tables/questions.ts');
+  const { tableEndpoints } = await import('../../client/tables/endpoints.ts');
   const { openVersion } = await import('../../client/tables/read.ts');
-  const ask = tableQuestions(await openClient(node, context), { signal: context.signal });
+  const ask = tableEndpoints(await openClient(node, context), { signal: context.signal });
   return openVersion({ ask }, version.table, version);
 }
 

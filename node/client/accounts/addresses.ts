@@ -13,10 +13,10 @@ import { CodecError } from '../../../protocol/codec/error.ts';
 import { type Signer, verifySignature } from '../../../protocol/crypto/signature.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
-import { cborType, foundAddressSchema, publishedAddressSchema } from '../../api-schema/schemas.ts';
+import { routes } from '../../api-schema/routes/routes.ts';
 import { malformed } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
-import { get, json, shaped } from '../http/json-request.ts';
+import { call } from '../http/json-request.ts';
 import { type Asking, transportOf } from '../http/transport.ts';
 
 type Metadata = Readonly<Record<string, string>>;
@@ -74,9 +74,7 @@ export async function publishAddress(
   const body = withinLimits(() =>
     signedAddressCodec.encode({ record, signature: keys.sign(addressMessage(network, record)) }),
   );
-  const request = { path: 'v1/addresses', method: 'POST', contentType: cborType, body } as const;
-  const answer = await json(transportOf(node), request, { signal });
-  const { peers } = shaped(publishedAddressSchema, answer, node.url);
+  const { peers } = await call(transportOf(node), routes.publishAddress, { body }, { signal });
   return { address: resourceAddress(resource), expiresMs: record.expiresMs, peers };
 }
 
@@ -86,8 +84,8 @@ export async function findAddress(
   address: Uint8Array,
   asking?: Asking,
 ): Promise<AddressRecord | null> {
-  const path = `v1/addresses/${hex(address)}`;
-  const { record: text } = await get(transportOf(node), path, foundAddressSchema, asking);
+  const params = { address: hex(address) };
+  const { record: text } = await call(transportOf(node), routes.address, { params }, asking);
   if (text === null) return null;
   const signed = tryDecode(signedAddressCodec, unhex(text) ?? new Uint8Array(0));
   if (signed === null || !sameBytes(resourceAddress(signed.record.resource), address))

@@ -3,8 +3,9 @@
  *
  * `createClient` returns one method for each route. A request passes through three layers:
  *
- * 1. This file and `store-endpoints.ts` turn a method's arguments into a request.
- * 2. `json-request.ts` sends it and checks the response against its schema in `../../api-schema/`.
+ * 1. This file and `store-endpoints.ts` turn a method's arguments into a request to one of the routes
+ *    that `../../api-schema/routes/` declares.
+ * 2. `json-request.ts` sends it and checks the response against the route's schema.
  * 3. `transport.ts` applies timeouts and size limits, and retries after a broken connection.
  *
  * `blob-transfer.ts` streams blobs and verifies their content ids. `overload.ts` queues submissions
@@ -24,74 +25,57 @@ import { blobBytesMax, smallBlobBytesMax, valueBytesMax } from '../../../protoco
 import { receiptBytesMax } from '../../../protocol/receipt/job/receipt.ts';
 import { trustTextLengthMax } from '../../../protocol/receipt/trust/trust.ts';
 import { joinBlobs } from '../../api-schema/blob-set.ts';
-import { type DissentView, dissentSchema } from '../../api-schema/dissent-view.ts';
+import type { DissentView } from '../../api-schema/dissent-view.ts';
 import type { DutySummaryView, DutyView } from '../../api-schema/duty-view.ts';
+import { routes } from '../../api-schema/routes/routes.ts';
 import {
   type AcceptedJob,
   type AccountView,
-  acceptedJobSchema,
-  accountSchema,
   type BlobView,
   type BlockView,
-  blobSchema,
-  blockSchema,
   bytesType,
   cborType,
-  dutySchema,
-  dutySummarySchema,
   type EntryView,
   type EpochSeat,
   type EpochView,
-  entrySchema,
-  epochSchema,
   type Finding,
   type HeaderView,
   type Health,
   type HolderView,
-  headerSchema,
-  healthSchema,
-  holderSchema,
   type JobEvent,
   type JobView,
-  jobSchema,
   type MachineView,
-  machineSchema,
-  machineTurnSchema,
-  outputsSchema,
   type Peer,
-  peerSchema,
   type StateEntry,
   type Status,
-  stateEntrySchema,
-  statusSchema,
   type TransactionView,
   type TurnView,
-  transactionSchema,
   type WaitingView,
-  waitingSchema,
 } from '../../api-schema/schemas.ts';
 import { ClientError, type ClientErrorDetail } from '../../program/error.ts';
 import { plainText } from '../../text.ts';
 import { type BlobSource, checkedBlob, mismatch, startUpload } from './blob-transfer.ts';
-import { ApiError, type ApiErrorDetail, isTransient, malformed } from './error.ts';
+import { ApiError, type ApiErrorDetail, isNotFound, isTransient, malformed } from './error.ts';
 import {
   type BlockName,
-  blockPath,
+  call,
+  checkedBlock,
+  checkedId,
+  download,
   type EventOptions,
-  get,
   jobEvents,
-  jobPath,
   json,
   jsonBytesMax,
   type Page,
   type PageOptions,
   page,
   refuseStrangers,
-  shaped,
+  requestTo,
+  responseOf,
   textOf,
 } from './json-request.ts';
 import { refusalPreferred, type Submitting, submissionQueue } from './overload.ts';
-import { type StoreQuestions, storeQuestions } from './store-endpoints.ts';
+import { type StoreEndpoints, storeEndpoints } from './store-endpoints.ts';
 import {
   type Asking,
   createTransport,
@@ -151,7 +135,7 @@ export type ClientOptions = TransportOptions;
  * Methods reject with {@link ApiError} if the node refuses a request with a reason, with {@link
  * ClientError} if the server is unreachable or is not a node, and with a signal's reason.
  */
-export type Client = StoreQuestions & {
+export type Client = StoreEndpoints & {
   readonly url: string;
   readonly status: (asking?: Asking) => Promise<Status>;
   /** The current and upcoming seats, with their owners and bonds. */
@@ -254,80 +238,74 @@ const receiptAnswerMs = 120_000;
 export function createClient(options: ClientOptions): Client {
   const transport = createTransport(options);
   const idleMs = options.answerMs ?? 60_000;
-  const stores = storeQuestions(transport);
+  const stores = storeEndpoints(transport);
   return {
     url: transport.url,
     // A spread, because this key is not part of the public type.
     ...{ [transportKey]: transport },
     ...stores,
-    ...chainQuestions(transport),
-    ...jobQuestions(transport),
-    ...accountQuestions(transport),
-    ...blobQuestions(transport, idleMs, stores),
+    ...chainEndpoints(transport),
+    ...jobEndpoints(transport),
+    ...accountEndpoints(transport),
+    ...blobEndpoints(transport, idleMs, stores),
   };
 }
 
 type Part<K extends keyof Client> = Pick<Client, K>;
 
-function chainQuestions(
+const byId = (id: string) => ({ params: { id: checkedId(id) } });
+const byKey = (key: Uint8Array) => ({ params: { key: hex(key) } });
+const byAddress = (address: Uint8Array) => ({ params: { address: hex(address) } });
+const byCid = (cid: Cid) => ({ params: { cid: formatCid(cid) } });
+
+function chainEndpoints(
   transport: Transport,
 ): Part<
   'status' | 'epoch' | 'health' | 'genesis' | 'trust' | 'peers' | 'block' | 'blocks' | 'header'
 > &
   Part<'state' | 'stateProof' | 'duties' | 'dutySummary' | 'dissent'> {
+  const { url } = transport;
   return {
     status: async (asking) => {
-      const value = await json(transport, { path: 'v1/status' }, asking);
-      refuseStrangers(value, transport.url);
-      return shaped(statusSchema, value, transport.url);
+      const value = await json(transport, routes.status, {}, asking);
+      refuseStrangers(value, url);
+      return responseOf(routes.status, value, url);
     },
-    epoch: (asking) => get(transport, 'v1/epoch', epochSchema, asking),
+    epoch: (asking) => call(transport, routes.epoch, {}, asking),
     // A node that is not ready responds with status 503 and the same document.
-    health: async (asking) =>
-      shaped(
-        healthSchema,
-        await json(transport, { path: 'v1/health', expected: 503 }, asking),
-        transport.url,
-      ),
+    health: (asking) => call(transport, routes.health, { expected: 503 }, asking),
     genesis: async (asking) => {
-      const request = { path: 'v1/genesis', accept: cborType, ...asking };
-      const ask = () => transport.bytes(request, genesisCodec.bytesMax);
-      const genesis = tryDecode(genesisCodec, await transport.again(ask, asking));
-      if (genesis === null) throw malformed(transport.url, 'its genesis cannot be decoded');
+      const bytes = await download(transport, routes.genesis, {}, genesisCodec.bytesMax, asking);
+      const genesis = tryDecode(genesisCodec, bytes);
+      if (genesis === null) throw malformed(url, 'its genesis cannot be decoded');
       return genesis;
     },
-    trust: async (asking) => {
-      const request = { path: 'v1/trust', accept: 'text/plain, application/json', ...asking };
-      const ask = () => transport.bytes(request, trustTextLengthMax);
-      return textOf(await transport.again(ask, asking), transport.url);
-    },
-    peers: (options) => page(transport, 'v1/peers', peerSchema, options),
-    duties: (options) => page(transport, 'v1/duties', dutySchema, options),
-    dutySummary: (asking) => get(transport, 'v1/duties/summary', dutySummarySchema, asking),
-    dissent: ({ program, ...asking } = {}) => {
-      const query = program === undefined ? '' : `?${new URLSearchParams({ program })}`;
-      return get(transport, `v1/dissent${query}`, dissentSchema, asking);
-    },
-    block: (name, asking) => get(transport, `v1/blocks/${blockPath(name)}`, blockSchema, asking),
+    trust: async (asking) =>
+      textOf(await download(transport, routes.trust, {}, trustTextLengthMax, asking), url),
+    peers: (options) => page(transport, routes.peers, {}, options),
+    duties: (options) => page(transport, routes.duties, {}, options),
+    dutySummary: (asking) => call(transport, routes.dutySummary, {}, asking),
+    dissent: ({ program, ...asking } = {}) =>
+      call(transport, routes.dissent, { query: { program } }, asking),
+    block: (name, asking) =>
+      call(transport, routes.block, { params: { block: checkedBlock(name) } }, asking),
     blocks: ({ cursor: from, ...options } = {}) =>
-      page(transport, 'v1/blocks', blockSchema, options, { from }),
-    header: (name, asking) => get(transport, `v1/headers/${blockPath(name)}`, headerSchema, asking),
-    state: (key, asking) => get(transport, `v1/state/${hex(key)}`, stateEntrySchema, asking),
+      page(transport, routes.blocks, { query: { from } }, options),
+    header: (name, asking) =>
+      call(transport, routes.header, { params: { block: checkedBlock(name) } }, asking),
+    state: (key, asking) => call(transport, routes.state, byKey(key), asking),
     stateProof: (key, asking) => {
-      const request = { path: `v1/state/${hex(key)}?proof=true`, accept: cborType, ...asking };
-      return transport.again(() => transport.bytes(request, proofBytesMax), asking);
+      const request = { ...byKey(key), query: { proof: true } };
+      return download(transport, routes.state, request, proofBytesMax, asking);
     },
   };
 }
 
-function jobQuestions(
+function jobEndpoints(
   transport: Transport,
 ): Part<'submit' | 'job' | 'jobs' | 'events' | 'result' | 'receipt' | 'cancel'> &
   Part<'output' | 'keepsOutputs'> {
-  const longBytes = (path: string, accept: string, asking?: Asking, bytesMax = receiptBytesMax) => {
-    const request = { path, accept, answerMs: receiptAnswerMs, ...asking };
-    return transport.again(() => transport.bytes(request, bytesMax), asking);
-  };
+  const slow = { answerMs: receiptAnswerMs };
   const inTurn = submissionQueue();
   return {
     submit: async (signed, { name, places, ...asking } = {}) => {
@@ -336,45 +314,35 @@ function jobQuestions(
         ...(name === undefined ? {} : { 'job-name': encodeURIComponent(name) }),
         ...(places === undefined ? {} : { 'job-places': formatCid(places) }),
       };
-      const request = { path: 'v1/jobs', method: 'POST' as const, contentType: cborType, headers };
       const body = signedJobCodec.encode(signed);
-      const post = () => json(transport, { ...request, body }, asking);
-      const value = await inTurn(post, asking);
-      return shaped(acceptedJobSchema, value, transport.url);
+      return inTurn(() => call(transport, routes.submitJob, { headers, body }, asking), asking);
     },
-    job: (id, asking) => get(transport, `v1/jobs/${jobPath(id)}`, jobSchema, asking),
-    jobs: (options) => page(transport, 'v1/jobs', jobSchema, options, { state: options?.state }),
-    events: (id, options = {}) => jobEvents(transport, `v1/jobs/${jobPath(id)}/events`, options),
-    result: (id, asking) => longBytes(`v1/jobs/${jobPath(id)}/result`, bytesType, asking),
-    receipt: (id, asking) => longBytes(`v1/jobs/${jobPath(id)}/receipt`, cborType, asking),
-    output: (id, hash, asking) =>
-      longBytes(
-        `v1/jobs/${jobPath(id)}/outputs/${jobPath(hash)}`,
-        bytesType,
-        asking,
-        valueBytesMax,
-      ),
+    job: (id, asking) => call(transport, routes.job, byId(id), asking),
+    jobs: (options) => page(transport, routes.jobs, { query: { state: options?.state } }, options),
+    events: (id, options = {}) => jobEvents(transport, checkedId(id), options),
+    result: (id, asking) =>
+      download(transport, routes.jobResult, { ...byId(id), ...slow }, receiptBytesMax, asking),
+    receipt: (id, asking) =>
+      download(transport, routes.jobReceipt, { ...byId(id), ...slow }, receiptBytesMax, asking),
+    output: (id, hash, asking) => {
+      const params = { id: checkedId(id), hash: checkedId(hash) };
+      return download(transport, routes.jobOutput, { params, ...slow }, valueBytesMax, asking);
+    },
     keepsOutputs: (asking) =>
-      get(transport, 'v1/outputs', outputsSchema, asking).then(
+      call(transport, routes.outputSupport, {}, asking).then(
         ({ kept }) => kept,
         (error: unknown) => {
-          if (error instanceof ApiError && error.detail.status === 404) return false;
+          if (isNotFound(error)) return false;
           throw error;
         },
       ),
     cancel: async (id, asking) => {
-      const request = {
-        path: `v1/jobs/${jobPath(id)}`,
-        method: 'DELETE' as const,
-        accept: 'application/json',
-        ...asking,
-      };
-      await transport.again(() => transport.bytes(request, jsonBytesMax), asking);
+      await download(transport, routes.cancelJob, byId(id), jsonBytesMax, asking);
     },
   };
 }
 
-function accountQuestions(
+function accountEndpoints(
   transport: Transport,
 ): Part<
   | 'account'
@@ -390,44 +358,34 @@ function accountQuestions(
 > {
   const inTurn = submissionQueue();
   return {
-    machines: (options) => page(transport, 'v1/machines', machineSchema, options),
-    machine: (address, asking) =>
-      get(transport, `v1/machines/${hex(address)}`, machineSchema, asking),
+    machines: (options) => page(transport, routes.machines, {}, options),
+    machine: (address, asking) => call(transport, routes.machine, byAddress(address), asking),
     holders: (address, options) =>
-      page(transport, `v1/machines/${hex(address)}/holders`, holderSchema, options),
+      page(transport, routes.machineHolders, byAddress(address), options),
     waiting: (address, options) =>
-      page(transport, `v1/machines/${hex(address)}/inbox`, waitingSchema, options),
-    turns: (address, options) =>
-      page(transport, `v1/machines/${hex(address)}/turns`, machineTurnSchema, options),
+      page(transport, routes.machineInbox, byAddress(address), options),
+    turns: (address, options) => page(transport, routes.machineTurns, byAddress(address), options),
     entries: (address, { prefix, ...options } = {}) =>
-      page(transport, `v1/accounts/${hex(address)}/entries`, entrySchema, options, { prefix }),
-    inbox: (address, { context, from, waitMs = 0, ...options } = {}) =>
-      page(transport, `v1/accounts/${hex(address)}/inbox`, entrySchema, options, {
-        context,
-        from,
-        waitMs: `${waitMs}`,
-      }),
-    account: (key, asking) => get(transport, `v1/accounts/${hex(key)}`, accountSchema, asking),
-    submitTransaction: async (signed, asking) => {
-      const request = { path: 'v1/transactions', method: 'POST' as const, contentType: cborType };
-      const body = signedTransactionCodec.encode(signed);
-      const post = () => json(transport, { ...request, headers: refusalPreferred, body }, asking);
-      const value = await inTurn(post, asking);
-      return shaped(transactionSchema, value, transport.url);
+      page(transport, routes.accountEntries, { ...byKey(address), query: { prefix } }, options),
+    inbox: (address, { context, from, waitMs = 0, ...options } = {}) => {
+      const query = { context, from, waitMs };
+      return page(transport, routes.accountInbox, { ...byKey(address), query }, options);
     },
-    transaction: (id, asking) =>
-      get(transport, `v1/transactions/${jobPath(id)}`, transactionSchema, asking),
+    account: (key, asking) => call(transport, routes.account, byKey(key), asking),
+    submitTransaction: async (signed, asking) => {
+      const request = { headers: refusalPreferred, body: signedTransactionCodec.encode(signed) };
+      return inTurn(() => call(transport, routes.submitTransaction, request, asking), asking);
+    },
+    transaction: (id, asking) => call(transport, routes.transaction, byId(id), asking),
   };
 }
 
-function blobQuestions(
+function blobEndpoints(
   transport: Transport,
   idleMs: number,
-  { lacking }: StoreQuestions,
+  { lacking }: StoreEndpoints,
 ): Part<'putBlob' | 'putBlobs' | 'putList' | 'hasBlob' | 'getBlob'> {
-  const { url } = transport;
-  const named = (value: unknown, cid: Cid): Cid => {
-    const reported = shaped(blobSchema, value, url).cid;
+  const named = ({ cid: reported }: BlobView, cid: Cid): Cid => {
     if (reported !== formatCid(cid))
       throw mismatch(cid, `${plainText(reported, 80)}, as the node says`);
     return cid;
@@ -441,8 +399,7 @@ function blobQuestions(
     if (source instanceof Uint8Array) {
       const cid = blobCid(source);
       if ((await wanted([cid], source.length, asking)).size === 0) return cid;
-      const post = { path: 'v1/blobs', method: 'POST', contentType: bytesType } as const;
-      const put = () => json(transport, { ...post, body: source }, asking);
+      const put = () => call(transport, routes.putBlob, { body: source }, asking);
       return named(await explained(transport, put, asking), cid);
     }
     const put = () => putStream(transport, source, idleMs, asking);
@@ -461,13 +418,12 @@ function blobQuestions(
       if (blobs.length === 0 && all.length > 0) return cids;
       if (!takesNoSets)
         try {
-          const post = { path: 'v1/blob-sets', method: 'POST', contentType: bytesType } as const;
           const body = joinBlobs(blobs);
-          const put = () => json(transport, { ...post, body }, asking);
+          const put = () => call(transport, routes.putBlobSet, { body }, asking);
           named(await explained(transport, put, asking), blobCid(body));
           return cids;
         } catch (error) {
-          if (!(error instanceof ApiError) || error.detail.status !== 404) throw error;
+          if (!isNotFound(error)) throw error;
           takesNoSets = true;
         }
       for (const bytes of blobs) await putBlob(bytes, asking);
@@ -476,13 +432,13 @@ function blobQuestions(
     putList: async (entries, asking) => {
       const { cid, bytes } = listBlob(entries);
       if ((await wanted([cid], bytes.length, asking)).size === 0) return cid;
-      const post = { path: 'v1/lists', method: 'POST', contentType: cborType } as const;
-      const put = () => json(transport, { ...post, body: bytes }, asking);
+      const request = { contentType: cborType, body: bytes };
+      const put = () => call(transport, routes.putList, request, asking);
       return named(await explained(transport, put, asking), cid);
     },
     hasBlob: async (cid, asking) => {
       const answer = await transport.open({
-        path: `v1/blobs/${formatCid(cid)}`,
+        ...requestTo(routes.blob, byCid(cid)),
         method: 'HEAD',
         accept: bytesType,
         expected: 404,
@@ -508,7 +464,7 @@ async function explained<T>(
     return await put();
   } catch (error) {
     if (!(error instanceof ClientError) || !isTransient(error)) throw error;
-    await get(transport, 'v1/status', statusSchema, asking);
+    await call(transport, routes.status, {}, asking);
     const reason = 'it answers, but closed the connection in the middle of the upload';
     throw new ClientError(
       { code: 'CLIENT_BROKEN_OFF', url: transport.url, reason },
@@ -523,24 +479,21 @@ async function putStream(
   source: BlobSource,
   idleMs: number,
   asking: Asking | undefined,
-): Promise<readonly [unknown, Cid]> {
+): Promise<readonly [BlobView, Cid]> {
   const upload = startUpload(source, transport.url, idleMs);
   const signals = [upload.signal, ...(asking?.signal === undefined ? [] : [asking.signal])];
   try {
     const bytes = await transport.bytes(
       {
-        path: 'v1/blobs',
-        method: 'POST',
+        ...requestTo(routes.putBlob, { body: upload.body }),
         accept: 'application/json',
-        contentType: bytesType,
-        body: upload.body,
         signal: AbortSignal.any(signals),
       },
       jsonBytesMax,
     );
     const cid = upload.cid();
     if (cid === null) throw malformed(transport.url, 'it answered before it had the whole blob');
-    return [parseJson(bytes), cid];
+    return [responseOf(routes.putBlob, parseJson(bytes), transport.url), cid];
   } catch (error) {
     throw upload.failure() ?? error;
   } finally {
@@ -553,7 +506,8 @@ async function* piecesOf(
   cid: Cid,
   asking: Asking | undefined,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const request = { path: `v1/blobs/${formatCid(cid)}?fetch=true`, accept: bytesType, ...asking };
+  const target = requestTo(routes.blob, { ...byCid(cid), query: { fetch: true } });
+  const request = { ...target, accept: bytesType, ...asking };
   const answer = await transport.again(() => transport.open(request), asking);
   let bytes = 0;
   for await (const piece of answer.chunks()) {

@@ -1,16 +1,25 @@
-/** Makes requests with JSON responses and checks the responses against the API's schemas. */
+/** Sends requests to declared routes, and checks the responses against the routes' schemas. */
 import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import type { z } from 'zod';
 import { unhex } from '../../../protocol/bytes.ts';
 import { protocolName } from '../../../protocol/params.ts';
-import { type JobEvent, jobSchema, pageOf } from '../../api-schema/schemas.ts';
+import {
+  type JsonOf,
+  type RouteDeclaration,
+  type UrlValues,
+  urlOf,
+} from '../../api-schema/routes/declaration.ts';
+import { routes } from '../../api-schema/routes/routes.ts';
+import { eventsType, type JobEvent, jobSchema } from '../../api-schema/schemas.ts';
 import { ClientError } from '../../program/error.ts';
 import { plainText } from '../../text.ts';
 import { isTransient, malformed } from './error.ts';
-import { type Asking, parseJson, type Transport, triesAfter } from './transport.ts';
+import { type Asking, parseJson, type Request, type Transport, triesAfter } from './transport.ts';
 
 /** Maximum size of a JSON response, in bytes. */
 export const jsonBytesMax = 16 * 1024 * 1024;
+
+const jsonType = 'application/json';
 
 /** A page of a list. `next` is the cursor of the next page, or null on the last page. */
 export type Page<T> = { readonly data: readonly T[]; readonly next: string | null };
@@ -24,27 +33,37 @@ export type PageOptions = Asking & {
 /** A block by its height, its hash in hexadecimal, or the last final one. */
 export type BlockName = number | string;
 
-type JsonRequest = {
-  readonly path: string;
-  readonly method?: 'POST';
-  readonly contentType?: string;
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: Uint8Array;
-  readonly expected?: number;
-};
+/** What a request to a route takes: the values of its URL, and what is sent with it. */
+type RouteRequest<R> = UrlValues<R> &
+  Pick<Request, 'headers' | 'body' | 'contentType' | 'expected' | 'answerMs'>;
+
+/** The request for a route. By default, a body has the first of the route's media types. */
+export function requestTo<R extends RouteDeclaration>(
+  route: R,
+  given: RouteRequest<R>,
+): Omit<Request, 'accept'> {
+  const { params: _params, query: _query, ...rest } = given as RouteRequest<RouteDeclaration>;
+  return {
+    method: route.method.toUpperCase() as Uppercase<RouteDeclaration['method']>,
+    path: urlOf(route, given).slice(1),
+    ...(route.body === undefined ? {} : { contentType: route.body.types[0]! }),
+    ...rest,
+  };
+}
 
 /**
- * Sends a request and parses the JSON response.
+ * Sends a request and parses the JSON response, without checking it.
  * @throws ClientError CLIENT_NOT_ANWANSI; errors of the transport
  */
-export async function json(
+export async function json<R extends RouteDeclaration>(
   transport: Transport,
-  request: JsonRequest,
+  route: R,
+  given: RouteRequest<R>,
   asking: Asking | undefined,
 ): Promise<unknown> {
-  const whole = { ...request, accept: 'application/json', ...asking };
+  const request = { ...requestTo(route, given), accept: jsonType, ...asking };
   return transport.again(async () => {
-    const value = parseJson(await transport.bytes(whole, jsonBytesMax));
+    const value = parseJson(await transport.bytes(request, jsonBytesMax));
     if (value === undefined)
       throw new ClientError({
         code: 'CLIENT_NOT_ANWANSI',
@@ -55,40 +74,56 @@ export async function json(
   }, asking);
 }
 
-/** Sends a GET request and checks the JSON response against a schema. */
-export async function get<T>(
-  transport: Transport,
-  path: string,
-  schema: z.ZodType<T>,
-  asking: Asking | undefined,
-): Promise<T> {
-  return shaped(schema, await json(transport, { path }, asking), transport.url);
+/** Checks a value against a route's JSON schema. @throws ClientError CLIENT_ANSWER_MALFORMED */
+export function responseOf<R extends RouteDeclaration>(
+  route: R,
+  value: unknown,
+  url: string,
+): JsonOf<R> {
+  return shaped(contentOf(route)[jsonType]!, value, url) as JsonOf<R>;
 }
 
-// Cached, because building a schema costs more than checking a page with it.
-const pageSchemas = new WeakMap<z.ZodType, z.ZodType>();
+/** The schemas of a route's normal response, which is the one with the lowest status, by media type. */
+function contentOf({ answers }: RouteDeclaration): Readonly<Record<string, z.ZodType>> {
+  return Object.values(answers)[0]?.content ?? {};
+}
 
-/** A page of a list. */
-export async function page<T extends z.ZodType>(
+/** Sends a request and returns the checked JSON response. */
+export async function call<R extends RouteDeclaration>(
   transport: Transport,
-  path: string,
-  item: T,
+  route: R,
+  given: RouteRequest<R>,
+  asking: Asking | undefined,
+): Promise<JsonOf<R>> {
+  return responseOf(route, await json(transport, route, given, asking), transport.url);
+}
+
+/** Requests one page of a list. */
+export function page<R extends RouteDeclaration>(
+  transport: Transport,
+  route: R,
+  given: UrlValues<R>,
   { cursor, limit, signal }: PageOptions = {},
-  more: Readonly<Record<string, string | undefined>> = {},
-): Promise<Page<z.infer<T>>> {
-  const query = new URLSearchParams();
-  const given = { ...more, cursor, limit: limit === undefined ? undefined : String(limit) };
-  for (const [name, value] of Object.entries(given))
-    if (value !== undefined) query.set(name, value);
-  const whole = query.size === 0 ? path : `${path}?${query}`;
-  const value = await json(transport, { path: whole }, { signal });
-  const schema = pageSchemas.get(item) ?? pageOf(item);
-  pageSchemas.set(item, schema);
-  return shaped(schema, value, transport.url) as Page<z.infer<T>>;
+): Promise<JsonOf<R>> {
+  const query = { ...(given.query as object | undefined), cursor, limit };
+  return call(transport, route, { ...given, query }, { signal });
+}
+
+/** Sends a request and returns the bytes of the response, of which there may be up to `bytesMax`. */
+export function download<R extends RouteDeclaration>(
+  transport: Transport,
+  route: R,
+  given: RouteRequest<R>,
+  bytesMax: number,
+  asking: Asking | undefined,
+): Promise<Uint8Array> {
+  const accept = Object.keys(contentOf(route)).find((type) => type !== jsonType) ?? jsonType;
+  const request = { ...requestTo(route, given), accept, ...asking };
+  return transport.again(() => transport.bytes(request, bytesMax), asking);
 }
 
 /** Checks a value against a schema. @throws ClientError CLIENT_ANSWER_MALFORMED */
-export function shaped<T>(schema: z.ZodType<T>, value: unknown, url: string): T {
+function shaped<T>(schema: z.ZodType<T>, value: unknown, url: string): T {
   const read = schema.safeParse(value);
   if (read.success) return read.data;
   const [issue] = read.error.issues;
@@ -122,13 +157,13 @@ export function textOf(bytes: Uint8Array, url: string): string {
 }
 
 /** @throws RangeError if the id is invalid */
-export function jobPath(id: string): string {
+export function checkedId(id: string): string {
   if (unhex(id)?.length !== 32) throw new RangeError('a job id has 64 hexadecimal digits');
   return id;
 }
 
 /** @throws RangeError if the block name is invalid */
-export function blockPath(name: BlockName): string {
+export function checkedBlock(name: BlockName): string {
   const good =
     typeof name === 'number'
       ? Number.isSafeInteger(name) && name >= 0
@@ -158,9 +193,10 @@ export type EventOptions = Asking & {
  */
 export async function* jobEvents(
   transport: Transport,
-  path: string,
+  id: string,
   { signal, lastEventId }: EventOptions,
 ): AsyncGenerator<JobEvent, void, undefined> {
+  const { path } = requestTo(routes.jobEvents, { params: { id } });
   let last = lastEventId;
   for (let tries = 0; ; tries++) {
     try {
@@ -199,13 +235,13 @@ async function* messagesOf(
   const { url } = transport;
   const answer = await transport.open({
     path,
-    accept: 'text/event-stream',
+    accept: eventsType,
     headers: last === undefined ? {} : { 'last-event-id': last },
     idleMs: silenceMs,
     endless: true,
     signal,
   });
-  if (answer.type !== 'text/event-stream') {
+  if (answer.type !== eventsType) {
     answer.close();
     throw malformed(url, 'the events are no text/event-stream');
   }

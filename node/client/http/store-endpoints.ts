@@ -1,20 +1,14 @@
 /** Asks a node which blobs it lacks, and about object stores. Older nodes lack these routes. */
 import { concatBytes, hex, utf8 } from '../../../protocol/bytes.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
-import { bytesType } from '../../api-schema/schemas.ts';
-import {
-  askedCountMax,
-  lackingSchema,
-  type StoreFailureView,
-  storeFailuresSchema,
-  storeRefusalSchema,
-} from '../../api-schema/store-views.ts';
+import { routes } from '../../api-schema/routes/routes.ts';
+import { askedCountMax, type StoreFailureView } from '../../api-schema/store-views.ts';
 import { plainText } from '../../text.ts';
-import { ApiError } from './error.ts';
-import { get, jobPath, json, shaped } from './json-request.ts';
+import { isNotFound } from './error.ts';
+import { call, checkedId } from './json-request.ts';
 import type { Asking, Transport } from './transport.ts';
 
-export type StoreQuestions = {
+export type StoreEndpoints = {
   /** Returns the blobs that the node lacks. The node retains the others like fresh uploads. */
   readonly lacking: (cids: readonly Cid[], asking?: Asking) => Promise<readonly Cid[]>;
   /** Why the node would not read these objects for this account; null if it would. */
@@ -31,16 +25,14 @@ function* piecesOf<T>(all: readonly T[]): Generator<readonly T[], void, undefine
   for (let at = 0; at < all.length; at += askedCountMax) yield all.slice(at, at + askedCountMax);
 }
 
-export function storeQuestions(transport: Transport): StoreQuestions {
+export function storeEndpoints(transport: Transport): StoreEndpoints {
   let isOld = false;
   /** Null if the node has no such route. */
-  const post = async (path: string, contentType: string, body: Uint8Array, asking?: Asking) => {
+  const unlessOld = async <T>(request: () => Promise<T>): Promise<T | null> => {
     try {
-      return isOld
-        ? null
-        : await json(transport, { path, method: 'POST', contentType, body }, asking);
+      return isOld ? null : await request();
     } catch (error) {
-      if (!(error instanceof ApiError) || error.detail.status !== 404) throw error;
+      if (!isNotFound(error)) throw error;
       isOld = true;
       return null;
     }
@@ -49,25 +41,26 @@ export function storeQuestions(transport: Transport): StoreQuestions {
     lacking: async (cids, asking) => {
       const lacking: Cid[] = [];
       for (const asked of piecesOf(cids)) {
-        const value = await post('v1/blob-checks', bytesType, concatBytes(...asked), asking);
-        const indexes = value === null ? null : shaped(lackingSchema, value, transport.url).lacking;
-        lacking.push(...(indexes?.flatMap((at) => asked.slice(at, at + 1)) ?? asked));
+        const body = concatBytes(...asked);
+        const found = await unlessOld(() => call(transport, routes.checkBlobs, { body }, asking));
+        lacking.push(...(found?.lacking.flatMap((at) => asked.slice(at, at + 1)) ?? asked));
       }
       return lacking;
     },
     storeRefusal: async (all, submitter, asking) => {
       for (const urls of piecesOf([...new Set(all)])) {
         const body = utf8(JSON.stringify({ submitter: hex(submitter), urls }));
-        const value = await post('v1/store-checks', 'application/json', body, asking);
+        const value = await unlessOld(() => call(transport, routes.checkStores, { body }, asking));
         if (value === null)
           return 'the node is of an earlier release, which reads no object stores';
-        const { refusal } = shaped(storeRefusalSchema, value, transport.url);
+        const { refusal } = value;
         if (refusal !== null) return plainText(refusal, 800);
       }
       return null;
     },
-    storeFailures: async (id, asking) =>
-      (await get(transport, `v1/jobs/${jobPath(id)}/store-failures`, storeFailuresSchema, asking))
-        .data,
+    storeFailures: async (id, asking) => {
+      const params = { id: checkedId(id) };
+      return (await call(transport, routes.jobStoreFailures, { params }, asking)).data;
+    },
   };
 }

@@ -13,9 +13,9 @@ import { ClientError } from '../../program/error.ts';
 import { driveTable, TableBlobs, TableHostError, type TableRead } from '../../program/table.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
+import { tableEndpoints } from './endpoints.ts';
 import { TableError } from './error.ts';
 import { pagesOf } from './pages.ts';
-import { tableQuestions } from './questions.ts';
 import { openVersion, wrongAnswer } from './read.ts';
 
 export type TransitionRerun = {
@@ -104,7 +104,7 @@ async function runAgain(
   const programPath =
     program && (await files.write(await blobOf('program', program, programBytesMax)));
   const { pages, page } = await openVersion(
-    { ask: tableQuestions(node, { signal }) },
+    { ask: tableEndpoints(node, { signal }) },
     table,
     record,
   );

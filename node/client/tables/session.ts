@@ -7,12 +7,12 @@ import type { FiledExecutor } from '../../executor/thread.ts';
 import { type TransactionRequest, transact } from '../accounts/transaction.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
+import type { TableEndpoints } from './endpoints.ts';
 import { TableError } from './error.ts';
-import type { TableQuestions } from './questions.ts';
 
 export type TableSession = Pick<TransactionRequest, 'keys' | 'patience'> & {
   readonly node: Client;
-  readonly ask: TableQuestions;
+  readonly ask: TableEndpoints;
   readonly genesis: Genesis;
   readonly network: Uint8Array;
   readonly account: Uint8Array;

@@ -44,10 +44,10 @@ import {
   type TableMessage,
   type TableRow,
 } from './batch.ts';
+import { tableEndpoints } from './endpoints.ts';
 import { quoted, TableError } from './error.ts';
 import type { BatchTicket } from './follow.ts';
 import { pagesOf } from './pages.ts';
-import { tableQuestions } from './questions.ts';
 import { provedRecord, provedRow, provedVersion } from './read.ts';
 import { liveTable, ofKnownTable, orderChange, type TableSession } from './session.ts';
 
@@ -211,7 +211,7 @@ export async function openSession(options: TablesOptions): Promise<TableSession>
     genesis,
     trust,
     network: networkId(genesis),
-    ask: tableQuestions(node, { signal }),
+    ask: tableEndpoints(node, { signal }),
     account: (keys ?? devAccount(0)).publicKey,
     executor: () => (executor ??= options.executor?.() ?? Promise.resolve(threadExecutor())),
   };

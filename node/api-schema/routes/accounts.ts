@@ -1,0 +1,64 @@
+/** Declares the routes for accounts, transactions and address records. */
+import { z } from '@hono/zod-openapi';
+import { signedAddressCodec } from '../../../protocol/account/address-record.ts';
+import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
+import {
+  accountSchema,
+  cborType,
+  foundAddressSchema,
+  publishedAddressSchema,
+  transactionSchema,
+} from '../schemas.ts';
+import { hex32, jsonAnswer, preferHeader, type RouteDeclarations } from './declaration.ts';
+
+export const accountDeclarations = {
+  account: {
+    method: 'get',
+    path: '/v1/accounts/{key}',
+    summary: 'An account by its public key: its tokens, seats and bonds',
+    params: z.strictObject({ key: hex32 }),
+    answers: jsonAnswer(
+      'The account. One that nobody has sent anything to has no tokens.',
+      accountSchema,
+    ),
+    problems: [],
+  },
+  submitTransaction: {
+    method: 'post',
+    path: '/v1/transactions',
+    summary: 'Submit a signed transaction; the same one again changes nothing',
+    headers: preferHeader,
+    body: { types: [cborType], bytesMax: signedTransactionCodec.bytesMax },
+    answers: {
+      202: {
+        description: 'The transaction is announced until a block orders it, or its time is over.',
+        content: { 'application/json': transactionSchema },
+      },
+    },
+    problems: [422, 503],
+  },
+  transaction: {
+    method: 'get',
+    path: '/v1/transactions/{id}',
+    summary: 'What became of a transaction: pending, ordered, or gone',
+    params: z.strictObject({ id: hex32 }),
+    answers: jsonAnswer('The transaction.', transactionSchema),
+    problems: [404],
+  },
+  publishAddress: {
+    method: 'post',
+    path: '/v1/addresses',
+    summary: 'Publish a signed address record',
+    body: { types: [cborType], bytesMax: signedAddressCodec.bytesMax },
+    answers: jsonAnswer('Kept.', publishedAddressSchema),
+    problems: [422, 429],
+  },
+  address: {
+    method: 'get',
+    path: '/v1/addresses/{address}',
+    summary: 'The latest record of an address that the nodes near it have; it may have expired',
+    params: z.strictObject({ address: hex32 }),
+    answers: jsonAnswer('It, or null.', foundAddressSchema),
+    problems: [429],
+  },
+} as const satisfies RouteDeclarations;

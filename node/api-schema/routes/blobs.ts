@@ -1,0 +1,67 @@
+/** Declares the routes for uploading and downloading blobs. */
+import { z } from '@hono/zod-openapi';
+import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
+import { cidTextLength, parseCid } from '../../../protocol/merkle/cid.ts';
+import { blobBytesMax, cidBytes } from '../../../protocol/params.ts';
+import { blobSetBytesMax } from '../blob-set.ts';
+import { blobSchema, bytesType, cborType } from '../schemas.ts';
+import { askedCountMax, lackingSchema } from '../store-views.ts';
+import { bytesContent, jsonAnswer, type RouteDeclarations } from './declaration.ts';
+
+const stored = {
+  201: { description: 'It is stored.', content: { 'application/json': blobSchema } },
+};
+
+export const blobDeclarations = {
+  putBlob: {
+    method: 'post',
+    path: '/v1/blobs',
+    summary: 'Store a blob',
+    body: { types: [bytesType], bytesMax: blobBytesMax },
+    answers: stored,
+    problems: [429, 507],
+  },
+  putBlobSet: {
+    method: 'post',
+    path: '/v1/blob-sets',
+    summary: 'Store many small blobs: each behind its length, 4 bytes, big-endian',
+    body: { types: [bytesType], bytesMax: blobSetBytesMax },
+    answers: stored,
+    problems: [429, 507],
+  },
+  putList: {
+    method: 'post',
+    path: '/v1/lists',
+    summary: 'Store a list of content ids: the input of a job',
+    body: { types: [bytesType, cborType], bytesMax: listBlobBytesMax },
+    answers: stored,
+    problems: [429, 507],
+  },
+  checkBlobs: {
+    method: 'post',
+    path: '/v1/blob-checks',
+    summary: 'Which of these content ids the node lacks; it keeps the others like fresh uploads',
+    body: { types: [bytesType], bytesMax: askedCountMax * cidBytes },
+    answers: jsonAnswer('What to upload.', lackingSchema),
+    problems: [429, 507],
+  },
+  blob: {
+    method: 'get',
+    path: '/v1/blobs/{cid}',
+    summary: 'The bytes of a blob or a list; HEAD tells its size alone',
+    params: z.strictObject({
+      cid: z
+        .string()
+        .length(cidTextLength, 'a content id')
+        .refine((text) => parseCid(text) !== null, 'a content id'),
+    }),
+    query: z.strictObject({ fetch: z.enum(['true', 'false']).optional() }),
+    headers: z.object({ Range: z.string().optional(), 'If-None-Match': z.string().optional() }),
+    answers: {
+      200: { description: 'All bytes.', content: bytesContent },
+      206: { description: 'The bytes of the range.', content: bytesContent },
+      304: { description: 'The bytes that you have: a content id names nothing else.' },
+    },
+    problems: [404, 416, 429, 507],
+  },
+} as const satisfies RouteDeclarations;

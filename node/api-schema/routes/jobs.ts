@@ -1,0 +1,152 @@
+/** Declares the routes for jobs, their results and their output files. */
+import { z } from '@hono/zod-openapi';
+import { gossipBytesMax } from '../../../protocol/params.ts';
+import { jobNameMax } from '../../interfaces.ts';
+import {
+  acceptedJobSchema,
+  cborType,
+  eventsType,
+  jobEventSchema,
+  jobSchema,
+  jobViewStates,
+  outputsSchema,
+  pageOf,
+} from '../schemas.ts';
+import { storeCheckBytesMax, storeFailuresSchema, storeRefusalSchema } from '../store-views.ts';
+import {
+  bytesContent,
+  cborContent,
+  countText,
+  cursorText,
+  hex32,
+  jsonAnswer,
+  preferHeader,
+  type RouteDeclarations,
+} from './declaration.ts';
+
+const idParams = z.strictObject({ id: hex32 });
+const jobAnswer = jsonAnswer('The job.', jobSchema);
+
+export const jobDeclarations = {
+  jobEvents: {
+    method: 'get',
+    path: '/v1/jobs/{id}/events',
+    summary: 'What happens to a job, as server-sent events',
+    params: idParams,
+    headers: z.object({ 'Last-Event-ID': z.string().optional() }),
+    answers: {
+      200: {
+        description:
+          'Events `seen` and `ended`: the id is the height, the data a Job. After Last-Event-ID ' +
+          'nothing older comes again; the stream ends after `ended`, whose id begins with 0.',
+        content: { [eventsType]: jobEventSchema },
+      },
+      204: { description: 'Last-Event-ID is that of `ended`: nothing comes any more.' },
+    },
+    problems: [404, 429],
+  },
+  jobResult: {
+    method: 'get',
+    path: '/v1/jobs/{id}/result',
+    summary: 'The rendered result of a settled job, audited by this node',
+    params: idParams,
+    answers: { 200: { description: 'The bytes of the result.', content: bytesContent } },
+    problems: [404, 409, 429, 503],
+  },
+  jobReceipt: {
+    method: 'get',
+    path: '/v1/jobs/{id}/receipt',
+    summary: 'The receipt of a settled or failed job: what anybody can verify offline',
+    params: idParams,
+    answers: { 200: { description: 'The bytes of the receipt.', content: cborContent } },
+    problems: [404, 409, 429, 503],
+  },
+  submitJob: {
+    method: 'post',
+    path: '/v1/jobs',
+    summary: 'Submit a signed job; the same job again changes nothing',
+    headers: preferHeader.extend({
+      'Idempotency-Key': z.string().max(255).optional(),
+      'Job-Name': z
+        .string()
+        .optional()
+        .openapi({
+          description: `What to call the job in lists of this node, percent-encoded: at most ${jobNameMax} characters.`,
+        }),
+      'Job-Places': z.string().optional().openapi({
+        description:
+          'Where its items lie in object stores: the content id of a stored list of pages.',
+      }),
+    }),
+    body: { types: [cborType], bytesMax: gossipBytesMax },
+    answers: {
+      202: {
+        description: 'The job is kept and announced.',
+        content: { 'application/json': acceptedJobSchema },
+      },
+    },
+    problems: [404, 409, 422, 503],
+  },
+  jobs: {
+    method: 'get',
+    path: '/v1/jobs',
+    summary: 'Jobs that are final or were submitted here, newest first',
+    query: z.strictObject({
+      cursor: cursorText,
+      limit: countText(200, 50),
+      state: z.enum(jobViewStates, `one of ${jobViewStates.join(', ')}`).optional(),
+    }),
+    answers: jsonAnswer(
+      'A page; with `state` it may be short, or empty, and not the last.',
+      pageOf(jobSchema),
+    ),
+    problems: [429],
+  },
+  job: {
+    method: 'get',
+    path: '/v1/jobs/{id}',
+    summary: 'A job: where it stands, why, and what it waits for',
+    params: idParams,
+    answers: jobAnswer,
+    problems: [404],
+  },
+  cancelJob: {
+    method: 'delete',
+    path: '/v1/jobs/{id}',
+    summary: 'Announce a job no more, as long as no final block has ordered it',
+    params: idParams,
+    answers: jobAnswer,
+    problems: [404, 409],
+  },
+  outputSupport: {
+    method: 'get',
+    path: '/v1/outputs',
+    summary: 'Whether this node and all its peers can keep the output files of a job',
+    answers: jsonAnswer('The answer.', outputsSchema),
+    problems: [429],
+  },
+  jobOutput: {
+    method: 'get',
+    path: '/v1/jobs/{id}/outputs/{hash}',
+    summary: 'The value of a subtask that holds output files, by its SHA-256 in the receipt',
+    params: z.strictObject({ id: hex32, hash: hex32 }),
+    answers: { 200: { description: 'The bytes of the value.', content: bytesContent } },
+    problems: [404, 429],
+  },
+  checkStores: {
+    method: 'post',
+    path: '/v1/store-checks',
+    summary: 'Whether this node would read objects for an account: {submitter, urls}',
+    body: { types: ['application/json'], bytesMax: storeCheckBytesMax },
+    answers: jsonAnswer('By its settings alone: no store is asked.', storeRefusalSchema),
+    problems: [429],
+  },
+  jobStoreFailures: {
+    method: 'get',
+    path: '/v1/jobs/{id}/store-failures',
+    summary: 'Why this node and its peers could not read the objects of a job, on their word',
+    params: z.strictObject({ id: hex32 }),
+    answers: jsonAnswer('The first failure of each node that had one.', storeFailuresSchema),
+    problems: [404, 429],
+  },
+} as const satisfies RouteDeclarations;

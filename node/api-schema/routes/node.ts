@@ -1,0 +1,128 @@
+/** Declares the routes for the node itself: status, health, metrics and web pages. */
+import { z } from '@hono/zod-openapi';
+import { dissentSchema } from '../dissent-view.ts';
+import {
+  dutySchema,
+  dutySummarySchema,
+  epochSchema,
+  healthSchema,
+  pageOf,
+  peerSchema,
+  statusSchema,
+} from '../schemas.ts';
+import { countText, cursorText, jsonAnswer, type RouteDeclarations } from './declaration.ts';
+
+const healthContent = { 'application/json': healthSchema };
+const pageAnswer = { 200: { description: 'The page.', content: { 'text/html': z.string() } } };
+
+export const nodeDeclarations = {
+  status: {
+    method: 'get',
+    path: '/v1/status',
+    summary: 'What is final, whether the node keeps up, and why not',
+    answers: jsonAnswer('How it is.', statusSchema),
+    problems: [],
+  },
+  epoch: {
+    method: 'get',
+    path: '/v1/epoch',
+    summary: 'The epoch: its seats with their owners and bonds, who comes and goes, and when',
+    answers: jsonAnswer('The epoch.', epochSchema),
+    problems: [],
+  },
+  dissent: {
+    method: 'get',
+    path: '/v1/dissent',
+    summary: 'How often each seat and each program has dissented from accepted results',
+    query: z.strictObject({
+      program: z
+        .string()
+        .regex(/^b[a-z2-7]{58}$/)
+        .optional(),
+    }),
+    answers: jsonAnswer('The counts.', dissentSchema),
+    problems: [],
+  },
+  health: {
+    method: 'get',
+    path: '/v1/health',
+    summary: 'Whether the node is fit for use, with all that was found out about it',
+    answers: {
+      200: { description: 'Ready.', content: healthContent },
+      206: { description: 'Syncing.', content: healthContent },
+      503: { description: 'Unready.', content: healthContent },
+    },
+    problems: [],
+  },
+  liveness: {
+    method: 'get',
+    path: '/livez',
+    summary: 'Whether the process answers at all',
+    answers: { 200: { description: 'It does.', content: { 'text/plain': z.string() } } },
+    problems: [],
+  },
+  readiness: {
+    method: 'get',
+    path: '/readyz',
+    summary: 'Whether the node is ready: for those who look at the status alone',
+    answers: {
+      200: { description: 'Ready.', content: healthContent },
+      503: { description: 'Syncing or unready.', content: healthContent },
+    },
+    problems: [],
+  },
+  peers: {
+    method: 'get',
+    path: '/v1/peers',
+    summary: 'Peers that are known, and why some are not connected',
+    query: z.strictObject({ cursor: cursorText, limit: countText(500, 100) }),
+    answers: jsonAnswer('A page.', pageOf(peerSchema)),
+    problems: [],
+  },
+  dutySummary: {
+    method: 'get',
+    path: '/v1/duties/summary',
+    summary: 'What the draws of the latest jobs brought the own seat',
+    answers: jsonAnswer('A summary.', dutySummarySchema),
+    problems: [],
+  },
+  duties: {
+    method: 'get',
+    path: '/v1/duties',
+    summary: 'Draws of the own seat, newest first: what became of each, and why',
+    query: z.strictObject({ cursor: cursorText, limit: countText(200, 50) }),
+    answers: jsonAnswer('A page.', pageOf(dutySchema)),
+    problems: [],
+  },
+  consolePage: {
+    method: 'get',
+    path: '/',
+    summary: 'The console: a page that shows the network and runs jobs; only for browsers',
+    isPublic: true,
+    isForBrowsers: true,
+    answers: pageAnswer,
+    problems: [404, 503],
+  },
+  auditPage: {
+    method: 'get',
+    path: '/audit',
+    summary: 'A page that verifies receipts and state proofs; it also works from a file',
+    isPublic: true,
+    answers: pageAnswer,
+    problems: [503],
+  },
+  metrics: {
+    method: 'get',
+    path: '/metrics',
+    summary: 'Metrics for Prometheus',
+    answers: { 200: { description: 'All metrics.', content: { 'text/plain': z.string() } } },
+    problems: [],
+  },
+  openApi: {
+    method: 'get',
+    path: '/openapi.json',
+    summary: 'This document',
+    answers: { 200: { description: 'OpenAPI 3.1.' } },
+    problems: [],
+  },
+} as const satisfies RouteDeclarations;

@@ -1,0 +1,142 @@
+/** Declares the routes for tables, their transitions, rows and pages. */
+import { z } from '@hono/zod-openapi';
+import { utf8 } from '../../../protocol/bytes.ts';
+import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
+import { pageOf } from '../schemas.ts';
+import {
+  tableHoldingSchema,
+  tablePageSchema,
+  tableRowSchema,
+  tableSchema,
+  transitionSchema,
+} from '../table-views.ts';
+import {
+  bytesContent,
+  cborContent,
+  countText,
+  hex32,
+  jsonAnswer,
+  type RouteDeclarations,
+} from './declaration.ts';
+
+const number = z
+  .string()
+  .regex(/^\d{1,15}$/, 'a whole number')
+  .transform(Number)
+  .openapi({ type: 'integer', minimum: 0 });
+const ofTable = z.strictObject({ address: hex32 });
+const ofTransition = z.strictObject({ address: hex32, number });
+const ofVersion = z.strictObject({ address: hex32, version: number });
+
+function isKey(key: string): boolean {
+  return key !== '' && key.isWellFormed() && utf8(key).length <= rowKeyBytesMax;
+}
+
+export const tableDeclarations = {
+  tables: {
+    method: 'get',
+    path: '/v1/tables',
+    summary: 'Tables that are not deleted, in the order of their addresses',
+    query: z.strictObject({
+      cursor: z.string().max(64).default(''),
+      limit: countText(100, 100),
+      owner: hex32.optional(),
+    }),
+    answers: jsonAnswer('A page of tables.', pageOf(tableSchema)),
+    problems: [],
+  },
+  table: {
+    method: 'get',
+    path: '/v1/tables/{address}',
+    summary: 'A table: its head, the transition that is under way, and its queue',
+    params: ofTable,
+    answers: jsonAnswer('The table; also one that was deleted.', tableSchema),
+    problems: [404],
+  },
+  tableHoldings: {
+    method: 'get',
+    path: '/v1/tables/{address}/holdings',
+    summary: 'Asks each holder of a table how many of its pages it has',
+    params: ofTable,
+    answers: jsonAnswer('What the holders say.', pageOf(tableHoldingSchema)),
+    problems: [404, 503],
+  },
+  transitions: {
+    method: 'get',
+    path: '/v1/tables/{address}/transitions',
+    summary: 'Transitions that have ended, the latest first',
+    params: ofTable,
+    query: z.strictObject({
+      cursor: number.optional(),
+      limit: countText(1_000, 100),
+      since: number.optional(),
+      writer: hex32.optional(),
+      tag: z.string().max(20).optional(),
+      version: number.optional(),
+    }),
+    answers: jsonAnswer(
+      'A page of those from the number `since` on, with this writer, tag and version before.',
+      pageOf(transitionSchema),
+    ),
+    problems: [404],
+  },
+  transitionReceipt: {
+    method: 'get',
+    path: '/v1/tables/{address}/transitions/{number}/receipt',
+    summary: 'The receipt of a transition, which can be verified offline',
+    params: ofTransition,
+    answers: { 200: { description: 'The receipt.', content: cborContent } },
+    problems: [404, 503],
+  },
+  transitionRefusals: {
+    method: 'get',
+    path: '/v1/tables/{address}/transitions/{number}/refusals',
+    summary: 'The messages of a batch that its program has refused',
+    params: ofTransition,
+    answers: { 200: { description: 'Lines of `[key, line, reason]`.', content: bytesContent } },
+    problems: [404, 503],
+  },
+  tableRow: {
+    method: 'get',
+    // The key is a query parameter, because a key such as `..` would not survive in a path.
+    path: '/v1/tables/{address}/row',
+    summary: 'A row by its key, optionally as a proof of it or of its absence',
+    params: ofTable,
+    query: z.strictObject({
+      key: z.string().refine(isKey, `a text of 1 to ${rowKeyBytesMax} bytes`),
+      proof: z.enum(['true', 'false'], 'true or false').default('false'),
+    }),
+    answers: {
+      200: {
+        description: 'The row; with `proof=true` the bytes of its proof.',
+        content: { 'application/json': tableRowSchema, ...cborContent },
+      },
+    },
+    problems: [404, 503],
+  },
+  tablePageList: {
+    method: 'get',
+    path: '/v1/tables/{address}/versions/{version}/list',
+    summary: 'The list of the pages of a version, whose content id is its root',
+    params: ofVersion,
+    answers: { 200: { description: 'The list.', content: cborContent } },
+    problems: [404, 503],
+  },
+  tablePages: {
+    method: 'get',
+    path: '/v1/tables/{address}/versions/{version}/pages',
+    summary: 'The pages of a version, and which of them are new',
+    params: ofVersion,
+    query: z.strictObject({ cursor: number.optional(), limit: countText(4_096, 100) }),
+    answers: jsonAnswer('A part of the list.', pageOf(tablePageSchema)),
+    problems: [404, 503],
+  },
+  tablePage: {
+    method: 'get',
+    path: '/v1/tables/{address}/versions/{version}/pages/{index}',
+    summary: 'A page of a version, by its place in the list',
+    params: ofVersion.extend({ index: number }),
+    answers: { 200: { description: 'Lines of `[key, value]`.', content: bytesContent } },
+    problems: [404, 503],
+  },
+} as const satisfies RouteDeclarations;

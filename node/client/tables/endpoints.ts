@@ -1,0 +1,55 @@
+/** The HTTP requests for tables. Responses are checked against their schemas, but not verified. */
+import { hex } from '../../../protocol/bytes.ts';
+import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
+import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
+import { pageLimits } from '../../../protocol/table/page.ts';
+import { roundBytesMax } from '../../../protocol/table/round.ts';
+import { routes } from '../../api-schema/routes/routes.ts';
+import type { Client } from '../http/http.ts';
+import { call, download, type PageOptions, page } from '../http/json-request.ts';
+import { type Asking, transportOf } from '../http/transport.ts';
+
+/** `since` is the lowest transition number; `version` is the table's version before the transition. */
+export type TransitionFilter = Partial<
+  Readonly<Record<'since' | 'writer' | 'tag' | 'version', string>>
+>;
+
+export function tableEndpoints(node: Client, asking: Asking = {}) {
+  const transport = transportOf(node);
+  const at = <P extends object>(table: Uint8Array, more: P) => ({
+    params: { address: hex(table), ...more },
+  });
+  const paging = (options?: PageOptions): PageOptions => ({ ...asking, ...options });
+  const proofBytesMax = tableProofCodec.bytesMax;
+  return {
+    tables: (options?: PageOptions, owner?: string) =>
+      page(transport, routes.tables, { query: { owner } }, paging(options)),
+    table: (table: Uint8Array) => call(transport, routes.table, at(table, {}), asking),
+    holdings: async (table: Uint8Array) =>
+      (await call(transport, routes.tableHoldings, at(table, {}), asking)).data,
+    transitions: (table: Uint8Array, options?: PageOptions, query: TransitionFilter = {}) =>
+      page(transport, routes.transitions, { ...at(table, {}), query }, paging(options)),
+    receipt: (table: Uint8Array, number: number) =>
+      download(transport, routes.transitionReceipt, at(table, { number }), proofBytesMax, asking),
+    refusals: (table: Uint8Array, number: number) =>
+      download(transport, routes.transitionRefusals, at(table, { number }), roundBytesMax, asking),
+    rowProof: (table: Uint8Array, key: string) => {
+      const request = { ...at(table, {}), query: { proof: true, key } };
+      return download(transport, routes.tableRow, request, proofBytesMax, asking);
+    },
+    list: (table: Uint8Array, version: number) =>
+      download(transport, routes.tablePageList, at(table, { version }), listBlobBytesMax, asking),
+    pages: (table: Uint8Array, version: number, options?: PageOptions) =>
+      page(transport, routes.tablePages, at(table, { version }), paging(options)),
+    page: (table: Uint8Array, version: number, index: number) =>
+      download(
+        transport,
+        routes.tablePage,
+        at(table, { version, index }),
+        pageLimits.bytes,
+        asking,
+      ),
+  };
+}
+
+export type TableEndpoints = ReturnType<typeof tableEndpoints>;
