@@ -1,6 +1,5 @@
 /** The health checks of a running node: disk, clock, peers, quorum. */
 
-import { statfs } from 'node:fs/promises';
 import { epochOf } from '../api/epoch-view.ts';
 import { readinessOf } from '../api/readiness-view.ts';
 import {
@@ -16,11 +15,9 @@ import type { Finding, Peer } from '../api-schema/schemas.ts';
 import { codeEntry } from '../codes.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { awaitedQuorum, spanText } from '../text.ts';
+import { freeBytes, freeBytesLow, freeBytesMin } from './disk-space.ts';
 import { reasonCode, reasonText } from './log.ts';
 
-/** Free disk space below which an operator is warned, and below which a node is not ready. */
-const freeBytesLow = 4 * 1024 ** 3;
-const freeBytesMin = 256 * 1024 ** 2;
 /** How long an object store failure is reported as a finding, in milliseconds. */
 const troubleMs = 3_600_000;
 
@@ -59,12 +56,6 @@ function stoppedFinding({ node }: FindingParts): readonly Finding[] {
       remedy: `Start it again. ${codeEntry(code)?.remedy ?? `See: anwansi explain ${code}`}`,
     },
   ];
-}
-
-/** The bytes that are free for this user on the disk of a directory. */
-export async function freeBytes(directory: string): Promise<number> {
-  const { bavail, bsize } = await statfs(directory);
-  return bavail * bsize;
 }
 
 async function diskFinding({ directory }: FindingParts): Promise<Finding> {

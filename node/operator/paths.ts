@@ -1,3 +1,4 @@
+/** The paths of a node's files, in its data directory or in the user's standard folders. */
 import { isAbsolute, join } from 'node:path';
 import { defaultConfigFile } from '../defaults.ts';
 import { OperatorError } from './error.ts';

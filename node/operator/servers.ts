@@ -8,7 +8,8 @@ import { readTokenFile } from '../api/token-file.ts';
 import type { Peer } from '../api-schema/schemas.ts';
 import { isLoopback } from '../loopback.ts';
 import { tokenFileOf } from './config.ts';
-import { findingsOf, freeBytes } from './health-checks.ts';
+import { freeBytes } from './disk-space.ts';
+import { findingsOf } from './health-checks.ts';
 import type { Log } from './log.ts';
 import type { ServerParts, ServerStart } from './start.ts';
 

@@ -1,6 +1,5 @@
 /** Connects a command to a node: its URL, its token, and its errors. */
 
-import { connect } from 'node:net';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { readTokenFile } from '../../api/token-file.ts';
 import { wait } from '../../async.ts';
@@ -9,6 +8,8 @@ import type { Client, JobView, Page } from '../../client/http/http.ts';
 import { codeEntry } from '../../codes.ts';
 import { nativeSha256 } from '../../crypto.ts';
 import { defaultHost, defaultPorts } from '../../defaults.ts';
+import { isThisMachine } from '../../loopback.ts';
+import { acceptsConnections } from '../../operator/port-probe.ts';
 import { ClientError } from '../../program/error.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../temporary.ts';
 import { spanText } from '../../text.ts';
@@ -57,11 +58,6 @@ export async function openClient(
   return client;
 }
 
-/** Whether the host name of a URL is this machine. */
-export function isThisMachine(hostname: string): boolean {
-  return hostname === 'localhost' || hostname === '[::1]' || /^127(\.\d{1,3}){3}$/.test(hostname);
-}
-
 /** The token from the options or the environment, or else from the user's own node at that URL. */
 async function tokenFor(
   url: string,
@@ -72,7 +68,7 @@ async function tokenFor(
   const named = environment.ANWANSI_TOKEN_FILE?.trim() ?? '';
   const path = tokenFile ?? (named === '' ? undefined : resolvePath(named));
   if (path === undefined) {
-    const { settledToken } = await import('./own-node.ts');
+    const { settledToken } = await import('../../operator/local-settings.ts');
     return settledToken(url, dataDirectory(context, dataDir), environment);
   }
   return readTokenFile(path);
@@ -293,29 +289,13 @@ async function probe({ url, token, answerMs, signal }: Probe): Promise<Probed> {
       return { kind: 'other', reason: `the node at ${url} refuses: ${reason}` };
     const isMute = error instanceof ClientError && muteCodes.includes(error.code);
     if (!late.aborted && !isMute && !isTransient(error)) return { kind: 'other', reason };
-    return { kind: (await listens(url)) ? 'silent' : 'none', reason };
+    const { hostname: host, port } = new URL(url);
+    const listens = await acceptsConnections({ host, port: Number(port) }, connectMs);
+    return { kind: listens ? 'silent' : 'none', reason };
   }
 }
 
 const muteCodes: readonly string[] = ['CLIENT_TIMEOUT', 'CLIENT_UNREACHABLE', 'CLIENT_BROKEN_OFF'];
-
-/**
- * Whether anything accepts connections at the URL. The kernel accepts them even if the process is
- * busy.
- */
-async function listens(url: string): Promise<boolean> {
-  const { hostname, port } = new URL(url);
-  const socket = connect({ host: hostname, port: Number(port), timeout: connectMs });
-  try {
-    return await new Promise<boolean>((resolve) => {
-      socket.once('connect', () => resolve(true));
-      socket.once('error', () => resolve(false));
-      socket.once('timeout', () => resolve(false));
-    });
-  } finally {
-    socket.destroy();
-  }
-}
 
 function silent(url: string, ms: number, reason: string): CliError {
   return new CliError({

@@ -111,7 +111,7 @@ const fleetStatus = defineCommand({
   run: async (context, { dataDir }) => {
     const [{ askFleet }, { settingsOf }] = await Promise.all([
       import('../../operator/fleet-seat.ts'),
-      import('../connection/own-node.ts'),
+      import('../../operator/local-settings.ts'),
     ]);
     const directory = dataDirectory(context, dataDir);
     const config = await settingsOf(directory, context.environment);

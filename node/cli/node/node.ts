@@ -9,6 +9,7 @@ import { writeOnce, writeWhole } from '../../files.ts';
 import { configTemplate } from '../../operator/config.ts';
 import { formatValidator, seatOf } from '../../operator/genesis.ts';
 import { makeKeys, readKey } from '../../operator/keys.ts';
+import { settledApi } from '../../operator/local-settings.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 import { plainText, shellWord } from '../../text.ts';
 import {
@@ -21,7 +22,6 @@ import {
   openClient,
   shortened,
 } from '../connection/connect.ts';
-import { settledApi } from '../connection/own-node.ts';
 import { epochLines, ownState } from '../connection/print-seats.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
@@ -249,7 +249,7 @@ export const nodeDoctor = defineCommand({
   },
   run: async (context, values) => {
     const { output, environment } = context;
-    const { diagnose } = await import('./doctor.ts');
+    const { diagnose } = await import('../../operator/doctor.ts');
     const directory = dataDirectory(context, values.dataDir);
     const api =
       values.api ?? (directory && (await settledApi(directory, environment))) ?? undefined;

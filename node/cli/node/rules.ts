@@ -8,6 +8,7 @@ import type { Client, EpochView } from '../../client/http/http.ts';
 import { nativeKeys } from '../../crypto.ts';
 import { genesisOf } from '../../operator/genesis.ts';
 import { readKey } from '../../operator/keys.ts';
+import { settledApi } from '../../operator/local-settings.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 import {
   dataDirectory,
@@ -16,7 +17,6 @@ import {
   openClient,
   toldError,
 } from '../connection/connect.ts';
-import { settledApi } from '../connection/own-node.ts';
 import { turnText } from '../connection/print-seats.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';

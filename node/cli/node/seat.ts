@@ -12,6 +12,7 @@ import type { Client, EpochSeat, EpochView } from '../../client/http/http.ts';
 import { nativeKeys } from '../../crypto.ts';
 import { readValidator } from '../../operator/genesis.ts';
 import { readKey } from '../../operator/keys.ts';
+import { settledApi } from '../../operator/local-settings.ts';
 import type { SeatOffer } from '../../operator/offer.ts';
 import { formatOffer, readOffer } from '../../operator/offer.ts';
 import { operatorPaths } from '../../operator/paths.ts';
@@ -25,7 +26,6 @@ import {
   nodeOptions,
   shortened,
 } from '../connection/connect.ts';
-import { settledApi } from '../connection/own-node.ts';
 import { admissionOf, returnText, turnText } from '../connection/print-seats.ts';
 import { catalogued, costText, orderActions } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';

@@ -1,4 +1,4 @@
-/** The `table` commands that modify a table; `table-read.ts` has the others. */
+/** The `table` commands that modify a table; `read.ts` has the others. */
 
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
@@ -10,6 +10,7 @@ import { loadProgram } from '../../authoring/load-program.ts';
 import type { AppliedBatch, ApplyProgress } from '../../client/tables/apply.ts';
 import { TableError } from '../../client/tables/error.ts';
 import { messagesIn } from '../../client/tables/json-file.ts';
+import { rowsIn } from '../../client/tables/rows-file.ts';
 import type { TableSettings } from '../../client/tables/tables.ts';
 import { howMany, stageText, tallyText, versionText } from '../../client/tables/words.ts';
 import { codeEntry } from '../../codes.ts';
@@ -34,7 +35,6 @@ import {
   withTables,
 } from './command.ts';
 import { tableLines, tableReadCommands } from './read.ts';
-import { rowsIn } from './rows-file.ts';
 
 /** Limits how many refusals and warnings about a file are printed. */
 const shownCountMax = 5;

@@ -1,11 +1,17 @@
 /** Reads CSV and other delimited text into rows, and collects column statistics in the same pass. */
+
 import { joinBytes, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { type DecimalSign, readDecimal } from '../../../protocol/input/decimal.ts';
-import { RecordFilter, titleCount } from '../../../protocol/input/records.ts';
-import { escapedLineEnds, TableReader } from '../../../protocol/input/table.ts';
-import { shownCells, type TableLayout, tableLayout } from '../../../protocol/input/table-layout.ts';
+import { shownCells } from '../../../protocol/input/table-layout.ts';
 import { SqlError } from '../error.ts';
 import { type ColumnTally, fits64Bits, missingWord, type NamedCell } from './columns.ts';
+import {
+  filledCount,
+  type RecordWalk,
+  recordBatches,
+  tooManyCells,
+  withoutByteOrderMark,
+} from './record-walk.ts';
 import type { RowSource, SourceOptions } from './source.ts';
 
 const tab = 9;
@@ -17,77 +23,60 @@ const zero = 48;
 const nine = 57;
 const comma = 44;
 const semicolon = 59;
-const backslash = 92;
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 const plainNumber = /^-?\d+(\.\d+)?([eE][+-]?\d{1,3})?$/;
-
-/** Total rows occur in spreadsheets, which are small. Looking for them triples the reading time. */
-const totalsBytesMax = 2 * 1024 * 1024;
 
 export async function* delimitedRows(
   texts: AsyncIterable<Uint8Array>,
   options: SourceOptions,
 ): RowSource {
-  const reader = new TableReader(() => ({ columns: [], dataFrom: 0 }));
-  let scanner: RowScanner | null = null;
-  const rowsOf = (records: Uint8Array): Uint8Array => {
-    if (records.length === 0) return records;
-    scanner ??= new RowScanner(reader, options);
-    return scanner.push(records);
-  };
-  for await (const text of texts) yield rowsOf(reader.push(text));
-  yield rowsOf(reader.finish());
-  (scanner as RowScanner | null)?.finish();
+  const { headerLine = null } = options;
+  let scanner: RowScanner | undefined;
+  for await (const [walk, records] of recordBatches(texts, {
+    headerLine,
+    names: [],
+    receiver: 'query',
+  })) {
+    scanner ??= new RowScanner(walk, options);
+    yield scanner.push(records);
+  }
+  scanner?.finish();
 }
 
 class RowScanner {
   readonly #options: SourceOptions;
-  readonly #layout: TableLayout;
+  readonly #walk: RecordWalk;
   /** For each column of the file: its index in the rows, its tally, and whether it may be normalized. */
   readonly #places: readonly number[];
   readonly #tallies: readonly ColumnTally[];
   readonly #isNumeric: readonly boolean[];
   /** Whether every row must be rebuilt, to reorder or trim its cells. */
   readonly #isRebuilt: boolean;
-  readonly #isPadded: boolean;
   readonly #hasSemicolons: boolean;
   #sign: DecimalSign | null;
   /** The first ambiguous number, such as 1.234, that was seen before the decimal separator was known. */
   #doubtful: NamedCell | null = null;
   readonly #hasCommaCells: boolean;
-  #totals: RecordFilter | null;
-  #totalsBytes = 0;
   #header: Uint8Array | null = null;
-  #index = 0;
-  #line: number;
   readonly #odd = new Map<string, { readonly line: number; count: number }>();
 
-  constructor(reader: TableReader, options: SourceOptions) {
+  constructor(walk: RecordWalk, options: SourceOptions) {
     const { columns, headerLine = null, decimal = null } = options;
-    const layout = tableLayout(reader.head()!, { headerLine, names: [], needsTitles: true });
+    const { layout, names } = walk;
     const header = layout.header === null ? [] : layout.rows[layout.header]!;
-    const names = Array.from({ length: titleCount(layout) }, (_, at) => header[at] ?? '');
     const data = layout.rows.slice(layout.dataFrom);
     this.#options = options;
-    this.#layout = layout;
-    this.#line = layout.lines[0]!;
+    this.#walk = walk;
     this.#places = columns.placesOf(names);
     this.#tallies = this.#places.map((place) => columns.all[place]!);
     this.#isNumeric = this.#tallies.map(({ given }, at) =>
       given === undefined ? looksNumeric(data.map((row) => row[at] ?? '')) : given !== 'text',
     );
-    this.#isPadded = names.length > 1 && names.slice(1).every((title) => title.startsWith(' '));
-    this.#isRebuilt = this.#isPadded || this.#places.some((place, at) => place !== at);
-    this.#hasSemicolons = reader.separator() === semicolon;
-    this.#hasCommaCells = reader.separator() === comma;
+    this.#isRebuilt = this.#walk.isPadded || this.#places.some((place, at) => place !== at);
+    this.#hasSemicolons = walk.separator === semicolon;
+    this.#hasCommaCells = walk.separator === comma;
     const numbers = data.flatMap((row) => row.filter((_, at) => this.#isNumeric[at]));
     this.#sign = decimal ?? numbers.map(clearSign).find((sign) => sign !== null) ?? null;
-    this.#totals = new RecordFilter(layout, {
-      action: 'report',
-      plain: [],
-      keepsTotals: false,
-      receiver: 'query',
-    });
     const line = layout.lines[layout.header ?? 0]!;
     if (layout.doubtful !== null)
       options.note(
@@ -100,14 +89,10 @@ class RowScanner {
   }
 
   push(records: Uint8Array): Uint8Array {
-    this.#totalsBytes += records.length;
-    if (this.#totalsBytes > totalsBytesMax) this.#totals = null;
-    this.#totals?.push(records);
-    const hasEscapes = records.includes(backslash);
     const parts: Uint8Array[] = [];
     let kept = 0;
-    for (let start = 0; start < records.length; this.#index++) {
-      const isPlain = this.#index >= this.#layout.dataFrom && !this.#isRebuilt;
+    this.#walk.forEach(records, (start) => {
+      const isPlain = this.#walk.index >= this.#walk.layout.dataFrom && !this.#isRebuilt;
       let end = isPlain ? this.#scan(records, start) : -1;
       if (end < 0) {
         end = records.indexOf(lineFeed, start);
@@ -116,9 +101,8 @@ class RowScanner {
         if (row !== null) parts.push(utf8(row));
         kept = end + 1;
       }
-      this.#line += hasEscapes ? 1 + escapedLineEnds(records.subarray(start, end)) : 1;
-      start = end + 1;
-    }
+      return end;
+    });
     return kept === 0 ? records : joinBytes([...parts, records.subarray(kept)]);
   }
 
@@ -128,8 +112,7 @@ class RowScanner {
     columns.noteSigns(doubtful, this.#sign === ',');
     if (doubtful !== null && this.#hasSemicolons)
       note(`${doubtful.text} is read with three decimals; if it has none, add --decimal comma`);
-    this.#totals?.finish();
-    for (const note of this.#totals?.notes() ?? []) this.#options.note(note);
+    for (const text of this.#walk.finish()) note(text);
     for (const [what, { line, count }] of this.#odd)
       this.#options.note(`line ${line}${count > 1 ? ` (and ${count - 1} more)` : ''} ${what}`);
   }
@@ -197,26 +180,25 @@ class RowScanner {
 
   /** The general path: converts any record to a row. Returns null if the record is not data. */
   #rebuilt(record: Uint8Array): string | null {
-    const { header, dataFrom, doubtful } = this.#layout;
+    const { header, dataFrom, doubtful } = this.#walk.layout;
     const width = this.#places.length;
-    if (this.#index === header && doubtful === null && width > 1) this.#header = record.slice();
-    if (this.#index < dataFrom) return null;
+    if (this.#walk.index === header && doubtful === null && width > 1)
+      this.#header = record.slice();
+    if (this.#walk.index < dataFrom) return null;
     const cells = decoder.decode(record).split('\t');
-    const filled = cells.findLastIndex((cell) => cell.trim() !== '') + 1;
+    const filled = filledCount(cells);
     if (filled === 0) return null;
-    const unmarked = (): string => cells.join('\t').replace(/^\ufeff(?:"([^"]*)")?/, '$1');
+    const unmarked = (): string => withoutByteOrderMark(cells.join('\t'));
     if (this.#mayBeHeader(record, 0, record.length) && unmarked() === decoder.decode(this.#header!))
       return this.#noted('repeats the column titles, and is left out');
-    if (filled > width) {
-      const reason = `${this.#place()} has ${filled} cells, and the table ${width} titles: put a cell with a separator in quotes, or name the line of the titles with --header-line`;
-      throw new SqlError('SQL_CELL', reason);
-    }
+    if (filled > width)
+      throw new SqlError('SQL_CELL', `${this.#place()} ${tooManyCells(filled, width)}`);
     if (cells.length < width)
       this.#noted('has fewer cells than titles; those that it lacks are NULL');
     const row: string[] = [];
     for (const [at, place] of this.#places.entries()) {
       const cell = cells[at] ?? '';
-      row[place] = this.#tallied(this.#isPadded ? cell.trim() : cell, at);
+      row[place] = this.#tallied(this.#walk.isPadded ? cell.trim() : cell, at);
     }
     return `${row.join('\t')}\n`;
   }
@@ -269,11 +251,11 @@ class RowScanner {
   }
 
   #place(): string {
-    return `line ${this.#line} of ${this.#options.path}`;
+    return `line ${this.#walk.line} of ${this.#options.path}`;
   }
 
   #noted(what: string): null {
-    const found = this.#odd.get(what) ?? { line: this.#line, count: 0 };
+    const found = this.#odd.get(what) ?? { line: this.#walk.line, count: 0 };
     found.count++;
     this.#odd.set(what, found);
     return null;

@@ -17,6 +17,15 @@ const open = 0x7b;
 const close = 0x7d;
 const decoder = new TextDecoder();
 
+/** The number of bytes at the start of a file that decide whether it is JSON. */
+export const jsonTestBytes = 4_096;
+
+/** Whether a file is JSON rather than delimited text, judging by its first bytes as UTF-8. */
+export function startsLikeJson(start: Uint8Array): boolean {
+  const text = decoder.decode(start.subarray(0, jsonTestBytes));
+  return /^\s*(\[\s*(\{|\[|\]|$)|\{\s*["}])/.test(text);
+}
+
 export async function* jsonRows(
   texts: AsyncIterable<Uint8Array>,
   options: SourceOptions,

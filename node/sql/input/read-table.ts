@@ -20,7 +20,7 @@ import type { SqlType } from '../table.ts';
 import { Columns } from './columns.ts';
 import { decoded } from './decode.ts';
 import { delimitedRows } from './delimited.ts';
-import { jsonRows } from './json.ts';
+import { jsonRows, jsonTestBytes, startsLikeJson } from './json.ts';
 import type { RowSource, SourceOptions } from './source.ts';
 
 /** Options with which a user resolves ambiguities in the files of a query. */
@@ -99,11 +99,8 @@ async function* rowsOf(
       options,
     );
   }
-  const [start, texts] = await peeked(decoded(pieces, options.note), 4_096);
-  const isJson = /^\s*(\[\s*(\{|\[|\]|$)|\{\s*["}])/.test(
-    new TextDecoder().decode(start.subarray(0, 4_096)),
-  );
-  yield* (isJson ? jsonRows : delimitedRows)(texts, options);
+  const [start, texts] = await peeked(decoded(pieces, options.note), jsonTestBytes);
+  yield* (startsLikeJson(start) ? jsonRows : delimitedRows)(texts, options);
 }
 
 /**

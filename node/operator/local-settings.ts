@@ -1,9 +1,9 @@
 /** Reads the API address and token of a local node from its settings. */
 
-import { readTokenFile } from '../../api/token-file.ts';
-import { isLoopback } from '../../loopback.ts';
-import { type Config, settleConfig, tokenFileOf } from '../../operator/config.ts';
-import { operatorPaths } from '../../operator/paths.ts';
+import { readTokenFile } from '../api/token-file.ts';
+import { isLoopback } from '../loopback.ts';
+import { type Config, settleConfig, tokenFileOf } from './config.ts';
+import { operatorPaths } from './paths.ts';
 
 type Variables = Readonly<Record<string, string | undefined>>;
 

@@ -1,20 +1,19 @@
 /** Reads the rows of a new table from a CSV or JSON file. */
 
-import { RecordFilter, titleCount } from '../../../protocol/input/records.ts';
-import { escapedLineEnds, TableReader } from '../../../protocol/input/table.ts';
-import { type TableLayout, tableLayout } from '../../../protocol/input/table-layout.ts';
-import type { TableRow } from '../../client/tables/batch.ts';
-import { quoted } from '../../client/tables/error.ts';
-import {
-  keyIn,
-  messagesIn,
-  objectsOf,
-  type ReadingOptions,
-  refuse,
-  textOf,
-} from '../../client/tables/json-file.ts';
+import { cellsOf } from '../../../protocol/input/table.ts';
 import type { InputFile } from '../../program/input.ts';
 import { peeked } from '../../program/unpack.ts';
+import { jsonTestBytes, startsLikeJson } from '../../sql/input/json.ts';
+import {
+  filledCount,
+  type RecordWalk,
+  recordBatches,
+  tooManyCells,
+  withoutByteOrderMark,
+} from '../../sql/input/record-walk.ts';
+import type { TableRow } from './batch.ts';
+import { quoted } from './error.ts';
+import { keyIn, messagesIn, objectsOf, type ReadingOptions, refuse, textOf } from './json-file.ts';
 
 export type RowFileOptions = ReadingOptions & {
   /** The column or JSON field that contains the keys. */
@@ -24,8 +23,7 @@ export type RowFileOptions = ReadingOptions & {
   readonly headerLine?: number | undefined;
 };
 
-/** Only small files are checked for totals rows, because those occur in spreadsheets. */
-const totalsBytesMax = 2 * 1024 * 1024;
+const lineFeed = 0x0a;
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /** Reads a table once to infer its column types, and returns a function that reads its rows. */
@@ -34,11 +32,10 @@ export async function rowsIn(
   options: RowFileOptions,
 ): Promise<() => AsyncIterable<TableRow>> {
   const text = textOf(file, options);
-  const [start] = await peeked(text, 4_096);
+  const [start] = await peeked(text, jsonTestBytes);
   await text.return();
   const { key } = options;
-  if (!/^\s*(\[\s*(\{|\]|$)|\{\s*["}])/.test(decoder.decode(start.subarray(0, 4_096))))
-    return delimitedRows(file, options);
+  if (!startsLikeJson(start)) return delimitedRows(file, options);
   if (key === undefined) return () => messagesIn(file, 'value', options);
   return async function* () {
     for await (const some of objectsOf(file, options))
@@ -51,81 +48,54 @@ export async function rowsIn(
 
 type Cells = readonly string[];
 type DataRecords = {
-  readonly titles: Cells;
+  readonly header: Cells;
   readonly rows: readonly (readonly [cells: Cells, line: number])[];
 };
-
-const escaped: Readonly<Record<string, string>> = { t: '\t', n: '\n' };
-const cellsOf = (record: string): string[] =>
-  record.includes('\\')
-    ? record.split('\t').map((cell) => cell.replace(/\\(.)/g, (_, sign) => escaped[sign] ?? sign))
-    : record.split('\t');
 
 /** Yields the data records in batches, each record with the number of its first line. */
 async function* recordsOf(file: InputFile, options: RowFileOptions): AsyncGenerator<DataRecords> {
   const { key = 'key', headerLine = null, note } = options;
-  const reader = new TableReader(() => ({ columns: [], dataFrom: 0 }));
-  let layout: TableLayout | undefined;
-  let totals = null as RecordFilter | null;
-  let titles: Cells = [];
-  let index = 0;
-  let line = 0;
-  let bytes = 0;
   let isShort = false;
-  const take = (records: Uint8Array): DataRecords => {
-    const rows: DataRecords['rows'][number][] = [];
-    if (records.length === 0) return { titles, rows };
-    if (layout === undefined) {
-      layout = tableLayout(reader.head()!, { headerLine, names: [key], needsTitles: true });
-      totals = new RecordFilter(layout, {
-        action: 'report',
-        plain: [],
-        keepsTotals: false,
-        receiver: 'table',
-      });
-      const header = layout.header === null ? [] : layout.rows[layout.header]!;
-      titles = Array.from({ length: titleCount(layout) }, (_, at) => header[at] ?? '');
-      line = layout.lines[0]!;
+  /** The cells of a data record; null for an empty record or a repeated header row. */
+  const dataCells = (record: string, { names, line, isPadded }: RecordWalk): Cells | null => {
+    const cells = record.includes('\\') ? cellsOf(record) : record.split('\t');
+    const filled = filledCount(cells);
+    if (filled > names.length) refuse(file, line, tooManyCells(filled, names.length));
+    if (filled === 0) return null;
+    if (
+      names.length > 1 &&
+      names.every((name, at) => name === withoutByteOrderMark(cells[at] ?? ''))
+    ) {
+      note(`line ${line} repeats the column titles, and is left out`);
+      return null;
     }
-    bytes += records.length;
-    if (bytes > totalsBytesMax) totals = null;
-    totals?.push(records);
-    const isPadded = titles.length > 1 && titles.slice(1).every((title) => title.startsWith(' '));
-    for (const record of decoder.decode(records).split('\n').slice(0, -1)) {
-      const own = line;
-      line += 1 + (record.includes('\\') ? escapedLineEnds(Buffer.from(record)) : 0);
-      if (index++ < layout.dataFrom) continue;
-      const cells = cellsOf(record);
-      const filled = cells.findLastIndex((cell) => cell.trim() !== '') + 1;
-      if (filled > titles.length)
-        refuse(
-          file,
-          own,
-          `has ${filled} cells, and the table ${titles.length} titles: put a cell with a separator in quotes, or name the line of the titles with --header-line`,
-        );
-      if (filled === 0) continue;
-      if (titles.length > 1 && titles.every((title, at) => title === unmarked(cells[at]))) {
-        note(`line ${own} repeats the column titles, and is left out`);
-        continue;
-      }
-      if (cells.length === 1 && titles.length > 1)
-        refuse(file, own, `has no separator, and so is no row: ${quoted(cells[0]!)}`);
-      if (cells.length < titles.length && !isShort)
-        note(`line ${own} is the first with fewer cells than titles; those it lacks are empty`);
-      isShort ||= cells.length < titles.length;
-      rows.push([isPadded ? cells.map((cell) => cell.trim()) : cells, own]);
-    }
-    return { titles, rows };
+    if (cells.length === 1 && names.length > 1)
+      refuse(file, line, `has no separator, and so is no row: ${quoted(cells[0]!)}`);
+    if (cells.length < names.length && !isShort)
+      note(`line ${line} is the first with fewer cells than titles; those it lacks are empty`);
+    isShort ||= cells.length < names.length;
+    return isPadded ? cells.map((cell) => cell.trim()) : cells;
   };
-  for await (const text of textOf(file, options)) yield take(reader.push(text));
-  yield take(reader.finish());
-  totals?.finish();
-  for (const message of totals?.notes() ?? []) note(message);
-}
-
-/** Strips a byte-order mark. Concatenated files have one before each header row. */
-function unmarked(cell = ''): string {
-  return cell[0] === '\ufeff' ? cell.replace(/^\ufeff(?:"([^"]*)")?/, '$1') : cell;
+  const batches = recordBatches(textOf(file, options), {
+    headerLine,
+    names: [key],
+    receiver: 'table',
+  });
+  let lastWalk: RecordWalk | undefined;
+  for await (const [walk, records] of batches) {
+    const rows: DataRecords['rows'][number][] = [];
+    const texts = decoder.decode(records).split('\n');
+    let at = 0;
+    walk.forEach(records, (start) => {
+      const record = texts[at++]!;
+      const cells = walk.index < walk.layout.dataFrom ? null : dataCells(record, walk);
+      if (cells !== null) rows.push([cells, walk.line]);
+      return records.indexOf(lineFeed, start);
+    });
+    lastWalk = walk;
+    yield { header: walk.names, rows };
+  }
+  for (const message of lastWalk?.finish() ?? []) note(message);
 }
 
 /**
@@ -141,10 +111,10 @@ type CellKinds = {
 
 async function delimitedRows(file: InputFile, options: RowFileOptions) {
   const tallies: CellKinds[] = [];
-  let titles: Cells = [];
+  let header: Cells = [];
   for await (const some of recordsOf(file, options)) {
-    ({ titles } = some);
-    while (tallies.length < titles.length)
+    ({ header } = some);
+    while (tallies.length < header.length)
       tallies.push({ wholes: 0, others: 0, code: null, other: null });
     for (const [cells, line] of some.rows)
       for (const [at, tally] of tallies.entries()) {
@@ -158,8 +128,8 @@ async function delimitedRows(file: InputFile, options: RowFileOptions) {
         else tally.code ??= [cell, line];
       }
   }
-  if (titles.length === 0) refuse(file, null, 'is empty');
-  const names = titles.map((title, at) => title.trim().normalize('NFC') || `column${at + 1}`);
+  if (header.length === 0) refuse(file, null, 'is empty');
+  const names = header.map((cell, at) => cell.trim().normalize('NFC') || `column${at + 1}`);
   const twice = names.find((name, at) => names.indexOf(name) < at);
   if (twice !== undefined) refuse(file, null, `has two columns ${quoted(twice)}: rename one`);
   const placeOf = (requested: string, option: string): number => {

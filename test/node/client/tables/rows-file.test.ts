@@ -3,9 +3,9 @@
 
 import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { type RowFileOptions, rowsIn } from '../../../../node/cli/table/rows-file.ts';
 import { batchesOf, checkRows, oneBatch } from '../../../../node/client/tables/batch.ts';
 import { messagesIn } from '../../../../node/client/tables/json-file.ts';
+import { type RowFileOptions, rowsIn } from '../../../../node/client/tables/rows-file.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
 import { all as allOf } from '../../../support/nodes/client-answers.ts';
 

@@ -1,28 +1,31 @@
 /** Diagnoses a node from the outside: its API, ports, disk and key lock. */
-import { access, constants, statfs } from 'node:fs/promises';
-import { BlockList, connect, isIP, isIPv6 } from 'node:net';
+
+import { access, constants } from 'node:fs/promises';
+import { BlockList, isIP, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { concatBytes, unhex } from '../../../protocol/bytes.ts';
-import { ProtocolError } from '../../../protocol/errors.ts';
-import { guardPicosecondsPerFuel } from '../../../protocol/params.ts';
+import { concatBytes, unhex } from '../../protocol/bytes.ts';
+import { ProtocolError } from '../../protocol/errors.ts';
+import { guardPicosecondsPerFuel } from '../../protocol/params.ts';
 import {
   type Client,
   createClient,
   type Finding,
   type Health,
   type Status,
-} from '../../client/http/http.ts';
-import { codeEntry } from '../../codes.ts';
-import { createExecutor } from '../../executor/pool.ts';
-import { engineReport } from '../../executor/self-test.ts';
-import { OperatorError } from '../../operator/error.ts';
-import { genesisOf } from '../../operator/genesis.ts';
-import { lockKey } from '../../operator/key-lock.ts';
-import { readKey } from '../../operator/keys.ts';
-import { type OperatorPaths, operatorPaths } from '../../operator/paths.ts';
-import { systemCode, systemReason } from '../../system-error.ts';
-import { isThisMachine } from '../connection/connect.ts';
-import { ownHosts, settingsOf, settledTokenFile } from '../connection/own-node.ts';
+} from '../client/http/http.ts';
+import { codeEntry } from '../codes.ts';
+import { createExecutor } from '../executor/pool.ts';
+import { engineReport } from '../executor/self-test.ts';
+import { isThisMachine } from '../loopback.ts';
+import { systemCode, systemReason } from '../system-error.ts';
+import { freeBytes, freeBytesAdvised, freeBytesMin } from './disk-space.ts';
+import { OperatorError } from './error.ts';
+import { genesisOf } from './genesis.ts';
+import { lockKey } from './key-lock.ts';
+import { readKey } from './keys.ts';
+import { ownHosts, settingsOf, settledTokenFile } from './local-settings.ts';
+import { type OperatorPaths, operatorPaths } from './paths.ts';
+import { acceptsConnections, type TcpEndpoint } from './port-probe.ts';
 
 export type DoctorOptions = {
   /** Data directory of the node; null to skip its disk and key. */
@@ -39,8 +42,6 @@ const aheadMsMax = 1_000;
 const oldMs = 60_000;
 /** Timeout for connecting to a port, in milliseconds. */
 const portMs = 2_000;
-const diskWarningBytes = 5 * 1024 ** 3;
-const diskFailedBytes = 256 * 1024 ** 2;
 
 /** Runs all checks and returns their findings in display order. Never throws. */
 export async function diagnose(
@@ -79,12 +80,16 @@ function ok(name: string, cause: string): Finding {
   return { name, state: 'ok', cause, consequence: 'None.', remedy: 'Nothing to do.' };
 }
 
+/** The catalog's remedy for an error that has a code. */
+function remedyOf(error: unknown): string | undefined {
+  return error instanceof ProtocolError ? codeEntry(error.code)?.remedy : undefined;
+}
+
 function answers({ url }: Client, { software }: Status): Finding {
   return ok('api', `${software} answers at ${url}`);
 }
 
 function silent({ url }: Client, reason: unknown, lock: Lock | null): Finding {
-  const entry = reason instanceof ProtocolError ? codeEntry(reason.code) : undefined;
   if (reason instanceof ProtocolError && reason.code === 'API_UNAUTHORIZED')
     return {
       name: 'api',
@@ -107,7 +112,7 @@ function silent({ url }: Client, reason: unknown, lock: Lock | null): Finding {
     cause: (reason as Error).message,
     consequence: 'No job can be submitted here, and the node itself cannot be asked what it lacks.',
     remedy:
-      entry?.remedy ?? `Start the node, or name where it answers instead of ${url}: --api URL.`,
+      remedyOf(reason) ?? `Start the node, or name where it answers instead of ${url}: --api URL.`,
   };
 }
 
@@ -254,19 +259,15 @@ async function engine(): Promise<Finding> {
         `at worst; up to ${guardPicosecondsPerFuel} are allowed`,
     );
   } catch (error) {
-    const entry = error instanceof ProtocolError ? codeEntry(error.code) : undefined;
     return {
       name: 'engine',
       state: 'failed',
       cause: (error as Error).message,
       consequence: 'A node does not start here: what it computed would not be what others compute.',
-      remedy: entry?.remedy ?? 'Look at the message; start the node with -v.',
+      remedy: remedyOf(error) ?? 'Look at the message; start the node with -v.',
     };
   }
 }
-
-/** An address on which the node may accept connections. */
-type Door = { readonly host: string; readonly port: number };
 
 /** Checks that the peer port accepts connections if, and only if, a node is running. */
 async function ports(
@@ -301,14 +302,13 @@ async function settledPorts(
       endpointsOf(config.network.listen).map((endpoint) => listening(endpoint, false)),
     );
   } catch (error) {
-    const entry = error instanceof ProtocolError ? codeEntry(error.code) : undefined;
     return [
       {
         name: 'settings',
         state: 'failed',
         cause: (error as Error).message,
         consequence: 'A node does not start with these settings.',
-        remedy: entry?.remedy ?? 'Look at config.toml of the node.',
+        remedy: remedyOf(error) ?? 'Look at config.toml of the node.',
       },
     ];
   }
@@ -318,15 +318,15 @@ async function settledPorts(
 const endpointCountMax = 16;
 
 /** One address for each port, preferably on loopback; port 0 is skipped. */
-function endpointsOf(addresses: readonly string[]): readonly Door[] {
-  const endpoints = new Map<number, Door>();
+function endpointsOf(addresses: readonly string[]): readonly TcpEndpoint[] {
+  const endpoints = new Map<number, TcpEndpoint>();
   for (const endpoint of addresses.flatMap(endpointOf))
     if (isLoopback(endpoint.host) || !endpoints.has(endpoint.port))
       endpoints.set(endpoint.port, endpoint);
   return [...endpoints.values()].slice(0, endpointCountMax);
 }
 
-function endpointOf(address: string): readonly Door[] {
+function endpointOf(address: string): readonly TcpEndpoint[] {
   const [, text = '', digits] = /^\/ip[46]\/([^/]+)\/tcp\/(\d{1,5})(?:\/|$)/.exec(address) ?? [];
   const port = Number(digits);
   return isIP(text) !== 0 && port > 0 ? [{ host: ownHosts[text] ?? text, port }] : [];
@@ -342,8 +342,8 @@ function isOfThisMachine(address: string): boolean {
 }
 
 /** Checks that an address accepts connections if the node is running, and is free otherwise. */
-async function listening({ host, port }: Door, alive: boolean): Promise<Finding> {
-  const taken = await takesConnections({ host, port });
+async function listening({ host, port }: TcpEndpoint, alive: boolean): Promise<Finding> {
+  const taken = await acceptsConnections({ host, port }, portMs);
   const where = host === '127.0.0.1' ? `port ${port}` : `port ${port} of ${host}`;
   if (alive && !taken)
     return {
@@ -364,28 +364,15 @@ async function listening({ host, port }: Door, alive: boolean): Promise<Finding>
   return ok('ports', alive ? `${where} takes connections` : `${where} is free`);
 }
 
-function takesConnections(endpoint: Door): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(endpoint);
-    const end = (taken: boolean): void => {
-      socket.destroy();
-      resolve(taken);
-    };
-    socket.setTimeout(portMs, () => end(false));
-    socket.once('connect', () => end(true)).once('error', () => end(false));
-  });
-}
-
 async function disk(directory: string): Promise<Finding> {
   try {
     await access(directory, constants.R_OK | constants.W_OK | constants.X_OK);
-    const { bavail, bsize } = await statfs(directory);
-    const free = bavail * bsize;
+    const free = await freeBytes(directory);
     const gib = (free / 1024 ** 3).toFixed(1);
-    if (free > diskWarningBytes) return ok('disk', `${gib} GiB are free at ${directory}`);
+    if (free > freeBytesAdvised) return ok('disk', `${gib} GiB are free at ${directory}`);
     return {
       name: 'disk',
-      state: free < diskFailedBytes ? 'failed' : 'warning',
+      state: free < freeBytesMin ? 'failed' : 'warning',
       cause: `${gib} GiB are free at ${directory}`,
       consequence: 'A full disk stops a seat: it may not vote for what it cannot keep.',
       remedy: 'Make room, or give blobs less of it: blobs.quota_bytes in the config.',
@@ -441,13 +428,12 @@ async function freeLock(directory: string, status: Status | null): Promise<Findi
 }
 
 function unusableKey(error: unknown): Finding {
-  const entry = error instanceof ProtocolError ? codeEntry(error.code) : undefined;
   return {
     name: 'key lock',
     state: error instanceof OperatorError && error.code === 'KEY_MISSING' ? 'warning' : 'failed',
     cause: (error as Error).message,
     consequence: 'A node cannot sign with the key of this directory.',
-    remedy: entry?.remedy ?? 'Look at the files under keys in the data directory.',
+    remedy: remedyOf(error) ?? 'Look at the files under keys in the data directory.',
   };
 }
 
