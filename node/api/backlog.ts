@@ -5,7 +5,7 @@ import { StateCursor } from '../../protocol/ledger/state.ts';
 import { openJobs } from '../../protocol/replica/block-content.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { heldMsMax } from '../api-schema/routes/declaration.ts';
-import { wait } from '../async.ts';
+import { poll } from '../async.ts';
 import { ApiServerError } from './error.ts';
 
 /**
@@ -50,11 +50,12 @@ export function createBacklog(state: () => ReplicaState): Backlog {
   const overloaded = () => new ApiServerError({ code: 'API_OVERLOADED', retrySeconds });
   /** Polls as often as a refused client retries, so that neither kind of client starves the other. */
   const hold = async (signal: AbortSignal): Promise<void> => {
-    const until = performance.now() + heldMsMax;
+    const intervalMs = (): number => 1_000 * retrySeconds * (1 + Math.random() / 2);
     held += 1;
     try {
-      do await wait(1_000 * retrySeconds * (1 + Math.random() / 2), signal);
-      while (!hasRoom() && performance.now() < until);
+      // The caller has just found no room, so the first check does not count.
+      const check = (checks: number) => (checks > 1 && hasRoom()) || undefined;
+      await poll(check, { intervalMs, timeoutMs: heldMsMax, signal });
     } catch {
       throw overloaded();
     } finally {

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { hex } from '../../protocol/bytes.ts';
 import { CollectionError } from '../../protocol/collections/error.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
-import { semaphore, wait } from '../async.ts';
+import { poll, semaphore, wait } from '../async.ts';
 import { makeFolder, writeSecretOnce } from '../files.ts';
 import type { Store } from '../interfaces.ts';
 import { readKey } from '../operator/keys.ts';
@@ -60,7 +60,7 @@ export function folderStore(
     // Without this file, LevelDB would create a new database and delete the tables of the old one.
     const hasTables = (await readdir(directory)).some((name) => /^\d+\.(ldb|sst|log)$/.test(name));
     if (hasTables && !existsSync(join(directory, 'CURRENT'))) throw damagedStore(folder);
-    for (; ; await wait(pollMs)) {
+    const tryOpen = async (): Promise<RecordsById | undefined> => {
       let locked: unknown;
       if (!openHere.has(path)) {
         openHere.add(path);
@@ -85,7 +85,9 @@ export function folderStore(
           locked ?? new StorageError({ code: 'STORE_LOCKED', directory, processId: process.pid })
         );
       }
-    }
+      return undefined;
+    };
+    return poll(tryOpen, { intervalMs: pollMs });
   };
   const release = async (): Promise<void> => {
     const was = held;

@@ -4,7 +4,7 @@ import { latest, suppliedAlgebras } from '../../protocol/collections/algebras.ts
 import type { Definition } from '../../protocol/collections/entry.ts';
 import { CollectionError } from '../../protocol/collections/error.ts';
 import { readTokenFile } from '../api/token-file.ts';
-import { wait } from '../async.ts';
+import { poll } from '../async.ts';
 import type { OperatorPaths } from '../operator/paths.ts';
 import type { ServerStart } from '../operator/start.ts';
 import type { Collection } from './collection.ts';
@@ -57,23 +57,25 @@ const timeoutMs = { refused: 2_000, silent: 45_000 };
 export async function caughtUp(collection: Collection, signal: AbortSignal): Promise<void> {
   const done = new AbortController();
   const either = AbortSignal.any([signal, done.signal]);
-  const watch = async (): Promise<void> => {
-    for (let [roots, sinceMs] = ['', 0]; ; await wait(100, either)) {
-      await swept(collection.replicator);
-      const { root, peers } = await collection.status();
-      const [{ root: other = null, refusal = null } = {}] = peers;
-      // A server that shares this store does not count as a copy, so `stored` would wait forever.
-      if (other === root) return;
-      if (roots !== `${root} ${other}`) [roots, sinceMs] = [`${root} ${other}`, performance.now()];
-      const ms = performance.now() - sinceMs;
-      const { name } = collection.definition;
-      if (refusal !== null && ms > timeoutMs.refused)
-        throw new CollectionError(refusal.code, `${name}: ${refusal.reason}`);
-      if (ms > timeoutMs.silent)
-        throw new CollectionError('COLLECTION_UNREACHABLE', `${name}: the peer does not answer`);
-    }
+  let roots = '';
+  let sinceMs = 0;
+  const check = async (): Promise<true | undefined> => {
+    await swept(collection.replicator);
+    const { root, peers } = await collection.status();
+    const [{ root: other = null, refusal = null } = {}] = peers;
+    // A server that shares this store does not count as a copy, so `stored` would wait forever.
+    if (other === root) return true;
+    if (roots !== `${root} ${other}`) [roots, sinceMs] = [`${root} ${other}`, performance.now()];
+    const ms = performance.now() - sinceMs;
+    const { name } = collection.definition;
+    if (refusal !== null && ms > timeoutMs.refused)
+      throw new CollectionError(refusal.code, `${name}: ${refusal.reason}`);
+    if (ms > timeoutMs.silent)
+      throw new CollectionError('COLLECTION_UNREACHABLE', `${name}: the peer does not answer`);
+    return undefined;
   };
-  await Promise.race([collection.stored(1, either), watch()]).finally(() => done.abort());
+  const watching = poll(check, { intervalMs: 100, signal: either });
+  await Promise.race([collection.stored(1, either), watching]).finally(() => done.abort());
   await swept(collection.replicator);
 }
 

@@ -34,7 +34,7 @@ import {
   verifySignature,
 } from '../../protocol/crypto/signature.ts';
 import type { CryptoSuite } from '../../protocol/crypto/suite.ts';
-import { abortable, semaphore, wait } from '../async.ts';
+import { abortable, jitter, semaphore, wait } from '../async.ts';
 import { checkNodeVersion } from '../node-version.ts';
 import { type Collection, collectionOn, isPublicKey } from './collection.ts';
 import { type ByteDuplex, PeerLink } from './link.ts';
@@ -267,7 +267,7 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
       const duplex = await dial(signal).catch(() => null);
       if (duplex !== null) await runConnection(duplex, signal);
       if (performance.now() - start > redialMs.max) ms = redialMs.min;
-      await wait(ms * (0.5 + Math.random() / 2), signal).catch(() => {});
+      await wait(jitter(ms), signal).catch(() => {});
     }
   };
 

@@ -1,6 +1,6 @@
 /** Byte streams between peers: WebSockets, libp2p streams, and pipes within one program. */
 import { CollectionError } from '../../protocol/collections/error.ts';
-import { wait } from '../async.ts';
+import { poll } from '../async.ts';
 import type { ByteDuplex } from './link.ts';
 
 /** Opens a connection. A peer calls it again whenever the connection ends. */
@@ -41,8 +41,9 @@ export function webSocket(url: string | URL): Dialer {
       const writable = new WritableStream<Uint8Array>({
         write: async (bytes) => {
           socket.send(bytes as Uint8Array<ArrayBuffer>);
-          while (socket.readyState === socket.OPEN && socket.bufferedAmount > unsentBytesMax)
-            await wait(10);
+          const isCongested = (): boolean =>
+            socket.readyState === socket.OPEN && socket.bufferedAmount > unsentBytesMax;
+          if (isCongested()) await poll(() => !isCongested() || undefined, { intervalMs: 10 });
         },
       });
       signal.addEventListener('abort', close);

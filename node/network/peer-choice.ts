@@ -4,7 +4,7 @@
 import { mark } from '../../protocol/assert.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { recent } from '../../protocol/lru.ts';
-import { wait, withTimeout } from '../async.ts';
+import { backoffMs, wait, withTimeout } from '../async.ts';
 
 /** The result of asking one peer: the data, `absent` if it has none, or `lie` for invalid data. */
 export type Attempt<T> = { readonly got: T } | 'absent' | 'lie';
@@ -97,7 +97,7 @@ export function peerSelector(peers: () => readonly string[], options: CrowdOptio
       const found = await askAll(members, work, search);
       if (found !== null) return found.got;
       mark('W32');
-      const pauseMs = Math.min(roundMsMin * 2 ** search.round, roundMsMax);
+      const pauseMs = backoffMs(search.round + 1, roundMsMin, roundMsMax);
       await wait(pauseMs, signal);
       search.soughtMs += pauseMs;
     }

@@ -2,7 +2,7 @@
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { AwsV4Signer } from 'aws4fetch';
-import { wait } from '../async.ts';
+import { backoffMs, jitter, retry, wait } from '../async.ts';
 import { systemCode } from '../system-error.ts';
 import { spanText } from '../text.ts';
 import type { KeySource } from './credentials.ts';
@@ -145,7 +145,9 @@ function denial(code: string, isSigned: boolean): string {
 
 /** Counts the failures of a transfer. */
 type StoreRetries = {
-  /** Waits until the next attempt. @throws StoreError if no attempts remain; the signal's reason */
+  /** The delay before the next attempt. @throws StoreError if no attempts remain; the signal's reason */
+  readonly delayMs: (error: unknown) => number;
+  /** Waits for that delay. */
   readonly after: (error: unknown) => Promise<void>;
   /** Resets the failure count, because data has arrived. */
   readonly reset: () => void;
@@ -154,23 +156,25 @@ type StoreRetries = {
 function retries({ url, address, patience }: StoreTarget, signal: AbortSignal): StoreRetries {
   let failures = 0;
   let silences = 0;
+  const delayMs = (error: unknown): number => {
+    signal.throwIfAborted();
+    const code = systemCode(error);
+    if (error instanceof StoreError || !(error instanceof TransientFailure || code !== ''))
+      throw error;
+    failures += 1;
+    if (error instanceof Silence) silences += 1;
+    const isPermanent = /CERT|SIGNATURE|^ERR_(TLS|SSL)|^EPROTO$|^ENOTFOUND$/.test(code);
+    if (isPermanent || failures >= patience.attempts || silences >= silenceCountMax) {
+      const tried = failures === 1 ? '' : ` in ${failures} attempts`;
+      const reason = `${new URL(address).host} failed${tried}: ${(error as Error).message || code}`;
+      throw new StoreError('OBJECT_UNREACHABLE', url, reason, error);
+    }
+    // Add jitter, so that seats do not all retry at the same time.
+    return jitter(backoffMs(failures, patience.pauseMs));
+  };
   return {
-    after: async (error) => {
-      signal.throwIfAborted();
-      const code = systemCode(error);
-      if (error instanceof StoreError || !(error instanceof TransientFailure || code !== ''))
-        throw error;
-      failures += 1;
-      if (error instanceof Silence) silences += 1;
-      const isPermanent = /CERT|SIGNATURE|^ERR_(TLS|SSL)|^EPROTO$|^ENOTFOUND$/.test(code);
-      if (isPermanent || failures >= patience.attempts || silences >= silenceCountMax) {
-        const tried = failures === 1 ? '' : ` in ${failures} attempts`;
-        const reason = `${new URL(address).host} failed${tried}: ${(error as Error).message || code}`;
-        throw new StoreError('OBJECT_UNREACHABLE', url, reason, error);
-      }
-      // Add jitter, so that seats do not all retry at the same time.
-      await wait(patience.pauseMs * 2 ** (failures - 1) * (0.5 + Math.random() / 2), signal);
-    },
+    delayMs,
+    after: async (error) => wait(delayMs(error), signal),
     reset: () => {
       [failures, silences] = [0, 0];
     },
@@ -184,13 +188,8 @@ export async function exchange<T>(
   signal: AbortSignal,
   use: (response: IncomingMessage) => Promise<T>,
 ): Promise<T> {
-  const { after } = retries(target, signal);
-  for (;;)
-    try {
-      return await use(await send(target, request, signal));
-    } catch (error) {
-      await after(error);
-    }
+  const { delayMs } = retries(target, signal);
+  return retry(async () => use(await send(target, request, signal)), { delayMs, signal });
 }
 
 export type RangeRequest = {

@@ -7,7 +7,7 @@ import { readFile, rename, rm } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { wait } from '../async.ts';
+import { poll } from '../async.ts';
 import { FileError, makeFolder, writeOnce, writeSecretOnce } from '../files.ts';
 import { seatUser, workerRights } from '../fleet/connection.ts';
 import { FleetError } from '../fleet/error.ts';
@@ -130,9 +130,9 @@ export async function addWorker(directory: string, name: string): Promise<string
   const file = at(`${name}.toml`);
   const lock = at('users.lock');
   const draft = at('users.draft');
-  for (const untilMs = Date.now() + lockMs; !(await writeOnce(lock, '')); await wait(50))
-    if (Date.now() > untilMs)
-      throw unusable(directory, 'another `fleet add` is running; if none is, delete users.lock');
+  const takeLock = async () => (await writeOnce(lock, '')) || undefined;
+  if (!(await poll(takeLock, { intervalMs: 50, timeoutMs: lockMs })))
+    throw unusable(directory, 'another `fleet add` is running; if none is, delete users.lock');
   try {
     const users = await readFile(at('users.conf'), 'utf8');
     const end = users.lastIndexOf(']');

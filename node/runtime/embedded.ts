@@ -5,7 +5,7 @@ import { hash } from '../../protocol/crypto/hash.ts';
 import { type Genesis, type NetworkParameters, networkId } from '../../protocol/ledger/genesis.ts';
 import { devGenesis, devSeatSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules } from '../../protocol/versions.ts';
-import { wait } from '../async.ts';
+import { poll } from '../async.ts';
 import { nativeKeys } from '../crypto.ts';
 import { type ChildPool, createExecutor } from '../executor/pool.ts';
 import { makeFolder } from '../folders.ts';
@@ -173,9 +173,7 @@ async function connect(hosts: readonly Libp2pNetwork[]): Promise<void> {
       .flatMap((other) => other.addresses().map((address) => host.dial(address))),
   );
   await Promise.all(dials);
-  const deadline = Date.now() + meshMsMax;
-  while (hosts.some((host) => host.peers().length < hosts.length - 1)) {
-    if (Date.now() > deadline) return; // Missing peers may still connect later.
-    await wait(20);
-  }
+  const isConnected = (host: Libp2pNetwork): boolean => host.peers().length >= hosts.length - 1;
+  // After the timeout, missing peers may still connect later.
+  await poll(() => hosts.every(isConnected) || undefined, { intervalMs: 20, timeoutMs: meshMsMax });
 }

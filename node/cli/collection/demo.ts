@@ -1,7 +1,7 @@
 /** The command `collection demo`: sensors average their readings despite a partition, and get paid. */
 
 import { devTrust as trust } from '../../../protocol/receipt/trust/trust.ts';
-import { wait } from '../../async.ts';
+import { poll } from '../../async.ts';
 import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
 import { openNodePeer } from '../../collections/node-peer.ts';
 import { reactor, rules } from '../../collections/react.ts';
@@ -48,14 +48,12 @@ async function demonstrate(context: Context): Promise<void> {
     peers[sensor]!.connect(there);
   };
   const settle = async (first: number, end: number): Promise<void> => {
-    for (
-      const limit = AbortSignal.any([signal, AbortSignal.timeout(60_000)]);
-      ;
-      await wait(20, limit)
-    ) {
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(60_000)]);
+    const check = async (): Promise<true | undefined> => {
       const states = await Promise.all(sensors.slice(first, end).map((one) => one.status()));
-      if (new Set(states.map(({ root }) => root)).size === 1) return;
-    }
+      return new Set(states.map(({ root }) => root)).size === 1 || undefined;
+    };
+    await poll(check, { intervalMs: 20, signal: limit });
   };
   const printGuess = async (stage: string, first: number, end: number): Promise<void> => {
     await settle(first, end);

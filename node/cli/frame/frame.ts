@@ -22,7 +22,7 @@ import { realpathSync } from 'node:fs';
 import { isAbsolute, relative, resolve } from 'node:path';
 import { Command as CommanderCommand, CommanderError } from 'commander';
 import { ProtocolError } from '../../../protocol/errors.ts';
-import { wait, withTimeout } from '../../async.ts';
+import { poll, withTimeout } from '../../async.ts';
 import { codeEntry } from '../../codes.ts';
 import { MachineError } from '../../program/machine-error.ts';
 import { systemReason, systemRefusal } from '../../system-error.ts';
@@ -480,8 +480,7 @@ async function endProcess(exitCode: number): Promise<never> {
   // Remove these first. Otherwise a slow removal would look like a blocked read, and a successful
   // command would be killed by a signal.
   removeTemporaryFolders();
-  const until = performance.now() + lastReadsMs;
-  while (isReading() && performance.now() < until) await wait(20);
+  await poll(() => !isReading() || undefined, { intervalMs: 20, timeoutMs: lastReadsMs });
   return endNow(exitCode);
 }
 

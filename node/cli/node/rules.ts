@@ -3,7 +3,7 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { readinessTexts } from '../../api-schema/readiness-text.ts';
-import { wait } from '../../async.ts';
+import { poll } from '../../async.ts';
 import type { Client, EpochView } from '../../client/http/http.ts';
 import { nativeKeys } from '../../crypto.ts';
 import { genesisOf } from '../../operator/genesis.ts';
@@ -126,15 +126,15 @@ async function takenUp(
   requested: number | null,
   signal: AbortSignal,
 ): Promise<SeenRules | null> {
-  for (let attempt = 1; ; attempt++) {
+  const check = async (checks: number): Promise<SeenRules | null | undefined> => {
     const seen = await rulesAt(client, signal).catch((error: unknown) => {
       if (error instanceof ProtocolError) return null;
       throw error;
     });
     if (seen?.network !== network || seen.epoch.own !== key) return null;
-    if (seen.epoch.rules?.own === requested || attempt === polling.count) return seen;
-    await wait(polling.ms, signal);
-  }
+    return seen.epoch.rules?.own === requested || checks === polling.count ? seen : undefined;
+  };
+  return poll(check, { intervalMs: polling.ms, signal });
 }
 
 function rulesData({ version, epoch: { rules, ends } }: SeenRules) {

@@ -7,7 +7,7 @@ import { hex, unhex, utf8 } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { type Genesis, networkId } from '../../../protocol/ledger/genesis.ts';
-import { wait } from '../../async.ts';
+import { poll } from '../../async.ts';
 import type { Client, EpochSeat, EpochView } from '../../client/http/http.ts';
 import { nativeKeys } from '../../crypto.ts';
 import { readValidator } from '../../operator/genesis.ts';
@@ -152,17 +152,16 @@ const oldMs = 10_000;
 
 /** Waits until the node has caught up. A node that has just started has stale balances and seats. */
 async function caughtUp(client: Client, { output, signal }: Context): Promise<void> {
-  const until = performance.now() + catchUpMsMax;
-  let isNoted = false;
-  while (performance.now() < until) {
+  const check = async (checks: number): Promise<true | undefined> => {
     const { sync, final, startedAt } = await client.status({ signal });
     const isOld = Date.now() - final.timeMs > oldMs;
     const isNew = Date.now() - Date.parse(startedAt) < startingMs;
-    if (sync !== 'syncing' && !(isOld && isNew)) return;
-    if (!isNoted) output.note('the node has not caught up with the network yet: waiting for it');
-    isNoted = true;
-    await wait(pollMs, signal);
-  }
+    if (sync !== 'syncing' && !(isOld && isNew)) return true;
+    if (checks === 1)
+      output.note('the node has not caught up with the network yet: waiting for it');
+    return undefined;
+  };
+  await poll(check, { intervalMs: pollMs, timeoutMs: catchUpMsMax, signal });
 }
 
 /** Submits an action. Returns the transaction's JSON fields, its cost, and the updated epoch. */

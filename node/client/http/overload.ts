@@ -1,5 +1,5 @@
 /** Queues and retries jobs and transactions while a node is overloaded. */
-import { type AwakeTimer, awakeTimer, semaphore, wait } from '../../async.ts';
+import { type AwakeTimer, awakeTimer, retry, semaphore } from '../../async.ts';
 import type { ApiError } from './error.ts';
 import { isOverload } from './error.ts';
 import { awayMsMax } from './retry.ts';
@@ -8,7 +8,7 @@ import type { Repeating } from './transport.ts';
 /** Maximum submissions in flight. A refused one keeps its slot, so a long queue causes few refusals. */
 const submittingCountMax = 16;
 /** Bounds on the retry delay that a node asks for, in milliseconds. */
-const pauseMs = { least: 10, usual: 1_000, most: 30_000 } as const;
+const pauseMs = { min: 10, default: 1_000, max: 30_000 } as const;
 
 /** Asks the node to refuse at once, instead of holding the request. */
 export const refusalPreferred = { prefer: 'wait=0' } as const;
@@ -36,21 +36,18 @@ export function submissionQueue(): SubmissionQueue {
   };
   return async (submit, { signal, givesUp, once = false } = {}) => {
     if (once) return submit();
+    const delayMs = async (error: unknown): Promise<number | null> => {
+      if (!isOverload(error) || (await givesUp?.(error))) return null;
+      stalled ??= awakeTimer(awayMsMax);
+      if (stalled.isOver()) return null;
+      const asked = error.detail.retryAfterMs ?? pauseMs.default;
+      return Math.min(Math.max(asked, pauseMs.min), pauseMs.max) * (1 + Math.random() / 2);
+    };
     const release = await slots.take(signal);
     try {
-      for (;;)
-        try {
-          const answer = await submit();
-          reset();
-          return answer;
-        } catch (error) {
-          if (!isOverload(error) || (await givesUp?.(error))) throw error;
-          stalled ??= awakeTimer(awayMsMax);
-          if (stalled.isOver()) throw error;
-          const asked = error.detail.retryAfterMs ?? pauseMs.usual;
-          const ms = Math.min(Math.max(asked, pauseMs.least), pauseMs.most);
-          await wait(ms * (1 + Math.random() / 2), signal);
-        }
+      const answer = await retry(submit, { delayMs, signal });
+      reset();
+      return answer;
     } finally {
       release();
       if (slots.count() === 0) reset();

@@ -1,5 +1,5 @@
 /** Retries requests while a node is unreachable, as during its restart. */
-import { type AwakeTimer, awakeTimer, wait } from '../../async.ts';
+import { type AwakeTimer, awakeTimer, retry } from '../../async.ts';
 import { ClientError } from '../../program/error.ts';
 import { isTransient } from './error.ts';
 
@@ -20,20 +20,14 @@ export type Retrier = {
 export async function retryWhileDown<T>(ask: () => Promise<T>, retryPolicy: Retrier): Promise<T> {
   const { signal, awayMs = awayMsMax, away } = retryPolicy;
   let timer: AwakeTimer | undefined;
-  try {
-    for (;;)
-      try {
-        return await ask();
-      } catch (error) {
-        signal.throwIfAborted();
-        if (!isAway(error) || awayMs === 0 || timer?.isOver()) throw error;
-        if (timer === undefined) away?.();
-        timer ??= awakeTimer(awayMs);
-        await wait(pauseMs, signal);
-      }
-  } finally {
-    timer?.clear();
-  }
+  const delayMs = (error: unknown): number | null => {
+    signal.throwIfAborted();
+    if (!isAway(error) || awayMs === 0 || timer?.isOver()) return null;
+    if (timer === undefined) away?.();
+    timer ??= awakeTimer(awayMs);
+    return pauseMs;
+  };
+  return retry(ask, { delayMs, signal }).finally(() => timer?.clear());
 }
 
 /** Like {@link retryWhileDown} for a stream, which is reopened after the node was down. */

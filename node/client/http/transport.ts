@@ -2,7 +2,15 @@
 
 import { parseJson as parseText } from '../../../protocol/json.ts';
 import { problemSchema } from '../../api-schema/schemas.ts';
-import { type AwakeTimer, abortable, awakeTimer, wait } from '../../async.ts';
+import {
+  type AwakeTimer,
+  abortable,
+  awakeTimer,
+  backoffMs,
+  jitter,
+  retry,
+  wait,
+} from '../../async.ts';
 import { ClientError } from '../../program/error.ts';
 import { plainText } from '../../text.ts';
 import { ApiError, isTransient } from './error.ts';
@@ -97,23 +105,24 @@ export function createTransport(options: TransportOptions): Transport {
   const retries = options.retries ?? retriesDefault;
   const shared: Shared = { base, send, answerMs, token: options.token, answers: 0 };
   const pauseMs = options.pauseMs ?? pauseMsDefault;
+  const delayMs = (failures: number): number =>
+    jitter(backoffMs(failures, pauseMs, pauseMs * pauseFactorMax));
   const open = (request: Request): Promise<Answer> => openAnswer(shared, request);
   return {
     url: base,
     open,
     bytes: async (request, bytesMax) => readAll(await open(request), base, bytesMax),
-    again: async (attempt, asking) => {
-      for (let tries = 0; ; tries++)
-        try {
-          return await attempt();
-        } catch (error) {
-          const most = retries === 0 ? 0 : triesAfter(error, retries);
-          if (tries >= most || asking?.signal?.aborted === true || !isTransient(error)) throw error;
+    again: (attempt, asking) =>
+      retry(attempt, {
+        delayMs: (error, failures) => {
+          const retriesMax = retries === 0 ? 0 : triesAfter(error, retries);
+          if (failures > retriesMax || asking?.signal?.aborted || !isTransient(error)) return null;
           asking?.repeating?.();
-          await pause(pauseMs * Math.min(pauseFactorMax, 2 ** tries), asking?.signal);
-        }
-    },
-    pause: (tries, signal) => pause(pauseMs * Math.min(pauseFactorMax, 2 ** tries), signal),
+          return delayMs(failures);
+        },
+        signal: asking?.signal,
+      }),
+    pause: (tries, signal) => wait(delayMs(tries + 1), signal),
   };
 }
 
@@ -139,11 +148,6 @@ function baseOf(url: string): string {
     refuse('it holds a password, which belongs into a token file');
   if (parsed.search !== '' || parsed.hash !== '') refuse('it has a query');
   return `${parsed.origin}${parsed.pathname.replace(/\/+$/, '')}`;
-}
-
-/** Waits between half of `most` and `most` ms, so that clients that failed together spread out. */
-async function pause(most: number, signal: AbortSignal | undefined): Promise<void> {
-  await wait(most / 2 + (Math.random() * most) / 2, signal);
 }
 
 /** The retry limit: `defaultTries`, or enough for about five minutes if the node has no free slot. */

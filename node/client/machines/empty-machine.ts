@@ -2,7 +2,7 @@
 import { deletedKeyCountMax } from '../../../protocol/ledger/machines/built-in.ts';
 import { valueCapabilityCountMax } from '../../../protocol/machine/value.ts';
 import type { EntryView } from '../../api-schema/schemas.ts';
-import { awakeTimer, wait } from '../../async.ts';
+import { awakeTimer, poll } from '../../async.ts';
 import { MachineError } from '../../program/machine.ts';
 import type { Client } from '../http/http.ts';
 
@@ -33,14 +33,12 @@ export async function emptyMachine(
     return done;
   };
   const timer = awakeTimer(turnMsMax);
-  try {
-    while (!(await removed([]))) {
-      if (timer.isOver()) throw new MachineError('MACHINE_BUSY', 'its last turn has not ended');
-      await wait(pauseMs, signal);
-    }
-  } finally {
-    timer.clear();
-  }
+  const check = async (): Promise<true | undefined> => {
+    if (await removed([])) return true;
+    if (timer.isOver()) throw new MachineError('MACHINE_BUSY', 'its last turn has not ended');
+    return undefined;
+  };
+  await poll(check, { intervalMs: pauseMs, signal }).finally(timer.clear);
   for (let cursor: string | null = ''; cursor !== null; ) {
     const page = await node.entries(machine, { cursor, limit: pageCount, signal });
     await Promise.all(groupsOf(page.data).map(removed));

@@ -12,7 +12,7 @@ import {
   textBytesMax,
   type Update,
 } from '../../../protocol/machine/value.ts';
-import { wait } from '../../async.ts';
+import { retry, wait } from '../../async.ts';
 import {
   type Adapter,
   type Delivery,
@@ -180,12 +180,14 @@ async function take(
   sends: readonly Message[],
 ): Promise<void> {
   const taking = { ...emptyUpdate, uses: [key], writes: [{ key, value: null }], sends };
-  for (let tries = 1; ; tries++)
-    try {
-      return await update(taking);
-    } catch (error) {
-      if ((await retryWhileDown(() => entry(key), patience)) === null) return;
-      if (tries === tryCountMax) throw error;
-      await wait(tries * pauseMs, patience.signal);
-    }
+  let isTaken = false;
+  await retry(() => update(taking), {
+    delayMs: async (_error, failures) => {
+      isTaken = (await retryWhileDown(() => entry(key), patience)) === null;
+      return isTaken || failures === tryCountMax ? null : failures * pauseMs;
+    },
+    signal: patience.signal,
+  }).catch((error: unknown) => {
+    if (!isTaken) throw error;
+  });
 }

@@ -10,7 +10,7 @@ import {
 import { emptyMap, mapUpdate } from '../../../protocol/merkle/map.ts';
 import { auditStateProof, type ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
-import { awakeTimer, wait } from '../../async.ts';
+import { awakeTimer, poll } from '../../async.ts';
 import { retryWhileDown } from '../http/retry.ts';
 import { TableError } from './error.ts';
 import { type ProvedRecord, provedRecord, wrongAnswer } from './read.ts';
@@ -45,7 +45,9 @@ export async function followBatch(
   onProgress: (progress: TransitionProgress) => void = () => undefined,
 ): Promise<ProvedRecord | null> {
   const { ask, signal } = session;
-  const [table, writer, { tag, since }] = [unhex(ticket.table)!, hex(session.account), ticket];
+  const { tag, since } = ticket;
+  const table = unhex(ticket.table)!;
+  const writer = hex(session.account);
   const withRetry = <T>(question: () => Promise<T>) =>
     retryWhileDown(question, { ...session.patience, signal });
   const isOwn = (one: { readonly writer: string; readonly tag: string } | null): boolean =>
@@ -55,42 +57,45 @@ export async function followBatch(
   let height = 0;
   let reported = '';
   let pause = 0;
-  try {
-    while (!still.isOver() && !all.isOver()) {
-      const view = await withRetry(() => ask.table(table));
-      const position = view.queue.findIndex(isOwn);
-      let progress: TransitionProgress = { stage: 'sent' };
-      if (isOwn(view.run)) progress = view.run!;
-      else if (position >= 0) progress = { stage: 'queued', ahead: position + 1 };
-      else {
-        const filter = { since: `${since}`, writer, tag };
-        const [found] = (await withRetry(() => ask.transitions(table, { limit: 1 }, filter))).data;
-        if (found !== undefined) {
-          const proved = await withRetry(() => provedRecord(session, table, found.number));
-          if (isOwn({ writer: hex(proved.record.writer), tag: `${proved.record.tag}` }))
-            return proved;
-          throw wrongAnswer('the receipt of another batch');
-        }
-        if (view.timeMs > ticket.latestMs) {
-          const fate = await withRetry(() => provedFate(session, ticket));
-          if (fate !== 'open') return fate;
-        }
+  const check = async (): Promise<ProvedRecord | null | undefined> => {
+    if (still.isOver() || all.isOver())
+      throw new TableError('TABLE_FATE_UNKNOWN', `the batch with the tag ${tag} has no record yet`);
+    const view = await withRetry(() => ask.table(table));
+    const position = view.queue.findIndex(isOwn);
+    let progress: TransitionProgress = { stage: 'sent' };
+    if (isOwn(view.run)) progress = view.run!;
+    else if (position >= 0) progress = { stage: 'queued', ahead: position + 1 };
+    else {
+      const filter = { since: `${since}`, writer, tag };
+      const [found] = (await withRetry(() => ask.transitions(table, { limit: 1 }, filter))).data;
+      if (found !== undefined) {
+        const proved = await withRetry(() => provedRecord(session, table, found.number));
+        if (isOwn({ writer: hex(proved.record.writer), tag: `${proved.record.tag}` }))
+          return proved;
+        throw wrongAnswer('the receipt of another batch');
       }
-      const isNew = JSON.stringify(progress) !== reported;
-      if (isNew) onProgress(progress);
-      reported = JSON.stringify(progress);
-      if (view.height > height) {
-        still.clear();
-        [still, height] = [awakeTimer(standstillMsMax), view.height];
+      if (view.timeMs > ticket.latestMs) {
+        const fate = await withRetry(() => provedFate(session, ticket));
+        if (fate !== 'open') return fate;
       }
-      pause = isNew ? pauseMs.first : Math.min(1.2 * pause, pauseMs.most);
-      await wait(pause, signal);
     }
+    const isNew = JSON.stringify(progress) !== reported;
+    if (isNew) onProgress(progress);
+    reported = JSON.stringify(progress);
+    if (view.height > height) {
+      still.clear();
+      still = awakeTimer(standstillMsMax);
+      height = view.height;
+    }
+    pause = isNew ? pauseMs.first : Math.min(1.2 * pause, pauseMs.most);
+    return undefined;
+  };
+  try {
+    return await poll(check, { intervalMs: () => pause, signal });
   } finally {
     still.clear();
     all.clear();
   }
-  throw new TableError('TABLE_FATE_UNKNOWN', `the batch with the tag ${tag} has no record yet`);
 }
 
 /**

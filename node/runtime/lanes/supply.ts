@@ -5,7 +5,7 @@ import type { PackedList } from '../../../protocol/merkle/blob.ts';
 import { type Cid, cidCodec, rawCodec } from '../../../protocol/merkle/cid.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
 import type { Duty } from '../../../protocol/replica/effect.ts';
-import { wait, withTimeout } from '../../async.ts';
+import { mapLimit, wait, withTimeout } from '../../async.ts';
 import type {
   Executor,
   FileSource,
@@ -227,7 +227,12 @@ export function supplyItems(
     for (const items of groupsOf(first, end)) {
       const cids = items.map(cidOf);
       const found = await supply.find(cids, at);
-      const all = await fewAtOnce(items, (item, place) => found[place] ?? obtain(item, at));
+      const all = await mapLimit(
+        items,
+        laneFetchCountMax,
+        (item, place) => found[place] ?? obtain(item, at),
+        { failFast: true },
+      );
       for (const [place, one] of all.entries()) {
         const cid = cids[place]!;
         sources.push(
@@ -266,24 +271,6 @@ type UsedHint = { readonly at: number; readonly hint: PlacesHint };
 function* groupsOf(first: number, end: number): Generator<readonly number[], void, undefined> {
   for (let from = first; from < end; from += groupItemCount)
     yield Array.from({ length: Math.min(groupItemCount, end - from) }, (_, at) => from + at);
-}
-
-/** Maps {@link laneFetchCountMax} items at a time, and starts no more after a failure. */
-async function fewAtOnce<T>(
-  items: readonly number[],
-  map: (item: number, place: number) => T | Promise<T>,
-): Promise<readonly T[]> {
-  const mapped = new Array<T>(items.length);
-  let next = 0;
-  const worker = async (): Promise<void> => {
-    try {
-      for (let at = next++; at < items.length; at = next++) mapped[at] = await map(items[at]!, at);
-    } finally {
-      next = items.length;
-    }
-  };
-  await Promise.all(Array.from({ length: Math.min(laneFetchCountMax, items.length) }, worker));
-  return mapped;
 }
 
 /**
