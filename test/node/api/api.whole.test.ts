@@ -391,3 +391,14 @@ test('metrics count requests, jobs and receipts without exposing job ids', async
   expect(text).not.toContain(id);
   expect((await ask(app, '/v1/status')).status).toBe(404);
 });
+
+test('serves the result of a job that only one seat ran (`--loss none`)', async () => {
+  const lent = { executor: network.executor } as never;
+  const unchecked = await primesJob(lent, network.nodes[0]!, 100, 'none');
+  const body = signedJobCodec.encode(unchecked) as never;
+  expect((await get('/v1/jobs', { method: 'POST', body, headers: cborBody })).status).toBe(202);
+  const path = `/v1/jobs/${hex(jobId(unchecked.job))}`;
+  // The stream of events ends with the job.
+  await (await ask(api.app, `${path}/events`)).text();
+  expect(await (await get(`${path}/result`)).text()).toBe('25');
+});

@@ -140,6 +140,7 @@ export type JobGround = {
   readonly anchor: { readonly height: number; readonly hash: Uint8Array; readonly timeMs: number };
   /** The index of the public development account that pays. */
   readonly account?: number;
+  readonly tier?: Job['tier'];
 };
 
 /** Signs a job that counts the primes below `to`. */
@@ -150,6 +151,7 @@ export function signPrimes({
   to,
   anchor,
   account = 0,
+  tier = 'exact',
 }: JobGround): SignedJob {
   const keys = nativeKeys(devAccountSeed(account));
   const job: Job = {
@@ -164,7 +166,7 @@ export function signPrimes({
     cut: 'generated',
     parameters: utf8(JSON.stringify({ from: 0, to })),
     subtasks: items,
-    tier: 'exact',
+    tier,
     lossExponent: 9,
     adversary: 'max',
     spare: 0,
@@ -197,6 +199,7 @@ export async function primesJob(
   { executor }: Machines,
   node: AnwansiNode,
   to = 200_000,
+  tier: Job['tier'] = 'exact',
 ): Promise<SignedJob> {
   const program = await node.blobs.put(await readFile(primesProgram));
   node.blobs.pin(program);
@@ -204,7 +207,7 @@ export async function primesJob(
   const { header } = node.state().final;
   const { height, timeMs } = header;
   const anchor = { height, timeMs, hash: headerHash(header) };
-  return signPrimes({ network: node.rules.network, program, items, to, anchor });
+  return signPrimes({ network: node.rules.network, program, items, to, anchor, tier });
 }
 
 /**
