@@ -17,7 +17,11 @@ export type TableMessage = {
   readonly message: unknown;
   readonly line?: number;
 };
-export type TableRow = { readonly key: string; readonly value: unknown; readonly line?: number };
+export type TableRow<Value = unknown> = {
+  readonly key: string;
+  readonly value: Value;
+  readonly line?: number;
+};
 export type Streamed<T> = Iterable<T> | AsyncIterable<T>;
 
 /** Lines are encoded in chunks of about this many UTF-16 code units. */

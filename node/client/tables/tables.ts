@@ -99,16 +99,25 @@ export type TableAccount = {
   ) => Promise<AppliedBatch>;
   /** Waits for the outcome of a batch sent earlier. Null if it was not ordered and never will be. */
   readonly outcome: (ticket: BatchTicket) => Promise<AppliedBatch | null>;
-  /** `value` is null if there is no such row; `proof` is a file for `anwansi verify`. */
-  readonly get: (
+  /**
+   * `value` is null if there is no such row; `proof` is a file for `anwansi verify`.
+   * @typeParam Value - The type that you expect the value to have. It is not checked at run time.
+   */
+  readonly get: <Value = unknown>(
     table: string,
     key: string,
-  ) => Promise<{ value: unknown; version: number; root: string; loss: string; proof: Uint8Array }>;
+  ) => Promise<{
+    value: Value | null;
+    version: number;
+    root: string;
+    loss: string;
+    proof: Uint8Array;
+  }>;
   /** The rows of one version, in the order of its pages. Default: the latest. */
-  readonly rows: (
+  readonly rows: <Value = unknown>(
     table: string,
     version?: number | 'before',
-  ) => Promise<AsyncIterable<TableRow> & { version: number; root: string; count: number }>;
+  ) => Promise<AsyncIterable<TableRow<Value>> & { version: number; root: string; count: number }>;
   readonly receipt: (
     table: string,
     number: number,
@@ -142,13 +151,14 @@ export async function openTables(options: TablesOptions): Promise<TableAccount> 
     apply: async (table, { messages = [], ...requested }) =>
       applyBatch(session, address(table), await oneBatch(messages), requested),
     outcome: (ticket) => outcomeOf(session, ticket),
-    get: async (table, key) => {
+    get: async <Value>(table: string, key: string) => {
       const { head, text, proof } = await provedRow(session, address(table), key);
       const root = cidView(head.root);
       const loss = `1e-${head.lossExponent}`;
-      return { value: parseJson(text ?? 'null'), version: head.version, root, loss, proof };
+      const value = parseJson(text ?? 'null') as Value | null;
+      return { value, version: head.version, root, loss, proof };
     },
-    rows: async (table, requested) => {
+    rows: async <Value>(table: string, requested?: number | 'before') => {
       const opened = await provedVersion(session, address(table), requested);
       const { version, root, pages } = opened;
       return {
@@ -158,7 +168,7 @@ export async function openTables(options: TablesOptions): Promise<TableAccount> 
         async *[Symbol.asyncIterator]() {
           for await (const page of pagesOf(opened))
             for (const line of linesOfBytes(page)) {
-              const [key, value] = parseJson(line) as [string, unknown];
+              const [key, value] = parseJson(line) as [string, Value];
               yield { key, value };
             }
         },
