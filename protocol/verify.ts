@@ -39,8 +39,10 @@ export {
 } from './receipt/job/receipt.ts';
 export type {
   ReexecutedSubtask,
+  ReexecutionOptions,
+  /** The earlier name of `ReexecutionOptions`. */
+  ReexecutionOptions as ReexecutionWish,
   ReexecutionTask,
-  ReexecutionWish,
 } from './receipt/job/reexecution.ts';
 export { type ProofKind, proofKindOf } from './receipt/kind.ts';
 export { type Signers, signerSentences } from './receipt/signers.ts';

@@ -102,6 +102,11 @@ export function versionAt(
   return header.version ?? genesis.version;
 }
 
+/** Whether a header states its version, as all headers do from rules 4. */
+export function namesItsRules(header: { readonly version?: number }): boolean {
+  return header.version !== undefined;
+}
+
 /** The field in which a header states its version, if the header has one. */
 export function versionField(version: number): { readonly version?: number } {
   return featuresOf(version).namedRules ? { version } : {};

@@ -122,12 +122,11 @@ function mergedByIndex(sides: readonly [Elements, Elements, Elements]): unknown[
 /** Merges what both sides inserted at one position: shared elements once, otherwise `a` before `b`. */
 function interleaved(a: PlacedElement[], b: PlacedElement[]): PlacedElement[] {
   if (a.length === 0 || b.length === 0) return [...a, ...b];
-  const [first, second] = [a, b].map((side) =>
-    side.map(({ value, origin }) => (origin === undefined ? textOf(value) : `@${origin}`)),
-  );
+  const keyOf = ({ value, origin }: PlacedElement): string =>
+    origin === undefined ? textOf(value) : `@${origin}`;
   const parts: PlacedElement[][] = [];
   let taken = 0;
-  for (const { from, to, start } of differences(first!, second!)) {
+  for (const { from, to, start } of differences(a.map(keyOf), b.map(keyOf))) {
     parts.push(b.slice(taken, start), a.slice(from, to));
     taken = start;
   }

@@ -149,7 +149,7 @@ function checkOwner({ definition, signer }: CollectionScope): string {
   if (owner === hex(signer.publicKey)) return owner;
   throw notOwner(
     owner === null
-      ? `${definition.name} has no owner: its order is no key among its writers`
+      ? `${definition.name} has no owner: its order is not the key of one of its writers`
       : `only the key ${owner} owns ${definition.name}`,
   );
 }

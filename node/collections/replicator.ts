@@ -66,7 +66,7 @@ export type ChangeListener = (added: readonly HeldEntry[] | null) => void;
 
 type Neighbour = { status: NeighbourStatus; readonly pull: PullQueue; hasReplied: boolean };
 type QueuedWrite = {
-  readonly wish: EntryDraft;
+  readonly draft: EntryDraft;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
 };
@@ -119,9 +119,9 @@ export class Replicator {
   }
 
   /** Resolves when the entry is stored. Writes that wait together share a transaction. */
-  write(wish: EntryDraft): Promise<void> {
+  write(draft: EntryDraft): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.memory.beginWrite(wish);
+      this.memory.beginWrite(draft);
       if (
         this.#batch === null ||
         this.#batch.length >= writtenCountMax ||
@@ -130,7 +130,7 @@ export class Replicator {
         this.#batch = [];
         void this.#writeAll(this.#batch);
       }
-      this.#batch.push({ wish, resolve, reject });
+      this.#batch.push({ draft, resolve, reject });
     });
   }
 
@@ -153,7 +153,7 @@ export class Replicator {
       begin();
       for (const { reject } of batch) reject(error);
     }
-    for (const { wish } of batch) this.memory.endWrite(wish);
+    for (const { draft } of batch) this.memory.endWrite(draft);
   }
 
   async read(key: string): Promise<readonly HeldEntry[]> {
@@ -296,7 +296,7 @@ export class Replicator {
 }
 
 /** Wraps a draft so that an exception fails only that write, not the whole batch. */
-function guarded({ wish: { key, verb, value }, reject }: QueuedWrite): EntryDraft {
+function guarded({ draft: { key, verb, value }, reject }: QueuedWrite): EntryDraft {
   return {
     key,
     verb,

@@ -16,7 +16,10 @@ export function webSocket(url: string | URL): Dialer {
   // The query may hold a token.
   const shown = String(url).split('?')[0];
   if (!/^(ws|http)s?:\/\//i.test(String(url)) || !URL.canParse(String(url)))
-    throw new CollectionError('COLLECTION_UNREACHABLE', `${shown} is no URL like ws://HOST:PORT`);
+    throw new CollectionError(
+      'COLLECTION_UNREACHABLE',
+      `${shown} is not a URL of the form ws://HOST:PORT`,
+    );
   // A WebSocket URL cannot have a fragment, so a `#` must be part of a token.
   const address = String(url).replaceAll('#', '%23');
   return (signal) =>

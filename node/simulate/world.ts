@@ -98,7 +98,7 @@ export async function runScenario(
   const parts = { links, hosts, guard, calls: ledger.calls, replicas: new Map() };
   const declare = (name: string): void => {
     demand(!isSetUp, `${name} is declared after the set-up`);
-    demand(/^[a-z][\w-]{0,31}$/i.test(name), `${name} is no name of 1 to 32 letters and digits`);
+    demand(/^[a-z][\w-]{0,31}$/i.test(name), `${name} is not a name of 1 to 32 letters and digits`);
     const isFree = !hosts.has(name) && !machines.has(name) && publicAddress(name) === null;
     demand(isFree, `the name ${name} is taken`);
   };

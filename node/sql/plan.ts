@@ -100,7 +100,7 @@ function plannedTable(
   for (const at of read) {
     const title = columns[at]!.name;
     if (seen.has(folded(title)) || title.includes('\0') || !title.isWellFormed()) {
-      const reason = `${name} has a second column ${JSON.stringify(title)}, or the name is no text`;
+      const reason = `${name} has a second column ${JSON.stringify(title)}, or the name is not a string`;
       throw new SqlError('SQL_UNSUPPORTED', reason);
     }
     seen.add(folded(title));

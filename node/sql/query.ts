@@ -92,7 +92,7 @@ function refusal(node: AstNode): string | null {
       return node.args === undefined ? null : 'write IN (SELECT … FROM …) for a table function';
     case 'TableCallSelectTable':
       if (tableFunctions.includes(folded(fileName(node.tblName)))) return null;
-      return `${fileName(node.tblName)}() is no table function here; name a file as in FROM 'data.csv'`;
+      return `${fileName(node.tblName)}() is not a supported table function; name a file as in FROM 'data.csv'`;
     default:
       return null;
   }

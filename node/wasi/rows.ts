@@ -44,7 +44,7 @@ export function commandRows(
   if (call === null) {
     const given = oneLine(new TextDecoder().decode(parameters));
     const text =
-      'not shown: its parameters are not such as `anwansi exec` writes, and may mean something else than they say';
+      'not shown: `anwansi exec` did not write these parameters, so the command may interpret them differently';
     return [{ name: 'command', text, details: [given, ...details], doubtful: true }];
   }
   if (call.env.length > 0) details.unshift(`environment ${call.env.map(shown).join(' ')}`);

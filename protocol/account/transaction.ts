@@ -115,6 +115,14 @@ export const signedTransactionCodec: Codec<SignedTransaction> = codec(
   signedTransactionShape,
 );
 
+/**
+ * Whether a transaction has the form of rules 2 and 3, which rules 4 still accept: it names no
+ * `priceMax`, and it is refused and pays nothing if an action fails.
+ */
+export function isLegacyTransaction({ priceMax }: Pick<Transaction, 'priceMax'>): boolean {
+  return priceMax === undefined;
+}
+
 /** Evidence and a holder's confirmation are worth their space, so a key without tokens may send them. */
 export function isFree({ actions }: Pick<Transaction, 'actions'>): boolean {
   return actions.every(
@@ -132,7 +140,7 @@ export function knowsTransaction(features: RulesFeatures, transaction: Transacti
       : features.guardedSeats ||
         !(action.kind === 'admit' || (action.kind === 'accuse' && action.about === 'early'));
   return (
-    (features.weights || transaction.priceMax === undefined) && transaction.actions.every(isKnown)
+    (features.weights || isLegacyTransaction(transaction)) && transaction.actions.every(isKnown)
   );
 }
 

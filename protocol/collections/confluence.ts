@@ -102,9 +102,8 @@ export function checkRules(all: readonly NamedRule[], examples: readonly StatedF
   const relevant = examples.filter(([kind]) => all.some((rule) => kindsOf(rule).includes(kind)));
   const readKinds = new Set(all.flatMap(({ reads = [] }) => reads));
   const sizeMax = readKinds.size === 0 ? stateSizeMax : readingStateSizeMax;
-  const [readers, takers] = [true, false].map((isReader) =>
-    all.filter(({ takes }) => (takes.length === 0) === isReader),
-  ) as [NamedRule[], NamedRule[]];
+  const readers = all.filter(({ takes }) => takes.length === 0);
+  const takers = all.filter(({ takes }) => takes.length > 0);
   let firings = 0;
   /**
    * Adds facts to a state. A rule that consumes nothing cannot block another rule, so it fires

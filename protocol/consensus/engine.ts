@@ -76,7 +76,7 @@ export type Boot = {
  */
 export function start(rules: EngineRules, boot: Boot): Transition {
   assert(rules.viewTimeoutMs > 0, 'a view has time');
-  assert(rules.standstillMs > rules.heartbeatMs, 'a pause between blocks is no standstill');
+  assert(rules.standstillMs > rules.heartbeatMs, 'a pause between blocks is not a standstill');
   const { now, root } = boot;
   const draft: EngineDraft = { rules, now, state: rootState(rules, boot), effects: [], lines: [] };
   follow(draft, 'C30');

@@ -137,7 +137,7 @@ function encodeToCurve(publicKey: Uint8Array, alpha: Uint8Array): EdwardsPoint {
       return point;
     }
   }
-  assert(false, '256 hashes in a row are no points: less likely than 2^-250');
+  assert(false, '256 hashes in a row are not points: less likely than 2^-250');
 }
 
 /** The bytes that K10 tries as a point. */

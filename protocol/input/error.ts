@@ -34,7 +34,7 @@ function describe(detail: InputErrorDetail): string {
     case 'INPUT_NOT_TEXT':
       return (
         `the program works on a text, and the input is ${detail.found} ` +
-        `(line ${detail.line}): unpack it, or save it as text or CSV`
+        `(line ${detail.line}): decompress it, or save it as text or CSV`
       );
     case 'INPUT_QUOTES':
       return (

@@ -32,7 +32,7 @@ import {
   programForm,
 } from './form.ts';
 import { RecordFilter } from './records.ts';
-import { type RowTitles, rowTitles } from './rows.ts';
+import { type RowHeader, rowHeader } from './rows.ts';
 import {
   type CellChoice,
   escapedLineEnds,
@@ -62,7 +62,7 @@ export class InputReader {
   /** Set once the first records of a table have been read. */
   #layout: ReturnType<typeof tableLayout> | null = null;
   #filter: RecordFilter | null = null;
-  #titles: RowTitles | null = null;
+  #header: RowHeader | null = null;
   /** Whether the text so far is empty, and whether it ends with a newline. */
   #isEmpty = true;
   #endsLine = true;
@@ -130,13 +130,13 @@ export class InputReader {
 
   #titled(items: Uint8Array[]): Uint8Array[] {
     this.#count += items.length;
-    const titles = this.#titles?.line;
-    if (titles === undefined) return items;
+    const header = this.#header?.line;
+    if (header === undefined) return items;
     return items.map((item) => {
-      if (titles.length + item.length > itemBytesMax)
+      if (header.length + item.length > itemBytesMax)
         throw new InputError({ code: 'INPUT_UNSPLITTABLE', offset: this.#offset, itemBytesMax });
       this.#offset += item.length;
-      return concatBytes(titles, item);
+      return concatBytes(header, item);
     });
   }
 
@@ -164,16 +164,16 @@ export class InputReader {
     const column = this.#column();
     const declared = form.kind === 'rows' ? (form.columns ?? {}) : null;
     const names = typeof column === 'string' ? [column] : Object.keys(declared ?? {});
-    const headerLine = this.#wholeNumber('headerLine', 'the line of the titles, or 0 for none');
+    const headerLine = this.#wholeNumber('headerLine', 'the line of the header row, or 0 for none');
     const keepsTotals = (this.#wholeNumber('keepTotals', '1 or 0') ?? 0) > 0;
     const layout = tableLayout(head, { headerLine, names, needsTitles: declared !== null });
     this.#layout = layout;
-    this.#titles = declared === null ? null : rowTitles(layout, declared);
+    this.#header = declared === null ? null : rowHeader(layout, declared);
     const selected =
       column === null
         ? []
         : [typeof column === 'number' ? column - 1 : titledColumn(layout, column)];
-    const plain = this.#titles?.numbers ?? selected;
+    const plain = this.#header?.numbers ?? selected;
     const action = declared === null ? 'series' : 'rows';
     this.#filter = new RecordFilter(layout, { action, plain, keepsTotals });
     return { columns: plain, dataFrom: layout.dataFrom };
@@ -235,8 +235,9 @@ export class InputReader {
     const { kind } = this.#form;
     if (this.#layout === null || (kind !== 'rows' && kind !== 'series')) return null;
     const { rows, lines, header } = this.#layout;
+    // The second sentence is a value in the released JSON of `verify`, so its wording stays.
     return header === null
-      ? 'the table is read without column titles'
+      ? 'the table is read without a header row'
       : `line ${lines[header]} has the column titles: ${shownCells(rows[header]!)}`;
   }
 
@@ -275,21 +276,21 @@ export class InputReader {
 
   #layoutNotes({ rows, lines, header, doubtful }: TableLayout): readonly string[] {
     const { kind } = this.#form;
-    const notes = [...(this.#titles?.notes ?? []), ...this.#filter!.notes()];
+    const notes = [...(this.#header?.notes ?? []), ...this.#filter!.notes()];
     if (doubtful !== null && kind !== 'table') {
       const line = `line ${lines[doubtful]} ("${shownCells(rows[doubtful]!)}")`;
       const remedy =
         kind === 'series' ? `add "headerLine":${lines[doubtful]} to the parameters` : 'delete it';
       notes.unshift(
         header === null
-          ? `${line} is read as data; if it has the column titles, ${remedy}`
-          : `${line} is read as column titles; if it is data, add "headerLine":0 to the parameters`,
+          ? `${line} is read as data; if it is the header row, ${remedy}`
+          : `${line} is read as the header row; if it is data, add "headerLine":0 to the parameters`,
       );
     }
     if (kind === 'table' && header !== null && this.#count > 1)
       notes.unshift(
         `only the first of ${this.#count} items has line ${lines[header]}: a program that needs ` +
-          'column titles gets them in every item with "input": {"kind":"rows"} in its program.json',
+          'column names gets them in every item with "input": {"kind":"rows"} in its program.json',
       );
     if (this.#table!.isMisdivided())
       notes.unshift(
@@ -319,8 +320,8 @@ export class InputReader {
       const { title, columns } = tally;
       const reason =
         tally.column !== null && tally.column > columns
-          ? `the table has ${columns} columns: ${table.titles()}`
-          : `not a single number; the table begins with: ${table.titles()}${
+          ? `the table has ${columns} columns: ${table.firstRow()}`
+          : `not a single number; the table begins with: ${table.firstRow()}${
               title === null ? '' : `; line ${title.line} has ${JSON.stringify(title.text)}`
             }`;
       throw new InputError({ code: 'INPUT_COLUMN', column, reason });

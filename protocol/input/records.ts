@@ -33,7 +33,7 @@ export type RecordRule = {
 
 type RecordKind =
   | 'caption'
-  | 'titles'
+  | 'header'
   | 'repeated'
   | 'empty'
   | 'ragged'
@@ -77,7 +77,8 @@ export class RecordFilter {
     const hasEscapes = records.includes(0x5c);
     const parts: Uint8Array[] = [];
     let kept = 0;
-    for (let [start, recordIndex] = [0, 0]; start < records.length; recordIndex++) {
+    let start = 0;
+    for (let recordIndex = 0; start < records.length; recordIndex++) {
       const end = records.indexOf(lineFeed, start);
       const record = records.subarray(start, end);
       const lines = 1 + (hasEscapes ? escapedLineEnds(record) : 0);
@@ -143,7 +144,7 @@ export class RecordFilter {
     if (isEmpty(record)) return;
     const { action } = this.#rule;
     if (action === 'rows' ? isHeader : this.#numberIn(record) === null) return;
-    if (!isHeader || action === 'report') this.#note(isHeader ? 'titles' : 'caption', record);
+    if (!isHeader || action === 'report') this.#note(isHeader ? 'header' : 'caption', record);
   }
 
   /** Whether a record within the data is empty or repeats the header row. */
@@ -177,7 +178,8 @@ export class RecordFilter {
   /** The first cell of a record that the program would read as a number. */
   #numberIn(record: Uint8Array): { readonly start: number; readonly end: number } | null {
     const { plain } = this.#rule;
-    for (let [start, column] = [0, 0]; start < record.length; column++) {
+    let start = 0;
+    for (let column = 0; start < record.length; column++) {
       const next = record.indexOf(tab, start);
       const end = next < 0 ? record.length : next;
       const isRead = plain === 'all' || plain.includes(column);
@@ -210,10 +212,10 @@ function findingText(finding: RecordKind, rule: RecordRule, isOne: boolean): str
   switch (finding) {
     case 'caption':
       return `stand${s} above the data of the table${fate}`;
-    case 'titles':
-      return `looks like column titles${fate}`;
+    case 'header':
+      return `looks like a header row${fate}`;
     case 'repeated':
-      return `repeat${s} the column titles${fate}`;
+      return `repeat${s} the header row${fate}`;
     case 'empty':
       return `${is} empty${fate}`;
     case 'ragged':

@@ -8,7 +8,7 @@ import { titleCount } from './records.ts';
 import { recordOf } from './table.ts';
 import { shownCells, type TableLayout, titledColumn } from './table-layout.ts';
 
-export type RowTitles = {
+export type RowHeader = {
   /** The header row, including its line feed. */
   readonly line: Uint8Array;
   /** Zero-based indexes of the columns that are declared as numbers. */
@@ -21,15 +21,15 @@ export type RowTitles = {
  * @throws {@link InputError} INPUT_COLUMN
  * @see spec/protocol/execution.md X125
  */
-export function rowTitles(layout: TableLayout, declared: DeclaredColumns): RowTitles {
+export function rowHeader(layout: TableLayout, declared: DeclaredColumns): RowHeader {
   mark('X125');
   const { rows, header } = layout;
   const given = header === null ? [] : rows[header]!;
-  const titles = Array.from({ length: titleCount(layout) }, (_, at) => given[at]?.trim() ?? '');
+  const names = Array.from({ length: titleCount(layout) }, (_, at) => given[at]?.trim() ?? '');
   const named = new Map<number, string>();
   for (const [position, name] of Object.keys(declared).entries()) {
     const column = header === null ? position : titledColumn(layout, name);
-    if (named.has(column) || column >= titles.length) {
+    if (named.has(column) || column >= names.length) {
       const reason = `the table has no column of its own for it: ${shownCells(rows[header ?? 0] ?? [])}`;
       throw new InputError({ code: 'INPUT_COLUMN', column: name, reason });
     }
@@ -37,7 +37,7 @@ export function rowTitles(layout: TableLayout, declared: DeclaredColumns): RowTi
   }
   const taken = new Set(named.values());
   const renamed: string[] = [];
-  const unique = titles.map((title, at) => {
+  const unique = names.map((title, at) => {
     if (named.has(at)) return named.get(at)!;
     let name = title === '' ? `${at + 1}` : title;
     while (taken.has(name)) name = `${name} (${at + 1})`;
@@ -54,13 +54,13 @@ export function rowTitles(layout: TableLayout, declared: DeclaredColumns): RowTi
 }
 
 /** A note on the first number that a program would misread as text, such as `21,50`. */
-function writtenNumbers(layout: TableLayout, titles: readonly string[]): string[] {
+function writtenNumbers(layout: TableLayout, names: readonly string[]): string[] {
   const { rows, lines, dataFrom, numeric } = layout;
   for (let at = dataFrom; at < rows.length; at++)
     for (const column of numeric) {
       const cell = rows[at]![column] ?? '';
       if (!Number.isNaN(Number(cell)) || readDecimal(cell) === null) continue;
-      const title = JSON.stringify(shownCells([titles[column] ?? `${column + 1}`]));
+      const title = JSON.stringify(shownCells([names[column] ?? `${column + 1}`]));
       return [
         `line ${lines[at]} has "${shownCells([cell])}", which the program gets as that text; for ` +
           `plain numbers, its program.json needs "input": {"kind":"rows","columns":{${title}:"number"}}`,

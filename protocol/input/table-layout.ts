@@ -76,13 +76,13 @@ function survey(head: FirstRows): Survey {
 }
 
 /** `numbered` is a header row whose column names are numbers, such as years. */
-type RowKind = 'titles' | 'numbered' | 'doubtful' | 'data';
+type RowKind = 'header' | 'numbered' | 'doubtful' | 'data';
 
 /** Classifies a record by its cells in the numeric columns. */
 function rowKind({ rows, kinds, wide, numeric }: Survey, at: number): RowKind {
   const columns = numeric.filter((column) => kinds[at]![column] === 'number');
   const texts = numeric.filter((column) => kinds[at]![column] === 'text').length;
-  if (columns.length === 0) return texts > 0 ? 'titles' : 'data';
+  if (columns.length === 0) return texts > 0 ? 'header' : 'data';
   const cellsOf = (row: number): string[] =>
     columns.map((column) => rows[row]![column]?.trim() ?? '');
   const below = wide.filter((row) => row > at);
@@ -127,7 +127,7 @@ function inferLayout(found: Survey): Pick<TableLayout, 'header' | 'dataFrom' | '
     }
     const isApart = filled[at - 1] === 0;
     if (dataRows > 0 && !isApart) continue;
-    mark(kind === 'titles' ? 'X119' : 'X120');
+    mark(kind === 'header' ? 'X119' : 'X120');
     const width = header === null ? 0 : filled[header]!;
     if (filled[at]! > width || (isApart && filled[at] === width)) header = at;
     // A second header line, such as one with units, has an empty first cell.
@@ -167,7 +167,7 @@ export function tableLayout(
     mark('X118');
     const header = head.lines.indexOf(headerLine);
     if (head.rows[header]?.some((cell) => cell.trim() !== '')) return from(header);
-    const reason = `"headerLine" is ${headerLine}, but no titles begin in that line`;
+    const reason = `"headerLine" is ${headerLine}, but no header row begins on that line`;
     throw new InputError({ code: 'INPUT_HEADER', reason });
   }
   const inferred = { ...common, ...inferLayout(found) };
@@ -207,13 +207,13 @@ export function titledColumn({ rows, header, dataFrom }: TableLayout, name: stri
   const [column, second] =
     above.map((row) => columnsNamed(row, name)).find(({ length }) => length > 0) ?? [];
   if (column !== undefined && second === undefined) return column;
-  const titles = shownCells(rows[header ?? 0] ?? []);
-  const encoding = titles.includes('\ufffd')
+  const firstRow = shownCells(rows[header ?? 0] ?? []);
+  const encoding = firstRow.includes('\ufffd')
     ? ', some of whose letters are not UTF-8: save the file so'
     : '';
   const reason =
     column === undefined
-      ? `no column has this name; the table begins with: ${titles}${encoding}`
+      ? `no column has this name; the table begins with: ${firstRow}${encoding}`
       : 'two columns have this name: rename one, or give its number, counted from 1';
   throw new InputError({ code: 'INPUT_COLUMN', column: name, reason });
 }

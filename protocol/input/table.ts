@@ -97,7 +97,7 @@ export class TableReader {
   #title: Cell | null = null;
   #columns = 0;
   /** First cells of the table, for messages. */
-  #titles = '';
+  #firstRow = '';
 
   constructor(numbers: NumberCells | CellChoice, separator: number | null = null) {
     this.#numbers = numbers;
@@ -159,8 +159,8 @@ export class TableReader {
   }
 
   /** First cells of the table, for messages. */
-  titles(): string {
-    return this.#titles;
+  firstRow(): string {
+    return this.#firstRow;
   }
 
   #checked(read: Uint8Array): Uint8Array {
@@ -198,7 +198,7 @@ export class TableReader {
     const { separator, rows } = best;
     if (separator === comma) this.#refuseLoneNumbers(rows);
     this.#separator = separator;
-    this.#titles = (rows.find((row) => row.length === best.cells) ?? []).slice(0, 20).join(', ');
+    this.#firstRow = (rows.find((row) => row.length === best.cells) ?? []).slice(0, 20).join(', ');
     this.#columns = best.cells;
     this.#head = { rows, lines: linesOf(rows, this.#line) };
     let from = 0;
@@ -264,10 +264,10 @@ export class TableReader {
         throw new InputError({ code: 'INPUT_COLUMN', column: name, reason });
       }
     mark('X111');
-    const encoding = this.#titles.includes('\ufffd')
+    const encoding = this.#firstRow.includes('\ufffd')
       ? ', some of whose letters are not UTF-8: save the file so'
       : '';
-    const reason = `no column has this name; the table begins with: ${this.#titles}${encoding}`;
+    const reason = `no column has this name; the table begins with: ${this.#firstRow}${encoding}`;
     throw new InputError({ code: 'INPUT_COLUMN', column: name, reason });
   }
 
@@ -360,7 +360,8 @@ export class TableReader {
     const written = this.#end;
     const brokenOff = { end: -1, lines: 0 };
     let lines = 0;
-    for (let [at, column] = [start, 1]; ; column++) {
+    let at = start;
+    for (let column = 1; ; column++) {
       const cell = this.#end;
       const begin = at;
       const line = this.#line + lines;
@@ -584,7 +585,7 @@ function divided(head: Uint8Array, separator: number, isLast: boolean): Division
   const rows = lines.map(cellsOf);
   const counts = new Map<number, number>();
   for (const { length } of rows) if (length > 1) counts.set(length, (counts.get(length) ?? 0) + 1);
-  const [cells, alike] = [...counts].reduce((a, b) => (b[1] > a[1] ? b : a), [1, 0]);
+  const [cells, alike] = Array.from(counts).reduce((a, b) => (b[1] > a[1] ? b : a), [1, 0]);
   return {
     separator,
     cells,

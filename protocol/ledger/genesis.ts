@@ -157,7 +157,7 @@ function ofItsVersion(genesis: GenesisFields, at: string): GenesisFields {
   };
   const { version, leastFee, epochMs = 0, contracts, admits } = genesis;
   if (!featuresOf(version).entryFees && leastFee !== undefined)
-    refuse('a least fee, the time of an epoch and a least bond only from version 2 on');
+    refuse('a minimum fee, an epoch length and a minimum bond only from version 2 on');
   if (epochMs > 0 && contracts === 'none')
     refuse('seats that never change where nothing is at stake');
   if (epochMs > 0 && epochMs < epochMsMin) refuse(`an epoch of ${epochMsMin} ms at least`);

@@ -141,12 +141,15 @@ const recordShape = extendedTwice(
 /** A job as stored in the state. */
 export type JobRecord = ShapeOf<typeof recordShape>;
 
-/** Whether the seats of a job hide their claims until one is accepted: the rules of version 2. */
-export function hidesClaims({ tier }: JobRecord): boolean {
-  return tier !== undefined;
+/** Whether the seats of a job hide their claims until one is accepted, as they do from rules 2. */
+export function hidesClaims(record: JobRecord): boolean {
+  return featuresOfJob(record).hiddenLanes;
 }
 
-/** A job keeps the rules under which it was ordered. Versions 2 and 3 have the same rules for jobs. */
+/**
+ * A job keeps the rules under which it was ordered. Records name them only from rules 4; before that,
+ * a `tier` marks rules 2 and 3, which treat jobs alike.
+ */
 export function featuresOfJob(record: Pick<JobRecord, 'rules' | 'tier'>): RulesFeatures {
   return featuresOf(record.rules ?? (record.tier === undefined ? 1 : 2));
 }

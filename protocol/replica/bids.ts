@@ -1,5 +1,10 @@
 /** The bid of a pending transaction, which determines its priority in the pool and in a block. */
-import { type Action, isFree, type Transaction } from '../account/transaction.ts';
+import {
+  type Action,
+  isFree,
+  isLegacyTransaction,
+  type Transaction,
+} from '../account/transaction.ts';
 import { hex } from '../bytes.ts';
 import { costOfTransaction, presentPrice, priceCount } from '../ledger/accounts/price.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
@@ -44,7 +49,7 @@ export function bidOf(chain: ChainState, transaction: Transaction, rules: Ledger
   const cost = costOfTransaction(cursor, transaction, rules) as bigint;
   const hasTimeLeft = transaction.latestMs >= chain.header.timeMs + timeLeftMsMin;
   // Only these transactions were executed in their trial, so only they are known to be genuine.
-  const isExempt = transaction.priceMax === undefined && isFree(transaction);
+  const isExempt = isLegacyTransaction(transaction) && isFree(transaction);
   return {
     rate: isExempt ? null : rateOf(transaction, rules),
     weight: rules.features.weights
@@ -58,10 +63,12 @@ export function bidOf(chain: ChainState, transaction: Transaction, rules: Ledger
   };
 }
 
-function rateOf({ price, priceMax, actions }: Transaction, { features }: LedgerRules): bigint {
+function rateOf(transaction: Transaction, { features }: LedgerRules): bigint {
+  const { price, actions } = transaction;
   if (!features.weights) return price * rateScale;
   // Without `priceMax` it pays nothing if an action fails. Only covered transfers cannot fail.
-  const isSureToPay = priceMax !== undefined || actions.every(({ kind }) => kind === 'transfer');
+  const isSureToPay =
+    !isLegacyTransaction(transaction) || actions.every(({ kind }) => kind === 'transfer');
   return isSureToPay ? (price * rateScale) / priceCount({ actions }) : 0n;
 }
 

@@ -16,6 +16,7 @@ import { entryOf } from '../ledger/pricing.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { hasTaskBacklog } from '../ledger/task-scheduler.ts';
 import { blockItemCountMax, blockJobCountMax } from '../params.ts';
+import { namesItsRules } from '../versions.ts';
 import type { Pool, PooledJob } from './mempool.ts';
 import type { ReplicaState } from './state.ts';
 import { offeredTransactions } from './transactions.ts';
@@ -178,7 +179,7 @@ export function awaitsDraw(chain: ChainState): boolean {
 }
 
 export function hasBacklog(chain: ChainState): boolean {
-  if (chain.header.version === undefined) return false;
+  if (!namesItsRules(chain.header)) return false;
   const has = backlogs.get(chain) ?? hasTaskBacklog(machineStore(new StateCursor(chain.map)));
   backlogs.set(chain, has);
   return has;

@@ -119,7 +119,7 @@ export function startDuties(
     const signed = state.jobs.get(hex(job));
     if (state.duties.has(key) || signed === undefined) continue;
     mark('R46');
-    const patience = Math.max(draw.fetchUntilMs - timeMs, fetchTimeoutMs.min);
+    const remainingMs = Math.max(draw.fetchUntilMs - timeMs, fetchTimeoutMs.min);
     const duty = {
       key,
       signed,
@@ -131,7 +131,7 @@ export function startDuties(
       drawId,
       beacon,
       saltKey: keys.keyedHash(saltInput(drawId, job, lane)),
-      fetchTimeoutMs: Math.min(patience, fetchTimeoutMs.max),
+      fetchTimeoutMs: Math.min(remainingMs, fetchTimeoutMs.max),
       ...(featuresOfJob(record).paidCombines && !paysCombines(signed.job)
         ? { isRationed: true as const }
         : {}),

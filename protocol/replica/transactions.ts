@@ -11,7 +11,11 @@
  * An insertion scans the pool at most once and reads no state. A final block costs two reads for each
  * waiting transaction and a bounded number of trials. None of this decides whether a block is valid.
  */
-import { type SignedTransaction, transactionId } from '../account/transaction.ts';
+import {
+  isLegacyTransaction,
+  type SignedTransaction,
+  transactionId,
+} from '../account/transaction.ts';
 import { mark } from '../assert.ts';
 import { type Hex, hex } from '../bytes.ts';
 import type { Digest } from '../crypto/hash.ts';
@@ -116,7 +120,7 @@ export function actionFault(
   { transaction }: SignedTransaction,
   rules: LedgerRules,
 ): string | null {
-  if (transaction.priceMax === undefined) return null;
+  if (isLegacyTransaction(transaction)) return null;
   return refusalOf(() => applyTransaction(new StateCursor(map), transaction, header, rules));
 }
 
@@ -141,7 +145,7 @@ export function tryTransaction(
   const cursor = new StateCursor(map);
   const { transaction } = signed;
   // A transaction that pays even when it fails can be kept without being executed.
-  const isRun = transaction.priceMax === undefined;
+  const isRun = isLegacyTransaction(transaction);
   const apply = isRun ? applyTransaction : chargeTransaction;
   const code = refusalOf(() => apply(cursor, transaction, header, rules));
   const work = isRun ? cursor.work : Math.floor(transactionWeight(transaction) / workWeight);

@@ -74,12 +74,16 @@ export function* runRows(
       length += lines.at(-1)!.length;
       do {
         lines.push(row.messages[taken++]!);
-        [count, length] = [count + 1, length + lines.at(-1)!.length];
+        count++;
+        length += lines.at(-1)!.length;
       } while (taken < row.messages.length && hasRoom());
-      if (taken === row.messages.length) [at, taken] = [at + 1, 0];
+      if (taken === row.messages.length) {
+        at++;
+        taken = 0;
+      }
     }
-    const wished = callBaseFuel + round.fuel * BigInt(count);
-    const fuel = wished < fuelCallMax ? wished : fuelCallMax;
+    const allowed = callBaseFuel + round.fuel * BigInt(count);
+    const fuel = allowed < fuelCallMax ? allowed : fuelCallMax;
     const reply = (yield { kind: 'call', input: bytesOfLines(lines), fuel }) as StepReply;
     // Engines disagree on how much fuel a failed call used, so it is charged the full limit.
     tally.fuel += reply.kind === 'ok' ? reply.fuel + byteFuel * BigInt(reply.value.length) : fuel;

@@ -82,7 +82,9 @@ export function* sortedBy<T>(all: readonly T[], compare: (a: T, b: T) => number)
   const left = yield* sortedBy(all.slice(0, all.length >> 1), compare);
   const right = yield* sortedBy(all.slice(all.length >> 1), compare);
   const merged: T[] = [];
-  for (let [a, b] = [0, 0]; merged.length < all.length; ) {
+  let a = 0;
+  let b = 0;
+  while (merged.length < all.length) {
     const isLeft = b === right.length || (a < left.length && compare(left[a]!, right[b]!) <= 0);
     if (merged.push(isLeft ? left[a++]! : right[b++]!) % stretchLineCount === 0) yield pause;
   }

@@ -255,7 +255,7 @@ function readImport(draft: AnatomyDraft, reader: Reader): void {
       draft.importedGlobals += 1;
       break;
     default:
-      unsupported(offset, 'an import that is no function, table, memory or global');
+      unsupported(offset, 'an import that is not a function, table, memory or global');
   }
 }
 

@@ -43,7 +43,7 @@ async function patternsIn(file: string): Promise<string[]> {
     isMissing(error) ? null : refuse(systemReason(error)),
   );
   if (found === null) return [];
-  if (!found.isFile()) refuse('it is no file');
+  if (!found.isFile()) refuse('it is not a file');
   const bytes = await readFile(file).catch((error: unknown) => refuse(systemReason(error)));
   const encoding = { 255: 'utf-16le', 254: 'utf-16be' }[bytes[0] ?? 0] ?? 'utf-8';
   const text = new TextDecoder(encoding).decode(bytes);

@@ -1,6 +1,6 @@
 /** What a transaction pays: a flat price or, from rules 4, a price proportional to its weight. */
 
-import { isFree, type Transaction } from '../../account/transaction.ts';
+import { isFree, isLegacyTransaction, type Transaction } from '../../account/transaction.ts';
 import { code, mark } from '../../assert.ts';
 import { utf8 } from '../../bytes.ts';
 import { codec } from '../../codec/codec.ts';
@@ -64,12 +64,13 @@ export function costOfTransaction(
   rules: LedgerRules,
 ): bigint | string {
   const { price, priceMax } = transaction;
-  const least = priceMax === undefined && isFree(transaction) ? 0n : presentPrice(cursor, rules);
+  const least =
+    isLegacyTransaction(transaction) && isFree(transaction) ? 0n : presentPrice(cursor, rules);
   if (!rules.features.weights) return price < least ? code('Q10', 'TRANSACTION_PRICE') : price;
   const count = priceCount(transaction);
   // A transaction without `priceMax` pays nothing if it fails, so it must be cheap to try.
   if (
-    priceMax === undefined
+    isLegacyTransaction(transaction)
       ? count > plainFactor
       : transactionWeight(transaction) > transactionsWeightMax
   )

@@ -18,6 +18,7 @@ import {
   type Action,
   type ActionOf,
   admitTransaction,
+  isLegacyTransaction,
   knowsTransaction,
   type SignedTransaction,
   type Transaction,
@@ -145,12 +146,12 @@ export function orderTransaction(
     const verdict = admitTransaction(signed, rules);
     return verdict.verdict === 'accept' ? null : verdict.code;
   };
-  const first = transaction.priceMax === undefined ? applyTransaction : chargeTransaction;
+  const first = isLegacyTransaction(transaction) ? applyTransaction : chargeTransaction;
   const refusal = cursor.attempt(() => first(cursor, transaction, block, rules) ?? unsigned());
   if (refusal !== null) return refusal;
   mark('Q13');
   cursor.transactions++;
-  if (transaction.priceMax === undefined) return null;
+  if (isLegacyTransaction(transaction)) return null;
   const failure = cursor.attempt(() => applyActions(cursor, transaction, block, rules));
   if (failure === null) return null;
   mark('F29');

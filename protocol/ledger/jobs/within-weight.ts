@@ -18,9 +18,10 @@ const limitedPace: JobPace = {
     mark('F25');
     const load = cursor.load!;
     const limit = backlogLimit(cursor);
-    const [before, now] = [block.parent.timeMs, block.timeMs].map((ms) => Math.floor(ms / tickMs));
+    const before = Math.floor(block.parent.timeMs / tickMs);
+    const now = Math.floor(block.timeMs / tickMs);
     const due: LaneRef[] = [];
-    catchUp(behind(cursor, 'lanes'), before! + 1, now! + 1, (tick) => {
+    catchUp(behind(cursor, 'lanes'), before + 1, now + 1, (tick) => {
       for (let page = duePage(cursor, tick); page.length > 0; page = duePage(cursor, tick)) {
         let taken = 0;
         for (; taken < page.length && load.weight < limit; taken++) {

@@ -10,9 +10,10 @@ import type { LaneRef, StateCursor } from '../state.ts';
 /** Does everything that is due. A bug stops the node. */
 export const unlimitedPace: JobPace = {
   due: (cursor, block) => {
-    const [before, now] = [block.parent.timeMs, block.timeMs].map((ms) => Math.floor(ms / tickMs));
+    const before = Math.floor(block.parent.timeMs / tickMs);
+    const now = Math.floor(block.timeMs / tickMs);
     const due: (readonly LaneRef[])[] = [];
-    for (let tick = before! + 1; tick <= now!; tick++)
+    for (let tick = before + 1; tick <= now; tick++)
       if (cursor.due(tick).length > 0) {
         due.push(cursor.due(tick));
         cursor.setDue(tick, []);

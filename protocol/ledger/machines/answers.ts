@@ -65,8 +65,9 @@ export function sendAnswers(ledger: MachineLedger, block: BlockContext): void {
   const most = Math.floor(room() / 2);
   const drawn = drawRandom(ledger, block.beacon, isOldFor(ledger, block), most, sendOrDrop);
   load.weight += drawn * answerWeight;
-  const [since, now] = [block.parent.timeMs, timeMs].map((ms) => Math.floor(ms / 1_000));
-  catchUp(behind(cursor, 'wakes'), since!, now!, (second) => {
+  const since = Math.floor(block.parent.timeMs / 1_000);
+  const now = Math.floor(timeMs / 1_000);
+  catchUp(behind(cursor, 'wakes'), since, now, (second) => {
     const due = ledger.wake(second).get() ?? [];
     const sent = due.slice(0, room());
     if (sent.length > 0)

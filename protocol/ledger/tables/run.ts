@@ -69,33 +69,38 @@ export function mayWrite(
  * Returns why a table refuses a batch, or null. The program must match, because an owner could
  * otherwise switch programs to spend the writer's budget.
  */
-export function requestFault(head: TableHead, wish: TransitionRequest): string | null {
-  if (!mayWrite(head, wish)) return 'TABLE_NOT_WRITER';
-  if (wish.isEdit) return null;
+export function requestFault(head: TableHead, request: TransitionRequest): string | null {
+  if (!mayWrite(head, request)) return 'TABLE_NOT_WRITER';
+  if (request.isEdit) return null;
   if (head.program === null) return 'TABLE_NO_PROGRAM';
-  return sameBytes(head.program, wish.program!) ? null : 'TABLE_OTHER_PROGRAM';
+  return sameBytes(head.program, request.program!) ? null : 'TABLE_OTHER_PROGRAM';
 }
 
 type UnstagedRun = Omit<TableRun, 'stage'>;
 
-export function unbegun({ timeMs }: TaskLedger, wish: TransitionRequest): UnstagedRun {
-  return { ...wish, timeMs, round: 0, messages: 0, refusals: null, refused: 0 };
+export function unbegun({ timeMs }: TaskLedger, request: TransitionRequest): UnstagedRun {
+  return { ...request, timeMs, round: 0, messages: 0, refusals: null, refused: 0 };
 }
 
 /** Begins the first queued batch, unless a transition is in progress. @see spec/protocol/table.md Z37 */
 export function beginNext(ledger: TaskLedger, table: Uint8Array): void {
   const store = tableStore(ledger.cursor);
-  const [wish, ...rest] = store.queue(table).get() ?? [];
-  if (wish === undefined || store.run(table).get() !== null) return;
+  const [request, ...rest] = store.queue(table).get() ?? [];
+  if (request === undefined || store.run(table).get() !== null) return;
   mark('Z37');
   store.queue(table).set(rest.length > 0 ? rest : null);
   const head = store.head(table).get()!;
-  const input = { root: head.root, batch: wish.batch, isEach: wish.each !== null, values: [] };
+  const input = {
+    root: head.root,
+    batch: request.batch,
+    isEach: request.each !== null,
+    values: [],
+  };
   goOn(
     ledger,
-    unbegun(ledger, wish),
+    unbegun(ledger, request),
     head,
-    gatherTask(ledger, table, head, input, wish.batch?.bytes ?? 0),
+    gatherTask(ledger, table, head, input, request.batch?.bytes ?? 0),
   );
 }
 

@@ -94,8 +94,9 @@ export function endLateStoring(ledger: TaskLedger, block: BlockContext): void {
   const store = tableStore(cursor);
   const load = cursor.load!;
   const limit = backlogLimit(cursor);
-  const [since, now] = [block.parent.timeMs, timeMs].map((ms) => Math.floor(ms / 1_000));
-  catchUp(behind(cursor, 'tables'), since!, now!, (second) => {
+  const since = Math.floor(block.parent.timeMs / 1_000);
+  const now = Math.floor(timeMs / 1_000);
+  catchUp(behind(cursor, 'tables'), since, now, (second) => {
     const due = store.due(second).get() ?? [];
     let taken = 0;
     for (; taken < due.length && load.weight < limit; taken++) {

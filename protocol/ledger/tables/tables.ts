@@ -117,21 +117,21 @@ function queueBatch(
   head: TableHead,
   { kind: _, table, ...asked }: TableChangeOf<'apply'>,
 ): string | null {
-  const wish: TransitionRequest = { writer, ...asked };
-  if (wish.each === null ? wish.batch === null : !isCanonical(wish.each))
+  const request: TransitionRequest = { writer, ...asked };
+  if (request.each === null ? request.batch === null : !isCanonical(request.each))
     return code('Z33', 'TABLE_MALFORMED');
-  if (wish.isEdit !== (wish.program === null)) return code('Z33', 'TABLE_MALFORMED');
-  const fault = requestFault(head, wish);
+  if (request.isEdit !== (request.program === null)) return code('Z33', 'TABLE_MALFORMED');
+  const fault = requestFault(head, request);
   if (fault !== null) return code('Z33', fault);
   const place = tableStore(ledger.cursor).queue(table);
   const queue = place.get() ?? [];
   if (queue.length >= queuedCountMax + Number(sameBytes(writer, head.owner)))
     return code('Z34', 'TABLE_BUSY');
-  const fee = queueFee(queue.length, wish.each, ledger.price);
-  if (ledger.cursor.tokens(writer) < fee + wish.budget) return code('Z34', 'TRANSACTION_TOKENS');
-  ledger.credit(writer, -(fee + wish.budget));
+  const fee = queueFee(queue.length, request.each, ledger.price);
+  if (ledger.cursor.tokens(writer) < fee + request.budget) return code('Z34', 'TRANSACTION_TOKENS');
+  ledger.credit(writer, -(fee + request.budget));
   ledger.credit(builtInAddress('null'), fee);
-  place.set([...queue, wish]);
+  place.set([...queue, request]);
   beginNext(ledger, table);
   return null;
 }
@@ -148,8 +148,8 @@ function cancel(
 ): string | null {
   mark('Z35');
   const store = tableStore(ledger.cursor);
-  const isMeant = (wish: TransitionRequest | null): boolean =>
-    wish?.tag === tag && sameBytes(wish.writer, writer);
+  const isMeant = (request: TransitionRequest | null): boolean =>
+    request?.tag === tag && sameBytes(request.writer, writer);
   const outcome = { kind: 'failed', failure: tableFailure('TABLE_CANCELLED') } as const;
   if (isMeant(store.run(table).get())) {
     endRun(ledger, table, outcome);

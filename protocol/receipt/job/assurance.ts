@@ -103,7 +103,7 @@ export function assuranceOf(
     anchorViews: headerAt(record.includedHeight).view - record.anchorView,
     loss: ratio(1n, 10n ** BigInt(job.lossExponent)),
     bound: certain ? null : bound,
-    patientBlocks: certain || isRedrawn ? null : patientBlocks(plan, bound, lanes, fixedOrder),
+    patientBlocks: certain || isRedrawn ? null : blocksUntilWrong(plan, bound, lanes, fixedOrder),
     condition: certain ? conditionOf(job.tier, adversarial, seats) : null,
     boundAtFaulty: boundAtFaulty.numerator === 0n ? null : boundAtFaulty,
     validators: lanes.map((lane) => voters(lane).length),
@@ -143,7 +143,7 @@ function firstWaveBound(
  * blocks.
  * @see spec/protocol/sampling.md S25
  */
-function patientBlocks(
+function blocksUntilWrong(
   { seats, adversarial }: ProvedRecord['plan'],
   bound: Ratio,
   lanes: readonly AuditedLane[],
@@ -213,7 +213,7 @@ export function assuranceSentence(assurance: Assurance): string {
     assurance.faulty === adversarial
       ? ''
       : boundAtFaulty === null
-        ? `; also if ${assurance.faulty} collude`
+        ? `; or if ${assurance.faulty} collude`
         : `; with at most ${formatRatio(boundAtFaulty)} if ${assurance.faulty} collude`;
   return (
     `${summary}; n ${seats}, K ${adversarial}, l ${perLane}, s ${skippedViews}${atFaulty}; ` +

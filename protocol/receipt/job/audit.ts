@@ -70,8 +70,8 @@ import { parseReceipt, type Receipt } from './receipt.ts';
 import {
   checkReexecution,
   type ReexecutedSubtask,
+  type ReexecutionOptions,
   type ReexecutionTask,
-  type ReexecutionWish,
   reexecutionPlan,
 } from './reexecution.ts';
 
@@ -81,7 +81,7 @@ export type AuditOptions = {
   /** The reader's clock, `Date.now()`. Without it, a header from the future goes unnoticed. */
   readonly nowMs?: number;
   /** Subtasks that the reader wants to re-execute. */
-  readonly reexecute?: ReexecutionWish;
+  readonly reexecute?: ReexecutionOptions;
   /** The reader's copies of the input and the program. The job must have been run on these. */
   readonly input?: InputCopy | undefined;
   /** Also supplies a program above 4 MiB, which a receipt references but does not contain. */

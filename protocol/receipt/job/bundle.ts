@@ -80,7 +80,8 @@ export function readBundle(
 ): CheckOutcome<{ readonly program: Uint8Array; readonly segments: readonly Segment[] }> {
   mark('V90');
   const version = frontVersion(bytes, bundleMagic);
-  if (version === null) return untold('RECEIPT_NOT_A_RECEIPT', 'the file is no bundle of receipts');
+  if (version === null)
+    return untold('RECEIPT_NOT_A_RECEIPT', 'the file is not a bundle of receipts');
   if (version !== bundleVersion)
     return untold('RECEIPT_VERSION', `the bundle has version ${version}, not ${bundleVersion}`);
   const malformed = fails('RECEIPT_MALFORMED', 'the bundle is cut off or damaged');

@@ -114,10 +114,10 @@ export function compareProgram(
   if (sameBytes(program, copy)) return holds('the job ran the program that was given', 'same');
   const carried = sourceOf(program);
   const given = sourceOf(copy);
-  const [own, other] = [program, copy].map((bytes) =>
-    JSON.stringify(ifModule(() => [programManifest(bytes).cut, programForm(bytes)])),
-  );
-  if (carried !== null && given !== null && own === other && isSameSource(carried, given)) {
+  const inputRule = (bytes: Uint8Array): string =>
+    JSON.stringify(ifModule(() => [programManifest(bytes).cut, programForm(bytes)]));
+  const readsAlike = inputRule(program) === inputRule(copy);
+  if (carried !== null && given !== null && readsAlike && isSameSource(carried, given)) {
     const what = carried.isWhole && given.isWhole ? 'source' : 'functions';
     const because = `the job ran other bytes than the program that was given, with the same ${what} inside`;
     return untold('AUDIT_OTHER_BUILD', because, 'other-build');

@@ -12,7 +12,7 @@ import { type CheckOutcome, fails, holds, skips } from '../finding.ts';
 import { isInputOf } from './question.ts';
 
 /** The reader's options for re-execution. */
-export type ReexecutionWish = {
+export type ReexecutionOptions = {
   /** Number of subtasks to draw; all if there are fewer. */
   readonly count: number;
   /** 32 random bytes, chosen by the reader. */
@@ -54,7 +54,7 @@ export type ReexecutedSubtask = { readonly result: SubtaskResult; readonly mapFu
 export function reexecutionPlan(
   job: Job,
   lanes: readonly { readonly leaves: readonly LaneLeaf[]; readonly claim: LaneClaim }[],
-  { count, seed, cids }: ReexecutionWish,
+  { count, seed, cids }: ReexecutionOptions,
 ): CheckOutcome<readonly ReexecutionTask[]> {
   assert(Number.isSafeInteger(count) && count >= 1, 'somebody re-executes at least one subtask');
   const { input, subtasks } = job;

@@ -85,7 +85,7 @@ describe('column headers', () => {
     expect(column(file, '2023')).toMatchObject(decided);
     expect(column(file, 2, { headerLine: 1 })).toMatchObject(decided);
     expect(column('a,2022,2023 / b,1,10', 3, { headerLine: 0 }).numbers).toEqual([2023, 10]);
-    expect(read(rows, 'north,10 / south,20').notes).toEqual(saying('is read as column titles'));
+    expect(read(rows, 'north,10 / south,20').notes).toEqual(saying('is read as the header row'));
   });
 
   test('do not determine the decimal separator or the number of digits', () => {
@@ -95,7 +95,7 @@ describe('column headers', () => {
 
   test('that repeat in concatenated files are omitted', () => {
     const file = 'r,2022,2023 / a,1,10 / \ufeffr,2022,2023 / b,2,20';
-    const notes = saying('repeats the column titles, and is left out');
+    const notes = saying('repeats the header row, and is left out');
     expect(column(file, '2023')).toMatchObject({ numbers: [10, 20], notes });
   });
 
@@ -265,7 +265,7 @@ test('a table gives the same result under any chunking', () => {
 });
 
 test.each([
-  ['region,2022,2023 / a,1,10 / b,2,20', 'line 1 ("region, 2022, 2023") looks like column titles'],
+  ['region,2022,2023 / a,1,10 / b,2,20', 'line 1 ("region, 2022, 2023") looks like a header row'],
   ['a,b,c / x,y,10 / x,y,20 / Total,,30', 'line 4 ("Total, , 30") is a total of rows above, but'],
   ['0,1,2 / 5,7,1 / 2,2,9', 'line 1 ("0, 1, 2") is read as data'],
 ])('the forms that pass on every record keep %s, and warn', (file, note) => {
