@@ -12,11 +12,12 @@ import { createInterface } from 'node:readline';
 import { nativeKeys, nativeSha256, nativeSuite } from '../node/crypto.ts';
 import type { ChildPool } from '../node/executor/pool.ts';
 import { hex, unhex, utf8 } from '../protocol/bytes.ts';
-import { faultyMax, quorum } from '../protocol/consensus/seats.ts';
+import { quorum } from '../protocol/consensus/seats.ts';
 import { madeBy } from '../protocol/machine/capability.ts';
 import { stepCall } from '../protocol/machine/step.ts';
 import { batchFuelMax, turnBatchCountMax, turnResultCodec } from '../protocol/machine/turn.ts';
 import { type CarriedValue, jsonValue, plainMessage } from '../protocol/machine/value.ts';
+import { faultyMax } from '../protocol/params.ts';
 import { devSeatSeed } from '../protocol/receipt/trust/dev-keys.ts';
 
 export type TextbookParts = {

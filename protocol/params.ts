@@ -114,3 +114,8 @@ assert(subtaskCountMax <= itemCountMax, 'a subtask has an item');
 assert(BigInt(itemCountMax) * fuelCallMax <= fuelMax, 'the fuel of all items can be written');
 assert(fuelCallMax <= fuelFoldMax, 'a fold has fuel for a combine');
 assert(gossipBytesMax * 2 <= blockBytesMax, 'a block holds any message');
+
+/** The maximum number of faulty seats with which `n` seats stay safe and live: floor((n - 1) / 3). */
+export function faultyMax(n: number): number {
+  return Math.floor((n - 1) / 3);
+}

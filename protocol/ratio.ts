@@ -25,10 +25,6 @@ export function multiply(a: Ratio, b: Ratio): Ratio {
   return ratio(a.numerator * b.numerator, a.denominator * b.denominator);
 }
 
-export function divide(a: Ratio, b: Ratio): Ratio {
-  return ratio(a.numerator * b.denominator, a.denominator * b.numerator);
-}
-
 export function add(a: Ratio, b: Ratio): Ratio {
   return ratio(
     a.numerator * b.denominator + b.numerator * a.denominator,

@@ -1,7 +1,6 @@
 /** The epoch as the API shows it: its seats, and when seats join and leave. */
 
 import { type Hex, hex, sameBytes } from '../../protocol/bytes.ts';
-import { faultyMax } from '../../protocol/consensus/seats.ts';
 import {
   type Epoch,
   heldEpochCount,
@@ -11,6 +10,7 @@ import {
 import { admittedKeys } from '../../protocol/ledger/epochs/admission.ts';
 import { changeMembers } from '../../protocol/ledger/epochs/members.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { faultyMax } from '../../protocol/params.ts';
 import type { BondView, EpochSeat, EpochView } from '../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { readinessOf } from './readiness-view.ts';

@@ -91,6 +91,47 @@ function thinned(sealed: readonly SealedEntries[], names: Set<string>): SealedEn
   });
 }
 
+/**
+ * Finds the pieces of blobs that live entries refer to (by id), and the pieces that belong to spent cuts
+ * and results (by the name of their entry).
+ */
+async function classifyPieces(
+  read: (key: string) => Promise<readonly NamedEntry[]>,
+  live: readonly Pick<NamedEntry, 'value'>[],
+  spent: readonly NamedEntry[],
+): Promise<{ readonly needed: ReadonlySet<string>; readonly unneeded: ReadonlySet<string> }> {
+  const needed = new Set<string>();
+  for (const { value } of live) for await (const _ of piecesNamed(read, value, needed));
+  // A writer can claim any blob as a cut or a receipt, so delete only that writer's own pieces.
+  const unneeded = new Set<string>();
+  for (const [writer, entries] of Map.groupBy(spent, ({ author }) => keyOfAuthor(author))) {
+    const readOwn = async (key: string): Promise<NamedEntry[]> =>
+      (await read(key)).filter(({ author }) => keyOfAuthor(author) === writer);
+    const visited = new Set<string>();
+    for (const { value } of entries)
+      for await (const copies of piecesNamed(readOwn, value, visited))
+        for (const copy of copies) unneeded.add(copy.name);
+  }
+  return { needed, unneeded };
+}
+
+/** The horizons of the next charter, raised to cover the entries that are forgotten now. */
+function horizonsAfter(
+  terms: CharterTerms,
+  gone: readonly NamedEntry[],
+  options: ForgetOptions,
+): CharterTerms['horizons'] {
+  const all = new Map(
+    terms.horizons.map((one) => [one.author, one[options.keys ? 'recent' : 'all']]),
+  );
+  const recent = new Map(terms.horizons.map((one) => [one.author, one.recent]));
+  return [...raise(recent, gone)].map(([author, stamp]) => ({
+    author,
+    all: all.get(author) ?? 0,
+    recent: stamp,
+  }));
+}
+
 /** Reads the cuts, and returns a function that completes the plan inside the charter's transaction. */
 export async function planForgetting(
   collection: Collection,
@@ -170,20 +211,8 @@ export async function planForgetting(
       return Number(number) < batches.length + (kind === 'cut' ? 1 : 0);
     };
     const spent = held.filter(isSpent);
-    const needed = new Set<string>();
-    for (const { value } of [...held.filter((one) => !isSpent(one)), ...kept, ...later])
-      for await (const _ of piecesNamed(read, value, needed));
-    // A writer can claim any blob as a cut or a receipt, so delete only that writer's own pieces with
-    // it.
-    const unneeded = new Set<string>();
-    for (const [writer, entries] of Map.groupBy(spent, ({ author }) => keyOfAuthor(author))) {
-      const readOwn = async (key: string): Promise<NamedEntry[]> =>
-        (await read(key)).filter(({ author }) => keyOfAuthor(author) === writer);
-      const visited = new Set<string>();
-      for (const { value } of entries)
-        for await (const copies of piecesNamed(readOwn, value, visited))
-          for (const copy of copies) unneeded.add(copy.name);
-    }
+    const live = [...held.filter((one) => !isSpent(one)), ...kept, ...later];
+    const { needed, unneeded } = await classifyPieces(read, live, spent);
     const reached = raise(new Map(), history);
     const pieces = held.filter((one) => {
       const { key, author, stamp } = one;
@@ -198,24 +227,12 @@ export async function planForgetting(
     const dropped = [...removals, ...pieces, ...results].filter(
       (one) => isPast(one) || isRevoked(one),
     );
-    const all = new Map(
-      terms.horizons.map((one) => [one.author, one[options.keys ? 'recent' : 'all']]),
-    );
-    const recent = new Map(terms.horizons.map((one) => [one.author, one.recent]));
     // An entry under a permanent key replaces nothing, so ignore its `seen`.
     const gone = dropped
       .filter(isPast)
       .map((one) => (isPermanent(one.key) ? { ...one, seen: [] } : one));
-    raise(recent, gone);
     return {
-      terms: {
-        cut: batches.length,
-        horizons: [...recent].map(([author, stamp]) => ({
-          author,
-          all: all.get(author) ?? 0,
-          recent: stamp,
-        })),
-      },
+      terms: { cut: batches.length, horizons: horizonsAfter(terms, gone, options) },
       prints: raise(new Map(options.keys ? [] : prints), gone, keyPrint),
       dropped: new Set(dropped.map((one) => one.name)),
       base: baseCodec.encode({

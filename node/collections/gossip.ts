@@ -1,7 +1,8 @@
 /** Entry point of `anwansi/replicate/gossip`, which exchanges entries with one random server per round. */
 import { CollectionError } from '../../protocol/collections/error.ts';
 import { wait } from '../async.ts';
-import type { LocalPeer, PeerConnection } from './peer.ts';
+import type { PeerConnection } from './connections.ts';
+import type { LocalPeer } from './peer.ts';
 import type { Dialer } from './transports.ts';
 
 /** Maximum concurrent exchanges, so that a few stalled or busy servers do not hold up a round. */

@@ -23,14 +23,9 @@ export { CollectionError } from '../../protocol/collections/error.ts';
 export { getBlob, putBlob, streamBlob } from './blobs.ts';
 export { browserStore } from './browser-store.ts';
 export type { Collection } from './collection.ts';
+export type { PeerConnection } from './connections.ts';
 export type { ByteDuplex } from './link.ts';
-export {
-  type CollectionTerms,
-  type LocalPeer,
-  openPeer,
-  type PeerConnection,
-  type PeerOptions,
-} from './peer.ts';
+export { type CollectionTerms, type LocalPeer, openPeer, type PeerOptions } from './peer.ts';
 export { type Repred, repred } from './replicated-reduce.ts';
 export type { CollectionStatus } from './replicator.ts';
 export { memoryStore, type PeerStore } from './store.ts';

@@ -7,8 +7,9 @@
  * - `collection.ts` is the API for applications. Below it, `replicator.ts` runs one transaction at a
  *   time, and forwards entries only after they are stored.
  * - `store.ts` has the store interface and the in-memory store; `browser-store.ts` and `folder-store.ts`
- *   are the other stores. `link.ts` sends messages over the streams from `transports.ts` and
- *   `server.ts`; `gossip.ts` connects to random servers.
+ *   are the other stores.
+ * - `connections.ts` keeps the connections. `link.ts` sends messages over the streams from
+ *   `transports.ts` and `server.ts`; `gossip.ts` connects to random servers.
  * - Built on collections: `blobs.ts` (large values), `cuts.ts` (an agreed order), `react.ts` (rules),
  *   `prove.ts` (jobs over cuts), `merge.ts` (documents), `folder/folder.ts` (files), and
  *   `replicated-reduce.ts`.
@@ -20,11 +21,9 @@
  */
 
 import { hex } from '../../protocol/bytes.ts';
-import { CodecError } from '../../protocol/codec/error.ts';
 import type { Algebra } from '../../protocol/collections/algebras.ts';
 import { collectionId, type Definition } from '../../protocol/collections/entry.ts';
 import { CollectionError } from '../../protocol/collections/error.ts';
-import type { PeerMessage } from '../../protocol/collections/message.ts';
 import { recordKey } from '../../protocol/collections/records.ts';
 import { zeroDigest } from '../../protocol/crypto/hash.ts';
 import {
@@ -34,19 +33,16 @@ import {
   verifySignature,
 } from '../../protocol/crypto/signature.ts';
 import type { CryptoSuite } from '../../protocol/crypto/suite.ts';
-import { abortable, jitter, semaphore, wait } from '../async.ts';
+import { semaphore } from '../async.ts';
 import { checkNodeVersion } from '../node-version.ts';
 import { type Collection, collectionOn, isPublicKey } from './collection.ts';
-import { type ByteDuplex, PeerLink } from './link.ts';
+import { canReplicate, openConnections, type PeerConnection } from './connections.ts';
+import type { ByteDuplex } from './link.ts';
 import { MemoryCap } from './memory.ts';
 import { Replicator, type ReplicatorHost } from './replicator.ts';
 import { memoryStore, type PeerStore, randomBytes } from './store.ts';
 import { followCharter } from './sweep.ts';
 import type { Dialer } from './transports.ts';
-
-/** Seconds without received bytes after which a connection is considered dead: four hello intervals. */
-const silentTicksMax = 120;
-const redialMs = { min: 250, max: 5_000 };
 
 export type PeerOptions = {
   /** Default: an in-memory store. Closing the peer closes the store. */
@@ -65,12 +61,6 @@ export type PeerOptions = {
 
 /** Together with the name and the algebra, these terms determine the collection's id. */
 export type CollectionTerms = Partial<Pick<Definition, 'writers' | 'order' | 'salt'>>;
-
-export type PeerConnection = {
-  readonly close: () => void;
-  /** Resolves when the connection has ended permanently. */
-  readonly closed: Promise<void>;
-};
 
 export type LocalPeer = {
   readonly publicKey: () => Promise<string>;
@@ -105,49 +95,16 @@ export type LocalPeer = {
   readonly close: () => Promise<void>;
 };
 
-type NameSearch = {
-  readonly name: string;
-  readonly told: (link: PeerLink, found: Definition | null) => void;
-};
-
 export function openPeer(options: PeerOptions = {}): LocalPeer {
   checkNodeVersion('anwansi/replicate');
-  const { store = memoryStore(), bytesMax = store.bytesMax, warn = console.warn } = options;
-  const { signer: signerOf, verify } = options.crypto ?? {
-    signer: (seed: Uint8Array) => signer(seatSecrets(seed).signing),
-    verify: verifySignature,
-  };
-  const memory = new MemoryCap(options.memoryMax);
+  const { store = memoryStore() } = options;
   const closing = new AbortController();
   const turn = semaphore(1);
+  const host = hostOn(store, turn, closing.signal, options);
   const replicators = new Map<string, Replicator>();
-  const links = new Set<PeerLink>();
-  const searches = new Set<NameSearch>();
-  let identity: { readonly signer: Signer; readonly location: string } | undefined;
-  let ticker: ReturnType<typeof setInterval> | undefined;
+  const connections = openConnections(replicators, host);
   let closed: Promise<void> | undefined;
 
-  const host: ReplicatorHost = {
-    closed: closing.signal,
-    memory,
-    announce: () => store.announce?.(),
-    warn: (problem) => problem === closing.signal.reason || warn(problem),
-    exclusive: async (id, work) => {
-      closing.signal.throwIfAborted();
-      const give = await turn.take();
-      try {
-        identity ??= await store
-          .identity()
-          .then(({ seed, location }) => ({ signer: signerOf(seed), location }));
-        const scope = { ...identity!, verify, bytesMax, nonce: () => randomBytes(8) };
-        return await store.exclusive((records) =>
-          work(records(id), { ...scope, heap: memory.heapOf(store), nowMs: Date.now() }),
-        );
-      } finally {
-        give();
-      }
-    },
-  };
   store.listen?.(() => {
     for (const replicator of replicators.values()) replicator.status().catch(host.warn);
   });
@@ -176,7 +133,7 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
             host.warn(`${name}: this store has another collection of that name, with other terms`);
         }, host.warn);
       if (canReplicate(definition)) followCharter(replicator, host.warn);
-      for (const link of links) replicator.attach(link);
+      connections.attach(replicator);
     }
     return collectionOn(replicators.get(id)!, algebra);
   };
@@ -188,87 +145,7 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
 
   const ask: LocalPeer['ask'] = async (name, signal = closing.signal) => {
     checkName(name);
-    const { promise, resolve, reject } = Promise.withResolvers<Definition>();
-    const denied = new Set<PeerLink>();
-    const told: NameSearch['told'] = (link, found) => {
-      if (found?.name === name) resolve(found);
-      denied.add(link);
-      if ([...links].every((one) => denied.has(one)))
-        reject(
-          new CollectionError('COLLECTION_UNKNOWN', `no connected peer has a collection ${name}`),
-        );
-    };
-    const search = { name, told };
-    searches.add(search);
-    for (const link of links) link.send(zeroDigest, { kind: 'find', name });
-    return abortable(promise, AbortSignal.any([closing.signal, signal])).finally(() =>
-      searches.delete(search),
-    );
-  };
-
-  const handleMessage = async (
-    link: PeerLink,
-    id: Uint8Array,
-    message: PeerMessage,
-  ): Promise<void> => {
-    const replicator = replicators.get(hex(id));
-    if (message.kind === 'find') {
-      const open = [...replicators.values()].find(
-        ({ definition }) => definition.name === message.name && canReplicate(definition),
-      );
-      link.send(id, { kind: 'found', name: message.name, definition: open?.definition ?? null });
-    } else if (message.kind === 'found') {
-      for (const { name, told } of searches)
-        if (name === message.name) told(link, message.definition);
-    } else if (replicator !== undefined) await replicator.hear(link, message);
-    else if (message.kind === 'hello')
-      link.send(id, {
-        kind: 'no',
-        code: 'COLLECTION_UNKNOWN',
-        reason: 'the peer has no collection with this name, algebra, writers and order',
-      });
-  };
-
-  const tick = (): void => {
-    for (const link of links)
-      if (++link.silentTicks > silentTicksMax && replicators.size > 0) link.close();
-    for (const replicator of replicators.values()) replicator.tick();
-  };
-
-  const runConnection = async (duplex: ByteDuplex, signal: AbortSignal): Promise<void> => {
-    const link = new PeerLink(duplex, () => memory.unsentBytesMax / Math.max(1, links.size));
-    const close = (): void => link.close();
-    if (signal.aborted) return close();
-    signal.addEventListener('abort', close);
-    if (links.add(link).size === 1) ticker = setInterval(tick, 1_000);
-    for (const replicator of replicators.values()) replicator.attach(link);
-    for (const { name } of searches) link.send(zeroDigest, { kind: 'find', name });
-    let isReading = true;
-    try {
-      for await (const frame of link.frames()) {
-        isReading = false;
-        await handleMessage(link, frame.collection, frame.message);
-        isReading = true;
-      }
-    } catch (error) {
-      // Broken connections are routine, so warn only about invalid bytes and store failures.
-      if (!isReading || error instanceof CodecError) host.warn(error);
-    }
-    signal.removeEventListener('abort', close);
-    close();
-    links.delete(link);
-    if (links.size === 0) clearInterval(ticker);
-    for (const replicator of replicators.values()) replicator.detach(link);
-  };
-
-  const redial = async (dial: Dialer, signal: AbortSignal): Promise<void> => {
-    for (let ms = redialMs.min; !signal.aborted; ms = Math.min(2 * ms, redialMs.max)) {
-      const start = performance.now();
-      const duplex = await dial(signal).catch(() => null);
-      if (duplex !== null) await runConnection(duplex, signal);
-      if (performance.now() - start > redialMs.max) ms = redialMs.min;
-      await wait(jitter(ms), signal).catch(() => {});
-    }
+    return connections.ask(name, signal);
   };
 
   return {
@@ -299,14 +176,7 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
         }
         return all;
       }),
-    connect: (to) => {
-      const own = new AbortController();
-      const signal = AbortSignal.any([closing.signal, own.signal]);
-      return {
-        close: () => own.abort(),
-        closed: typeof to === 'function' ? redial(to, signal) : runConnection(to, signal),
-      };
-    },
+    connect: connections.connect,
     close: () => {
       closing.abort(new CollectionError('COLLECTION_CLOSED', 'the peer is closed'));
       return (closed ??= turn.take().then(() => store.close?.()));
@@ -314,8 +184,42 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
   };
 }
 
-/** No peer accepts a string that begins with U+FEFF. */
-const canReplicate = ({ salt }: Definition): boolean => !salt.startsWith('\ufeff');
+/** Gives replicators their transactions on the store, one at a time. */
+function hostOn(
+  store: PeerStore,
+  turn: ReturnType<typeof semaphore>,
+  closed: AbortSignal,
+  options: PeerOptions,
+): ReplicatorHost {
+  const { bytesMax = store.bytesMax, warn = console.warn } = options;
+  const { signer: signerOf, verify } = options.crypto ?? {
+    signer: (seed: Uint8Array) => signer(seatSecrets(seed).signing),
+    verify: verifySignature,
+  };
+  const memory = new MemoryCap(options.memoryMax);
+  let identity: { readonly signer: Signer; readonly location: string } | undefined;
+  return {
+    closed,
+    memory,
+    announce: () => store.announce?.(),
+    warn: (problem) => problem === closed.reason || warn(problem),
+    exclusive: async (id, work) => {
+      closed.throwIfAborted();
+      const give = await turn.take();
+      try {
+        identity ??= await store
+          .identity()
+          .then(({ seed, location }) => ({ signer: signerOf(seed), location }));
+        const scope = { ...identity!, verify, bytesMax, nonce: () => randomBytes(8) };
+        return await store.exclusive((records) =>
+          work(records(id), { ...scope, heap: memory.heapOf(store), nowMs: Date.now() }),
+        );
+      } finally {
+        give();
+      }
+    },
+  };
+}
 
 /** For a definition that cannot be sent to peers: opens a stored collection, but never creates one. */
 function storedOnly(host: ReplicatorHost): ReplicatorHost {

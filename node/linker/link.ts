@@ -146,3 +146,21 @@ export function link(
     });
   return out.written.slice();
 }
+
+/** The shortest run of zeros worth starting a new piece for. A piece has about this much overhead. */
+const gapMin = 16;
+
+/** The nonzero regions of a memory. */
+export function dataPieces(memory: Uint8Array): DataPiece[] {
+  const found: DataPiece[] = [];
+  for (let at = 0; at < memory.length; ) {
+    while (at < memory.length && memory[at] === 0) at++;
+    if (at === memory.length) break;
+    let end = at;
+    for (let next = at; next < memory.length && next - end < gapMin; next++)
+      if (memory[next] !== 0) end = next + 1;
+    found.push({ at, bytes: memory.slice(at, end) });
+    at = end;
+  }
+  return found;
+}

@@ -4,7 +4,6 @@ import { basename } from 'node:path';
 import { publicSeat } from '../../protocol/account/seat.ts';
 import { hex, sameBytes } from '../../protocol/bytes.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
-import { faultyMax } from '../../protocol/consensus/seats.ts';
 import { possessesVrfKey } from '../../protocol/crypto/vrf.ts';
 import {
   type contractNames,
@@ -19,6 +18,7 @@ import {
   unusualTerms,
 } from '../../protocol/ledger/genesis.ts';
 import {
+  faultyMax,
   protocolVersion,
   publicKeyBytes,
   seatCountMax,

@@ -21,6 +21,7 @@ import { ProgramError } from '../../protocol/wasm/error.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
 import { moduleMagic, readModule } from '../../protocol/wasm/outline.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
+import { sectionOf } from '../linker/tree.ts';
 import { outputSection, packOutput, programOutput, takesFiles } from '../program/output.ts';
 import {
   bodyOf,
@@ -29,7 +30,6 @@ import {
   type Instructions,
   type OpenedModule,
   openModule,
-  sectionOf,
   unsigned,
 } from '../wasi/module.ts';
 

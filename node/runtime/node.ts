@@ -109,17 +109,8 @@ export async function startNode(options: NodeOptions): Promise<AnwansiNode> {
 
 async function startParts(parts: Parts): Promise<AnwansiNode> {
   const { options, rules, store, blobs, network, pins } = parts;
-  const { seat, keys } = options;
-  const directory = storeDirectoryOf(options.directory);
-  // With epochs, a seat's number can change, so the store is checked against its key instead.
-  const expected = hasEpochs(rules) ? undefined : seat;
-  const kept = await readKept(store, directory, expected, (key) => {
-    parts.machines.noteKey(key);
-    parts.tables.noteKey(key);
-  });
   const genesis = genesisChain(rules);
-  if (hasEpochs(rules))
-    await refuseOtherKey(store, directory, keys?.publicKey ?? null, kept.final ?? genesis, rules);
+  const kept = await readStoredState(parts, genesis);
   const fleet = options.fleet?.(parts);
   const duties = startDuties({
     lane: (duty) => fleet?.lane(duty) ?? laneParts(parts, duty),
@@ -139,18 +130,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   const ask: Ask = (question) =>
     track(askPeers(network, question).then((answer) => void driver.take(answer)));
   let final = kept.final ?? genesis;
-  const submissions = await readSubmissionsSince(
-    store,
-    final.header.timeMs - jobLifeMsMax - clockSkewMs,
-  );
-  await pins.restore(store, submissions, final);
-  const open = openJobs(final);
-  await parts.journals.remove((job) => !open.has(job));
-  await parts.outputs.prune();
-  if (hasMachines(parts, final)) await parts.machines.restore(store, final);
-  parts.tables.restore(final);
-  await parts.dissent.restore(store, final);
-  await blobs.trim();
+  const submissions = await restoreParts(parts, final);
   const certified = kept.finalCertificate?.block ?? null;
   if (kept.final !== null && certified !== null && sameBytes(certified, kept.final.hash))
     parts.stored = { chain: kept.final, certificate: kept.finalCertificate! };
@@ -176,25 +156,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
       final = effect.chain;
       if (effect.overrun.length === 0)
         parts.stored = { chain: effect.chain, certificate: effect.certificate };
-      parts.transactions.follow(effect.blocks, final, effect.charges);
-      announcePending(parts, driver, final);
-      pins.follow(final);
-      if (effect.ended.length > 0) {
-        const ended = new Set(effect.ended.map(({ id }) => hex(id)));
-        track(parts.journals.remove((job) => ended.has(job)));
-        const lost = effect.ended.filter(({ record }) => record.state !== 'settled');
-        track(parts.outputs.prune(lost.map(({ id }) => hex(id))));
-      }
-      parts.tables.follow({ chain: final, rules: ledger });
-      if (hasMachines(parts, final)) {
-        parts.machines.follow(final);
-        parts.programs.fetchMissing();
-      }
-      if (
-        Math.floor(final.header.height / pruneStep) > Math.floor(before.header.height / pruneStep)
-      )
-        track(prune(store, final).then(() => undefined));
-      tell(parts, { kind: 'final', chain: final, ended: effect.ended });
+      followFinal(parts, driver, before, effect, track);
     },
   });
   parts.tables.start(driver);
@@ -251,6 +213,73 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     await store.close();
     await blobs.close();
   });
+}
+
+/** Reads what the store holds, and refuses a store that belongs to another seat. */
+async function readStoredState(parts: Parts, genesis: ChainState): Promise<Kept> {
+  const { options, rules, store } = parts;
+  const { seat, keys } = options;
+  const directory = storeDirectoryOf(options.directory);
+  // With epochs, a seat's number can change, so the store is checked against its key instead.
+  const expected = hasEpochs(rules) ? undefined : seat;
+  const kept = await readKept(store, directory, expected, (key) => {
+    parts.machines.noteKey(key);
+    parts.tables.noteKey(key);
+  });
+  if (hasEpochs(rules))
+    await refuseOtherKey(store, directory, keys?.publicKey ?? null, kept.final ?? genesis, rules);
+  return kept;
+}
+
+/** Brings the parts up to the stored final chain. Returns the submissions that may still be pending. */
+async function restoreParts(parts: Parts, final: ChainState): Promise<readonly Submission[]> {
+  const { store, blobs, pins } = parts;
+  const submissions = await readSubmissionsSince(
+    store,
+    final.header.timeMs - jobLifeMsMax - clockSkewMs,
+  );
+  await pins.restore(store, submissions, final);
+  const open = openJobs(final);
+  await parts.journals.remove((job) => !open.has(job));
+  await parts.outputs.prune();
+  if (hasMachines(parts, final)) await parts.machines.restore(store, final);
+  parts.tables.restore(final);
+  await parts.dissent.restore(store, final);
+  await blobs.trim();
+  return submissions;
+}
+
+/**
+ * Lets every part follow a new final chain.
+ * @param track - Takes background work that `stop` must wait for.
+ */
+function followFinal(
+  parts: Parts,
+  driver: Driver,
+  before: ChainState,
+  effect: Finalize,
+  track: (work: Promise<void>) => void,
+): void {
+  const { store, pins } = parts;
+  const final = effect.chain;
+  const { ledger } = driver.state().rules;
+  parts.transactions.follow(effect.blocks, final, effect.charges);
+  announcePending(parts, driver, final);
+  pins.follow(final);
+  if (effect.ended.length > 0) {
+    const ended = new Set(effect.ended.map(({ id }) => hex(id)));
+    track(parts.journals.remove((job) => ended.has(job)));
+    const lost = effect.ended.filter(({ record }) => record.state !== 'settled');
+    track(parts.outputs.prune(lost.map(({ id }) => hex(id))));
+  }
+  parts.tables.follow({ chain: final, rules: ledger });
+  if (hasMachines(parts, final)) {
+    parts.machines.follow(final);
+    parts.programs.fetchMissing();
+  }
+  if (Math.floor(final.header.height / pruneStep) > Math.floor(before.header.height / pruneStep))
+    track(prune(store, final).then(() => undefined));
+  tell(parts, { kind: 'final', chain: final, ended: effect.ended });
 }
 
 /** The key of the seat that a peer has proved it holds, or null. Does not wait for the peer. */

@@ -13,8 +13,8 @@ import { type ParsedModule, parseModule } from '../../protocol/wasm/parse.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { engine as host, type Memory } from '../executor/engine.ts';
-import { type DataPiece, type LinkableEngine, link, prepareEngine } from '../linker/link.ts';
-import { generous, readBody } from '../linker/tree.ts';
+import { dataPieces, type LinkableEngine, link, prepareEngine } from '../linker/link.ts';
+import { generous, readBody, sectionOf } from '../linker/tree.ts';
 import { enginePages, tablesAddress } from './linked-tables.ts';
 
 /** SQLite's stack, which grows down toward its data. The reserve is for leaf functions. */
@@ -46,11 +46,6 @@ const served: Readonly<Record<string, readonly number[]>> = {
     ...[...constant(128), 0x20, 0, ...constant(128), 0x4b, 0x1b, 0x40, 0, 0x41, 0x7f, 0x47],
   ],
 };
-
-function sectionOf({ sections, bytes }: ParsedModule, id: number): Reader {
-  const range = sections.get(id);
-  return range ? new Reader(bytes, range.start, range.end) : new Reader(Uint8Array.of(0));
-}
 
 /** @param kind - 0 for functions, 3 for globals. */
 function importsOf(module: ParsedModule, kind: number): string[] {
@@ -221,22 +216,6 @@ function merge(sqlite: ParsedModule, side: ParsedModule, dataAt: number) {
   return { bytes: out.written.slice(), exported };
 }
 
-/** The shortest run of zeros that is worth a new segment, whose overhead is about this many bytes. */
-const gapMin = 16;
-
-function nonZero(memory: Uint8Array): DataPiece[] {
-  const found: DataPiece[] = [];
-  for (let at = 0; at < memory.length; at++) {
-    if (memory[at] === 0) continue;
-    let end = at;
-    for (let next = at; next < memory.length && next - end < gapMin; next++)
-      if (memory[next] !== 0) end = next + 1;
-    found.push({ at, bytes: memory.slice(at, end) });
-    at = end;
-  }
-  return found;
-}
-
 export function linkEngine(published: Uint8Array, ours: Uint8Array): Uint8Array {
   const sqlite = parseModule(published, generous, 'any');
   const side = parseModule(ours, generous, 'any');
@@ -280,7 +259,7 @@ export function linkEngine(published: Uint8Array, ours: Uint8Array): Uint8Array 
   run('relocate');
   run('__wasm_call_ctors');
   expect(run('set_up', tablesAddress) < tablesAddress - 2 ** 14, 'a heap below the linked tables');
-  const data = nonZero(memory.subarray(0, tablesAddress));
+  const data = dataPieces(memory.subarray(0, tablesAddress));
   const abi = [...exported].filter(([name]) => /^(anw_|explain_trap$)/.test(name));
   return link(engine, { pages: enginePages, exported: new Map(abi), data });
 }

@@ -3,6 +3,7 @@ import { concatBytes } from '../../protocol/bytes.ts';
 import { shownName } from '../../protocol/wasm/imports.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
 import { readLimits } from '../../protocol/wasm/outline.ts';
+import { sectionOf } from '../linker/tree.ts';
 import { notWasi } from './error.ts';
 import {
   bodyOf,
@@ -11,7 +12,6 @@ import {
   type Instructions,
   type OpenedModule,
   openModule,
-  sectionOf,
   shallowBody,
   unsigned,
 } from './module.ts';

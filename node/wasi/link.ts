@@ -23,6 +23,7 @@ import { protocolLimits } from '../../protocol/wasm/limits.ts';
 import { packProgram } from '../../protocol/wasm/manifest.ts';
 import { moduleMagic } from '../../protocol/wasm/outline.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
+import { sectionOf } from '../linker/tree.ts';
 import { packOutput } from '../program/output.ts';
 import { CommandError, notWasi, tooLarge } from './error.ts';
 import { type Guest, guestBodies, openGuest } from './guest.ts';
@@ -32,7 +33,6 @@ import {
   type Instructions,
   type OpenedModule,
   openModule,
-  sectionOf,
   unsigned,
 } from './module.ts';
 import {

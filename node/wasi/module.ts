@@ -6,7 +6,7 @@ import { type ParsedModule, parseModule } from '../../protocol/wasm/parse.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { flatten } from '../linker/nesting.ts';
-import { generous, type ParsedBody, readBody } from '../linker/tree.ts';
+import { generous, type ParsedBody, readBody, sectionOf } from '../linker/tree.ts';
 
 /** Generous, because debugging information (which is dropped) may be many times as large as the code. */
 export const moduleBytesMax = 256 * 1024 * 1024;
@@ -41,14 +41,6 @@ export type OpenedModule = ParsedModule & {
   /** Indexes of the exported functions. */
   readonly exported: ReadonlyMap<string, number>;
 };
-
-/** A reader for a section. A missing section reads as an empty list. */
-export function sectionOf({ bytes, sections }: ParsedModule, id: number): Reader {
-  const range = sections.get(id);
-  return range === undefined
-    ? new Reader(Uint8Array.of(0))
-    : new Reader(bytes, range.start, range.end);
-}
 
 /** @throws ProgramError */
 export function openModule(bytes: Uint8Array): OpenedModule {

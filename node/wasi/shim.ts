@@ -2,15 +2,8 @@
 import { concatBytes } from '../../protocol/bytes.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
-import {
-  bodyOf,
-  call,
-  edited,
-  type Instructions,
-  type OpenedModule,
-  sectionOf,
-  unsigned,
-} from './module.ts';
+import { sectionOf } from '../linker/tree.ts';
+import { bodyOf, call, edited, type Instructions, type OpenedModule, unsigned } from './module.ts';
 
 /** For each WASI call, the parameters that are addresses in the guest's memory. */
 const addresses: Readonly<Record<string, readonly number[]>> = {

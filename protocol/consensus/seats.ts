@@ -3,11 +3,6 @@ import { assert, mark } from '../assert.ts';
 import { compareBytes, hex } from '../bytes.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 
-/** The maximum number of faulty seats with which `n` seats stay safe and live: floor((n - 1) / 3). */
-export function faultyMax(n: number): number {
-  return Math.floor((n - 1) / 3);
-}
-
 /** Seats that must agree: floor(2n / 3) + 1. Two quorums share more than `faultyMax(n)` seats. */
 export function quorum(n: number): number {
   return Math.floor((2 * n) / 3) + 1;

@@ -1,6 +1,7 @@
 /** The timeout of a view, and when votes are sent again after a standstill. */
+
+import { faultyMax } from '../params.ts';
 import { parentOf } from './chain.ts';
-import { faultyMax } from './seats.ts';
 import { type EngineRules, type EngineState, ownVotes } from './state.ts';
 
 /**

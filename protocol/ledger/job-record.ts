@@ -15,7 +15,6 @@ import {
   text,
   uint,
 } from '../codec/schema.ts';
-import { faultyMax } from '../consensus/seats.ts';
 import { adversaryWords, itemCount, type Job, tiers } from '../job/job.ts';
 import { paidFuelOf } from '../job/paid-fuel.ts';
 import { laneClaimShape } from '../job/statement.ts';
@@ -30,6 +29,7 @@ import type { LegacyLane } from '../lane/legacy/lane.ts';
 import { listRoot } from '../merkle/list.ts';
 import {
   digestBytes,
+  faultyMax,
   fuelMax,
   heightMax,
   itemCountMax,

@@ -155,13 +155,6 @@ export function frontierRoot({ peaks }: ListFrontier): Digest {
   return peaks.reduceRight((right, left) => listNodeHash(left, right));
 }
 
-/** The frontier of a list, from all its leaves. */
-export function frontierOf(leaves: Iterable<Uint8Array>): ListFrontier {
-  let frontier = emptyFrontier;
-  for (const leaf of leaves) frontier = appendLeaf(frontier, leaf);
-  return frontier;
-}
-
 /** The next level: pairs are hashed, and a node without a partner moves up as it is. */
 function parents(level: readonly Digest[]): Digest[] {
   const above: Digest[] = [];

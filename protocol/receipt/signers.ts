@@ -1,8 +1,8 @@
 /** What a reader should know about the seats whose signatures a receipt or state proof relies on. */
 import { hex } from '../bytes.ts';
-import { faultyMax } from '../consensus/seats.ts';
 import { heldEpochCount } from '../ledger/epoch-record.ts';
 import type { Genesis } from '../ledger/genesis.ts';
+import { faultyMax } from '../params.ts';
 import type { SeatSet } from './handover.ts';
 import { confirmedRenewal } from './trust/renewal.ts';
 import { isDevGenesis, type Trust } from './trust/trust.ts';

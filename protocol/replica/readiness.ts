@@ -2,12 +2,12 @@
  * Signals our seat's readiness for new rules, collects other signals, and builds the switch certificate.
  */
 import { mark } from '../assert.ts';
-import { faultyMax } from '../consensus/seats.ts';
 import type { ItemOf } from '../ledger/block.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import { isUpgrade } from '../ledger/epochs/switch.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { type Ready, readyCodec, readyMessage, readyQuorum } from '../ledger/switch-certificate.ts';
+import { faultyMax } from '../params.ts';
 import { seatIndex } from './epoch.ts';
 import type { Leadership, Readiness, ReplicaState } from './state.ts';
 

@@ -18,17 +18,13 @@
  * The rules and the proof of the bound are in spec/protocol/sampling.md.
  */
 import { assert, mark } from '../assert.ts';
+import { faultyMax } from '../params.ts';
 import { one, type Ratio, ratio } from '../ratio.ts';
 import { type AcceptTable, jointBound, laneBound, laneTable, tableRisk } from './accept.ts';
 import { SamplingError } from './error.ts';
 
 /** The denominator of the assumed adversarial share; 0 means as many as consensus tolerates. */
 export type AdversaryDenominator = 0 | 20 | 10 | 5;
-
-/** The maximum number of adversarial seats among `seats` seats, f. */
-function adversarialMax(seats: number): number {
-  return Math.floor((seats - 1) / 3);
-}
 
 /**
  * Seats assumed adversarial: `K = ceil(seats / denominator)`, or f.
@@ -37,7 +33,7 @@ function adversarialMax(seats: number): number {
  */
 export function adversarialSeats(seats: number, denominator: AdversaryDenominator): number {
   assert(Number.isSafeInteger(seats) && seats >= 1, 'a draw is among seats');
-  const most = adversarialMax(seats);
+  const most = faultyMax(seats);
   if (denominator === 0) {
     mark('S6');
     return most;
@@ -63,7 +59,7 @@ export function adversarialSeats(seats: number, denominator: AdversaryDenominato
  */
 export function tolerableSeats(seats: number, denominator: AdversaryDenominator): number {
   mark('S26');
-  const most = adversarialMax(seats);
+  const most = faultyMax(seats);
   return denominator === 0
     ? most
     : Math.min(most, Math.floor((seats + denominator - 1) / denominator));
@@ -71,7 +67,7 @@ export function tolerableSeats(seats: number, denominator: AdversaryDenominator)
 
 /** The default adversarial share: 1/5 if the network tolerates it, otherwise the maximum. */
 export function defaultAdversary(seats: number): AdversaryDenominator {
-  return Math.floor((seats + 4) / 5) <= adversarialMax(seats) ? 5 : 0;
+  return Math.floor((seats + 4) / 5) <= faultyMax(seats) ? 5 : 0;
 }
 
 /**
@@ -164,7 +160,7 @@ export function planFor(question: SeatsQuestion): DrawPlan {
     lanesMax,
     certain: least > adversarial,
     bound: bound(adversarial),
-    boundAtFaulty: bound(adversarialMax(seats)),
+    boundAtFaulty: bound(faultyMax(seats)),
   };
 }
 

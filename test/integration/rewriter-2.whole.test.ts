@@ -7,7 +7,8 @@ import { copyFileSync, mkdirSync, readFileSync, statSync, writeFileSync } from '
 import { dirname, join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { countAgreed } from '../../bench/noise.ts';
-import { openModule, sectionOf } from '../../node/wasi/module.ts';
+import { sectionOf } from '../../node/linker/tree.ts';
+import { openModule } from '../../node/wasi/module.ts';
 import { verifierText } from '../../packaging/bundle.ts';
 import { buildProgram, hasClang, programPath } from '../../programs/build.ts';
 import { auditReceipt } from '../../protocol/receipt/job/audit.ts';

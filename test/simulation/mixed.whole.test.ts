@@ -96,7 +96,7 @@ describe('planted bugs are caught', () => {
     {
       bug: 'a batch gets its budget for free',
       file: 'ledger/tables/tables.ts',
-      text: 'ledger.credit(writer, -(fee + wish.budget));',
+      text: 'ledger.credit(writer, -(fee + request.budget));',
       by: 'ledger.credit(writer, -fee);',
       pattern: /^tokens: 1000000 /,
     },

@@ -11,7 +11,11 @@ const twins: readonly Twin[] = [
   {
     name: 'a quorum of 2f forks when the network is cut in two',
     cuts: [
-      { file: 'consensus/seats.ts', text: 'Math.floor((2 * n) / 3) + 1', by: '2 * faultyMax(n)' },
+      {
+        file: 'consensus/seats.ts',
+        text: 'Math.floor((2 * n) / 3) + 1',
+        by: '2 * Math.floor((n - 1) / 3)',
+      },
     ],
     one: { ...calm, version: 2 },
     plan: halves,

@@ -1,6 +1,6 @@
 /** Builds the WebAssembly module for a script: the engine, with the evaluated script in its memory. */
 import { programBytesMax } from '../../../protocol/params.ts';
-import { type DataPiece, link, pageBytes } from '../../linker/link.ts';
+import { dataPieces, link, pageBytes } from '../../linker/link.ts';
 import { type BuildOptions, buildFailed, type ProgramSources } from '../languages/compiler.ts';
 import { type Bundle, rebundle, valueBundle } from './bundle.ts';
 import { openEngine } from './engine.ts';
@@ -40,7 +40,7 @@ export async function scriptModule(
     link(engine.linkable, {
       pages: memory.length / pageBytes,
       own: glue(engine.functions, addresses),
-      data: pieces(memory),
+      data: dataPieces(memory),
     });
   const evaluated = (scripts: Scripts): Promise<Evaluated> => {
     signal?.throwIfAborted();
@@ -74,22 +74,4 @@ function encodes({ exports }: Bundle, entry: string, takesFiles: boolean): boole
       'a program that takes whole files cannot have encodeItem',
     );
   return true;
-}
-
-/** The shortest run of zeros worth starting a new piece for. A piece has about this much overhead. */
-const gapMin = 16;
-
-/** The nonzero regions of a memory. */
-function pieces(memory: Uint8Array): DataPiece[] {
-  const found: DataPiece[] = [];
-  for (let at = 0; at < memory.length; ) {
-    while (at < memory.length && memory[at] === 0) at++;
-    if (at === memory.length) break;
-    let end = at;
-    for (let next = at; next < memory.length && next - end < gapMin; next++)
-      if (memory[next] !== 0) end = next + 1;
-    found.push({ at, bytes: memory.slice(at, end) });
-    at = end;
-  }
-  return found;
 }

@@ -1,4 +1,4 @@
-/** Describes the outcome of a seat's draws in networks of version 2, whose lanes hide their claims. */
+/** Describes the outcome of a seat's draws in one lane, and why each was paid or not. */
 
 import { claimFuel } from '../../../protocol/lane/common.ts';
 import {
@@ -10,46 +10,32 @@ import {
 import { type SlotVerdict, slotVerdicts } from '../../../protocol/lane/votes.ts';
 import type { NetworkParameters } from '../../../protocol/ledger/genesis.ts';
 import { jobFaultCode } from '../../../protocol/ledger/item-fault.ts';
-import { type JobRecord, rulesOfLane } from '../../../protocol/ledger/job-record.ts';
-import { type DutyRow, type DutyStatus, lawlessWhy } from './duty-row.ts';
+import { rulesOfLane } from '../../../protocol/ledger/job-record.ts';
+import {
+  type DutyRow,
+  type DutyStatus,
+  dutyRowOf,
+  earnedText,
+  type JobLane,
+  lawlessWhy,
+} from './duty-row.ts';
 
-/** One hidden lane of a job, at one block. */
-export type LaneAt = {
-  readonly id: Uint8Array;
-  readonly record: JobRecord;
-  readonly number: number;
-  readonly lane: LaneState;
-  /** Payments for the slots of the seat; null until the job ends. */
-  readonly paid: ReadonlyMap<Slot, bigint> | null;
-};
+type LaneAt = JobLane<LaneState, Slot>;
 
-/** The rows of a seat in one hidden lane, one per draw. */
+/** The rows of a seat in one lane, one per draw. */
 export function dutyRows(
   at: LaneAt,
   parameters: NetworkParameters,
   seat: number,
 ): readonly DutyRow[] {
-  const { id, record, number, lane, paid } = at;
+  const { id, record, number, lane } = at;
   const rules = rulesOfLane(id, record, parameters, number);
   const verdicts = slotVerdicts(lane, rules);
-  return lane.slots.flatMap((slot, index) => {
-    if (slot.seat !== seat) return [];
-    const [state, why] = statusOf(at, slot, verdicts[index]!);
-    const pay = payText(at, slot, rules);
-    return [
-      {
-        job: id,
-        lane: number,
-        wave: slot.wave,
-        seat,
-        drawnHeight: lane.waves[slot.wave]!.base + 1,
-        state,
-        why: pay === null ? why : `${why}; ${pay}`,
-        paid: paid?.get(slot) ?? 0n,
-        closedHeight: lane.closed ?? record.ended,
-      },
-    ];
-  });
+  return lane.slots.flatMap((slot, index) =>
+    slot.seat === seat
+      ? [dutyRowOf(at, slot, statusOf(at, slot, verdicts[index]!), payText(at, slot, rules))]
+      : [],
+  );
 }
 
 function statusOf({ lane, record }: LaneAt, slot: Slot, verdict: SlotVerdict): DutyStatus {
@@ -101,8 +87,5 @@ function payText({ record, lane, paid }: LaneAt, slot: Slot, rules: LaneRules): 
     return claim === null
       ? 'not paid: a lane without a result pays for commits, once a seat'
       : 'not paid: a lane pays for the answer that it accepted';
-  if (tokens > 0n) return `paid for ${fuel} units of fuel`;
-  return record.fee === 0n
-    ? 'not paid: the job offers no fee'
-    : `not paid: ${fuel} units of fuel come to no token here`;
+  return earnedText(tokens, fuel, record);
 }

@@ -11,6 +11,7 @@ import {
   uint,
 } from '../../../protocol/codec/schema.ts';
 import { tokensMax } from '../../../protocol/ledger/genesis.ts';
+import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
 import { digestBytes, heightMax, seatCountMax, waveCountMax } from '../../../protocol/params.ts';
 import { type DutyState, dutyStates } from '../../api-schema/duty-view.ts';
 
@@ -36,3 +37,46 @@ export const lawlessWhy =
 
 /** The state of a draw, and the reason for it. */
 export type DutyStatus = readonly [state: DutyState, why: string];
+
+/** One lane of a job, at one block. */
+export type JobLane<Lane, Slot> = {
+  readonly id: Uint8Array;
+  readonly record: JobRecord;
+  readonly number: number;
+  readonly lane: Lane;
+  /** Payments for the slots of the seat; null until the job ends. */
+  readonly paid: ReadonlyMap<Slot, bigint> | null;
+};
+
+type DrawnLane = {
+  readonly waves: readonly { readonly base: number }[];
+  readonly closed: number | null;
+};
+
+/** @param pay - Why the slot was paid or not; null if that is undecided or does not apply. */
+export function dutyRowOf<Slot extends { readonly wave: number; readonly seat: number }>(
+  { id, record, number, lane, paid }: JobLane<DrawnLane, Slot>,
+  slot: Slot,
+  [state, why]: DutyStatus,
+  pay: string | null,
+): DutyRow {
+  return {
+    job: id,
+    lane: number,
+    wave: slot.wave,
+    seat: slot.seat,
+    drawnHeight: lane.waves[slot.wave]!.base + 1,
+    state,
+    why: pay === null ? why : `${why}; ${pay}`,
+    paid: paid?.get(slot) ?? 0n,
+    closedHeight: lane.closed ?? record.ended,
+  };
+}
+
+/** Explains the payment of a slot that earned its share, which may still be zero tokens. */
+export function earnedText(tokens: bigint, fuel: bigint, { fee }: JobRecord): string {
+  if (tokens > 0n) return `paid for ${fuel} units of fuel`;
+  return fee === 0n
+    ? 'not paid: the job offers no fee'
+    : `not paid: ${fuel} units of fuel come to no token here`;
+}

@@ -110,7 +110,7 @@ export type TableKeepingParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & 
 const emptyPageCid = blobCid(new Uint8Array(0));
 
 export async function openTables(parts: TableKeepingParts): Promise<TableKeeping> {
-  const { blobs, network, keys, failed } = parts;
+  const { network, keys, failed } = parts;
   const shelf = await openTableShelf({ ...parts, damaged: (table) => holder.doubt(table) });
   const index = createTableIndex();
   let driver: Pick<Driver, 'state' | 'take'>;
@@ -134,24 +134,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     isWaiting: (id) => driver.state().pool.transactions.own.has(id),
   });
 
-  /** For each table: its program, and the blobs that its run and its queue refer to. */
-  const inputs = new Map<Hex, { program: Uint8Array | null; pinned: readonly Uint8Array[] }>();
-  const keepInputs = (table: Uint8Array): void => {
-    const store = index.store();
-    const head = store.head(table).get()!;
-    const run = store.run(table).get();
-    const batches = [...(run ? [run] : []), ...(store.queue(table).get() ?? [])];
-    const pinned = [run?.program, ...batches.map(({ batch }) => batch?.cid)].flatMap(
-      (cid) => cid ?? [],
-    );
-    const program = head.isDeleted ? null : head.program;
-    const before = inputs.get(hex(table));
-    for (const cid of pinned) blobs.claim(cid);
-    parts.programs.replace(before?.program ?? null, program);
-    for (const cid of before?.pinned ?? []) blobs.release(cid);
-    if (program === null && pinned.length === 0) inputs.delete(hex(table));
-    else inputs.set(hex(table), { program, pinned });
-  };
+  const keepInputs = inputPinner(parts, index);
 
   const read: NodeTables['read'] = async (table, { cid, prefix, bytesMax }, signal) => {
     if (!isCid(cid)) return null;
@@ -237,6 +220,31 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     answer,
     stop: holder.stop,
     close: shelf.close,
+  };
+}
+
+/** Returns a function that updates the pins on a table's program and on its queued batches. */
+function inputPinner(
+  { blobs, programs }: TableKeepingParts,
+  index: TableIndex,
+): (table: Uint8Array) => void {
+  /** For each table: its program, and the blobs that its run and its queue refer to. */
+  const inputs = new Map<Hex, { program: Uint8Array | null; pinned: readonly Uint8Array[] }>();
+  return (table) => {
+    const store = index.store();
+    const head = store.head(table).get()!;
+    const run = store.run(table).get();
+    const batches = [...(run ? [run] : []), ...(store.queue(table).get() ?? [])];
+    const pinned = [run?.program, ...batches.map(({ batch }) => batch?.cid)].flatMap(
+      (cid) => cid ?? [],
+    );
+    const program = head.isDeleted ? null : head.program;
+    const before = inputs.get(hex(table));
+    for (const cid of pinned) blobs.claim(cid);
+    programs.replace(before?.program ?? null, program);
+    for (const cid of before?.pinned ?? []) blobs.release(cid);
+    if (program === null && pinned.length === 0) inputs.delete(hex(table));
+    else inputs.set(hex(table), { program, pinned });
   };
 }
 

@@ -2,9 +2,9 @@
 
 import { mark } from '../../assert.ts';
 import { hex } from '../../bytes.ts';
-import { faultyMax } from '../../consensus/seats.ts';
 import { hash } from '../../crypto/hash.ts';
 import { type CarriedValue, jsonValue } from '../../machine/value.ts';
+import { faultyMax } from '../../params.ts';
 import { type BlockContext, leadersSince } from '../context.ts';
 import { survives } from '../item-fault.ts';
 import { backlogLimit, behind, catchUp } from '../weight.ts';

@@ -1,7 +1,6 @@
 /** What a receipt guarantees: the assumption, the error bound, and the reader's policy. */
 
 import { mark } from '../../assert.ts';
-import { faultyMax } from '../../consensus/seats.ts';
 import type { Job } from '../../job/job.ts';
 import { type CommonLaneRules, drawnViews } from '../../lane/common.ts';
 import { isReopened } from '../../lane/legacy/votes.ts';
@@ -11,6 +10,7 @@ import {
   hidesClaims,
   rulesOfLane,
 } from '../../ledger/job-record.ts';
+import { faultyMax } from '../../params.ts';
 import { compare, formatRatio, larger, one, type Ratio, ratio, zero } from '../../ratio.ts';
 import { jointBound, laneBound } from '../../sampling/accept.ts';
 import { acceptedRisk, drawBudget } from '../../sampling/plan.ts';

@@ -13,7 +13,6 @@
  */
 import { assert, mark } from '../../assert.ts';
 import { hex, sameBytes, unhex } from '../../bytes.ts';
-import { faultyMax } from '../../consensus/seats.ts';
 import type { Digest } from '../../crypto/hash.ts';
 import {
   type AdversaryName,
@@ -26,6 +25,7 @@ import { type Genesis, networkId, type Seat } from '../../ledger/genesis.ts';
 import { headerHash } from '../../ledger/header.ts';
 import {
   digestBytes,
+  faultyMax,
   publicKeyBytes,
   seatCountMax,
   seatCountMin,

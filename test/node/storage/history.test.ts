@@ -5,8 +5,9 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { appendHashes, readFrontier, readHistory } from '../../../node/storage/history.ts';
 import { sha256, uint64 } from '../../../protocol/crypto/hash.ts';
-import { emptyFrontier, frontierOf, inclusionProof } from '../../../protocol/merkle/list.ts';
+import { emptyFrontier, inclusionProof } from '../../../protocol/merkle/list.ts';
 import { historyProofs } from '../../../protocol/receipt/inclusion.ts';
+import { frontierOf } from '../../support/frontier.ts';
 import { openMemoryStore } from '../../support/storage/memory-store.ts';
 
 const hashes = Array.from({ length: 80 }, (_, height) => sha256(uint64(height)));

@@ -22,7 +22,7 @@ import {
   voteMessage,
   votesOf,
 } from '../../../protocol/consensus/message.ts';
-import { faultyMax, leaderOf, quorum } from '../../../protocol/consensus/seats.ts';
+import { leaderOf, quorum } from '../../../protocol/consensus/seats.ts';
 import {
   accuse,
   certify,
@@ -36,7 +36,7 @@ import {
 } from '../../../protocol/consensus/tally.ts';
 import { type Digest, sha256, zeroDigest } from '../../../protocol/crypto/hash.ts';
 import { portableKeys, portableSuite } from '../../../protocol/crypto/signature.ts';
-import { seatCountMax } from '../../../protocol/params.ts';
+import { faultyMax, seatCountMax } from '../../../protocol/params.ts';
 import { fakeSignature, fakeVerify } from '../../simulation/engine/signature.ts';
 
 const network = sha256(utf8('network'));

@@ -9,6 +9,7 @@ import * as list from '../../../protocol/merkle/list.ts';
 import * as map from '../../../protocol/merkle/map.ts';
 import { type MapProof, proveKey, verifyMapProof } from '../../../protocol/merkle/proof.ts';
 import { blobBlockBytes, blobBytesMax } from '../../../protocol/params.ts';
+import { frontierOf } from '../../support/frontier.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('merkle');
@@ -57,7 +58,7 @@ describe('lists, against published vectors', () => {
     const prefix = leaves.slice(0, size);
     expect(hex(list.listRoot(prefix))).toBe(root);
     expect(hex(list.listRootOfHashes(prefix.map(list.leafHash)))).toBe(root);
-    expect(hex(list.frontierRoot(list.frontierOf(prefix)))).toBe(root);
+    expect(hex(list.frontierRoot(frontierOf(prefix)))).toBe(root);
   });
 
   test.each(paths)('leaf %i of %i', (index, size, path) => {

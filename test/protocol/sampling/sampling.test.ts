@@ -7,7 +7,6 @@ import { describe, expect, test } from 'vitest';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import {
   compare,
-  divide,
   formatRatio,
   multiply,
   one,
@@ -39,6 +38,7 @@ import {
   waveSize,
   waveTable,
 } from '../../../protocol/sampling/plan.ts';
+import { divide } from '../../support/divide.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('sampling', { S25: 'test/protocol/receipt/receipt.test.ts' });

@@ -14,7 +14,9 @@ export type Mutant = { readonly name: string; readonly cuts: readonly Cut[] };
 export const mutants = {
   smallQuorum: {
     name: 'a quorum of 2f',
-    cuts: [{ file: 'seats.ts', text: 'Math.floor((2 * n) / 3) + 1', by: '2 * faultyMax(n)' }],
+    cuts: [
+      { file: 'seats.ts', text: 'Math.floor((2 * n) / 3) + 1', by: '2 * Math.floor((n - 1) / 3)' },
+    ],
   },
   withoutI2: {
     name: 'without I2: Final beside Skip',

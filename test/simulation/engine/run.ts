@@ -3,9 +3,10 @@
 import { queue } from '../../../node/simulate/queue.ts';
 import { type Hex, hex, utf8 } from '../../../protocol/bytes.ts';
 import type { BlockRef } from '../../../protocol/consensus/message.ts';
-import { faultyMax, leaderOf } from '../../../protocol/consensus/seats.ts';
+import { leaderOf } from '../../../protocol/consensus/seats.ts';
 import type { EngineRules } from '../../../protocol/consensus/state.ts';
 import { sha256, zeroDigest } from '../../../protocol/crypto/hash.ts';
+import { faultyMax } from '../../../protocol/params.ts';
 import { type Adversary, equivocator } from './adversary.ts';
 import { checker as newChecker } from './checker.ts';
 import { type Engine, type Host, host, type Message, type World } from './host.ts';

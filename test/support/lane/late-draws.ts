@@ -1,9 +1,10 @@
 /** Simulates liars with a third of the seats, who withhold their commits until a beacon favors them. */
 import { hex } from '../../../protocol/bytes.ts';
-import { faultyMax, leaderOf } from '../../../protocol/consensus/seats.ts';
+import { leaderOf } from '../../../protocol/consensus/seats.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { draftBlock } from '../../../protocol/ledger/transition.ts';
+import { faultyMax } from '../../../protocol/params.ts';
 import { ratio } from '../../../protocol/ratio.ts';
 import { type Audit, auditReceipt } from '../../../protocol/receipt/job/audit.ts';
 import { issueReceipt } from '../../../protocol/receipt/job/issue.ts';

@@ -18,8 +18,9 @@ import {
   endLegacyBlock,
 } from '../../../../protocol/lane/legacy/phases.ts';
 import { acceptableClaims, isReopened } from '../../../../protocol/lane/legacy/votes.ts';
-import { compare, divide, type Ratio, ratio, zero } from '../../../../protocol/ratio.ts';
+import { compare, type Ratio, ratio, zero } from '../../../../protocol/ratio.ts';
 import { drawBudget } from '../../../../protocol/sampling/plan.ts';
+import { divide } from '../../../support/divide.ts';
 import { sceneRules } from '../../../support/lane/legacy-scene.ts';
 
 const [truth, lie] = [0, 1];

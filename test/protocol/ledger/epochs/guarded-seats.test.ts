@@ -7,7 +7,6 @@ import { describe, expect, test } from 'vitest';
 import type { Action } from '../../../../protocol/account/transaction.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { voteCodec } from '../../../../protocol/consensus/message.ts';
-import { faultyMax } from '../../../../protocol/consensus/seats.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../../protocol/job/job.ts';
 import {
@@ -28,6 +27,7 @@ import {
 } from '../../../../protocol/ledger/genesis.ts';
 import { rulesOfLane } from '../../../../protocol/ledger/job-record.ts';
 import { StateCursor, stateKeys } from '../../../../protocol/ledger/state.ts';
+import { faultyMax } from '../../../../protocol/params.ts';
 import { earlyVotes } from '../../../../protocol/receipt/early-votes.ts';
 import type { StateProof } from '../../../../protocol/receipt/state/proof.ts';
 import { rankOf } from '../../../../protocol/replica/block-content.ts';

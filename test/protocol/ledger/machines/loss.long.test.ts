@@ -3,7 +3,7 @@
 // machine busy. A control that gives each turn the whole loss must exceed it.
 import { expect, test } from 'vitest';
 import { installHashes } from '../../../../node/runtime/hashes.ts';
-import { faultyMax } from '../../../../protocol/consensus/seats.ts';
+import { faultyMax } from '../../../../protocol/params.ts';
 import { loadTwin } from '../../../simulation/mutant.ts';
 import { idle, MachineWorld } from '../../../support/machines/world.ts';
 
