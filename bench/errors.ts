@@ -6,7 +6,7 @@ import { type Ratio, ratio } from '../protocol/ratio.ts';
 import { tableRisk } from '../protocol/sampling/accept.ts';
 import { cutLane, drawSeats } from '../protocol/sampling/draw.ts';
 import { drawBudget, waveTable } from '../protocol/sampling/plan.ts';
-import { claimOf, HiddenScene, truth } from '../test/support/lane/hidden-scene.ts';
+import { claimOf, HiddenScene, truth } from '../test/support/lane/scene.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { exactly } from './measure.ts';
 

@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import { wait } from '../node/async.ts';
 import type { ChildPool } from '../node/executor/pool.ts';
 import type { Network } from '../node/interfaces.ts';
-import { startEmbedded } from '../node/runtime/embedded.ts';
+import { startEmbedded } from '../node/runtime/dev-network.ts';
 import type { AnwansiNode } from '../node/runtime/node.ts';
 import { defaultRules } from '../protocol/versions.ts';
 

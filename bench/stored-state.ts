@@ -12,8 +12,8 @@ import {
   genesisChain,
   ledgerRules,
 } from '../protocol/ledger/chain.ts';
+import { contractsOf } from '../protocol/ledger/contract-calls.ts';
 import { headerHash } from '../protocol/ledger/header.ts';
-import { contractsOf } from '../protocol/ledger/pricing.ts';
 import { frontierRoot } from '../protocol/merkle/list.ts';
 import { type MapChange, mapRoot, mapUpdate } from '../protocol/merkle/map.ts';
 import { devGenesis } from '../protocol/receipt/trust/dev-keys.ts';

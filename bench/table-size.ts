@@ -2,7 +2,7 @@
 import { wait } from '../node/async.ts';
 import type { Network } from '../node/interfaces.ts';
 import { isTableRequest } from '../node/network/page-requests.ts';
-import type { Embedded } from '../node/runtime/embedded.ts';
+import type { Embedded } from '../node/runtime/dev-network.ts';
 import { tableHolders } from '../protocol/ledger/tables/storing.ts';
 import { bucketOf } from '../protocol/table/holders.ts';
 import { pageFinder, rowInPage } from '../protocol/table/page.ts';

@@ -36,7 +36,7 @@ const ledgerRows = [
   ['block', 'job-record', 'epoch-record'],
   ['state'],
   ['chain', 'context', 'item-fault', 'weight'],
-  ['pricing'],
+  ['contract-calls'],
   ['epochs', 'tasks'],
   ['jobs'],
   ['machines', 'tables'],

@@ -4,9 +4,9 @@ import {
   transactionId,
 } from '../../protocol/account/transaction.ts';
 import { hex, unhex } from '../../protocol/bytes.ts';
-import { presentPrice } from '../../protocol/ledger/accounts/price.ts';
+import { presentPrice } from '../../protocol/ledger/accounts/transaction-price.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { entryPrice, overtakes, tryTransaction } from '../../protocol/replica/transactions.ts';
+import { entryPrice, overtakes, tryTransaction } from '../../protocol/replica/transaction-pool.ts';
 import { urlOf } from '../api-schema/routes/declaration.ts';
 import { routes } from '../api-schema/routes/routes.ts';
 import type { AccountView, TransactionView } from '../api-schema/schemas.ts';

@@ -3,10 +3,10 @@
 import { assert } from '../../protocol/assert.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { leaderOf, quorum } from '../../protocol/consensus/seats.ts';
-import { presentPrice } from '../../protocol/ledger/accounts/price.ts';
+import { presentPrice } from '../../protocol/ledger/accounts/transaction-price.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
-import { entryPrice } from '../../protocol/replica/transactions.ts';
+import { entryPrice } from '../../protocol/replica/transaction-pool.ts';
 import {
   type Finding,
   type Health,

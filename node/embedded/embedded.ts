@@ -3,7 +3,7 @@
  *
  * This folder is the only place that connects a client directly to a node:
  *
- * - `../runtime/embedded.ts` starts the validators, with publicly known keys.
+ * - `../runtime/dev-network.ts` starts the validators, with publicly known keys.
  * - `local-node.ts` creates the first validator's HTTP API, and a client that calls it without a socket.
  *
  * A job on an embedded network therefore takes the same path as one on a remote node, with the same
@@ -17,7 +17,7 @@ import { defaultSeatCount } from '../defaults.ts';
 import type { FiledExecutor } from '../executor/thread.ts';
 import { checkNodeVersion } from '../node-version.ts';
 import { folderFiles } from '../program/files.ts';
-import { startEmbedded } from '../runtime/embedded.ts';
+import { startEmbedded } from '../runtime/dev-network.ts';
 import { localNode } from './local-node.ts';
 
 /** A running network. Pass it to `runJob` as its options. */

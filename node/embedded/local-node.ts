@@ -5,7 +5,7 @@ import { createApi } from '../api/app.ts';
 import type { ApiParts } from '../api/dependencies.ts';
 import { type Client, createClient } from '../client/http/http.ts';
 import { ClientError } from '../program/error.ts';
-import type { Embedded } from '../runtime/embedded.ts';
+import type { Embedded } from '../runtime/dev-network.ts';
 
 export type LocalNode = {
   readonly node: Client;

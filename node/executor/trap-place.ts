@@ -1,6 +1,7 @@
 /** Names the functions in which a call of a program trapped, for error messages only. */
-import { type ModuleOutline, readModule } from '../../protocol/wasm/outline.ts';
+
 import { Reader } from '../../protocol/wasm/reader.ts';
+import { type ModuleOutline, readModule } from '../../protocol/wasm/sections.ts';
 
 /** The name of a function of a program; null if the program does not have it. */
 export type FunctionNames = (index: number) => string | null;

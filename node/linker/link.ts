@@ -13,9 +13,9 @@
  */
 
 import { protocolLimits } from '../../protocol/wasm/limits.ts';
-import { moduleMagic } from '../../protocol/wasm/outline.ts';
 import { parseModule } from '../../protocol/wasm/parse.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
+import { moduleMagic } from '../../protocol/wasm/sections.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { flatten } from './nesting.ts';
 import { generous, readBody } from './tree.ts';

@@ -1,6 +1,6 @@
 /** Parses a function body into instructions and their enclosing blocks. */
 
-import { passOver, readBlockType, readOpcode } from '../../protocol/wasm/immediates.ts';
+import { passOver, readBlockType, readOpcode } from '../../protocol/wasm/allowed-instructions.ts';
 import { largeLimits } from '../../protocol/wasm/limits.ts';
 import { form, forms } from '../../protocol/wasm/opcodes.ts';
 import type { ParsedModule } from '../../protocol/wasm/parse.ts';

@@ -28,7 +28,12 @@ import { makeFolder, writeSecretOnce, writeWhole } from '../files.ts';
 import { peerIdOf } from '../network/peers.ts';
 import { withRelays } from '../network/relay.ts';
 import { allowedStores, type StoreSettings, storesSchema } from '../object-store/allowed.ts';
-import { devPeerSeed, type Embedded, seatDirectory, startEmbedded } from '../runtime/embedded.ts';
+import {
+  devPeerSeed,
+  type Embedded,
+  seatDirectory,
+  startEmbedded,
+} from '../runtime/dev-network.ts';
 import { configSchema, readToml, storesOf } from './config.ts';
 import { OperatorError } from './error.ts';
 import { readGenesis } from './genesis.ts';

@@ -19,7 +19,7 @@ import { assert } from '../../protocol/assert.ts';
 import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
-import { moduleMagic, readModule } from '../../protocol/wasm/outline.ts';
+import { moduleMagic, readModule } from '../../protocol/wasm/sections.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { sectionOf } from '../linker/tree.ts';
 import { outputSection, packOutput, programOutput, takesFiles } from '../program/output.ts';

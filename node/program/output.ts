@@ -2,7 +2,7 @@
 import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 import { formSection } from '../../protocol/input/form.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
-import { readModule } from '../../protocol/wasm/outline.ts';
+import { readModule } from '../../protocol/wasm/sections.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 
 /**

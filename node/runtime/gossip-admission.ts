@@ -13,7 +13,7 @@ import {
   poolRefusals,
   transactionFault,
   tryTransaction,
-} from '../../protocol/replica/transactions.ts';
+} from '../../protocol/replica/transaction-pool.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 import { type BatchGate, batchMissingCode } from './tables/batch-gate.ts';
 

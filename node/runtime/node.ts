@@ -12,7 +12,7 @@
  * - `stats/` records the seat's duties, dissent and clock offsets for the operator.
  * - `sync.ts` asks peers for blocks, `receipts.ts` assembles receipts, `queries.ts` answers the API.
  *
- * `node-interface.ts` defines the interface `AnwansiNode`. `embedded.ts` runs a development network of
+ * `node-interface.ts` defines the interface `AnwansiNode`. `dev-network.ts` runs a development network of
  * such nodes in one process. A node whose store has failed stops permanently, because it could otherwise
  * forget its votes.
  */

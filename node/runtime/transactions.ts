@@ -16,7 +16,7 @@ import {
   poolRefusals,
   transactionFault,
   tryTransaction,
-} from '../../protocol/replica/transactions.ts';
+} from '../../protocol/replica/transaction-pool.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
 import type { Driver } from './driver.ts';
 import type { AnwansiNode } from './node-interface.ts';

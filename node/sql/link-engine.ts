@@ -8,9 +8,9 @@
 import { assert } from '../../protocol/assert.ts';
 import { joinBytes } from '../../protocol/bytes.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
-import { moduleMagic } from '../../protocol/wasm/outline.ts';
 import { type ParsedModule, parseModule } from '../../protocol/wasm/parse.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
+import { moduleMagic } from '../../protocol/wasm/sections.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { engine as host, type Memory } from '../executor/engine.ts';
 import { dataPieces, type LinkableEngine, link, prepareEngine } from '../linker/link.ts';

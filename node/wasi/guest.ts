@@ -2,7 +2,7 @@
 import { concatBytes } from '../../protocol/bytes.ts';
 import { shownName } from '../../protocol/wasm/imports.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
-import { readLimits } from '../../protocol/wasm/outline.ts';
+import { readLimits } from '../../protocol/wasm/sections.ts';
 import { sectionOf } from '../linker/tree.ts';
 import { notWasi } from './error.ts';
 import {

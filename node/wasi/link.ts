@@ -21,7 +21,7 @@ import { ProgramError } from '../../protocol/wasm/error.ts';
 import { shownName } from '../../protocol/wasm/imports.ts';
 import { protocolLimits } from '../../protocol/wasm/limits.ts';
 import { packProgram } from '../../protocol/wasm/manifest.ts';
-import { moduleMagic } from '../../protocol/wasm/outline.ts';
+import { moduleMagic } from '../../protocol/wasm/sections.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { sectionOf } from '../linker/tree.ts';
 import { packOutput } from '../program/output.ts';

@@ -1,9 +1,9 @@
 /** Reads the modules that are linked, and replaces instructions in their functions. */
 import { protocolLimits } from '../../protocol/wasm/limits.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
-import { readLimits } from '../../protocol/wasm/outline.ts';
 import { type ParsedModule, parseModule } from '../../protocol/wasm/parse.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
+import { readLimits } from '../../protocol/wasm/sections.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { flatten } from '../linker/nesting.ts';
 import { generous, type ParsedBody, readBody, sectionOf } from '../linker/tree.ts';

@@ -8,7 +8,7 @@ import { moduleBytesMax } from '../../node/wasi/module.ts';
 import { programOrigin } from '../../node/wasi/origin.ts';
 import { sameBytes } from '../../protocol/bytes.ts';
 import { claimedJob } from '../../protocol/receipt/job/bundle.ts';
-import { moduleMagic } from '../../protocol/wasm/outline.ts';
+import { moduleMagic } from '../../protocol/wasm/sections.ts';
 
 /** The roles that the page has a button for. */
 export type ChosenRole = 'input' | 'program' | 'file';

@@ -2,7 +2,7 @@
 import { assert, mark } from '../assert.ts';
 import { concatBytes, utf8 } from '../bytes.ts';
 import { ProgramError } from '../wasm/error.ts';
-import { readModule } from '../wasm/outline.ts';
+import { readModule } from '../wasm/sections.ts';
 import { Writer } from '../wasm/writer.ts';
 
 /** Name of the custom section with the format. Seats ignore it. */

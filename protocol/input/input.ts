@@ -6,7 +6,7 @@
  * (`form.ts`).
  *
  * 1. `text.ts` converts encodings and line endings to UTF-8 with line feeds.
- * 2. For tables, `table.ts` parses cells, `table-layout.ts` finds the header row, `records.ts` and
+ * 2. For tables, `csv.ts` parses cells, `header-row.ts` finds the header row, `records.ts` and
  *    `totals.ts` drop records that are not data, and `decimal.ts` normalizes numbers.
  * 3. `cut.ts` cuts the result into *items* using the rule in the program's manifest.
  *
@@ -21,6 +21,13 @@ import { parseJson } from '../json.ts';
 import { itemBytesMax } from '../params.ts';
 import { ProgramError } from '../wasm/error.ts';
 import { programManifest } from '../wasm/manifest.ts';
+import {
+  type CellChoice,
+  escapedLineEnds,
+  type NumberCells,
+  type NumberTally,
+  TableReader,
+} from './csv.ts';
 import { Cutter } from './cut.ts';
 import { InputError } from './error.ts';
 import {
@@ -31,22 +38,15 @@ import {
   isTableForm,
   programForm,
 } from './form.ts';
-import { RecordFilter } from './records.ts';
-import { type RowHeader, rowHeader } from './rows.ts';
-import {
-  type CellChoice,
-  escapedLineEnds,
-  type NumberCells,
-  type NumberTally,
-  TableReader,
-} from './table.ts';
 import {
   type FirstRows,
   shownCells,
   type TableLayout,
   tableLayout,
   titledColumn,
-} from './table-layout.ts';
+} from './header-row.ts';
+import { RecordFilter } from './records.ts';
+import { type RowHeader, rowHeader } from './rows.ts';
 import { lineEnds, TextReader } from './text.ts';
 
 const nothing = new Uint8Array(0);

@@ -2,9 +2,9 @@
 
 import { mark } from '../assert.ts';
 import { joinBytes, sameBytes, utf8 } from '../bytes.ts';
+import { cellsOf, escapedLineEnds } from './csv.ts';
 import { type DecimalSign, readDecimal } from './decimal.ts';
-import { cellsOf, escapedLineEnds } from './table.ts';
-import { shownCells, type TableLayout } from './table-layout.ts';
+import { shownCells, type TableLayout } from './header-row.ts';
 import { rowLabels, type SummedColumn, TotalFinder } from './totals.ts';
 
 const tab = 0x09;

@@ -1,12 +1,12 @@
 /** The `rows` form, in which every item starts with a header row of unique column names. */
 import { mark } from '../assert.ts';
 import { utf8 } from '../bytes.ts';
+import { recordOf } from './csv.ts';
 import { readDecimal } from './decimal.ts';
 import { InputError } from './error.ts';
 import type { DeclaredColumns } from './form.ts';
+import { shownCells, type TableLayout, titledColumn } from './header-row.ts';
 import { titleCount } from './records.ts';
-import { recordOf } from './table.ts';
-import { shownCells, type TableLayout, titledColumn } from './table-layout.ts';
 
 export type RowHeader = {
   /** The header row, including its line feed. */

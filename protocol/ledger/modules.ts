@@ -3,7 +3,7 @@
 import { knowsStatement } from '../job/statement.ts';
 import { isKnownVersion } from '../versions.ts';
 import { forgetNonces } from './accounts/nonces.ts';
-import { followLoad } from './accounts/price.ts';
+import { followLoad } from './accounts/transaction-price.ts';
 import { orderTransaction } from './accounts/transactions.ts';
 import type { BlockItem, ItemOf } from './block.ts';
 import type { LedgerRules } from './chain.ts';

@@ -6,10 +6,14 @@ import {
   type Transaction,
 } from '../account/transaction.ts';
 import { hex } from '../bytes.ts';
-import { costOfTransaction, presentPrice, priceCount } from '../ledger/accounts/price.ts';
+import {
+  costOfTransaction,
+  presentPrice,
+  priceCount,
+} from '../ledger/accounts/transaction-price.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
+import { machinePrice } from '../ledger/contract-calls.ts';
 import { offenderOf } from '../ledger/epochs/evidence.ts';
-import { machinePrice } from '../ledger/pricing.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { emptySize, tableDepositOf } from '../ledger/tables/run.ts';
 import { transactionsWeightMax, transactionWeight } from '../ledger/weight.ts';

@@ -8,18 +8,18 @@ import type { SignedStatement, Statement, StatementKind } from '../job/statement
 import { sameClaim } from '../lane/common.ts';
 import type { BlockItem } from '../ledger/block.ts';
 import type { ChainState } from '../ledger/chain.ts';
+import { entryOf } from '../ledger/contract-calls.ts';
 import { refusalOf, unlessFault } from '../ledger/item-fault.ts';
 import { hidesClaims } from '../ledger/job-record.ts';
 import { jobEscrow } from '../ledger/jobs/order.ts';
 import { machineStore } from '../ledger/machines/store.ts';
-import { entryOf } from '../ledger/pricing.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { hasTaskBacklog } from '../ledger/task-scheduler.ts';
 import { blockItemCountMax, blockJobCountMax } from '../params.ts';
 import { namesItsRules } from '../versions.ts';
 import type { Pool, PooledJob } from './mempool.ts';
 import type { ReplicaState } from './state.ts';
-import { offeredTransactions } from './transactions.ts';
+import { offeredTransactions } from './transaction-pool.ts';
 
 /** Maximum items offered: more than fit, so that the block still fills up if some are rejected. */
 const offeredJobCountMax = 2 * blockJobCountMax;

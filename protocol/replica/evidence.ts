@@ -10,7 +10,7 @@ import { type Proposal, sealedHeaderCodec } from '../ledger/header.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { jobLifeMsMax } from '../params.ts';
 import type { ReplicaState } from './state.ts';
-import { insertTransaction, transactionFault } from './transactions.ts';
+import { insertTransaction, transactionFault } from './transaction-pool.ts';
 import { blockId } from './tree.ts';
 
 /** Accuses the seat that signed two conflicting votes. */

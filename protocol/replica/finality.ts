@@ -22,7 +22,7 @@ import { removeJob, removeStatement } from './mempool.ts';
 import { forgetSaid } from './own-statements.ts';
 import { readinessAt } from './readiness.ts';
 import type { CertifiedBlock, ReplicaState, TreeEntry } from './state.ts';
-import { pruneTransactions } from './transactions.ts';
+import { pruneTransactions } from './transaction-pool.ts';
 import { dropBlock, dropOrphans, missingBelow } from './tree.ts';
 import type { SealedBlock } from './wire.ts';
 

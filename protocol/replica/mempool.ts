@@ -3,7 +3,7 @@ import { mark } from '../assert.ts';
 import { type Hex, hex } from '../bytes.ts';
 import { jobId, type SignedJob } from '../job/job.ts';
 import { messageHash, type SignedStatement } from '../job/statement.ts';
-import { emptyTransactions, type TransactionPool } from './transactions.ts';
+import { emptyTransactions, type TransactionPool } from './transaction-pool.ts';
 
 /** Pool limits: jobs in total, jobs per submitter, and statements per seat. */
 export const pooledJobCountMax = 4_096;

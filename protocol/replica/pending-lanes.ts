@@ -12,7 +12,7 @@ import { StateCursor } from '../ledger/state.ts';
 import { isOrderable, rankOf } from './block-content.ts';
 import type { Pool } from './mempool.ts';
 import type { ReplicaState } from './state.ts';
-import { hasOffer } from './transactions.ts';
+import { hasOffer } from './transaction-pool.ts';
 
 /** The lane after one more statement; null if it is refused. */
 export function withOne(

@@ -20,7 +20,7 @@ import { removeStatement } from './mempool.ts';
 import { bringsOn } from './pending-lanes.ts';
 import { offeredSwitch } from './readiness.ts';
 import type { Leadership, ReplicaState, TreeEntry } from './state.ts';
-import { draftedWorkMax, noteTrial } from './transactions.ts';
+import { draftedWorkMax, noteTrial } from './transaction-pool.ts';
 import { addOwnBlock, chainAt } from './tree.ts';
 import { pushedBlockCodec } from './wire.ts';
 

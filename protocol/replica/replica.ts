@@ -42,7 +42,7 @@ import { announce, isBusy, paceOf, proposalDueAt, proposeDue } from './propose.t
 import { hearReady, sayReady } from './readiness.ts';
 import type { ReplicaState, Wanted } from './state.ts';
 import { readAnswer } from './sync.ts';
-import { insertTransaction, isWaiting, poolRefusals, tryTransaction } from './transactions.ts';
+import { insertTransaction, isWaiting, poolRefusals, tryTransaction } from './transaction-pool.ts';
 import {
   applyReady,
   blockId,

@@ -17,7 +17,7 @@ import { ProgramError, type ProgramRejectionCode } from './error.ts';
 import { shownName } from './imports.ts';
 import { limitsOfRewriter, memoryPagesMax } from './limits.ts';
 import { type Manifest, manifestOf } from './manifest.ts';
-import { type ModuleExport, type ModuleOutline, moduleMagic, readModule } from './outline.ts';
+import { type ModuleExport, type ModuleOutline, moduleMagic, readModule } from './sections.ts';
 
 /** The host function that admission needs: the engine's module validation. */
 export type ProgramValidation = { readonly validate: (bytes: Uint8Array) => boolean };

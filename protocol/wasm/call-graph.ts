@@ -2,8 +2,8 @@
 import { mark } from '../assert.ts';
 import { engineLimits, type InstrumentLimits } from './limits.ts';
 import type { Walk } from './operand-stack.ts';
-import { limit } from './outline.ts';
 import type { ParsedModule } from './parse.ts';
+import { limit } from './sections.ts';
 
 /** Maximum fuel of a function that its callers pay in advance. */
 export const prepaidMax = 64;

@@ -23,10 +23,10 @@ import { planCalls, summarize } from './call-graph.ts';
 import { emitBody, type Scheme } from './emit.ts';
 import { ProgramError, type ProgramRejectionCode } from './error.ts';
 import { engineLimits, type InstrumentLimits, protocolLimits } from './limits.ts';
-import { limit, moduleMagic } from './outline.ts';
 import { type ImportRule, type ParsedModule, parseModule } from './parse.ts';
 import { Reader } from './reader.ts';
 import { limitOperands, walkBody } from './scan.ts';
+import { limit, moduleMagic } from './sections.ts';
 import { emitGrow } from './snippets.ts';
 import { Writer } from './writer.ts';
 

@@ -7,7 +7,7 @@ import {
   largeOutlineLimits,
   localCountMax,
   tableElementCountMax,
-} from './outline.ts';
+} from './sections.ts';
 
 /** Maximum memory that a program may declare, in pages of 64 KiB: 256 MiB. */
 export const memoryPagesMax = 4_096;

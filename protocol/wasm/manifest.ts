@@ -3,7 +3,7 @@ import { assert, mark } from '../assert.ts';
 import { concatBytes, sameBytes, utf8 } from '../bytes.ts';
 import { itemBytesMax } from '../params.ts';
 import { ProgramError } from './error.ts';
-import { type CustomSection, readModule } from './outline.ts';
+import { type CustomSection, readModule } from './sections.ts';
 
 /** Name of the custom section that holds the manifest. */
 export const manifestSection = 'anwansi.abi';

@@ -2,9 +2,9 @@
 import { mark } from '../assert.ts';
 import { engineLimits, type InstrumentLimits } from './limits.ts';
 import { costs, form, makes, pops, prefixed, pushes, shape, tolerates } from './opcodes.ts';
-import { limit, readValueType } from './outline.ts';
 import type { ParsedModule } from './parse.ts';
 import { Reader } from './reader.ts';
+import { limit, readValueType } from './sections.ts';
 
 /** A position in the body where code is inserted or replaced. */
 export const event = {

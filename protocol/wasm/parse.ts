@@ -4,6 +4,7 @@ import { reservedPrefix } from './abi.ts';
 import { ProgramError } from './error.ts';
 import { firstImport, shownName } from './imports.ts';
 import { engineLimits, type InstrumentLimits } from './limits.ts';
+import { Reader } from './reader.ts';
 import {
   exportKinds,
   limit,
@@ -12,8 +13,7 @@ import {
   readValueType,
   sectionPlaces,
   unsupported,
-} from './outline.ts';
-import { Reader } from './reader.ts';
+} from './sections.ts';
 
 /** Which imports the rewriter allows: none for programs, any for tests of engines. */
 export type ImportRule = 'none' | 'any';

@@ -1,6 +1,6 @@
 /** One pass over a function body: splits it into charged sections and finds what to rewrite. */
 import { mark } from '../assert.ts';
-import { noSuchInstruction, passOver, readBlockType, readOpcode } from './immediates.ts';
+import { noSuchInstruction, passOver, readBlockType, readOpcode } from './allowed-instructions.ts';
 import type { InstrumentLimits } from './limits.ts';
 import { cost, costs, form, forms, shape } from './opcodes.ts';
 import {
@@ -20,8 +20,8 @@ import {
   slotKind,
   type Walk,
 } from './operand-stack.ts';
-import { limit } from './outline.ts';
 import type { ParsedModule } from './parse.ts';
+import { limit } from './sections.ts';
 
 /** @throws {@link ProgramError} when the body is malformed, is not allowed, or exceeds a limit. */
 export function walkBody(module: ParsedModule, index: number, limits: InstrumentLimits): Walk {

@@ -6,7 +6,7 @@
  */
 import { concatBytes, utf8 } from '../bytes.ts';
 import { programBytesMax } from '../params.ts';
-import { readModule } from './outline.ts';
+import { readModule } from './sections.ts';
 
 /** Name of the custom section with the script. Seats ignore it. */
 const sourceSection = 'anwansi.source';

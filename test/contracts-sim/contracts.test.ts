@@ -13,8 +13,8 @@ import {
 } from '../../contracts-sim/contracts.ts';
 import { fees } from '../../contracts-sim/fees.ts';
 import { none } from '../../contracts-sim/none.ts';
+import { leastFee, pricingOf } from '../../protocol/ledger/contract-calls.ts';
 import { contractNames } from '../../protocol/ledger/genesis.ts';
-import { leastFee, pricingOf } from '../../protocol/ledger/pricing.ts';
 import { fuelCallMax, fuelMax } from '../../protocol/params.ts';
 import { devGenesis } from '../../protocol/receipt/trust/dev-keys.ts';
 

@@ -10,7 +10,7 @@ import type { App } from '../../node/api/app.ts';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import type { JobView } from '../../node/api-schema/schemas.ts';
 import { bundledProgram } from '../../node/authoring/load-program.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
 import type { Action } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { jobId, signedJobCodec } from '../../protocol/job/job.ts';

@@ -10,7 +10,7 @@ import { jobResult, jobShow, jobWatch } from '../../node/cli/job/job.ts';
 import { quote } from '../../node/cli/job/quote.ts';
 import { runOn } from '../../node/cli/job/run.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { endlessAbove, programs } from '../fixtures/programs/hostile.ts';

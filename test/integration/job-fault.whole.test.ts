@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import { jobResult, jobShow, jobWatch } from '../../node/cli/job/job.ts';
 import { runOn } from '../../node/cli/job/run.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
 import { AssertionError, observeMarks } from '../../protocol/assert.ts';
 import { unhex, utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';

@@ -6,7 +6,7 @@ import { runJob } from '../../node/client/jobs/run.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
 import type { Network } from '../../node/interfaces.ts';
 import { isBatchRequest } from '../../node/network/blob-batch.ts';
-import { startEmbedded } from '../../node/runtime/embedded.ts';
+import { startEmbedded } from '../../node/runtime/dev-network.ts';
 import { eightByteProgram } from '../fixtures/programs/lawless.ts';
 
 test('items are fetched in batches again after a lost request', async ({ onTestFinished }) => {

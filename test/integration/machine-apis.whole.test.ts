@@ -12,7 +12,7 @@ import { type MachineAccount, openAccount } from '../../node/client/machines/mac
 import { verify } from '../../node/client/verify/library.ts';
 import { nativeKeys } from '../../node/crypto.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
 import { hex, unhex } from '../../protocol/bytes.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { stream } from '../../protocol/crypto/stream.ts';

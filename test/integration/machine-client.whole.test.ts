@@ -16,7 +16,7 @@ import { verify } from '../../node/client/verify/library.ts';
 import { nativeKeys } from '../../node/crypto.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';
 import { draftUpdate, endpointOf } from '../../node/program/machine.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { emptyUpdate, jsonValue, plainMessage } from '../../protocol/machine/value.ts';
 import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';

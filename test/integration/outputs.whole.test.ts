@@ -12,7 +12,7 @@ import { runOn } from '../../node/cli/job/run.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
 import type { Network } from '../../node/interfaces.ts';
 import { blobRequestCodec, encodeBlobAnswer } from '../../node/network/blob-codec.ts';
-import { type Embedded, seatDirectory, startEmbedded } from '../../node/runtime/embedded.ts';
+import { type Embedded, seatDirectory, startEmbedded } from '../../node/runtime/dev-network.ts';
 import { verifierText } from '../../packaging/bundle.ts';
 import { buildKeeper } from '../../programs/outputs/build.ts';
 import { unhex } from '../../protocol/bytes.ts';

@@ -17,7 +17,7 @@ import { nodeAccuse, nodeAdmit, nodeJoin } from '../../node/cli/node/seat.ts';
 import { stateGet } from '../../node/cli/state/state.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
 import { nativeKeys } from '../../node/crypto.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { voteMessage } from '../../protocol/consensus/message.ts';
 import { genesisCodec, networkId } from '../../protocol/ledger/genesis.ts';

@@ -18,7 +18,7 @@ import { hash } from '../../protocol/crypto/hash.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { devAccount, devGenesis, devSeatSeed } from '../../protocol/receipt/trust/dev-keys.ts';
-import { pooledTransactionCountMax } from '../../protocol/replica/transactions.ts';
+import { pooledTransactionCountMax } from '../../protocol/replica/transaction-pool.ts';
 import { tableAddress } from '../../protocol/table/change.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { signedTransfer } from '../support/ledger/transactions.ts';

@@ -14,7 +14,7 @@ import { buildProgram, hasClang, programPath } from '../../programs/build.ts';
 import { auditReceipt } from '../../protocol/receipt/job/audit.ts';
 import { receiptCodec } from '../../protocol/receipt/job/receipt.ts';
 import { devTrust } from '../../protocol/receipt/trust/trust.ts';
-import { moduleMagic } from '../../protocol/wasm/outline.ts';
+import { moduleMagic } from '../../protocol/wasm/sections.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
 import { repeated } from '../support/execution/large-programs.ts';

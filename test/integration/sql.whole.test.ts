@@ -18,7 +18,7 @@ import { verify } from '../../node/cli/verify/verify.ts';
 import { admittedProgram, jobEvents, runJob } from '../../node/client/jobs/run.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
 import { memoryFile } from '../../node/program/input.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
 import { sqlEngine } from '../../node/sql/engine.ts';
 import { sqlJob } from '../../node/sql/job.ts';
 import { parseQuery } from '../../node/sql/query.ts';

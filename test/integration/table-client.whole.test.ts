@@ -11,7 +11,7 @@ import { loadProgram } from '../../node/authoring/load-program.ts';
 import { type Client, createClient } from '../../node/client/http/http.ts';
 import type { BatchTicket } from '../../node/client/tables/follow.ts';
 import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
-import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';

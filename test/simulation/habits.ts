@@ -4,7 +4,7 @@ import { hash } from '../../protocol/crypto/hash.ts';
 import { stream } from '../../protocol/crypto/stream.ts';
 import { cutLane, drawSeats } from '../../protocol/sampling/draw.ts';
 import type { DrawPlan } from '../../protocol/sampling/plan.ts';
-import { claimOf, HiddenScene, truth } from '../support/lane/hidden-scene.ts';
+import { claimOf, HiddenScene, truth } from '../support/lane/scene.ts';
 
 /**
  * How a seat behaves. All habits except the first three are adversarial.

@@ -99,7 +99,7 @@ export function mixedCaseOf(seed: number): MixedCase {
  */
 export async function smallPoolBuild(cuts: readonly Cut[] = []): Promise<Build> {
   const shrink = {
-    file: 'replica/transactions.ts',
+    file: 'replica/transaction-pool.ts',
     text: 'pooledTransactionCountMax = 16 * blockTransactionCountMax',
     by: `pooledTransactionCountMax = ${smallCapacity}`,
   };

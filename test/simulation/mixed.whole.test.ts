@@ -5,7 +5,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
-import { pooledTransactionCountMax } from '../../protocol/replica/transactions.ts';
+import { pooledTransactionCountMax } from '../../protocol/replica/transaction-pool.ts';
 import { realMachine } from './machine.ts';
 import {
   type Build,
@@ -140,7 +140,7 @@ describe('planted bugs are caught', () => {
       pattern: /^reserved: /,
     },
   ])('$bug', async ({ pattern, text, by }) => {
-    const twin = await smallPoolBuild([{ file: 'replica/transactions.ts', text, by }]);
+    const twin = await smallPoolBuild([{ file: 'replica/transaction-pool.ts', text, by }]);
     expect(runMixed(calm, twin).violations[0]).toMatch(pattern);
   });
 });

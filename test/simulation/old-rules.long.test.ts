@@ -21,7 +21,7 @@ import { boot, nothingKept } from '../../protocol/replica/boot.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { judgeGossip } from '../../protocol/replica/validate-gossip.ts';
 import { loadCutFile } from '../support/cut-file.ts';
-import { HiddenScene } from '../support/lane/hidden-scene.ts';
+import { HiddenScene } from '../support/lane/scene.ts';
 import { fakeWorld, type LedgerWorld, smallProgram } from '../support/ledger/world.ts';
 import { simulatedJob, simulatedNetwork, strangerJob } from './network.ts';
 import { chance } from './random.ts';

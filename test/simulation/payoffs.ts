@@ -3,7 +3,7 @@ import type { Contracts } from '../../contracts-sim/contracts.ts';
 import { fees } from '../../contracts-sim/fees.ts';
 import { paidWork } from '../../protocol/ledger/jobs/jobs.ts';
 import { planFor } from '../../protocol/sampling/plan.ts';
-import { truth } from '../support/lane/hidden-scene.ts';
+import { truth } from '../support/lane/scene.ts';
 import { cast, type Habit, play } from './habits.ts';
 
 const strategies = { honest: 'honest', lazy: 'guesser', copying: 'copier', lying: 'liar' } as const;

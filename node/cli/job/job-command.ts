@@ -21,8 +21,8 @@ import {
 import { jobNameMax } from '../../interfaces.ts';
 import { ClientError } from '../../program/error.ts';
 import { defaultFee } from '../../program/fuel.ts';
-import type { Embedded } from '../../runtime/embedded.ts';
-import { type FaultName, faultNames } from '../../runtime/faults.ts';
+import type { Embedded } from '../../runtime/dev-network.ts';
+import { type FaultName, faultNames } from '../../runtime/simulated-faults.ts';
 import { isMissing } from '../../system-error.ts';
 import { plainText } from '../../text.ts';
 import {

@@ -7,9 +7,9 @@ import { instanceFuel } from '../../../protocol/execution/fuel.ts';
 import { itemCount, type Job } from '../../../protocol/job/job.ts';
 import { escrowFuel, foldFuelOf, paysCombines } from '../../../protocol/job/paid-fuel.ts';
 import { claimFuel } from '../../../protocol/lane/common.ts';
+import { contractsOf } from '../../../protocol/ledger/contract-calls.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { type JobRecord, rulesOfLane } from '../../../protocol/ledger/job-record.ts';
-import { contractsOf } from '../../../protocol/ledger/pricing.ts';
 import { total } from '../../../protocol/machine/value.ts';
 import { subtaskCountMax } from '../../../protocol/params.ts';
 import {

@@ -12,9 +12,9 @@ import {
   transactionMessage,
 } from '../../../protocol/account/transaction.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
-import { priceCount } from '../../../protocol/ledger/accounts/price.ts';
+import { priceCount } from '../../../protocol/ledger/accounts/transaction-price.ts';
+import { leastPrice, machinePrice } from '../../../protocol/ledger/contract-calls.ts';
 import { type Genesis, networkId } from '../../../protocol/ledger/genesis.ts';
-import { leastPrice, machinePrice } from '../../../protocol/ledger/pricing.ts';
 import { lesser } from '../../../protocol/machine/value.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';

@@ -2,6 +2,7 @@
 import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { jobId, type SignedJob } from '../../../protocol/job/job.ts';
+import { leastFee } from '../../../protocol/ledger/contract-calls.ts';
 import { type Genesis, networkId } from '../../../protocol/ledger/genesis.ts';
 import {
   type JobRecord,
@@ -9,7 +10,6 @@ import {
   jobStates,
   recordCodec,
 } from '../../../protocol/ledger/job-record.ts';
-import { leastFee } from '../../../protocol/ledger/pricing.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import type { LanePhase } from '../../../protocol/replica/job-progress.ts';

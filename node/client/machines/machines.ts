@@ -16,9 +16,9 @@ import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { portableKeys, seedBytes } from '../../../protocol/crypto/signature.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import { machinePrice } from '../../../protocol/ledger/contract-calls.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
-import { machinePrice } from '../../../protocol/ledger/pricing.ts';
 import { recent } from '../../../protocol/lru.ts';
 import {
   builtInAt,

@@ -13,7 +13,7 @@
  * The rules are in spec/protocol/table.md.
  */
 import { hex, unhex } from '../../../protocol/bytes.ts';
-import { machinePrice } from '../../../protocol/ledger/pricing.ts';
+import { machinePrice } from '../../../protocol/ledger/contract-calls.ts';
 import { mayWrite } from '../../../protocol/ledger/tables/run.ts';
 import {
   queuedCountMax,

@@ -1,7 +1,8 @@
 /** Chooses a message's fuel limit and a transition's budget, using the ledger's own jobs and escrows. */
+
+import { contractsOf, machinePrice } from '../../../protocol/ledger/contract-calls.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import type { MachineLedger } from '../../../protocol/ledger/machines/store.ts';
-import { contractsOf, machinePrice } from '../../../protocol/ledger/pricing.ts';
 import { tableDepositOf } from '../../../protocol/ledger/tables/run.ts';
 import type { TableHead, TableRun } from '../../../protocol/ledger/tables/store.ts';
 import { gatherTask, stepTask } from '../../../protocol/ledger/tables/task.ts';

@@ -1,6 +1,6 @@
 /** Reads the rows of a new table from a CSV or JSON file. */
 
-import { cellsOf } from '../../../protocol/input/table.ts';
+import { cellsOf } from '../../../protocol/input/csv.ts';
 import type { InputFile } from '../../program/input.ts';
 import { peeked } from '../../program/unpack.ts';
 import { jsonTestBytes, startsLikeJson } from '../../sql/input/json.ts';

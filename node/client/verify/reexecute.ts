@@ -11,7 +11,7 @@ import {
   type ReexecutionTask,
   sameResult,
 } from '../../../protocol/receipt/job/reexecution.ts';
-import { readModule } from '../../../protocol/wasm/outline.ts';
+import { readModule } from '../../../protocol/wasm/sections.ts';
 import { unhurried } from '../../async.ts';
 import type { Executor, Files, ItemSource } from '../../interfaces.ts';
 

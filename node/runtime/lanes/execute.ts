@@ -26,7 +26,7 @@ import { unhurried } from '../../async.ts';
 import type { Executor, ItemSource, SubtaskRun } from '../../interfaces.ts';
 import type { KeptOutputs } from '../../storage/kept-outputs.ts';
 import type { DoneOutcome, LaneJournal } from '../../storage/lane-journal.ts';
-import { runLedgerTask } from '../machines/ledger-task.ts';
+import { runLedgerTask } from '../machines/turns.ts';
 import { runTableTask, type TableLaneParts, tableTaskOf } from '../tables/lane.ts';
 import { laneFold } from './fold.ts';
 import { mindsOrder, sampleValues } from './order-check.ts';

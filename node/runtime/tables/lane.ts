@@ -23,7 +23,7 @@ import type { Blobs } from '../../storage/blobs.ts';
 import { retiredMs, type TableShelf } from '../../storage/page-store.ts';
 import { bringProgram } from '../lanes/program.ts';
 import { Abstention, laneFetchCountMax } from '../lanes/supply.ts';
-import { taskOutcome } from '../machines/ledger-task.ts';
+import { taskOutcome } from '../machines/turns.ts';
 import type { TableSupply } from './supply.ts';
 
 /** Milliseconds of work after which the lane yields, so that consensus can run. */

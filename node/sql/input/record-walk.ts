@@ -1,7 +1,8 @@
 /** Walks over the records of delimited text, for queries and for the rows of a new table. */
+
+import { escapedLineEnds, TableReader } from '../../../protocol/input/csv.ts';
+import { type TableLayout, tableLayout } from '../../../protocol/input/header-row.ts';
 import { RecordFilter, titleCount } from '../../../protocol/input/records.ts';
-import { escapedLineEnds, TableReader } from '../../../protocol/input/table.ts';
-import { type TableLayout, tableLayout } from '../../../protocol/input/table-layout.ts';
 
 const backslash = 92;
 /** Total rows occur in spreadsheets, which are small. Looking for them triples the reading time. */

@@ -10,7 +10,7 @@
  *   applies;
  * - a change to a table, which `../tables/tables.ts` applies.
  *
- * A refused transaction changes nothing and pays nothing; `price.ts` computes what an ordered one
+ * A refused transaction changes nothing and pays nothing; `transaction-price.ts` computes what an ordered one
  * pays. The rules are in spec/protocol/account.md.
  */
 
@@ -45,7 +45,7 @@ import { applyUpdate } from '../machines/delivery.ts';
 import { machineLedger } from '../machines/store.ts';
 import type { StateCursor } from '../state.ts';
 import { changeTable } from '../tables/tables.ts';
-import { costOfTransaction } from './price.ts';
+import { costOfTransaction } from './transaction-price.ts';
 
 /** Applies an action of an account. Returns null, or the code of a refusal. */
 type ApplyAction<K extends Action['kind']> = (

@@ -2,11 +2,11 @@
 
 import { mark } from '../../assert.ts';
 import { builtInAddress } from '../../machine/capability.ts';
+import { pricingOf } from '../contract-calls.ts';
 import { seatsOf } from '../epochs/epoch-change.ts';
 import { rulesOfLane } from '../job-record.ts';
 import type { EndedJob } from '../jobs/end.ts';
 import { paidSlots } from '../jobs/jobs.ts';
-import { pricingOf } from '../pricing.ts';
 import type { MachineLedger } from './store.ts';
 
 /** The keys of the seats that a settled turn pays. */

@@ -29,7 +29,7 @@ import {
 } from '../../machine/value.ts';
 import { digestBytes, heightMax, lossExponentMax } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
-import { machinePrice } from '../pricing.ts';
+import { machinePrice } from '../contract-calls.ts';
 import type { StateCursor } from '../state.ts';
 import { cid, entriesOf, serial, type TaskLedger, taskKeys, taskStore } from '../tasks/store.ts';
 

@@ -10,7 +10,7 @@ import type { JobRecord } from '../job-record.ts';
 import { jobEscrow, openJob } from '../jobs/order.ts';
 import type { TableTask, TaskLedger } from '../tasks/store.ts';
 import { turnLossExponent } from '../tasks/task.ts';
-import { dropTask } from './places.ts';
+import { dropTask } from './job-slots.ts';
 import { endRun, failRun, goOn, requestFault } from './run.ts';
 import { type TableHead, type TableRun, tableStore } from './store.ts';
 import { beginStoring } from './storing.ts';

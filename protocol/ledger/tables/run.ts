@@ -7,7 +7,7 @@ import { emptyTableList } from '../../table/page.ts';
 import { listEntryCost, type TableSize } from '../../table/round.ts';
 import { defaultTableBytes } from '../genesis.ts';
 import type { TableTask, TaskLedger } from '../tasks/store.ts';
-import { askForPlace } from './places.ts';
+import { askForPlace } from './job-slots.ts';
 import {
   type TableHead,
   type TableRun,

@@ -13,7 +13,7 @@ import { createExecutor } from '../../../node/executor/pool.ts';
 import type { Task } from '../../../node/executor/task.ts';
 import type { Executor } from '../../../node/interfaces.ts';
 import { replyTo } from '../../../node/program/machine.ts';
-import { turnOutcome } from '../../../node/runtime/machines/ledger-task.ts';
+import { turnOutcome } from '../../../node/runtime/machines/turns.ts';
 import { madeBy } from '../../../protocol/machine/capability.ts';
 import { type TurnInput, turnResultCodec } from '../../../protocol/machine/turn.ts';
 import { jsonValue, type OwnedEntry, plainMessage } from '../../../protocol/machine/value.ts';

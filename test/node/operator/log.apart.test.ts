@@ -20,7 +20,7 @@ import type { AnwansiNode, NodeEvent, UnknownVote } from '../../../node/runtime/
 import { StorageError } from '../../../node/storage/error.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { genesisChain, ledgerRules } from '../../../protocol/ledger/chain.ts';
-import { contractsOf } from '../../../protocol/ledger/pricing.ts';
+import { contractsOf } from '../../../protocol/ledger/contract-calls.ts';
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
 import { runWords } from '../../support/cli/command-line.ts';

@@ -11,7 +11,7 @@ import { suite } from '../../../node/runtime/resources.ts';
 import { StorageError } from '../../../node/storage/error.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { ledgerRules } from '../../../protocol/ledger/chain.ts';
-import { contractsOf } from '../../../protocol/ledger/pricing.ts';
+import { contractsOf } from '../../../protocol/ledger/contract-calls.ts';
 import { devGenesis, devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { boot, nothingKept } from '../../../protocol/replica/boot.ts';
 import { defaultRules } from '../../../protocol/versions.ts';

@@ -5,6 +5,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { concatBytes, utf8 } from '../../../protocol/bytes.ts';
+import { TableReader } from '../../../protocol/input/csv.ts';
 import { readDecimal } from '../../../protocol/input/decimal.ts';
 import { InputError } from '../../../protocol/input/error.ts';
 import {
@@ -14,7 +15,6 @@ import {
   programForm,
 } from '../../../protocol/input/form.ts';
 import { InputReader, linesOfFile } from '../../../protocol/input/input.ts';
-import { TableReader } from '../../../protocol/input/table.ts';
 import { itemBytesMax, itemBytesTarget } from '../../../protocol/params.ts';
 import { ProgramError } from '../../../protocol/wasm/error.ts';
 import { defaultManifest, packProgram } from '../../../protocol/wasm/manifest.ts';

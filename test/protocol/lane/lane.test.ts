@@ -8,7 +8,7 @@ import { hash } from '../../../protocol/crypto/hash.ts';
 import { slotVerdicts } from '../../../protocol/lane/votes.ts';
 import { paidSlots } from '../../../protocol/ledger/jobs/jobs.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { claimOf, HiddenScene, truth } from '../../support/lane/hidden-scene.ts';
+import { claimOf, HiddenScene, truth } from '../../support/lane/scene.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('hidden', { H26: 'the ledger makes the rules of a lane: ledger-hidden.test.ts' });

@@ -2,7 +2,7 @@
 // it.
 // Method: drive one lane manually, and test each rule with a case that just misses it.
 import { expect, test } from 'vitest';
-import { claimOf, HiddenScene } from '../../support/lane/hidden-scene.ts';
+import { claimOf, HiddenScene } from '../../support/lane/scene.ts';
 
 const lie = claimOf(1);
 

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { laneTable } from '../../../protocol/lane/common.ts';
 import { isEnough } from '../../../protocol/lane/votes.ts';
 import { ratio } from '../../../protocol/ratio.ts';
-import { claimOf, HiddenScene } from '../../support/lane/hidden-scene.ts';
+import { claimOf, HiddenScene } from '../../support/lane/scene.ts';
 
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 

@@ -13,7 +13,7 @@ import type { LedgerRules } from '../../../protocol/ledger/chain.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { applyBlock, draftBlock } from '../../../protocol/ledger/transition.ts';
 import { mapRoot } from '../../../protocol/merkle/map.ts';
-import { transactionFault } from '../../../protocol/replica/transactions.ts';
+import { transactionFault } from '../../../protocol/replica/transaction-pool.ts';
 import { judgeGossip } from '../../../protocol/replica/validate-gossip.ts';
 import { laboratory, lone } from '../../simulation/lone.ts';
 import { simulatedJob } from '../../simulation/network.ts';

@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { expect, test } from 'vitest';
 import { CodecError } from '../../../protocol/codec/error.ts';
 import { laneSlotCountMax } from '../../../protocol/lane/common.ts';
-import { excessMax, excessOf } from '../../../protocol/ledger/accounts/price.ts';
+import { excessMax, excessOf } from '../../../protocol/ledger/accounts/transaction-price.ts';
 import { heldEpochCount, joinCountMax } from '../../../protocol/ledger/epoch-record.ts';
 import { admissions, admittedCountMax } from '../../../protocol/ledger/epochs/admission.ts';
 import { switchedIn } from '../../../protocol/ledger/epochs/switch.ts';

@@ -4,7 +4,7 @@
 // waiting.
 import { expect, test } from 'vitest';
 import type { Action, Transaction } from '../../../protocol/account/transaction.ts';
-import { presentPrice, priceCount } from '../../../protocol/ledger/accounts/price.ts';
+import { presentPrice, priceCount } from '../../../protocol/ledger/accounts/transaction-price.ts';
 import { itemsRoot } from '../../../protocol/ledger/block.ts';
 import {
   behind,
@@ -13,7 +13,7 @@ import {
 } from '../../../protocol/ledger/weight.ts';
 import { publicCapability } from '../../../protocol/machine/capability.ts';
 import { emptyUpdate, jsonValue, plainMessage } from '../../../protocol/machine/value.ts';
-import { actionFault, tryTransaction } from '../../../protocol/replica/transactions.ts';
+import { actionFault, tryTransaction } from '../../../protocol/replica/transaction-pool.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';
 import { smallProgram } from '../../support/ledger/world.ts';
 import { builtIn, MachineWorld } from '../../support/machines/world.ts';

@@ -5,7 +5,7 @@ import { type InputForm, packForm } from '../../../protocol/input/form.ts';
 import { whyImpossible } from '../../../protocol/receipt/chain-time.ts';
 import { compareProgram } from '../../../protocol/receipt/job/question.ts';
 import { type CutRule, packProgram } from '../../../protocol/wasm/manifest.ts';
-import { moduleMagic } from '../../../protocol/wasm/outline.ts';
+import { moduleMagic } from '../../../protocol/wasm/sections.ts';
 import { packSource } from '../../../protocol/wasm/source.ts';
 import { acts, changing, join, nextEpoch, order } from '../../support/ledger/changing-world.ts';
 import { auditOf, resigned } from '../../support/receipt/state-proof-scene.ts';

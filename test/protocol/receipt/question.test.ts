@@ -11,7 +11,7 @@ import { programBytesMax } from '../../../protocol/params.ts';
 import { type AuditOptions, concludeAudit } from '../../../protocol/receipt/job/audit.ts';
 import { identify } from '../../../protocol/receipt/job/question.ts';
 import { packProgram, programManifest } from '../../../protocol/wasm/manifest.ts';
-import { moduleMagic } from '../../../protocol/wasm/outline.ts';
+import { moduleMagic } from '../../../protocol/wasm/sections.ts';
 import { packSource, programSource } from '../../../protocol/wasm/source.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { listInput, rendered, scene } from '../../support/receipt/scene.ts';

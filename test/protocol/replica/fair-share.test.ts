@@ -13,7 +13,7 @@ import {
   offeredTransactions,
   pruneTransactions,
   tryTransaction,
-} from '../../../protocol/replica/transactions.ts';
+} from '../../../protocol/replica/transaction-pool.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';
 import { idle, MachineWorld } from '../../support/machines/world.ts';
 

@@ -17,7 +17,7 @@ import {
   pruneTransactions,
   retriedWorkMax,
   tryTransaction,
-} from '../../../protocol/replica/transactions.ts';
+} from '../../../protocol/replica/transaction-pool.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
 import { laboratory, linesBut, lone, only } from '../../simulation/lone.ts';
 import { simulatedJob } from '../../simulation/network.ts';

@@ -22,7 +22,7 @@ import {
   pooledTransactionCountMax,
   pruneTransactions,
   tryTransaction,
-} from '../../../protocol/replica/transactions.ts';
+} from '../../../protocol/replica/transaction-pool.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';
 import { fakeKeys } from '../../support/ledger/world.ts';
 import { TableWorld } from '../../support/tables/world.ts';

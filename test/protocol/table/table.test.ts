@@ -7,7 +7,7 @@ import { publicSeat } from '../../../protocol/account/seat.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
-import { excessOf } from '../../../protocol/ledger/accounts/price.ts';
+import { excessOf } from '../../../protocol/ledger/accounts/transaction-price.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { emptySize } from '../../../protocol/ledger/tables/run.ts';
 import { placeCountMax } from '../../../protocol/ledger/tables/store.ts';

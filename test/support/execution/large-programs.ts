@@ -1,6 +1,6 @@
 /** Assembles harmless programs of many megabytes, padded with functions that `anw_map` calls. */
 import { utf8 } from '../../../protocol/bytes.ts';
-import { moduleMagic } from '../../../protocol/wasm/outline.ts';
+import { moduleMagic } from '../../../protocol/wasm/sections.ts';
 import { Writer } from '../../../protocol/wasm/writer.ts';
 import { op, unsigned } from '../../fixtures/programs/assemble.ts';
 

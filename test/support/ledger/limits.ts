@@ -2,7 +2,7 @@
  * Offers items and lane results with each field at its limits to a seeded ledger, and checks every block.
  */
 import { expect } from 'vitest';
-import { taskOutcome } from '../../../node/runtime/machines/ledger-task.ts';
+import { taskOutcome } from '../../../node/runtime/machines/turns.ts';
 import { type Action, signedTransactionCodec } from '../../../protocol/account/transaction.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { CodecError } from '../../../protocol/codec/error.ts';
@@ -11,10 +11,10 @@ import { hash } from '../../../protocol/crypto/hash.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { signedStatementCodec } from '../../../protocol/job/statement.ts';
 import { type BlockItem, blockItemCodec } from '../../../protocol/ledger/block.ts';
+import { entryOf } from '../../../protocol/ledger/contract-calls.ts';
 import { tokensMax } from '../../../protocol/ledger/genesis.ts';
 import { turnInput } from '../../../protocol/ledger/machines/outcome.ts';
 import { laneInput, readLane } from '../../../protocol/ledger/machines/turns.ts';
-import { entryOf } from '../../../protocol/ledger/pricing.ts';
 import {
   builtInAt,
   builtInNames,

@@ -40,12 +40,12 @@ import {
   type LedgerRules,
   ledgerRules,
 } from '../../../protocol/ledger/chain.ts';
+import { contractsOf } from '../../../protocol/ledger/contract-calls.ts';
 import { isClosed, rulesOnParent, seatsOf } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { devParameters, type Genesis, type Seat } from '../../../protocol/ledger/genesis.ts';
 import { hidesClaims, type JobRecord } from '../../../protocol/ledger/job-record.ts';
 import { type EndedJob, proveEnd } from '../../../protocol/ledger/jobs/end.ts';
 import { rulesOfLegacyLane } from '../../../protocol/ledger/legacy/jobs.ts';
-import { contractsOf } from '../../../protocol/ledger/pricing.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { applyBlock, type BlockSeal, draftBlock } from '../../../protocol/ledger/transition.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';

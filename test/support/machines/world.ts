@@ -3,7 +3,7 @@
 import { expect } from 'vitest';
 import { replyTo, unpacking } from '../../../node/program/machine.ts';
 import { createMachineIndex } from '../../../node/runtime/machines/catalog.ts';
-import { taskOutcome } from '../../../node/runtime/machines/ledger-task.ts';
+import { taskOutcome } from '../../../node/runtime/machines/turns.ts';
 import { publicSeat } from '../../../protocol/account/seat.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { codec } from '../../../protocol/codec/codec.ts';

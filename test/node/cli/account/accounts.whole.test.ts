@@ -14,7 +14,7 @@ import { transact } from '../../../../node/client/accounts/transaction.ts';
 import { createClient } from '../../../../node/client/http/http.ts';
 import { nativeSuite } from '../../../../node/crypto.ts';
 import { localNode } from '../../../../node/embedded/local-node.ts';
-import { type Embedded, startEmbedded } from '../../../../node/runtime/embedded.ts';
+import { type Embedded, startEmbedded } from '../../../../node/runtime/dev-network.ts';
 import { signedTransactionCodec, transactionId } from '../../../../protocol/account/transaction.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { stateKeys } from '../../../../protocol/ledger/state.ts';

@@ -21,7 +21,7 @@ import { nativeKeys } from '../../../../node/crypto.ts';
 import { createLibp2pNetwork } from '../../../../node/network/network.ts';
 import { readKey } from '../../../../node/operator/keys.ts';
 import { operatorPaths } from '../../../../node/operator/paths.ts';
-import { type Embedded, startEmbedded } from '../../../../node/runtime/embedded.ts';
+import { type Embedded, startEmbedded } from '../../../../node/runtime/dev-network.ts';
 import { type AnwansiNode, startNode } from '../../../../node/runtime/node.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import {

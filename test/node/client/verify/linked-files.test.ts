@@ -5,7 +5,7 @@ import { linkedFileRows } from '../../../../node/client/verify/linked-files.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
 import { packOrigin } from '../../../../node/wasi/origin.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
-import { moduleMagic } from '../../../../protocol/wasm/outline.ts';
+import { moduleMagic } from '../../../../protocol/wasm/sections.ts';
 
 test('reads a copy once, however often a program claims its name', async () => {
   const data = new Uint8Array(1_000);

@@ -1,4 +1,8 @@
-/** Asks a network's contracts what it costs to have a job or a transaction ordered. */
+/**
+ * Asks a network's contracts what it costs to have a job or a transaction ordered.
+ *
+ * The prices themselves are decided in `contracts-sim/fees.ts` and `contracts-sim/prices.ts`.
+ */
 
 import type { Contracts, Prices, Stake } from '../../contracts-sim/contracts.ts';
 import { fees } from '../../contracts-sim/fees.ts';

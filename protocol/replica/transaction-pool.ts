@@ -19,7 +19,7 @@ import {
 import { mark } from '../assert.ts';
 import { type Hex, hex } from '../bytes.ts';
 import type { Digest } from '../crypto/hash.ts';
-import { presentPrice } from '../ledger/accounts/price.ts';
+import { presentPrice } from '../ledger/accounts/transaction-price.ts';
 import { applyTransaction, chargeTransaction } from '../ledger/accounts/transactions.ts';
 import type { ItemOf } from '../ledger/block.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';

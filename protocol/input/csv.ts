@@ -4,7 +4,7 @@ import { concatBytes } from '../bytes.ts';
 import { itemBytesMax } from '../params.ts';
 import { type DecimalSign, readDecimal } from './decimal.ts';
 import { InputError } from './error.ts';
-import type { FirstRows } from './table-layout.ts';
+import type { FirstRows } from './header-row.ts';
 
 const nothing = new Uint8Array(0);
 const tab = 0x09;

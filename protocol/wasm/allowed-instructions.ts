@@ -1,9 +1,9 @@
 /** Parses the immediate operands of instructions and refuses opcodes that are not allowed. */
 import { mark } from '../assert.ts';
 import { form, prefixed, prefixedCount } from './opcodes.ts';
-import { readValueType, unsupported } from './outline.ts';
 import type { ParsedModule, Signature } from './parse.ts';
 import type { Reader } from './reader.ts';
+import { readValueType, unsupported } from './sections.ts';
 
 /** The index of the next instruction in the tables of `opcodes.ts`. */
 export function readOpcode(reader: Reader): number {

@@ -14,8 +14,8 @@ import { createLibp2pNetwork, type Libp2pNetwork } from '../network/network.ts';
 import type { StoreAccess } from '../object-store/client.ts';
 import { withStores } from '../object-store/stores.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
-import type { FaultName } from './faults.ts';
 import { type AnwansiNode, blobDirectoryOf, type NodeOptions, startNode } from './node.ts';
+import type { FaultName } from './simulated-faults.ts';
 
 export type EmbeddedOptions = {
   readonly seats: number;

@@ -8,7 +8,7 @@ import { uint } from '../../codec/schema.ts';
 import { weightOfPrice } from '../../machine/weight.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
-import { leastPrice, machinePrice, pricingOf } from '../pricing.ts';
+import { leastPrice, machinePrice, pricingOf } from '../contract-calls.ts';
 import type { StateCursor } from '../state.ts';
 import { transactionsWeightMax, transactionWeight } from '../weight.ts';
 
