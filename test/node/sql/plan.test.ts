@@ -47,7 +47,7 @@ test.for([
   ['select current_date', 'SQL_UNSUPPORTED', 'present time'],
   ["select date(s, 'localtime') from t", 'SQL_UNSUPPORTED', 'time zone'],
   ['select * from t where n = ?', 'SQL_UNSUPPORTED', 'has no value'],
-  ["select * from read_csv('a.csv')", 'SQL_UNSUPPORTED', 'no table function'],
+  ["select * from read_csv('a.csv')", 'SQL_UNSUPPORTED', 'not a supported table function'],
   ['select dealy from t', 'SQL_UNKNOWN_NAME', 'did you mean delay?'],
   [
     'select * from t where s = "Amsterdam"',
