@@ -84,7 +84,12 @@ const pages = new Map(
 
 test('every spec line is marked in the code, and every mark refers to a spec line', () => {
   expect(pages.size).toBeGreaterThan(0);
-  const code = new Map([...read('protocol', /\.ts$/), ...read('node', /\.ts$/)]);
+  // Both folders have a collections/collection.ts, so the keys need the folder's name.
+  const code = new Map(
+    ['protocol', 'node'].flatMap((folder) =>
+      [...read(folder, /\.ts$/)].map(([path, text]) => [`${folder}/${path}`, text] as const),
+    ),
+  );
   expect(differences(pages, code)).toEqual([]);
 });
 

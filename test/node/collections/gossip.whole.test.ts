@@ -58,5 +58,5 @@ test('`collection serve --gossip` syncs two servers, even if a third is down', a
   await converged(a!, b!).finally(stop);
   expect((await serving).exitCode).toBe(0);
   expect((await run('get todos')).out).toBe('a  1\nb  2\n');
-  expect((await run('serve --port 0 --gossip nowhere')).err).toContain('nowhere is no URL');
+  expect((await run('serve --port 0 --gossip nowhere')).err).toContain('nowhere is not a URL');
 });
