@@ -225,9 +225,9 @@ export async function readCases({ tests }: Project): Promise<Cases> {
     return files.delete(file) ? join(tests, file) : null;
   };
   const cases = names.map(async (name): Promise<Case> => {
-    const [inputPath, parameters, expected] = ['input', 'json', 'expected'].map((kind) =>
-      fileOf(name, kind),
-    ) as [string | null, string | null, string | null];
+    const inputPath = fileOf(name, 'input');
+    const parameters = fileOf(name, 'json');
+    const expected = fileOf(name, 'expected');
     return {
       name,
       inputPath,

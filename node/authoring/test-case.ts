@@ -128,7 +128,8 @@ async function againSmaller(
   if (Buffer.compare(job.result, result) === 0) return null;
   const rule = 'the result must not depend on where the input is cut';
   const differing = { expected: result, found: job.result };
-  const [one, other] = [result, job.result].map((bytes) => shownBytes(bytes));
+  const one = shownBytes(result);
+  const other = shownBytes(job.result);
   const lines = `the same lines in ${smaller.count} items`;
   return one !== other
     ? failed(`${one} from one item, but ${other} from ${lines}: ${rule}`, differing)

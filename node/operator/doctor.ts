@@ -135,7 +135,8 @@ async function token(
       name: 'token',
       state: 'failed',
       cause: 'by its settings the API needs a token, but the node that runs asks for none',
-      consequence: 'Whoever reaches it, as through a proxy, can read all jobs and fill its disk.',
+      consequence:
+        'Anyone who reaches it, for example through a proxy, can read all jobs and fill its disk.',
       remedy: 'Start the node again, with this version.',
     },
   ];
@@ -194,7 +195,7 @@ function quorum({ heard, quorum: needed, seats }: Status): Finding {
       state: 'failed',
       cause: `${heard.length} of ${seats} seats are heard, ${needed} are needed; missing: ${names}`,
       consequence: 'Nothing is ordered and nothing becomes final until more are heard.',
-      remedy: 'Ask whoever runs them; if all are up, this node is cut off: see peers and ports.',
+      remedy: 'Ask their operators; if all are up, this node is cut off: see peers and ports.',
     };
   if (missing.length > 0 && heard.length === needed)
     return {
@@ -202,7 +203,7 @@ function quorum({ heard, quorum: needed, seats }: Status): Finding {
       state: 'warning',
       cause: `${heard.length} of ${seats} seats are heard, not one to spare; missing: ${names}`,
       consequence: 'One more that goes away stops the network.',
-      remedy: 'Ask whoever runs the missing ones to bring them back.',
+      remedy: 'Ask the operators of the missing seats to bring them back.',
     };
   return ok('quorum', `${heard.length} of ${seats} seats are heard, ${needed} are needed`);
 }

@@ -33,7 +33,7 @@ const messages = {
   KEY_NOT_SEATED: (detail: { publicKey: string; network: string }) =>
     `the key ${detail.publicKey} holds no seat in network ${detail.network}`,
   SEAT_OFFER_UNUSABLE: (detail: { file: string; reason: string }) =>
-    `${detail.file} is no offer that can be taken: ${detail.reason}`,
+    `${detail.file} is not a usable offer: ${detail.reason}`,
   NETWORK_RULES_FIXED: (detail: { version: number }) =>
     `this network has no epochs, so it keeps its rules of version ${detail.version}`,
   NETWORK_RULES_UNSUPPORTED: (detail: {
@@ -57,7 +57,7 @@ const messages = {
       ? `there is no genesis file ${detail.file}`
       : 'no network is chosen yet; name its genesis: anwansi node start --genesis FILE',
   GENESIS_MALFORMED: (detail: { file: string; reason: string }) =>
-    `${detail.file} is no genesis of a network: ${detail.reason}`,
+    `${detail.file} is not a valid genesis file: ${detail.reason}`,
   GENESIS_VERSION: (detail: { file: string; found: number; expected: number }) =>
     `${detail.file} is of protocol version ${detail.found}; ` +
     `this software speaks version ${detail.expected}`,

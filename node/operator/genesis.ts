@@ -307,7 +307,7 @@ function damageOf(bytes: Uint8Array): string | null {
   if (/^(fffe|feff)|efbfbd.*efbfbd/.test(digits))
     return 'it was saved as text, which destroys it: copy it as a binary file';
   if (savedText(bytes) !== null)
-    return 'it is a text, as a trust file or a web page is; genesis.cbor is binary';
+    return 'it is a text file, like a trust file or a web page; genesis.cbor is binary';
   const latin = Buffer.from(bytes).toString('latin1');
   return latin.includes('\r\n') && !/(?<!\r)\n/.test(latin)
     ? 'its line feeds were converted, as for a text: copy it as a binary file'

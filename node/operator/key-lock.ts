@@ -202,7 +202,7 @@ async function runtimeFolder(): Promise<string> {
   const found = await lstat(path);
   const unsafe = (reason: string): OperatorError =>
     new OperatorError({ code: 'DIRECTORY_UNSAFE', path, reason });
-  if (!found.isDirectory()) throw unsafe('it is no folder');
+  if (!found.isDirectory()) throw unsafe('it is not a folder');
   if (found.uid !== user) throw unsafe(`it belongs to user ${found.uid}`);
   if ((found.mode & 0o077) !== 0) throw unsafe('others may enter it');
   return path;

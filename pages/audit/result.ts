@@ -54,7 +54,7 @@ export function valueView(result: Uint8Array): readonly HTMLElement[] {
 
 function viewOf(result: Uint8Array): readonly [view: readonly HTMLElement[], ending: string] {
   const text = utf8Text(result);
-  if (text === null) return [[element('p', {}, 'Bytes that are no text.')], 'bin'];
+  if (text === null) return [[element('p', {}, 'Binary data.')], 'bin'];
   if (text === '') return [[element('p', {}, 'An empty text.')], 'txt'];
   const number = /^(-?)(\d+)(\.\d+)?\n?$/.exec(text);
   if (number !== null && text.length <= digitCountMax) return [[numberView(text.trim())], 'txt'];

@@ -161,6 +161,6 @@ async function seedOf(file: File | null): Promise<Uint8Array> {
   if (seed?.length === seedBytes) return seed;
   // Never show the content, which may be most of a secret.
   throw new Error(
-    `${visible(file.name)} is no key file: it has ${2 * seedBytes} hexadecimal digits.`,
+    `${visible(file.name)} is not a key file, which has ${2 * seedBytes} hexadecimal digits.`,
   );
 }

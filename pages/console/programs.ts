@@ -45,7 +45,7 @@ export const offeredPrograms: readonly OfferedProgram[] = [
   {
     name: 'topwords',
     bytes: topwords,
-    about: 'Finds the most frequent words of a text, however long it is.',
+    about: 'Finds the most frequent words in text of any length.',
     input: 'Choose a text file',
     fields: [{ name: 'top', label: 'Words', value: '20' }],
   },

@@ -156,7 +156,7 @@ test('a forged proof for a future epoch slashes its signers, and a genuine proof
   writeFileSync(join(folder, 'unsigned.proof'), stateProofCodec.encode({ ...proof, final }));
   expect((await accuse('unsigned.proof')).err).toContain('has no vote that a seat has signed');
   forge([1]);
-  expect((await accuse('false.proof')).out).toContain('is convicted');
+  expect((await accuse('false.proof')).out).toContain('is slashed');
   forge([0, 1, 2]);
   expect(await done('node accuse false.proof --key-file 3.key')).toEqual({
     convicted: [keyOf(0), keyOf(2)],

@@ -74,22 +74,19 @@ const prelude = new URL('../../../programs/javascript/prelude.js', import.meta.u
 
 type EngineFunction = (...values: number[]) => number;
 
-/** @throws AuthoringError PROGRAM_BUILD_FAILED with the error that the author's code threw */
-export async function evaluate(
-  { linkable, functions, heapAt }: OpenedEngine,
-  { now, later }: Scripts,
-  { entry, takesRows, takesFiles, isTable, encodes, polyfills, used, needed }: ScriptSetting,
-): Promise<Evaluated> {
+/** Starts the engine with a fuel limit, and gives access to the strings in its memory. */
+function instantiate({ linkable, functions, heapAt }: OpenedEngine) {
   const pages = Math.ceil(heapAt / pageBytes) + sparePages;
   const linked = instrument(link(linkable, { pages, exported: functions }));
   assert(linked.kind === 'ok', 'the engine is within the limits of programs');
   const { exports } = new host.Instance(new host.Module(linked.bytes), {});
   const c = exports as Readonly<Record<string, EngineFunction>>;
   const memory = exports.memory as Memory;
-  const [fuel, depth] = [fuelExport, depthExport].map((name) => exports[name] as Global);
+  const fuel = exports[fuelExport] as Global;
+  const depth = exports[depthExport] as Global;
   const refuel = (): void => {
-    fuel!.value = evaluationFuel;
-    depth!.value = depthLimit;
+    fuel.value = evaluationFuel;
+    depth.value = depthLimit;
   };
   refuel();
 
@@ -111,7 +108,18 @@ export async function evaluate(
     const bytes = new Uint8Array(memory.buffer);
     return Buffer.from(bytes.subarray(at, bytes.indexOf(0, at))).toString();
   };
+  const isOutOfFuel = (): boolean => BigInt(fuel.value) < 0n;
+  return { c, memory, refuel, isOutOfFuel, keepText, withText, readText };
+}
 
+/** @throws AuthoringError PROGRAM_BUILD_FAILED with the error that the author's code threw */
+export async function evaluate(
+  engine: OpenedEngine,
+  { now, later }: Scripts,
+  { entry, takesRows, takesFiles, isTable, encodes, polyfills, used, needed }: ScriptSetting,
+): Promise<Evaluated> {
+  const { c, memory, refuel, isOutOfFuel, keepText, withText, readText } = instantiate(engine);
+  const { heapAt } = engine;
   const runtime = c.QTS_NewRuntime!();
   c.QTS_RuntimeSetMaxStackSize!(runtime, stackBytes - stackReserveBytes);
   const context = c.QTS_NewContext!(runtime, intrinsics);
@@ -168,7 +176,7 @@ export async function evaluate(
     }
   } catch (error) {
     if (!(error instanceof host.RuntimeError)) throw error;
-    const isEndless = BigInt(fuel!.value) < 0n;
+    const isEndless = isOutOfFuel();
     refuel();
     const where = textOf('where');
     throw failed(

@@ -63,14 +63,11 @@ const unreachable: Code = [0x00];
 const when = (then: Code): Code => [0x04, 0x40, ...then, 0x0b];
 const unless = (otherwise: Code): Code => [0x45, ...when(otherwise)];
 
-/**
- * Generates the functions of the ABI, and `explain_trap`.
- * @param indexes - The indexes of the engine's functions, by name.
- */
-export function glue(
+/** Generators of the code that calls the engine and the prelude. */
+function engineCalls(
   indexes: ReadonlyMap<string, number>,
-  { runtime, context, nothing, operands, functions, script }: GlueAddresses,
-): OwnFunction[] {
+  { context, nothing, operands, functions, script }: GlueAddresses,
+) {
   const call = (name: string, ...values: readonly Code[]): Code => [
     ...values.flat(),
     ...[0x10, ...unsigned(indexes.get(name)!)],
@@ -117,6 +114,22 @@ export function glue(
     ...[...get(value), 0xad, 0x42, 32, 0x86],
     ...[...get(end), ...get(value), ...subtract, 0xad, 0x84],
   ];
+  return { call, callPrelude, orTrap, loadScript, textAt, returnText };
+}
+
+/**
+ * Generates the functions of the ABI, and `explain_trap`.
+ * @param indexes - The indexes of the engine's functions, by name.
+ */
+export function glue(
+  indexes: ReadonlyMap<string, number>,
+  addresses: GlueAddresses,
+): OwnFunction[] {
+  const { runtime, context, functions } = addresses;
+  const { call, callPrelude, orTrap, loadScript, textAt, returnText } = engineCalls(
+    indexes,
+    addresses,
+  );
   const parameters = 0;
   const second = 2;
   const buffer = call('QTS_NewArrayBuffer', constant(context), get(second), get(second + 1));

@@ -24,7 +24,7 @@ import {
   shortened,
 } from '../connection/connect.ts';
 import { catalogued } from '../connection/transaction.ts';
-import { type Context, defineCommand } from '../frame/command.ts';
+import { type Context, defineCommand, type Values } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkTarget, unwritable } from '../frame/options.ts';
 
@@ -48,7 +48,7 @@ export const machineOption = {
   describe: 'Your name for the capability to the machine that orders the cuts.',
 } as const;
 
-type LocalValues = { readonly dataDir: string | undefined; readonly name: string };
+type LocalValues = Values<{ name: typeof name }, typeof local>;
 
 export async function openNamed(context: Context, values: LocalValues): Promise<Collection> {
   const { commandPeer } = await import('./peer.ts');
@@ -100,7 +100,7 @@ const collectionNew = defineCommand({
     writers: {
       kind: 'texts',
       placeholder: 'KEY',
-      describe: 'Public keys that may write, or "me". Default: whoever is connected.',
+      describe: 'Public keys that may write, or "me". Default: any connected peer.',
     },
     order: {
       kind: 'text',
@@ -186,7 +186,7 @@ const collectionShow = defineCommand({
     return printLines(context, { id, ...definition, root, entries, bytes, ...document }, [
       `id       ${id}`,
       `algebra  ${definition.algebra}`,
-      `writers  ${definition.writers?.join(' ') ?? 'whoever is connected'}`,
+      `writers  ${definition.writers?.join(' ') ?? 'any connected peer'}`,
       `order    ${definition.order ?? 'none'}`,
       `root     ${root}`,
       `entries  ${entries}, about ${bytes} bytes`,
@@ -210,14 +210,14 @@ export function parseValue(text: string): unknown {
   } catch (error) {
     if (!/^\s*[[{"]/.test(text)) return text;
     throw usageError(
-      `the value is no JSON: ${(error as Error).message}`,
+      `the value is not JSON: ${(error as Error).message}`,
       `Quote JSON for the shell. Write a text that begins like JSON as '"[x] text"'.`,
     );
   }
   const numbers = bare(text).match(/-?\d[\d.eE+-]*/g);
   const rounded = numbers?.find((source) => !isKept(source, Number(source)));
   if (rounded !== undefined)
-    throw usageError(`${rounded} would be rounded`, `Write it as a text: "${rounded}" in JSON.`);
+    throw usageError(`${rounded} would be rounded`, `Write it as a string: "${rounded}" in JSON.`);
   if (fieldCountOf(text) > fieldCount)
     throw usageError('an object in the value has one field twice', 'Leave one of them out.');
   return value;
@@ -288,7 +288,7 @@ const collectionGrant = defineCommand({
     const { definition, grant } = await openNamed(context, values);
     await grant(values.key.toLowerCase());
     if (definition.writers === null)
-      context.output.warn(`${values.name} has no writers: whoever is connected may write anyway`);
+      context.output.warn(`${values.name} has no writers: any connected peer may write anyway`);
     return printLines(context, { key: values.key }, []);
   },
 });
@@ -418,7 +418,10 @@ const collectionServe = defineCommand({
   summary: 'Serve all collections of this peer over WebSockets, until you stop it.',
   examples: [
     ['anwansi collection serve', 'For programs and pages of this machine.'],
-    ['anwansi collection serve --host 0.0.0.0 --token-file token', 'For whoever has the token.'],
+    [
+      'anwansi collection serve --host 0.0.0.0 --token-file token',
+      'For peers that have the token.',
+    ],
   ],
   options: {
     ...local,

@@ -12,7 +12,7 @@ import type { FileHistory, StoredVersion } from '../../collections/folder/histor
 import { folderHistory, restoreFiles } from '../../collections/folder/history.ts';
 import { nearestWord, withoutControls } from '../../text.ts';
 import { catalogued } from '../connection/transaction.ts';
-import { type Context, defineCommand } from '../frame/command.ts';
+import { type Context, defineCommand, type OptionValues } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { local, peerOption, printLines, writeBlob } from './collection.ts';
 import type { CommandPeer } from './peer.ts';
@@ -33,12 +33,24 @@ const nameOption = {
   describe: 'Name of the collection. Default: that of its last run, or else that of the folder.',
 } as const;
 
-type SyncValues = {
-  readonly folder: string;
-  readonly name: string | undefined;
-  readonly peer: string | undefined;
-  readonly watch: boolean;
-};
+const syncOptions = {
+  ...local,
+  name: nameOption,
+  peer: peerOption,
+  watch: { kind: 'flag', describe: 'Go on until you stop it.' },
+  ignore: {
+    kind: 'texts',
+    placeholder: 'PATTERN',
+    describe:
+      "Files to leave alone in this run, as in .gitignore. Lasting patterns go into the folder's .anwansiignore. Swap and lock files of editors are left out by default.",
+  },
+  acceptDisks: {
+    kind: 'flag',
+    describe: 'A disk inside the folder has gone or was replaced for good: write its files again.',
+  },
+} as const;
+
+type SyncValues = OptionValues<typeof syncOptions> & { readonly folder: string };
 
 /**
  * Opens a folder's collection, creating or joining it if it is new. `isKnown` is set if this peer
@@ -102,23 +114,7 @@ const folderSync = defineCommand({
     ["anwansi folder sync site --ignore node_modules/ '*.log'", 'Leaves these alone.'],
   ],
   arguments: { folder: { kind: 'path', describe: 'The folder; it is created if it is missing.' } },
-  options: {
-    ...local,
-    name: nameOption,
-    peer: peerOption,
-    watch: { kind: 'flag', describe: 'Go on until you stop it.' },
-    ignore: {
-      kind: 'texts',
-      placeholder: 'PATTERN',
-      describe:
-        "Files to leave alone in this run, as in .gitignore. Lasting patterns go into the folder's .anwansiignore. Swap and lock files of editors are left out by default.",
-    },
-    acceptDisks: {
-      kind: 'flag',
-      describe:
-        'A disk inside the folder has gone or was replaced for good: write its files again.',
-    },
-  },
+  options: syncOptions,
   stopMsMax: 10_000,
   run: async (context, values) => {
     const { output, signal } = context;
@@ -187,10 +183,10 @@ const folderSync = defineCommand({
 
 const fileArgument = { kind: 'text', describe: 'Path of a file or a folder in it.' } as const;
 
-type HistoryValues = {
-  readonly dataDir: string | undefined;
+const historyOptions = { ...local, name: nameOption } as const;
+
+type HistoryValues = OptionValues<typeof historyOptions> & {
   readonly folder: string;
-  readonly name: string | undefined;
   readonly file: string | undefined;
 };
 type FoundHistory = {
@@ -251,7 +247,7 @@ const folderHistoryCommand = defineCommand({
     folder: { kind: 'path', describe: 'The folder.' },
     file: { ...fileArgument, optional: true },
   },
-  options: { ...local, name: nameOption },
+  options: historyOptions,
   run: async (context, values) => {
     const { isOneFile, sources } = await findHistory(context, values);
     const all = sources.flatMap(({ files }, at) =>

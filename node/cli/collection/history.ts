@@ -99,15 +99,17 @@ const collectionDiff = defineCommand({
   options,
   run: async (context, values) => {
     const log = await logOf(context, values);
-    const [from, to] = [values.from, values.to].map((id, at) => {
-      const entry = id === undefined ? log.at(at - 2) : log.find((one) => idOf(one) === id);
+    const entryOf = (id: string | undefined, defaultIndex: number): LoggedEntry => {
+      const entry = id === undefined ? log.at(defaultIndex) : log.find((one) => idOf(one) === id);
       if (entry !== undefined) return entry;
       throw catalogued(
         'COLLECTION_NO_VALUE',
         id === undefined ? `${values.key} has only one entry` : `${values.key} has no entry ${id}`,
         'See `collection log`. A replaced entry is kept only if a cut has it.',
       );
-    }) as [LoggedEntry, LoggedEntry];
+    };
+    const from = entryOf(values.from, -2);
+    const to = entryOf(values.to, -1);
     const order = compareEntries(from, to);
     const patch = diffValues(from.written ?? null, to.written ?? null);
     const word = { same: 'the same as', concurrent: 'concurrent with' }[order as string] ?? order;

@@ -8,7 +8,7 @@ import { local, name, openNamed, printLines } from './collection.ts';
 
 function warnIfOpen({ output }: Context, { definition }: Collection): void {
   if (definition.writers === null)
-    output.warn(`${definition.name} has no writers: whoever is connected may write with a new key`);
+    output.warn(`${definition.name} has no writers: any connected peer may write with a new key`);
 }
 
 const collectionForget = defineCommand({

@@ -117,7 +117,7 @@ export async function commandPeer(
     });
     const { root, copies, peers } = await collection.status();
     if (isWarned || copies > 0 || peers[0]?.root !== root) return;
-    context.output.warn(`${shown} serves this same data directory, so it is no second copy`);
+    context.output.warn(`${shown} serves this same data directory, so it is not a second copy`);
     isWarned = true;
   };
   return { peer, paths, open, theirs, exchange };
@@ -155,7 +155,7 @@ async function directoryPeer(
 ): Promise<DirectoryPeer> {
   const data = await realpath(context.resolvePath(to)).catch((error: unknown) => {
     const reason = isMissing(error) ? 'there is no such directory' : systemReason(error);
-    throw unreachable(`${to.split('?')[0]}: ${reason}, and it is no URL like ws://HOST:PORT`);
+    throw unreachable(`${to.split('?')[0]}: ${reason}, and it is not a URL like ws://HOST:PORT`);
   });
   if (!(await stat(data)).isDirectory()) throw unreachable(`${to} is a file, not a data directory`);
   if (data === (await realpath(own.data).catch(() => null)))

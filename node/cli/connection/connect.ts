@@ -13,7 +13,7 @@ import { acceptsConnections } from '../../operator/port-probe.ts';
 import { ClientError } from '../../program/error.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../temporary.ts';
 import { spanText } from '../../text.ts';
-import type { Context } from '../frame/command.ts';
+import type { Context, OptionValues } from '../frame/command.ts';
 import { CliError, type ExitCode, exitCodes, usageError } from '../frame/error.ts';
 
 /** The default address of a node on this machine. */
@@ -35,9 +35,7 @@ export const nodeOptions = {
   },
 } as const;
 
-export type NodeValues = {
-  readonly api: string | undefined;
-  readonly tokenFile: string | undefined;
+export type NodeValues = OptionValues<typeof nodeOptions> & {
   readonly dataDir?: string | undefined;
 };
 

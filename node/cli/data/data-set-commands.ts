@@ -1,25 +1,9 @@
 /** The commands for data sets: `data add`, `list`, `show`, `check`, `update`, `remove`. */
+
 import { type Context, defineCommand } from '../frame/command.ts';
+import { storeOptions } from './store-options.ts';
 
 const name = { kind: 'text', describe: 'Name of the data set.' } as const;
-
-const storeOptions = {
-  to: {
-    kind: 'text',
-    placeholder: 's3://…',
-    describe: 'Prefix for items that must be copied, as of tables. Default: uploaded to the node.',
-  },
-  endpoint: {
-    kind: 'text',
-    placeholder: 'URL',
-    describe: 'Server of s3:// names. Default: AWS_ENDPOINT_URL, else Amazon.',
-  },
-  credentialsFile: {
-    kind: 'path',
-    placeholder: 'FILE',
-    describe: 'Keys of the store. Default: the AWS_* variables, or ~/.aws.',
-  },
-} as const;
 
 type Steps = typeof import('./data-set.ts');
 const step =

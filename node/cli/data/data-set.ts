@@ -1,4 +1,5 @@
 /** The implementation and output of the data set commands. */
+
 import { checkItems, formsOf } from '../../data-sets/check.ts';
 import {
   changesOf,
@@ -25,9 +26,9 @@ import { exitCodes, usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';
 import { shownReading } from '../frame/print-work.ts';
 import { openListed, setsFolder } from './open.ts';
+import type { StoreValues } from './store-options.ts';
 
 type Named = { readonly name: string };
-type StoreValues = Readonly<Record<'to' | 'endpoint' | 'credentialsFile', string | undefined>>;
 
 const counted = (count: number, word: string): string =>
   `${count.toLocaleString('en')} ${word}${count === 1 ? '' : 's'}`;
@@ -49,7 +50,7 @@ async function listed(name: string, base: DataSource, given: StoreValues, contex
   const to = given.to?.replace(/\/?$/, '/') ?? base.to;
   if (to !== null && !(to.startsWith('s3://') && isPlaceable(`${to}item`)))
     throw usageError(
-      `--to ${to} is no prefix that seats can fetch from`,
+      `--to ${to} is not a prefix that seats can fetch from`,
       'Write it like s3://lake/items/.',
     );
   if (to !== null && base.source.replace(/\/?$/, '/').startsWith(to))
@@ -104,7 +105,7 @@ export async function update(values: Named & StoreValues, context: Context) {
 
 export async function remove({ name }: Named, context: Context) {
   await removeSet(await setsFolder(context), name);
-  context.output.result({ name }, `${name} is no data set any more; its files stay`);
+  context.output.result({ name }, `${name} is no longer a data set; its files are kept`);
   return exitCodes.done;
 }
 

@@ -1,4 +1,5 @@
 /** Parses the options that several commands share: loss, adversary, fuel. */
+
 import { constants } from 'node:fs';
 import { access, lstat, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -15,6 +16,7 @@ import {
   parseFuel,
 } from '../../program/fuel.ts';
 import { systemCode, systemReason } from '../../system-error.ts';
+import type { OptionValues } from './command.ts';
 import { CliError, exitCodes, usageError } from './error.ts';
 
 /** Parses `--loss` into job fields. `none` disables checking. @throws USAGE for an invalid value */
@@ -173,7 +175,7 @@ export const fuelOptions = {
   fuelRender: option('the rendering', fuelMaxima.render),
 } as const;
 
-export type FuelValues = { readonly [K in keyof typeof fuelOptions]: string | undefined };
+export type FuelValues = OptionValues<typeof fuelOptions>;
 
 /** Returns the fuel limits that the user set. @throws USAGE, ClientError FUEL_OUT_OF_RANGE */
 export function fuelLimitsOf(values: FuelValues): Partial<FuelLimits> {
@@ -202,5 +204,5 @@ export function fuelLimitsOf(values: FuelValues): Partial<FuelLimits> {
 export function parseFor(given: string): number {
   const ms = durationMs(given);
   if (!Number.isNaN(ms)) return ms;
-  throw usageError(`--for ${given} is no length of time`, 'Write it like 90s, 30min, 12h or 7d.');
+  throw usageError(`--for ${given} is not a duration`, 'Write it like 90s, 30min, 12h or 7d.');
 }

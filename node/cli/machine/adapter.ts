@@ -5,11 +5,29 @@ import type { ListenOptions } from '../../client/machines/listen.ts';
 import { peerWatch } from '../../client/machines/peer-watch.ts';
 import { fileAdapter, httpAdapter, logAdapter, withFixedFields } from '../../operator/adapters.ts';
 import type { Adapter } from '../../program/machine.ts';
+import type { OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 
-type AdapterValues = Readonly<Record<'http' | 'files' | 'log', string | undefined>> & {
-  readonly peers: boolean;
-};
+export const adapterOptions = {
+  http: {
+    kind: 'text',
+    placeholder: 'URL',
+    describe: 'Answer get {path} and post {path, body} by requests below this URL.',
+  },
+  files: {
+    kind: 'path',
+    placeholder: 'DIR',
+    describe: 'Answer read, write and delete {name, text} in this folder.',
+  },
+  log: {
+    kind: 'path',
+    placeholder: 'FILE',
+    describe: 'Append each message to this file, as a line of JSON.',
+  },
+  peers: { kind: 'flag', describe: 'Answer watch [PEER, …] when the node loses or finds one.' },
+} as const;
+
+type AdapterValues = OptionValues<typeof adapterOptions>;
 
 export async function chosenAdapter(
   { http, files, log, peers }: AdapterValues,

@@ -33,7 +33,7 @@ import { usageError } from '../frame/error.ts';
 import { checkAbsent, checkTarget, parseFor, parseLoss, writeTarget } from '../frame/options.ts';
 import { proved } from '../state/state.ts';
 import { chosenTrust } from '../verify/trust.ts';
-import { chosenAdapter } from './adapter.ts';
+import { adapterOptions, chosenAdapter } from './adapter.ts';
 import { invited, pastedInvitation, shownInvitation } from './invitation.ts';
 
 const defaultStorageMB = Math.floor((Number(defaultBudgetFactor) * depositBytes) / 1e6);
@@ -400,7 +400,7 @@ const give = defineCommand({
     invite: {
       kind: 'target',
       placeholder: 'FILE',
-      describe: 'Instead of --to: a new secret file, for whoever accepts it first.',
+      describe: 'Instead of --to: a new secret file, for the first account that accepts it.',
     },
     text: { kind: 'flag', describe: 'Instead of --to: print an invitation as a secret to paste.' },
     for: text('TIME', 'How long it works: 90s, 30min, 12h, 7d. Default: until it is revoked.'),
@@ -532,25 +532,17 @@ const listen = defineCommand({
   summary: 'Print or answer the messages that reach you by a capability of your own.',
   examples: [
     ['anwansi machine listen news', 'Keeps the capability news, and prints what comes by it.'],
-    ['anwansi machine listen disk --files notes', 'Whoever you give disk can use that folder.'],
+    [
+      'anwansi machine listen disk --files notes',
+      'An account that you give disk to can use that folder.',
+    ],
   ],
   arguments: {
     name: { kind: 'text', describe: 'Your name for the capability; it is made if it is new.' },
   },
   options: {
     ...accountOptions,
-    http: text('URL', 'Answer get {path} and post {path, body} by requests below this URL.'),
-    files: {
-      kind: 'path',
-      placeholder: 'DIR',
-      describe: 'Answer read, write and delete {name, text} in this folder.',
-    },
-    log: {
-      kind: 'path',
-      placeholder: 'FILE',
-      describe: 'Append each message to this file, as a line of JSON.',
-    },
-    peers: { kind: 'flag', describe: 'Answer watch [PEER, …] when the node loses or finds one.' },
+    ...adapterOptions,
     count: {
       kind: 'integer',
       placeholder: 'N',

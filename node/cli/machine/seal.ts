@@ -11,7 +11,7 @@ export const machineSeal = defineCommand({
   examples: [
     [
       `anwansi machine seal disk '{"method":"read","name":"a.txt"}' --as report`,
-      'Whoever you give report reads that file, and does not learn its name.',
+      'An account that you give report to reads that file, and does not learn its name.',
     ],
   ],
   arguments: {
@@ -27,7 +27,7 @@ export const machineSeal = defineCommand({
       const sealed = parseValue(values.context);
       if (values.as === undefined) throw usageError('missing --as', 'Add --as NAME.');
       if (typeof sealed !== 'object' || sealed === null || Array.isArray(sealed))
-        throw usageError('the context is no object', `Write it like '{"name":"a.txt"}'.`);
+        throw usageError('the context is not an object', `Write it like '{"name":"a.txt"}'.`);
       await account.seal(values.endpoint, sealed, values.as);
       return [{ name: values.as }, `you hold ${values.as}`];
     }),

@@ -32,7 +32,7 @@ export const genesisNew = defineCommand({
     ],
     [
       'anwansi genesis new --validator v*.json --account carol.json=1000000',
-      'With tokens for whoever submits jobs, by a public part or a public key in hexadecimal.',
+      'With tokens for a user who submits jobs, by a public part or a public key in hexadecimal.',
     ],
     [
       'anwansi genesis new --validator v*.json --account carol.json=100000 --epoch 1h',
@@ -79,7 +79,7 @@ export const genesisNew = defineCommand({
       kind: 'text',
       placeholder: 'TOKENS',
       describe:
-        'Tokens that whoever joins has to stake at least (default: so many that all tokens together buy less than a third of the seats).',
+        'Minimum tokens that a new validator must stake (default: so many that all tokens together buy less than a third of the seats).',
     },
     admit: {
       kind: 'flag',
@@ -226,7 +226,7 @@ function readTime(text: string | undefined): number {
   if (text === undefined) return Date.now();
   const timeMs = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d)?Z$/.test(text) ? Date.parse(text) : Number.NaN;
   if (Number.isNaN(timeMs) || timeMs < 0)
-    throw usageError(`${text} is no time`, 'Write it like 2031-05-01T12:00:00Z, in UTC.');
+    throw usageError(`${text} is not a valid time`, 'Write it like 2031-05-01T12:00:00Z, in UTC.');
   return timeMs;
 }
 

@@ -36,7 +36,7 @@ export async function accuseSigners(file: string, accuser: Accuser): Promise<voi
   if (!featuresOf(rules).guardedSeats)
     throw catalogued(
       'TRANSACTION_UNSUPPORTED',
-      `this network has rules ${rules}, under which such votes are no evidence`,
+      `this network has rules ${rules}, under which such votes are not evidence`,
       'Keep the file, and show it to the owners of the other seats.',
     );
   const actions = accusations(file, await readProof(file), accuser);
@@ -52,14 +52,14 @@ export async function accuseSigners(file: string, accuser: Accuser): Promise<voi
     (outcome.status === 'fulfilled' ? convicted : known).push(hex(actions[at]!.second));
   }
   if (convicted.length === 0)
-    throw catalogued('EVIDENCE_KNOWN', `all signers of ${file} are convicted, or have left`);
+    throw catalogued('EVIDENCE_KNOWN', `all signers of ${file} were already slashed, or have left`);
   context.output.result(
     { convicted, known },
     [
       ...convicted.map(
-        (key) => `seat ${shortened(key)} is convicted: it loses its bond and its seat`,
+        (key) => `seat ${shortened(key)} is slashed: it loses its bond and its seat`,
       ),
-      ...known.map((key) => `seat ${shortened(key)} was convicted before, or has left`),
+      ...known.map((key) => `seat ${shortened(key)} was already slashed, or has left`),
     ].join('\n'),
   );
 }
@@ -85,6 +85,6 @@ function accusations(file: string, bytes: Uint8Array, { genesis, epoch }: Accuse
       )
     : invalid(
         `is of epoch ${proof.final.epoch}, which has begun`,
-        `Only votes for an epoch after the present one, ${epoch.number}, convict by themselves.`,
+        `Only votes for an epoch after the present one, ${epoch.number}, are sufficient evidence by themselves.`,
       );
 }

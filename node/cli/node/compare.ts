@@ -41,7 +41,10 @@ export const nodeCompare = defineCommand({
     if (trustName === undefined)
       throw usageError('missing --trust', 'No node is believed: add --trust FILE, or --trust dev.');
     if (job !== undefined && !/^[0-9a-f]{64}$/.test(job))
-      throw usageError('--job is no whole id', '`anwansi job show JOB` prints its 64 digits.');
+      throw usageError(
+        '--job is not a full job id',
+        '`anwansi job show JOB` prints its 64 digits.',
+      );
     const [{ compareNodes }, { createClient }] = await Promise.all([
       import('../../client/verify/compare-nodes.ts'),
       import('../../client/http/http.ts'),

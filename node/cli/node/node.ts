@@ -60,7 +60,7 @@ export const nodeInit = defineCommand({
         `public part ${paths.validator}`,
         '',
         'Keep the folder keys/ to yourself, with a copy in a safe place.',
-        'Send the public part to whoever makes the genesis. With genesis.cbor in this folder:',
+        'Send the public part to the person who creates the genesis. With genesis.cbor in this folder:',
         `  anwansi node start --genesis genesis.cbor${place}`,
         `All but the first node also need the address of another one: --peer HOST:${defaultPorts.peers}`,
       ].join('\n'),

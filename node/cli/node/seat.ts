@@ -28,7 +28,7 @@ import {
 } from '../connection/connect.ts';
 import { admissionOf, returnText, turnText } from '../connection/print-seats.ts';
 import { catalogued, costText, orderActions } from '../connection/transaction.ts';
-import { type Context, defineCommand } from '../frame/command.ts';
+import { type Context, defineCommand, type OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { writeTarget } from '../frame/options.ts';
 import { accuseSigners } from './accuse.ts';
@@ -62,16 +62,11 @@ const defaultSeat = seatOption(
   'that of this node’s key, or else the only one that the account owns',
 );
 
-type SeatValues = {
-  readonly api: string | undefined;
-  readonly tokenFile: string | undefined;
-  readonly dataDir: string | undefined;
-  readonly keyFile?: string | undefined;
-  readonly offer?: string | undefined;
-};
+type SeatValues = OptionValues<Omit<typeof seatOptions, 'keyFile'>> &
+  Partial<OptionValues<{ keyFile: typeof seatOptions.keyFile; offer: typeof offerOption }>>;
 
 /** The state that these commands load before they submit a transaction. */
-type SeatGround = {
+type SeatState = {
   readonly client: Client;
   readonly context: Context;
   readonly values: SeatValues;
@@ -100,7 +95,7 @@ function localKeysIfAny(values: SeatValues, context: Context): Promise<SeatKeys 
 async function withSeats(
   values: SeatValues,
   context: Context,
-  act: (session: SeatGround) => Promise<void>,
+  act: (session: SeatState) => Promise<void>,
 ): Promise<undefined> {
   const { keyFile, dataDir } = values;
   const owner =
@@ -130,7 +125,7 @@ async function withSeats(
 }
 
 /** The keys that the owner will register: from an offer file, or else from this machine. */
-async function offered({ values, context, genesis, owner }: SeatGround): Promise<SeatOffer> {
+async function offered({ values, context, genesis, owner }: SeatState): Promise<SeatOffer> {
   const network = networkId(genesis);
   if (values.offer !== undefined) return readOffer(values.offer, owner.publicKey, network);
   const keys = await localKeysIfAny(values, context);
@@ -165,7 +160,7 @@ async function caughtUp(client: Client, { output, signal }: Context): Promise<vo
 }
 
 /** Submits an action. Returns the transaction's JSON fields, its cost, and the updated epoch. */
-async function order({ client, context, owner }: SeatGround, action: Action, otherwise?: string) {
+async function order({ client, context, owner }: SeatState, action: Action, otherwise?: string) {
   const outcome = await orderActions(client, owner, [action], context, otherwise);
   const { id: transaction, height, price } = outcome;
   const epoch = await client.epoch({ signal: context.signal });
@@ -218,7 +213,7 @@ export const nodeJoin = defineCommand({
   examples: [
     ['anwansi node join --bond 1000 --key-file owner.key', 'Beside the running node.'],
     ['anwansi node join --offer offer.json --key-file owner.key', 'On the owner’s machine.'],
-    ['anwansi node join', 'With the least bond, from the account of the node’s own key.'],
+    ['anwansi node join', 'With the minimum bond, from the account of the node’s own key.'],
     ['anwansi node join --replace-keys --key-file owner.key', 'In place of a lost machine.'],
   ],
   options: {
@@ -227,7 +222,8 @@ export const nodeJoin = defineCommand({
     bond: {
       kind: 'text',
       placeholder: 'TOKENS',
-      describe: 'Tokens to stake until the seat has left (default: the least bond of the network).',
+      describe:
+        'Tokens to stake until the seat has left (default: the minimum bond of the network).',
     },
     replaceKeys: {
       kind: 'flag',
@@ -250,7 +246,7 @@ export const nodeJoin = defineCommand({
   },
 });
 
-async function askForSeat(session: SeatGround, staked: string | undefined): Promise<void> {
+async function askForSeat(session: SeatState, staked: string | undefined): Promise<void> {
   const { context, epoch } = session;
   const { seat, consent } = await offered(session);
   const key = hex(seat.publicKey);
@@ -284,7 +280,7 @@ function seatedText({ key, seat, joins }: EpochSeat): string {
 }
 
 /** Warns if the node does not have the seat's key, because the seat would then be silent. */
-function warnIfKeyDiffers({ own }: EpochView, key: string, { context, values }: SeatGround): void {
+function warnIfKeyDiffers({ own }: EpochView, key: string, { context, values }: SeatState): void {
   // With an offer, the owner may be connected to a different node.
   if (own === key || values.offer !== undefined) return;
   context.output.warn(
@@ -308,7 +304,7 @@ export const nodeAdmit = defineCommand({
     withSeats(values, context, async (session) => {
       const { epoch, owner } = session;
       if (epoch.admissions === undefined)
-        throw catalogued('SEATS_OPEN', 'in this network whoever stakes a bond can join');
+        throw catalogued('SEATS_OPEN', 'in this network anyone who stakes a bond can join');
       const bytes = await newcomerKey(values.key, session);
       const key = hex(bytes);
       const known = seatWith(epoch, key);
@@ -331,7 +327,7 @@ export const nodeAdmit = defineCommand({
     }),
 });
 
-async function newcomerKey(named: string, { context, genesis }: SeatGround): Promise<Uint8Array> {
+async function newcomerKey(named: string, { context, genesis }: SeatState): Promise<Uint8Array> {
   if (!/\.json$/i.test(named)) return accountKey(named, genesis);
   return (await readValidator(context.resolvePath(named))).seat.publicKey;
 }
@@ -415,7 +411,7 @@ export const nodeRekey = defineCommand({
 });
 
 /** Replaces the keys of one of the owner's seats. */
-async function replaceKeys(session: SeatGround, named: string | undefined): Promise<void> {
+async function replaceKeys(session: SeatState, named: string | undefined): Promise<void> {
   const { context, owner, epoch } = session;
   const { seat, consent } = await offered(session);
   const key = hex(seat.publicKey);
@@ -458,7 +454,7 @@ export const nodeEntrust = defineCommand({
 });
 
 /** Selects the given seat, or else the local validator's seat, or else the owner's only seat. */
-async function meantSeat(named: string | undefined, session: SeatGround): Promise<EpochSeat> {
+async function meantSeat(named: string | undefined, session: SeatState): Promise<EpochSeat> {
   const { values, context, owner, epoch } = session;
   if (named !== undefined) return chosenSeat(named, epoch);
   const local = await localKeysIfAny(values, context);

@@ -217,9 +217,8 @@ async function makeKeptFolder(folder: string): Promise<void> {
  */
 function document({ differing, ...outcome }: TestedCase, kept: string | null) {
   if (differing === null) return { ...outcome, expected: null, found: null };
-  const [expected, found] = [differing.expected, differing.found].map((bytes) =>
-    resultDocument(bytes, null),
-  );
+  const expected = resultDocument(differing.expected, null);
+  const found = resultDocument(differing.found, null);
   return { ...outcome, expected, found: { ...found, file: kept } };
 }
 

@@ -71,7 +71,7 @@ export function parseKey(text: string): Uint8Array {
   const key = keyOf(text.split('/'));
   if (key !== null && formatStateKey(key) === text) return key;
   throw usageError(
-    `${text} is no key of the state`,
+    `${text} is not a state key`,
     'Write job/HEX, account/HEX, seat/N, lane/HEX/N, recent/N, open, ordered, or bytes in hex.',
   );
 }
@@ -145,7 +145,7 @@ export async function proved(
 function refuted(code: string, because: string, exitCode: 4 | 5 = exitCodes.refuted): CliError {
   return new CliError({
     code,
-    message: `what the node gave is no proof of this key: ${because}`,
+    message: `what the node sent is not a proof of this key: ${because}`,
     hint: 'Ask another node; this one is at fault, or not on the network that you trust.',
     exitCode,
   });

@@ -9,7 +9,7 @@ import { accountKey, keyFile, keysOf } from '../account/keys.ts';
 import { askNode, dataDirOption, nodeOptions, shortened, toldAway } from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import { catalogued } from '../connection/transaction.ts';
-import type { Context, Values } from '../frame/command.ts';
+import type { Context, OptionValues } from '../frame/command.ts';
 import { chosenTrust } from '../verify/trust.ts';
 
 export const textOption = (placeholder: string, describe: string) =>
@@ -38,7 +38,7 @@ export const tableArgument = {
   describe: 'NAME of a table of your own, OWNER/NAME, or an address.',
 } as const;
 
-type TableValues = Values<unknown, typeof tableOptions> & {
+type TableValues = OptionValues<typeof tableOptions> & {
   readonly table?: string;
   readonly trust?: string | undefined;
 };

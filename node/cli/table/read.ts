@@ -65,7 +65,7 @@ const exportRows = defineCommand({
   run: (context, values) => {
     const { at, out = '-' } = values;
     if (at !== undefined && !/^(before|\d{1,14})$/.test(at))
-      throw usageError(`--at ${at} is no version`, 'Give a number, or the word before.');
+      throw usageError(`--at ${at} is not a version`, 'Give a number, or the word before.');
     return withTables(context, values, true, async ({ tables, table }) => {
       const { output, signal, onExit } = context;
       if (out !== '-') await checkTarget(out);

@@ -103,7 +103,7 @@ const create = defineCommand({
     from: { kind: 'source', placeholder: 'FILE', describe: 'Its first rows.' },
     key: textOption('COLUMN', 'Column or field with the keys. A row is an object of the others.'),
     text: { kind: 'repeated', placeholder: 'COLUMN', describe: 'A column that stays text.' },
-    headerLine: countOption('N', 'Line with the column titles; 0 for none.'),
+    headerLine: countOption('N', 'Line of the header row; 0 for none.'),
     writers,
     loss: {
       ...textOption('P', 'Probability that a wrong state is accepted, over its whole life.'),

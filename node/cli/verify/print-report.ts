@@ -112,7 +112,7 @@ function outputLines({
     ...listed('not of the job', foreign),
   ];
   return [
-    row('output', `${oneLine(name)}: ${which} as the job put out`),
+    row('output', `${oneLine(name)}: ${which} identical to the job’s output`),
     ...faults.map((line) => row('', line)),
   ];
 }

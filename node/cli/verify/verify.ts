@@ -37,10 +37,7 @@ export const verify = defineCommand({
       'anwansi verify words.receipt --trust dev --out words.txt',
       'Write the proved result to a file.',
     ],
-    [
-      'anwansi verify html.receipt --trust dev --output html/',
-      'Check the files that a job put out.',
-    ],
+    ['anwansi verify html.receipt --trust dev --output html/', 'Check the files that a job wrote.'],
     ['anwansi verify account.proof --trust trust.json', 'Verify a state entry.'],
     [
       'anwansi verify job.receipt --trust trust.json --renew',
@@ -219,7 +216,8 @@ async function renewFile(
     );
   const later = renewTrust(confirmedTrust, verified, Date.now());
   const epoch = later.renewed?.epoch ?? 0;
-  if (later === trust) return output.note(`${file} stays at epoch ${epoch}: this is no later one`);
+  if (later === trust)
+    return output.note(`${file} stays at epoch ${epoch}: this proof is not from a later epoch`);
   await writeWhole(file, formatTrust(later));
   output.note(`${file} now knows the seats up to epoch ${epoch}`);
   const confirmed = later.renewed?.confirmed;

@@ -66,13 +66,15 @@ async function* recordsOf(file: InputFile, options: RowFileOptions): AsyncGenera
       names.length > 1 &&
       names.every((name, at) => name === withoutByteOrderMark(cells[at] ?? ''))
     ) {
-      note(`line ${line} repeats the column titles, and is left out`);
+      note(`line ${line} repeats the header row and is skipped`);
       return null;
     }
     if (cells.length === 1 && names.length > 1)
-      refuse(file, line, `has no separator, and so is no row: ${quoted(cells[0]!)}`);
+      refuse(file, line, `has no separator, so it is not a row: ${quoted(cells[0]!)}`);
     if (cells.length < names.length && !isShort)
-      note(`line ${line} is the first with fewer cells than titles; those it lacks are empty`);
+      note(
+        `line ${line} is the first with fewer cells than the header row; the missing cells are empty`,
+      );
     isShort ||= cells.length < names.length;
     return isPadded ? cells.map((cell) => cell.trim()) : cells;
   };

@@ -13,10 +13,10 @@ export async function* decoded(
   note: (text: string) => void,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const reader = new TextReader();
-  const mended = (text: Uint8Array): Uint8Array =>
+  const asUtf8 = (text: Uint8Array): Uint8Array =>
     reader.oddLine() === null ? text : fromWindows(text);
-  for await (const piece of pieces) yield mended(reader.push(piece));
-  yield mended(reader.finish());
+  for await (const piece of pieces) yield asUtf8(reader.push(piece));
+  yield asUtf8(reader.finish());
   if (reader.oddLine() !== null)
     note(
       `line ${reader.oddLine()} is not UTF-8, and is read as Windows-1252; if its letters come out wrong, save the file as UTF-8`,

@@ -80,11 +80,11 @@ class RowScanner {
     const line = layout.lines[layout.header ?? 0]!;
     if (layout.doubtful !== null)
       options.note(
-        `line ${line} ("${shownCells(header)}") is read as column titles; if it is data, add --header-line 0`,
+        `line ${line} ("${shownCells(header)}") is read as the header row; if it is data, add --header-line 0`,
       );
     else if (headerLine === null && layout.dataFrom > 1)
       options.note(
-        `line ${line} has the column titles, and the data begins in line ${layout.lines[layout.dataFrom]}; --header-line names another`,
+        `line ${line} is the header row, and the data begins in line ${layout.lines[layout.dataFrom]}; --header-line names another`,
       );
   }
 
@@ -190,11 +190,11 @@ class RowScanner {
     if (filled === 0) return null;
     const unmarked = (): string => withoutByteOrderMark(cells.join('\t'));
     if (this.#mayBeHeader(record, 0, record.length) && unmarked() === decoder.decode(this.#header!))
-      return this.#noted('repeats the column titles, and is left out');
+      return this.#noted('repeats the header row and is skipped');
     if (filled > width)
       throw new SqlError('SQL_CELL', `${this.#place()} ${tooManyCells(filled, width)}`);
     if (cells.length < width)
-      this.#noted('has fewer cells than titles; those that it lacks are NULL');
+      this.#noted('has fewer cells than the header row; the missing cells are NULL');
     const row: string[] = [];
     for (const [at, place] of this.#places.entries()) {
       const cell = cells[at] ?? '';

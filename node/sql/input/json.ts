@@ -58,7 +58,7 @@ export async function* jsonObjects(
     for (let at = 0; at < text.length; at++) {
       const byte = text[at]!;
       if (byte === lineFeed) {
-        if (isInText) refuse(line, 'is not JSON: it ends within a text');
+        if (isInText) refuse(line, 'is not JSON: it ends inside a string');
         line++;
       } else if (isInText) {
         isInText = isEscaped || byte !== quote;
@@ -76,7 +76,7 @@ export async function* jsonObjects(
       else if (byte > blank && byte !== comma)
         refuse(
           line,
-          'has something else than an object: expected one for each row, in lines or in an array',
+          'has something other than an object: expected one for each row, in lines or in an array',
         );
     }
     if (depth > 0) held = concatBytes(held, text.subarray(start));

@@ -283,7 +283,7 @@ test.each(['tomorrow', '2031-13-01T00:00:00Z', '2031-05-01', '1960-01-01T00:00:0
       ...['genesis', 'new', '--begin', text, '--validator'],
       ...four,
     ]);
-    expect([exitCode, err]).toEqual([2, expect.stringContaining('is no time')]);
+    expect([exitCode, err]).toEqual([2, expect.stringContaining('is not a valid time')]);
   },
 );
 

@@ -48,7 +48,7 @@ test.each([
   [`${digits.slice(1)}g`, 'other characters'],
   ['{"schema":1}', 'JSON'],
   ['-----BEGIN PRIVATE KEY-----\n', 'PEM'],
-  [new Uint8Array(32).fill(0xfa), 'no short text'],
+  [new Uint8Array(32).fill(0xfa), 'not a short text file'],
 ])('%j is rejected as a key: %s', async (content, why) => {
   await expect(readAccountKey(saved(content))).rejects.toThrow(why);
 });

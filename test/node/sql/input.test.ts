@@ -175,7 +175,7 @@ describe('an invalid cell is reported with its file and line', () => {
     ['{"x":1}\n{"x":oops}\n', 'SQL_TABLE', /line 2 of f1 is not JSON/],
     ['[{"x":1},\n{"x":2}', 'SQL_TABLE', /cut off/],
     ['{"x":1}\n{"x":', 'SQL_TABLE', /^line 2 .* cut off/],
-    ['[[1,2]]', 'SQL_TABLE', /something else than an object/],
+    ['[[1,2]]', 'SQL_TABLE', /something other than an object/],
     ['PK\x03\x04 and so on', 'INPUT_NOT_TEXT', /xlsx/],
     ['PAR1\x15 and no more', 'INPUT_DAMAGED', /Parquet/],
   ])('%j is refused', async (content, code, message) => {
