@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import type * as ClientEntry from '../node/client/index.ts';
 import { freshNonce } from '../node/client/jobs/prepare.ts';
 import { nativeKeys } from '../node/crypto.ts';
-import { freePort } from '../node/operator/dev.ts';
+import { freePort } from '../node/operator/dev-network.ts';
 import { unhex } from '../protocol/bytes.ts';
 import { type Digest, signedMessage } from '../protocol/index.ts';
 import { jobCodec, type SignedJob } from '../protocol/job/job.ts';

@@ -123,7 +123,7 @@ export async function programFile(
   if (isProject) {
     // Loaded on demand: most programs are files.
     const { openProject } = await import('./project.ts');
-    const { builtModule } = await import('./stamp.ts');
+    const { builtModule } = await import('./build-stamp.ts');
     return builtModule(await openProject(path));
   }
   const found = await stat(path).catch(() => null);

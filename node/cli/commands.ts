@@ -37,7 +37,7 @@ const firstWords: readonly FirstWord[] = [
     summary: 'Name data sets for jobs; store files on a node, and fetch them.',
     load: async () => [
       ...(await import('./data/data-set-commands.ts')).dataSetCommands,
-      ...(await import('./data/data.ts')).blobCommands,
+      ...(await import('./data/put-get.ts')).blobCommands,
     ],
   },
   {
@@ -82,7 +82,7 @@ const firstWords: readonly FirstWord[] = [
   {
     word: 'rules',
     summary: 'Check reaction rules.',
-    load: async () => [(await import('./collection/rules.ts')).rulesCheck],
+    load: async () => [(await import('./collection/reaction-rules.ts')).rulesCheck],
   },
   {
     word: 'state',

@@ -50,7 +50,7 @@ import { lockKey } from './key-lock.ts';
 import { readKey } from './keys.ts';
 import { type Log, networkLines, noticeLines, report } from './log.ts';
 import type { OperatorPaths } from './paths.ts';
-import { followReadiness } from './readiness.ts';
+import { followReadiness } from './rules-readiness.ts';
 import { keepTrustRenewed } from './trust-renewal.ts';
 
 /** Timeout for stopping a node, in milliseconds. */

@@ -7,11 +7,11 @@ import { seedBytes } from '../../protocol/crypto/signature.ts';
 import { largeProgramBytesMax } from '../../protocol/params.ts';
 import { arrange, byId, count, element, visible } from '../elements.ts';
 import type { JobPanel } from './job.ts';
+import { failureText } from './labels.ts';
 import type { WatchedNetwork } from './network.ts';
 import { say } from './overview.ts';
 import { type OfferedProgram, offeredPrograms, parametersOf } from './programs.ts';
-import { perform } from './tasks.ts';
-import { failureText } from './words.ts';
+import { perform } from './start-worker.ts';
 import type { PageWork } from './worker.ts';
 
 const jobNameMax = 100;

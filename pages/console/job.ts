@@ -5,13 +5,13 @@ import { retryStreamWhileDown, retryWhileDown } from '../../node/client/http/ret
 import { isEnd } from '../../node/client/jobs/gateway.ts';
 import { byId, count, element, visible } from '../elements.ts';
 import { chosenJob } from './jobs.ts';
+import { failureText, jobTitle, stateWords } from './labels.ts';
 import { laneList } from './lanes.ts';
 import type { WatchedNetwork } from './network.ts';
 import { say } from './overview.ts';
 import { openGuess } from './provisional-result.ts';
 import { openReceipt, type ReceiptPanel } from './receipt.ts';
 import { openGrid } from './subtasks.ts';
-import { failureText, jobTitle, stateWords } from './words.ts';
 
 export type JobPanel = {
   /** Shows a job, and checks its receipt as soon as it arrives. */

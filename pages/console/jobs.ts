@@ -1,7 +1,7 @@
 /** The list of the latest jobs; each links to its view. */
 import type { JobView } from '../../node/client/http/http.ts';
 import { arrange, byId, element } from '../elements.ts';
-import { clockText, jobTitle, stateWords } from './words.ts';
+import { clockText, jobTitle, stateWords } from './labels.ts';
 
 export type JobList = { readonly show: (jobs: readonly JobView[]) => void };
 

@@ -2,7 +2,7 @@
 import type { JobView } from '../../node/client/http/http.ts';
 import { seatsText } from '../../node/text.ts';
 import { count, element } from '../elements.ts';
-import { clockText } from './words.ts';
+import { clockText } from './labels.ts';
 
 type Lane = NonNullable<JobView['provisional']>['lanes'][number];
 

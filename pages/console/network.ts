@@ -12,7 +12,7 @@ import {
   type Status,
 } from '../../node/client/http/http.ts';
 import { isDevGenesis } from '../../protocol/receipt/trust/trust.ts';
-import { failureText } from './words.ts';
+import { failureText } from './labels.ts';
 
 /** An update about the network. */
 export type NetworkChange =

@@ -3,7 +3,7 @@ import { dissentTexts } from '../../node/api-schema/dissent-view.ts';
 import type { BlockView, DissentView, Status } from '../../node/client/http/http.ts';
 import { seatsText } from '../../node/text.ts';
 import { arrange, byId, count, element, visible } from '../elements.ts';
-import { clockText } from './words.ts';
+import { clockText } from './labels.ts';
 
 /** Maximum seats shown individually. Beyond that, the text still says which seats are missing. */
 const seatsShownMax = 100;

@@ -1,7 +1,7 @@
 /** Helpers that the machine and table panels share. */
 import type { Page } from '../../node/client/http/http.ts';
 import { arrange, element, visible } from '../elements.ts';
-import { failureText } from './words.ts';
+import { failureText } from './labels.ts';
 
 /** Returns a function that refreshes a panel. One refresh runs at a time, and at most one is queued. */
 export function lookingAt(

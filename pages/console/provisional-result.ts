@@ -3,7 +3,7 @@ import type { JobView } from '../../node/client/http/http.ts';
 import { valueView } from '../audit/result.ts';
 import { count, element, visible } from '../elements.ts';
 import type { WatchedNetwork } from './network.ts';
-import { perform } from './tasks.ts';
+import { perform } from './start-worker.ts';
 
 /** Maximum size of a guess that is shown in full. It is small because a guess changes often. */
 const shownBytesMax = 16 * 1024;

@@ -4,9 +4,9 @@ import { routes } from '../../node/api-schema/routes/routes.ts';
 import type { JobView } from '../../node/client/http/http.ts';
 import { reportView } from '../audit/report.ts';
 import { element } from '../elements.ts';
+import { failureText, jobTitle } from './labels.ts';
 import type { WatchedNetwork } from './network.ts';
-import { perform } from './tasks.ts';
-import { failureText, jobTitle } from './words.ts';
+import { perform } from './start-worker.ts';
 
 export type ReceiptPanel = {
   readonly views: readonly HTMLElement[];

@@ -13,8 +13,8 @@ import {
 } from '../../node/client/tables/words.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import { byId, element, visible } from '../elements.ts';
+import { failureText } from './labels.ts';
 import { listed, lookingAt, renew } from './panel.ts';
-import { failureText } from './words.ts';
 
 /** Maximum rows per list, and maximum pages drawn. */
 const limit = 20;

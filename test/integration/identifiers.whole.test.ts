@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { accountSend, accountShow } from '../../node/cli/account/account.ts';
 import { addressCommands } from '../../node/cli/account/address.ts';
 import { collectionCommands } from '../../node/cli/collection/collection.ts';
-import { dataGet } from '../../node/cli/data/data.ts';
+import { dataGet } from '../../node/cli/data/put-get.ts';
 import { jobShow } from '../../node/cli/job/job.ts';
 import { machineCommands } from '../../node/cli/machine/machine.ts';
 import { nodeEntrust } from '../../node/cli/node/seat.ts';

@@ -3,7 +3,12 @@
 import type { Client } from '../../client/http/http.ts';
 import type { ListenOptions } from '../../client/machines/listen.ts';
 import { peerWatch } from '../../client/machines/peer-watch.ts';
-import { fileAdapter, httpAdapter, logAdapter, withFixedFields } from '../../operator/adapters.ts';
+import {
+  fileAdapter,
+  httpAdapter,
+  logAdapter,
+  withFixedFields,
+} from '../../operator/machine-adapters.ts';
 import type { Adapter } from '../../program/machine.ts';
 import type { OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';

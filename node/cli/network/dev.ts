@@ -9,7 +9,7 @@ import { devEpochMs } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
 import { fired } from '../../async.ts';
 import { defaultHost, defaultPorts, defaultSeatCount } from '../../defaults.ts';
-import type { DevLayout } from '../../operator/dev.ts';
+import type { DevLayout } from '../../operator/dev-network.ts';
 import { shellWord } from '../../text.ts';
 import { scratchFolder } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -99,7 +99,7 @@ export const dev = defineCommand({
         'Name the folder of the network, or start a new one with --rules N.',
       );
     const [{ layDevNetwork, startDevProcesses, startDevTogether, upgradeDevNetwork }, { openLog }] =
-      await Promise.all([import('../../operator/dev.ts'), import('../../operator/log.ts')]);
+      await Promise.all([import('../../operator/dev-network.ts'), import('../../operator/log.ts')]);
     const root = values.dataDir ?? scratchFolder(context);
     const nonce = values.seed === undefined ? randomBytes(32) : sha256(utf8(values.seed));
     if (values.epoch !== undefined && !featuresOf(values.rules ?? defaultRules).epochs)

@@ -89,7 +89,7 @@ type ReadyOwner = { readonly key: string; readonly network: string };
  * @throws OperatorError unless the directory belongs to a validator whose network can switch to it
  */
 async function keepReady(directory: string | null, version: number | null): Promise<ReadyOwner> {
-  const { checkUpgrade, writeReady } = await import('../../operator/readiness.ts');
+  const { checkUpgrade, writeReady } = await import('../../operator/rules-readiness.ts');
   const paths = await operatorPaths(directory);
   const { publicKey } = nativeKeys(await readKey(paths, paths.seatKey));
   const { genesis, network } = await genesisOf(paths, null);
@@ -100,7 +100,7 @@ async function keepReady(directory: string | null, version: number | null): Prom
 
 /** Prints the saved readiness of a node that is not responding. */
 async function noteKept(directory: string | null, { output }: Context): Promise<void> {
-  const { readReady } = await import('../../operator/readiness.ts');
+  const { readReady } = await import('../../operator/rules-readiness.ts');
   const version = await operatorPaths(directory)
     .then(readReady)
     .catch(() => null);

@@ -8,11 +8,6 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { buildProgram } from '../../authoring/build.ts';
-import { hasAssemblyScript } from '../../authoring/languages/assemblyscript.ts';
-import { type Language, languageNames, languages } from '../../authoring/languages/languages.ts';
-import { bundledProgram } from '../../authoring/load-program.ts';
-import { testMachine } from '../../authoring/machine-test.ts';
-import { beginProject, openProject, readCases } from '../../authoring/project.ts';
 import {
   asidePath,
   builtModule,
@@ -20,7 +15,12 @@ import {
   sourcesHash,
   stampPath,
   stampText,
-} from '../../authoring/stamp.ts';
+} from '../../authoring/build-stamp.ts';
+import { hasAssemblyScript } from '../../authoring/languages/assemblyscript.ts';
+import { type Language, languageNames, languages } from '../../authoring/languages/languages.ts';
+import { bundledProgram } from '../../authoring/load-program.ts';
+import { testMachine } from '../../authoring/machine-test.ts';
+import { beginProject, openProject, readCases } from '../../authoring/project.ts';
 import { testTable } from '../../authoring/table-test.ts';
 import type { TestedCase } from '../../authoring/test-case.ts';
 import { testCase } from '../../authoring/test-case.ts';

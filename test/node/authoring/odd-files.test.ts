@@ -5,8 +5,13 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, test } from 'vitest';
+import {
+  builtModule,
+  sourcesHash,
+  stampPath,
+  stampText,
+} from '../../../node/authoring/build-stamp.ts';
 import { openProject, readCases } from '../../../node/authoring/project.ts';
-import { builtModule, sourcesHash, stampPath, stampText } from '../../../node/authoring/stamp.ts';
 import { program } from '../../fixtures/programs/assemble.ts';
 import { openKit } from '../../support/programs/project.ts';
 

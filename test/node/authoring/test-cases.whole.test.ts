@@ -4,9 +4,9 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
+import { sourcesHash, stampPath, stampText } from '../../../node/authoring/build-stamp.ts';
 import { bundledProgram } from '../../../node/authoring/load-program.ts';
 import { openProject } from '../../../node/authoring/project.ts';
-import { sourcesHash, stampPath, stampText } from '../../../node/authoring/stamp.ts';
 import { op, program } from '../../fixtures/programs/assemble.ts';
 import { combines, eightByteProgram } from '../../fixtures/programs/lawless.ts';
 import { openKit } from '../../support/programs/project.ts';

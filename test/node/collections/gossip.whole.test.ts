@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { collectionCommands } from '../../../node/cli/collection/collection.ts';
 import { latest } from '../../../node/collections/index.ts';
 import { servePeer } from '../../../node/collections/node.ts';
-import { freePort } from '../../../node/operator/dev.ts';
+import { freePort } from '../../../node/operator/dev-network.ts';
 import { putDraft } from '../../../protocol/collections/verbs.ts';
 import { PeerWorld } from '../../simulation/peers.ts';
 import { runWords } from '../../support/cli/command-line.ts';

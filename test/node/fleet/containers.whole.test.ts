@@ -9,7 +9,7 @@ import type { AddressInfo } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { freePort } from '../../../node/operator/dev.ts';
+import { freePort } from '../../../node/operator/dev-network.ts';
 import { addWorker, createFleet } from '../../../node/operator/fleet-files.ts';
 import { newPlace, packageRoot, script } from '../../support/cli/anwansi-process.ts';
 import { lacksNats } from '../../support/fleet/nats.ts';

@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { afterAll, expect, test, vi } from 'vitest';
 import { fleetCommands } from '../../../node/cli/fleet/fleet.ts';
 import { configSchema } from '../../../node/operator/config.ts';
-import { freePort } from '../../../node/operator/dev.ts';
+import { freePort } from '../../../node/operator/dev-network.ts';
 import { newPlace, packageRoot, script } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { lacksNats } from '../../support/fleet/nats.ts';

@@ -10,7 +10,7 @@ import { allowedStores } from '../../../node/object-store/allowed.ts';
 import { isStoreUrl, openStore } from '../../../node/object-store/client.ts';
 import { fileKeys } from '../../../node/object-store/credentials.ts';
 import { settleConfig } from '../../../node/operator/config.ts';
-import { layDevNetwork } from '../../../node/operator/dev.ts';
+import { layDevNetwork } from '../../../node/operator/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import {
   atFirst,

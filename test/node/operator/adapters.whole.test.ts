@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { fileAdapter, httpAdapter, logAdapter } from '../../../node/operator/adapters.ts';
+import { fileAdapter, httpAdapter, logAdapter } from '../../../node/operator/machine-adapters.ts';
 import type { Adapter } from '../../../node/program/machine.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-adapters-'));

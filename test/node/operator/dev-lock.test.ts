@@ -5,7 +5,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { layDevNetwork, startDevProcesses, startDevTogether } from '../../../node/operator/dev.ts';
+import {
+  layDevNetwork,
+  startDevProcesses,
+  startDevTogether,
+} from '../../../node/operator/dev-network.ts';
 import { OperatorError } from '../../../node/operator/error.ts';
 import { lockKey } from '../../../node/operator/key-lock.ts';
 import { openLog } from '../../../node/operator/log.ts';

@@ -6,7 +6,7 @@ import { appendFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import type { FleetLogin } from '../../../node/fleet/connection.ts';
-import { freePort } from '../../../node/operator/dev.ts';
+import { freePort } from '../../../node/operator/dev-network.ts';
 import { addWorker, createFleet, type FleetSettings } from '../../../node/operator/fleet-files.ts';
 import { script } from '../cli/anwansi-process.ts';
 

@@ -13,7 +13,7 @@ import {
   freePort,
   layDevNetwork,
   listenAddress,
-} from '../../../node/operator/dev.ts';
+} from '../../../node/operator/dev-network.ts';
 import { operatorPaths } from '../../../node/operator/paths.ts';
 import { storeDirectoryOf } from '../../../node/runtime/resources.ts';
 import { openLevelStore } from '../../../node/storage/level.ts';

@@ -6,7 +6,7 @@ import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { wait } from '../../../node/async.ts';
-import { dataPut } from '../../../node/cli/data/data.ts';
+import { dataPut } from '../../../node/cli/data/put-get.ts';
 import { explain } from '../../../node/cli/help/explain.ts';
 import {
   jobCancel,

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../../../node/api/server.ts';
 import { loadProgram } from '../../../../node/authoring/load-program.ts';
-import { dataGet, dataPut } from '../../../../node/cli/data/data.ts';
+import { dataGet, dataPut } from '../../../../node/cli/data/put-get.ts';
 import {
   jobCancel,
   jobList,

@@ -40,7 +40,7 @@ import { readGenesis } from './genesis.ts';
 import { lockKey } from './key-lock.ts';
 import { failureLines, type Log } from './log.ts';
 import { type OperatorPaths, operatorPaths } from './paths.ts';
-import { checkUpgrade, followReadiness, writeReady } from './readiness.ts';
+import { checkUpgrade, followReadiness, writeReady } from './rules-readiness.ts';
 import { servers } from './servers.ts';
 import { nothingOpened, stopMsMax } from './start.ts';
 

@@ -1,5 +1,5 @@
 /** Starts a worker for each task, from the script of this page. */
-import { failureSentence } from './words.ts';
+import { failureSentence } from './labels.ts';
 import type { PageTask, TaskAnswer } from './worker.ts';
 
 type EventAnswer = Extract<TaskAnswer, { readonly kind: 'event' }>;
