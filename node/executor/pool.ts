@@ -212,15 +212,9 @@ type Waiting = {
 
 function openPool(command: ChildCommand, places: number, options: ExecutorOptions): Pool {
   const { sliceMs = sliceMsDefault, haltedCountMax = haltedCountMaxDefault } = options;
-  const { haltedBytesMax = defaultHaltedBytesMax(), graceMs = graceMsDefault } = options;
-  const { recycleTaskCount = 65_536, recycleBytes = 768 * 1024 * 1024 } = options;
   const watch = options.watch ?? (() => undefined);
   const order = rotation<Waiting>();
   let closed = false;
-
-  const all = (): Member[] => [...crew.members];
-  const idle = (): Member[] => all().filter(({ task }) => task === null);
-  const running = (): Member[] => all().filter(({ task, halted }) => task !== null && !halted);
 
   const beginSlice = (member: Member): void => {
     member.halted = false;
@@ -241,44 +235,6 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     watch({ kind: 'halted', turn: member.task!.turn });
   };
 
-  /** Kills the largest halted tasks until they leave enough memory for running tasks. */
-  const boundMemory = (): void => {
-    const held = all()
-      .filter(({ halted }) => halted)
-      .map((member) => ({ member, bytes: member.process.residentBytes() }))
-      .sort((a, b) => a.bytes - b.bytes);
-    let bytes = held.reduce((sum, each) => sum + each.bytes, 0);
-    while (bytes > haltedBytesMax) {
-      const largest = held.pop()!;
-      bytes -= largest.bytes;
-      const reason = `halted tasks held more than ${haltedBytesMax} bytes, this one the most`;
-      largest.member.task!.settle({ kind: 'local', class: 'host-oom', reason });
-      release(largest.member);
-    }
-  };
-
-  /** Drops a child's halted or running task, and removes the child from the pool. */
-  const release = (member: Member): void => {
-    const { task } = member;
-    if (task !== null) order.drop(task.turn, task);
-    clearTimeout(member.slice);
-    crew.dismiss(member);
-  };
-
-  /** Called when the caller of a child's task has stopped waiting for it. */
-  const abandon = (member: Member): void => {
-    clearTimeout(member.slice);
-    if (member.long) release(member);
-    else member.slice = setTimeout(() => release(member), graceMs);
-  };
-
-  const isHeavy = (member: Member): boolean => {
-    const nowMs = performance.now();
-    if (nowMs - member.weighedMs < memoryCheckMs) return false;
-    member.weighedMs = nowMs;
-    return member.process.residentBytes() > recycleBytes;
-  };
-
   const begin = async (member: Member, waiting: Waiting): Promise<void> => {
     member.task = waiting;
     waiting.member = member;
@@ -293,8 +249,7 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     member.long = false;
     member.task = null;
     member.taskCount += 1;
-    const worn = member.process.worn() || isHeavy(member);
-    if (worn || member.process.lost() || member.taskCount >= recycleTaskCount) crew.dismiss(member);
+    if (isSpent(member)) crew.dismiss(member);
     watch({ kind: 'ended', turn: waiting.turn });
     waiting.settle(result);
     pump();
@@ -303,7 +258,7 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
   /** Gives a slot to the next task: resumes its own child, or starts it in an idle child. */
   const serve = (waiting: Waiting): void => {
     const { member } = waiting;
-    if (member === null) return void begin(idle()[0]!, waiting);
+    if (member === null) return void begin(idle(crew)[0]!, waiting);
     beginSlice(member);
     member.process.goOn();
     watch({ kind: 'resumed', turn: waiting.turn });
@@ -313,8 +268,8 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     if (closed) return;
     const anybody = { turn: () => true };
     for (;;) {
-      const begin = idle().length > 0;
-      const next = running().length < places ? order.next({ ...anybody, begin }) : null;
+      const begin = idle(crew).length > 0;
+      const next = running(crew).length < places ? order.next({ ...anybody, begin }) : null;
       if (next !== null) serve(next);
       else if (!preempt(begin)) break;
     }
@@ -323,7 +278,7 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
 
   /** Gives the slot of a task whose slice has expired to another turn, if one is runnable. */
   const preempt = (begin: boolean): boolean => {
-    for (const member of running()) {
+    for (const member of running(crew)) {
       if (!member.overdue) continue;
       const own = member.task!.turn;
       const next = order.next({ begin, turn: (turn) => turn !== own });
@@ -336,29 +291,9 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     return false;
   };
 
-  /** The number of turns that are waiting and have no child. */
-  const newcomerCount = (): number => {
-    const busy = new Set(all().map(({ task }) => task?.turn));
-    return order.waitingTurns().filter((turn) => !busy.has(turn)).length;
-  };
-  /** Starts a child for each vacant slot that is needed, and for new turns blocked by long tasks. */
-  const startChildren = (): void => {
-    const vacant = Math.min(order.waitingCount(), places - idle().length - running().length);
-    const soonFree = all().filter(({ long }) => !long).length;
-    const lacking = soonFree < places ? Math.min(newcomerCount(), places) - soonFree : 0;
-    for (let more = Math.max(vacant, lacking) - crew.starting(); more > 0; more--)
-      if (!crew.start((error) => order.next(newcomerOnly)?.settle(stopped(error.message)))) break;
-  };
-  const trimming = setInterval(() => {
-    if (newcomerCount() > 0) return;
-    // Keep one idle child beside the busy ones, so that the next short task starts immediately.
-    const spare = Math.max(places - running().length, 1);
-    for (const surplus of idle().slice(spare)) crew.dismiss(surplus);
-  }, spareMs).unref();
-  // If no child can be started, each task fails instead of retrying forever.
-  const newcomerOnly = { begin: true, turn: () => true };
-
   const crew = gatherCrew(command, places + haltedCountMax, pump);
+  const { boundMemory, abandon, isSpent } = childLimits(crew, order, options);
+  const { startChildren, trimming } = poolSizing(crew, order, places);
   const submit: Pool['submit'] = (task, guard, signal, turn) =>
     new Promise((resolve) => {
       if (closed) return resolve(stopped('the executor is closed'));
@@ -394,6 +329,97 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     await crew.close();
   };
   return { crew, submit, close };
+}
+
+type TaskOrder = ReturnType<typeof rotation<Waiting>>;
+
+function idle({ members }: PoolState): Member[] {
+  return [...members].filter(({ task }) => task === null);
+}
+
+function running({ members }: PoolState): Member[] {
+  return [...members].filter(({ task, halted }) => task !== null && !halted);
+}
+
+/** Removes children that hold too much memory, or whose task nobody waits for. */
+function childLimits(crew: PoolState, order: TaskOrder, options: ExecutorOptions) {
+  const { haltedBytesMax = defaultHaltedBytesMax(), graceMs = graceMsDefault } = options;
+  const { recycleTaskCount = 65_536, recycleBytes = 768 * 1024 * 1024 } = options;
+
+  /** Kills the largest halted tasks until they leave enough memory for running tasks. */
+  const boundMemory = (): void => {
+    const held = [...crew.members]
+      .filter(({ halted }) => halted)
+      .map((member) => ({ member, bytes: member.process.residentBytes() }))
+      .sort((a, b) => a.bytes - b.bytes);
+    let bytes = held.reduce((sum, each) => sum + each.bytes, 0);
+    while (bytes > haltedBytesMax) {
+      const largest = held.pop()!;
+      bytes -= largest.bytes;
+      const reason = `halted tasks held more than ${haltedBytesMax} bytes, this one the most`;
+      largest.member.task!.settle({ kind: 'local', class: 'host-oom', reason });
+      release(largest.member);
+    }
+  };
+
+  /** Drops a child's halted or running task, and removes the child from the pool. */
+  const release = (member: Member): void => {
+    const { task } = member;
+    if (task !== null) order.drop(task.turn, task);
+    clearTimeout(member.slice);
+    crew.dismiss(member);
+  };
+
+  /** Called when the caller of a child's task has stopped waiting for it. */
+  const abandon = (member: Member): void => {
+    clearTimeout(member.slice);
+    if (member.long) release(member);
+    else member.slice = setTimeout(() => release(member), graceMs);
+  };
+
+  const isHeavy = (member: Member): boolean => {
+    const nowMs = performance.now();
+    if (nowMs - member.weighedMs < memoryCheckMs) return false;
+    member.weighedMs = nowMs;
+    return member.process.residentBytes() > recycleBytes;
+  };
+
+  /** Whether a child should be replaced after its task. */
+  const isSpent = (member: Member): boolean =>
+    member.process.worn() ||
+    isHeavy(member) ||
+    member.process.lost() ||
+    member.taskCount >= recycleTaskCount;
+  return { boundMemory, abandon, isSpent };
+}
+
+/** Starts children when tasks wait for one, and periodically stops those that are not needed. */
+function poolSizing(crew: PoolState, order: TaskOrder, places: number) {
+  // If no child can be started, each task fails instead of retrying forever.
+  const newcomerOnly = { begin: true, turn: () => true };
+  /** The number of turns that are waiting and have no child. */
+  const newcomerCount = (): number => {
+    const busy = new Set([...crew.members].map(({ task }) => task?.turn));
+    return order.waitingTurns().filter((turn) => !busy.has(turn)).length;
+  };
+  /** Starts a child for each vacant slot that is needed, and for new turns blocked by long tasks. */
+  const startChildren = (): void => {
+    const vacant = Math.min(
+      order.waitingCount(),
+      places - idle(crew).length - running(crew).length,
+    );
+    const soonFree = [...crew.members].filter(({ long }) => !long).length;
+    const lacking = soonFree < places ? Math.min(newcomerCount(), places) - soonFree : 0;
+    for (let more = Math.max(vacant, lacking) - crew.starting(); more > 0; more--)
+      if (!crew.start((error) => order.next(newcomerOnly)?.settle(stopped(error.message)))) break;
+  };
+  const trimming = setInterval(() => {
+    if (newcomerCount() > 0) return;
+    // Keep one idle child beside the busy ones, so that the next short task starts immediately.
+    const spare = Math.max(places - running(crew).length, 1);
+    for (const surplus of idle(crew).slice(spare)) crew.dismiss(surplus);
+  }, spareMs).unref();
+  return { startChildren, trimming };
 }
 
 /** A child process and its scheduling state. */

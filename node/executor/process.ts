@@ -198,17 +198,6 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
         pending?.settle(local('killed', reason)),
       );
     });
-  const lost = (): boolean => child.killed || child.exitCode !== null || child.signalCode !== null;
-  const signal = (name: 'SIGSTOP' | 'SIGCONT'): boolean => {
-    // Not `child.kill`, which would mark the child as killed. The pid still belongs to the child,
-    // because it is released only with the event that sets `exitCode`.
-    if (!canHalt || lost() || child.pid === undefined) return false;
-    try {
-      return process.kill(child.pid, name);
-    } catch {
-      return false; // The child is exiting.
-    }
-  };
 
   return {
     pid: child.pid ?? 0,
@@ -216,14 +205,14 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
     exited,
     run,
     halt: () => {
-      if (signal('SIGSTOP')) pending?.watch.halt();
+      if (sendSignal(child, 'SIGSTOP')) pending?.watch.halt();
     },
     goOn: () => {
-      if (signal('SIGCONT')) pending?.watch.goOn();
+      if (sendSignal(child, 'SIGCONT')) pending?.watch.goOn();
     },
     residentBytes: () => residentNow(child.pid) ?? residentBytes,
     worn: () => worn,
-    lost,
+    lost: () => isLost(child),
     kill: () => {
       // Keep the event loop alive for callers that are waiting for the child to exit.
       child.ref();
@@ -412,4 +401,20 @@ function watchWall(
       return ranMs;
     },
   };
+}
+
+function isLost(child: ChildProcess): boolean {
+  return child.killed || child.exitCode !== null || child.signalCode !== null;
+}
+
+/** Suspends or resumes a child. Returns whether the signal was sent. */
+function sendSignal(child: ChildProcess, name: 'SIGSTOP' | 'SIGCONT'): boolean {
+  // Not `child.kill`, which would mark the child as killed. The pid still belongs to the child,
+  // because it is released only with the event that sets `exitCode`.
+  if (!canHalt || isLost(child) || child.pid === undefined) return false;
+  try {
+    return process.kill(child.pid, name);
+  } catch {
+    return false; // The child is exiting.
+  }
 }

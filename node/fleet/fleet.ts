@@ -131,16 +131,13 @@ export function openFleet(options: FleetOptions): Fleet {
 type Ran = { readonly worker: WorkerId | null; readonly outcomes: readonly SubtaskOutcome[] };
 
 function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): FleetLane {
-  const { executor, local, leaseMs, queue, roster, counts, watchers, cores } = parts;
+  const { executor, local, leaseMs, roster, counts, cores } = parts;
   const begunMs = performance.now();
   const testimonies = new Map<number, Testimony>();
   const ownCores = executor.width?.() ?? 1;
   // Lanes take turns in the seat's pool, so each may fill it.
   const own = semaphore(ownCores);
   const hasFreeCore = (): boolean => local && own.count() < ownCores;
-  /** Number of tasks currently with workers, and the moving average of their duration. */
-  let remoteCount = 0;
-  let averageMs = 0;
 
   // If a lease is longer than the window, run locally, but use workers after a quarter of the window.
   const isShort = (): boolean =>
@@ -159,64 +156,7 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
     }
   };
 
-  /** Resolves to the first answer from a worker not in `avoid`, or from the seat if it takes over. */
-  const onWorkers = (task: PackedTask, avoid: readonly string[], signal: AbortSignal) =>
-    new Promise<Ran>((resolve, reject) => {
-      if (signal.aborted) return resolve(failure('cancelled'));
-      const firstMs = performance.now();
-      let sentMs = firstMs;
-      let lastWorkerMs = firstMs;
-      let isOnSeat = false;
-      const withdrawals: (() => void)[] = [];
-      const end = (ran: Ran): void => {
-        if (!watchers.delete(watch)) return;
-        signal.removeEventListener('abort', cancel);
-        for (const withdraw of withdrawals) withdraw();
-        remoteCount -= 1;
-        resolve(ran);
-      };
-      const cancel = (): void => end(failure('cancelled'));
-      const ask = (): void => {
-        const withdraw = queue.ask(task, avoid, (answer) => {
-          const tookMs = performance.now() - firstMs;
-          averageMs = averageMs === 0 ? tookMs : (7 * averageMs + tookMs) / 8;
-          end(answer);
-        });
-        withdrawals.push(withdraw);
-      };
-      const stepIn = (): void => {
-        const stop = new AbortController();
-        isOnSeat = true;
-        withdrawals.push(() => stop.abort());
-        onSeat(task.runs, stop.signal).then(end, (error: Error) => {
-          reject(error);
-          cancel();
-        });
-      };
-      const watch = (): void => {
-        const nowMs = performance.now();
-        if (isOnSeat) return;
-        if (cores() === 0 || !roster.hasBeside(avoid)) {
-          if (local) stepIn();
-          else if (nowMs - lastWorkerMs > timeoutLeaseCount * leaseMs) end(failure(noWorker));
-          return;
-        }
-        lastWorkerMs = nowMs;
-        const isOverdue =
-          nowMs - begunMs > windowMs / 2 && nowMs - sentMs > Math.max(2 * averageMs, windowMs / 8);
-        // Only idle cores repeat a task; otherwise a lane that is merely late would be delayed further.
-        const mayAsk = remoteCount < cores() && withdrawals.length < parts.attempts;
-        if (!isOverdue || !(hasFreeCore() || mayAsk)) return;
-        counts.repeated += 1;
-        sentMs = nowMs;
-        if (hasFreeCore()) stepIn();
-        else ask();
-      };
-      remoteCount += 1;
-      watchers.add(watch);
-      signal.addEventListener('abort', cancel, { once: true });
-      ask();
-    });
+  const onWorkers = workerDispatch(parts, { begunMs, windowMs, onSeat, hasFreeCore });
 
   /** Retries a failed task on other workers, and finally on the seat. */
   const attempt = async (
@@ -293,6 +233,83 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
       runSubtask: async (run, signal) => (await runSubtasks([run], signal))[0]!,
     },
   };
+}
+
+/** What the dispatch of tasks needs to know of its lane. */
+type LaneSeat = {
+  readonly begunMs: number;
+  readonly windowMs: number;
+  readonly onSeat: (runs: readonly SubtaskRun[], signal: AbortSignal) => Promise<Ran>;
+  readonly hasFreeCore: () => boolean;
+};
+
+/**
+ * Returns a function that sends a task to the workers, and repeats it if it is overdue. That function
+ * resolves to the first answer from a worker not in `avoid`, or from the seat if it takes over.
+ */
+function workerDispatch(parts: FleetParts, { begunMs, windowMs, onSeat, hasFreeCore }: LaneSeat) {
+  const { local, leaseMs, queue, roster, counts, watchers, cores } = parts;
+  /** Number of tasks currently with workers, and the moving average of their duration. */
+  let remoteCount = 0;
+  let averageMs = 0;
+
+  return (task: PackedTask, avoid: readonly string[], signal: AbortSignal) =>
+    new Promise<Ran>((resolve, reject) => {
+      if (signal.aborted) return resolve(failure('cancelled'));
+      const firstMs = performance.now();
+      let sentMs = firstMs;
+      let lastWorkerMs = firstMs;
+      let isOnSeat = false;
+      const withdrawals: (() => void)[] = [];
+      const end = (ran: Ran): void => {
+        if (!watchers.delete(watch)) return;
+        signal.removeEventListener('abort', cancel);
+        for (const withdraw of withdrawals) withdraw();
+        remoteCount -= 1;
+        resolve(ran);
+      };
+      const cancel = (): void => end(failure('cancelled'));
+      const ask = (): void => {
+        const withdraw = queue.ask(task, avoid, (answer) => {
+          const tookMs = performance.now() - firstMs;
+          averageMs = averageMs === 0 ? tookMs : (7 * averageMs + tookMs) / 8;
+          end(answer);
+        });
+        withdrawals.push(withdraw);
+      };
+      const stepIn = (): void => {
+        const stop = new AbortController();
+        isOnSeat = true;
+        withdrawals.push(() => stop.abort());
+        onSeat(task.runs, stop.signal).then(end, (error: Error) => {
+          reject(error);
+          cancel();
+        });
+      };
+      const watch = (): void => {
+        const nowMs = performance.now();
+        if (isOnSeat) return;
+        if (cores() === 0 || !roster.hasBeside(avoid)) {
+          if (local) stepIn();
+          else if (nowMs - lastWorkerMs > timeoutLeaseCount * leaseMs) end(failure(noWorker));
+          return;
+        }
+        lastWorkerMs = nowMs;
+        const isOverdue =
+          nowMs - begunMs > windowMs / 2 && nowMs - sentMs > Math.max(2 * averageMs, windowMs / 8);
+        // Only idle cores repeat a task; otherwise a lane that is merely late would be delayed further.
+        const mayAsk = remoteCount < cores() && withdrawals.length < parts.attempts;
+        if (!isOverdue || !(hasFreeCore() || mayAsk)) return;
+        counts.repeated += 1;
+        sentMs = nowMs;
+        if (hasFreeCore()) stepIn();
+        else ask();
+      };
+      remoteCount += 1;
+      watchers.add(watch);
+      signal.addEventListener('abort', cancel, { once: true });
+      ask();
+    });
 }
 
 const noWorker = `no worker has taken tasks for ${timeoutLeaseCount} leases`;

@@ -93,9 +93,8 @@ type ServerLink = { readonly nats: NatsConnection; readonly api: JetStreamManage
 
 /** Connects in the background and keeps retrying, so that a node can run without its server. */
 export function openQueue(parts: QueueParts): TaskQueue {
-  const { login, leaseMs, roster, log } = parts;
+  const { login, leaseMs, log } = parts;
   const open = new Map<string, OpenTask>();
-  const arrivals = new Map<string, Arrival & { heardMs: number }>();
   const closing = new AbortController();
   let link: ServerLink | null = null;
   let problem: string | null = `not yet connected to ${login.url}`;
@@ -111,10 +110,6 @@ export function openQueue(parts: QueueParts): TaskQueue {
     parts.repeated();
     publish(id, entry);
   };
-  const forget = (id: string): boolean => {
-    arrivals.delete(id);
-    return open.delete(id);
-  };
   const cancel = (id: string): void => {
     if (cancelled.push(id) === 1) setImmediate(() => void withdraw());
   };
@@ -128,8 +123,101 @@ export function openQueue(parts: QueueParts): TaskQueue {
     for (const id of ids) send(nats, `cancel.${id}`, '.');
   };
 
+  const { forget, listenOn } = workerMessages(parts, open, cancel, () => link);
+
+  /** Syncs the stream with the open tasks, since tasks and answers are not acknowledged individually. */
+  const reconcile = async ({ api }: ServerLink): Promise<void> => {
+    const { state } = await api.streams.info(streamName, { subjects_filter: 'task.*' });
+    if (state.consumer_count === 0) throw new Error('the consumer of the queue has been deleted');
+    const queued = new Set(Object.keys(state.subjects ?? {}).map((subject) => subject.slice(5)));
+    // A task that is missing only once may still be in transit.
+    for (const [id, entry] of open) if (!queued.has(id) && ++entry.missed > 1) repeat(id, entry);
+    // Only cancel strays seen twice: most have just been answered and are about to leave the stream.
+    for (const id of strays) if (queued.has(id)) cancel(id);
+    strays = [...queued].filter((id) => !open.has(id));
+  };
+  let hasConnected = false;
+  const serve = async (nats: NatsConnection): Promise<void> => {
+    const lost = new AbortController();
+    void nats.closed().then(() => lost.abort());
+    const ended = AbortSignal.any([lost.signal, closing.signal]);
+    try {
+      const api = await abortable(createStream(nats, leaseMs), ended);
+      link = { nats, api };
+      listenOn(nats);
+      send(nats, 'reset', '.');
+      for (const [id, entry] of open) (hasConnected ? repeat : publish)(id, entry);
+      problem = null;
+      hasConnected = true;
+      log.info({ url: login.url }, 'connected to the server of the fleet');
+      for (;;) {
+        await wait(leaseMs / 4, ended);
+        if (open.size > 0) await abortable(reconcile(link), ended);
+      }
+    } catch (error) {
+      if (!ended.aborted) throw error;
+      if (link !== null && !nats.isClosed()) await leave(link);
+    } finally {
+      link = null;
+    }
+  };
+  const failed = ({ message }: Error): void => {
+    const reason = plainText(message, 250);
+    if (reason !== problem) log.warn({ reason }, 'no connection to the server of the fleet');
+    problem = reason;
+  };
+  const connected = stayConnected(login, serve, failed, closing.signal);
+
+  return {
+    ask: (task, avoid, answered) => {
+      const id = randomUUID();
+      const cid = task.body.length > blockBytes ? blobCid(task.body) : null;
+      const ticket = ticketCodec.encode({
+        avoid,
+        task: cid === null ? { kind: 'inline', bytes: task.body } : { kind: 'blob', cid },
+      });
+      const bodyCid = cid && formatCid(cid);
+      const entry = {
+        task,
+        avoid,
+        ticket,
+        bodyCid,
+        answered,
+        askedMs: performance.now(),
+        missed: 0,
+      };
+      open.set(id, entry);
+      publish(id, entry);
+      return () => {
+        if (forget(id)) cancel(id);
+      };
+    },
+    problem: () => problem,
+    close: async () => {
+      closing.abort();
+      // A server that hangs must not keep a node from stopping.
+      await abortable(connected, AbortSignal.timeout(2_000)).catch(() => link?.nats.close());
+    },
+  };
+}
+
+/** Handles what workers send: greetings, requests for blobs, and answers. */
+function workerMessages(
+  parts: QueueParts,
+  open: Map<string, OpenTask>,
+  cancel: (id: string) => void,
+  currentLink: () => ServerLink | null,
+) {
+  const { login, leaseMs, roster } = parts;
+  const arrivals = new Map<string, Arrival & { heardMs: number }>();
+  const forget = (id: string): boolean => {
+    arrivals.delete(id);
+    return open.delete(id);
+  };
+
   /** Replies only to the requester's inbox. Otherwise a worker could make the seat publish for it. */
   const reply = (message: Msg, name: string, body: Uint8Array | string): void => {
+    const link = currentLink();
     if (link !== null && message.reply?.startsWith(`inbox.${name}.`))
       send(link.nats, message.reply, body);
   };
@@ -193,87 +281,19 @@ export function openQueue(parts: QueueParts): TaskQueue {
     return 'stop';
   };
 
-  /** Syncs the stream with the open tasks, since tasks and answers are not acknowledged individually. */
-  const reconcile = async ({ api }: ServerLink): Promise<void> => {
-    const { state } = await api.streams.info(streamName, { subjects_filter: 'task.*' });
-    if (state.consumer_count === 0) throw new Error('the consumer of the queue has been deleted');
-    const queued = new Set(Object.keys(state.subjects ?? {}).map((subject) => subject.slice(5)));
-    // A task that is missing only once may still be in transit.
-    for (const [id, entry] of open) if (!queued.has(id) && ++entry.missed > 1) repeat(id, entry);
-    // Only cancel strays seen twice: most have just been answered and are about to leave the stream.
-    for (const id of strays) if (queued.has(id)) cancel(id);
-    strays = [...queued].filter((id) => !open.has(id));
+  /** Subscribes on a new connection. Answers that were arriving on the old one are dropped. */
+  const listenOn = (nats: NatsConnection): void => {
+    arrivals.clear();
+    listen(nats, 'hello.*.*', hearHello);
+    listen(nats, 'blob.*.*.*.*', (message, tokens) => void serveBlob(message, tokens));
+    listen(nats, 'done.*.*.*.*.*.*', (message, tokens) => {
+      reply(message, tokens[0]!, hearAnswer(message.data, tokens));
+    });
+    listen(nats, 'status', (message) => {
+      reply(message, login.user, JSON.stringify(parts.status()));
+    });
   };
-  let hasConnected = false;
-  const serve = async (nats: NatsConnection): Promise<void> => {
-    const lost = new AbortController();
-    void nats.closed().then(() => lost.abort());
-    const ended = AbortSignal.any([lost.signal, closing.signal]);
-    try {
-      const api = await abortable(createStream(nats, leaseMs), ended);
-      link = { nats, api };
-      listen(nats, 'hello.*.*', hearHello);
-      listen(nats, 'blob.*.*.*.*', (message, tokens) => void serveBlob(message, tokens));
-      listen(nats, 'done.*.*.*.*.*.*', (message, tokens) => {
-        reply(message, tokens[0]!, hearAnswer(message.data, tokens));
-      });
-      listen(nats, 'status', (message) => {
-        reply(message, login.user, JSON.stringify(parts.status()));
-      });
-      send(nats, 'reset', '.');
-      arrivals.clear();
-      for (const [id, entry] of open) (hasConnected ? repeat : publish)(id, entry);
-      [problem, hasConnected] = [null, true];
-      log.info({ url: login.url }, 'connected to the server of the fleet');
-      for (;;) {
-        await wait(leaseMs / 4, ended);
-        if (open.size > 0) await abortable(reconcile(link), ended);
-      }
-    } catch (error) {
-      if (!ended.aborted) throw error;
-      if (link !== null && !nats.isClosed()) await leave(link);
-    } finally {
-      link = null;
-    }
-  };
-  const failed = ({ message }: Error): void => {
-    const reason = plainText(message, 250);
-    if (reason !== problem) log.warn({ reason }, 'no connection to the server of the fleet');
-    problem = reason;
-  };
-  const connected = stayConnected(login, serve, failed, closing.signal);
-
-  return {
-    ask: (task, avoid, answered) => {
-      const id = randomUUID();
-      const cid = task.body.length > blockBytes ? blobCid(task.body) : null;
-      const ticket = ticketCodec.encode({
-        avoid,
-        task: cid === null ? { kind: 'inline', bytes: task.body } : { kind: 'blob', cid },
-      });
-      const bodyCid = cid && formatCid(cid);
-      const entry = {
-        task,
-        avoid,
-        ticket,
-        bodyCid,
-        answered,
-        askedMs: performance.now(),
-        missed: 0,
-      };
-      open.set(id, entry);
-      publish(id, entry);
-      return () => {
-        if (forget(id)) cancel(id);
-      };
-    },
-    problem: () => problem,
-    close: async () => {
-      closing.abort();
-      // A server that hangs must not keep a node from stopping.
-      await abortable(connected, AbortSignal.timeout(2_000)).catch(() => link?.nats.close());
-    },
-  };
+  return { forget, listenOn };
 }
 
 const isInstance = (text: string | undefined): boolean => /^[\w-]{1,63}$/.test(text ?? '');

@@ -133,89 +133,10 @@ const keyOf = (prefix: number, table: Uint8Array, cid: Uint8Array): Uint8Array =
 
 /** @throws StorageError STORE_FAILED; later also STORE_NO_SPACE */
 export async function openTableShelf(options: TableShelfOptions): Promise<TableShelf> {
-  const { directory, blobs, retiredBytesMax } = options;
-  const database = shelfDatabase(directory);
-  /** For each table: all its leases, and the active ones (held, or needed by a run). */
-  const tables = new Map<Hex, { readonly all: Map<Hex, Lease>; readonly active: Set<Lease> }>();
-  /** All other leases, roughly in order of expiry. */
-  const retired = new Set<Lease>();
-  let retiredBytes = 0;
+  const database = shelfDatabase(options.directory);
+  const { tables, find, write, remove, extended, expired } = await openLeases(database, options);
   const { exclusive, settled } = turns();
   const inTurn = (work: () => Promise<void>) => exclusive('', work);
-
-  const find = (table: Uint8Array, name: Hex) => tables.get(hex(table))?.all.get(name);
-  const unlist = (lease: Lease): void => {
-    const own = tables.get(lease.table)!;
-    own.all.delete(lease.name);
-    own.active.delete(lease);
-    if (retired.delete(lease)) retiredBytes -= Math.max(lease.bytes, countedBytesMin);
-    if (own.all.size === 0) tables.delete(lease.table);
-    if (!lease.isPage) blobs.release(lease.cid);
-  };
-  const list = (lease: Lease): void => {
-    if (!lease.isPage) blobs.claim(lease.cid);
-    const before = tables.get(lease.table)?.all.get(lease.name);
-    if (before !== undefined) unlist(before);
-    const own = tables.get(lease.table) ?? { all: new Map(), active: new Set() };
-    tables.set(lease.table, own);
-    own.all.set(lease.name, lease);
-    if (lease.isHeld || lease.runMs !== null) own.active.add(lease);
-    else {
-      retired.add(lease);
-      retiredBytes += Math.max(lease.bytes, countedBytesMin);
-    }
-  };
-  /** Updates memory only after the disk, so that a page is never listed before it is written. */
-  const write = async (
-    leases: readonly Lease[],
-    more: readonly ShelfWrite[] = [],
-    sync = false,
-  ) => {
-    const rows = leases.map((lease): ShelfWrite => {
-      const { table, cid, name: _, ...stored } = lease;
-      const key = keyOf(prefixes.lease, unhex(table)!, cid);
-      return { type: 'put', key, value: leaseCodec.encode(stored) };
-    });
-    await database.write([...more, ...rows], sync);
-    leases.forEach(list);
-  };
-  const remove = (leases: readonly Lease[]): Promise<void> => {
-    leases.forEach(unlist);
-    const keys = leases.flatMap(({ table, cid, isPage }) =>
-      (isPage ? [prefixes.lease, prefixes.page] : [prefixes.lease]).map((prefix) =>
-        keyOf(prefix, unhex(table)!, cid),
-      ),
-    );
-    return database.write(
-      keys.map((key) => ({ type: 'del', key })),
-      false,
-    );
-  };
-  const extended = (table: Uint8Array, blob: LeasedBlob, why: LeaseReason): Lease => {
-    const name = hex(blob.cid);
-    const lease = find(table, name) ?? {
-      ...blob,
-      table: hex(table),
-      name,
-      isHeld: false,
-      leftEpoch: null,
-      runMs: null,
-      untilMs: 0,
-    };
-    if ('isHeld' in why) return { ...lease, isHeld: true, leftEpoch: null };
-    if ('runMs' in why) return { ...lease, runMs: Math.max(lease.runMs ?? 0, why.runMs) };
-    return { ...lease, untilMs: Math.max(lease.untilMs, why.untilMs) };
-  };
-
-  const found = (await database.leases()).flatMap(([key, value]): Lease[] => {
-    const table = key.subarray(1, 1 + digestBytes);
-    const cid = key.subarray(1 + digestBytes);
-    const terms = tryDecode(leaseCodec, value);
-    return terms === null || !isCid(cid)
-      ? []
-      : [{ ...terms, cid, table: hex(table), name: hex(cid) }];
-  });
-  found.sort((a, b) => a.untilMs - b.untilMs).forEach(list);
 
   const has: TableShelf['has'] = (table, cid) => find(table, hex(cid))?.isPage === true;
   return {
@@ -294,17 +215,7 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
       return isHandingOver;
     },
     drop: (table) => inTurn(() => remove([...(tables.get(hex(table))?.all.values() ?? [])])),
-    expire: (timeMs) =>
-      inTurn(() => {
-        const ended: Lease[] = [];
-        let left = retiredBytes;
-        for (const lease of retired) {
-          if (lease.untilMs > timeMs && left <= retiredBytesMax) break;
-          ended.push(lease);
-          left -= Math.max(lease.bytes, countedBytesMin);
-        }
-        return remove(ended);
-      }),
+    expire: (timeMs) => inTurn(() => remove(expired(timeMs))),
     bytes: (table) => {
       const sums = { held: 0, all: 0 };
       for (const { isPage, isHeld, bytes } of tables.get(hex(table))?.all.values() ?? []) {
@@ -318,6 +229,105 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
       await database.close();
     },
   };
+}
+
+/** Reads all leases into memory, and keeps memory and disk in step from then on. */
+async function openLeases(
+  database: ReturnType<typeof shelfDatabase>,
+  { blobs, retiredBytesMax }: TableShelfOptions,
+) {
+  /** For each table: all its leases, and the active ones (held, or needed by a run). */
+  const tables = new Map<Hex, { readonly all: Map<Hex, Lease>; readonly active: Set<Lease> }>();
+  /** All other leases, roughly in order of expiry. */
+  const retired = new Set<Lease>();
+  let retiredBytes = 0;
+
+  const find = (table: Uint8Array, name: Hex) => tables.get(hex(table))?.all.get(name);
+  const unlist = (lease: Lease): void => {
+    const own = tables.get(lease.table)!;
+    own.all.delete(lease.name);
+    own.active.delete(lease);
+    if (retired.delete(lease)) retiredBytes -= Math.max(lease.bytes, countedBytesMin);
+    if (own.all.size === 0) tables.delete(lease.table);
+    if (!lease.isPage) blobs.release(lease.cid);
+  };
+  const list = (lease: Lease): void => {
+    if (!lease.isPage) blobs.claim(lease.cid);
+    const before = tables.get(lease.table)?.all.get(lease.name);
+    if (before !== undefined) unlist(before);
+    const own = tables.get(lease.table) ?? { all: new Map(), active: new Set() };
+    tables.set(lease.table, own);
+    own.all.set(lease.name, lease);
+    if (lease.isHeld || lease.runMs !== null) own.active.add(lease);
+    else {
+      retired.add(lease);
+      retiredBytes += Math.max(lease.bytes, countedBytesMin);
+    }
+  };
+  /** Updates memory only after the disk, so that a page is never listed before it is written. */
+  const write = async (
+    leases: readonly Lease[],
+    more: readonly ShelfWrite[] = [],
+    sync = false,
+  ) => {
+    const rows = leases.map((lease): ShelfWrite => {
+      const { table, cid, name: _, ...stored } = lease;
+      const key = keyOf(prefixes.lease, unhex(table)!, cid);
+      return { type: 'put', key, value: leaseCodec.encode(stored) };
+    });
+    await database.write([...more, ...rows], sync);
+    leases.forEach(list);
+  };
+  const remove = (leases: readonly Lease[]): Promise<void> => {
+    leases.forEach(unlist);
+    const keys = leases.flatMap(({ table, cid, isPage }) =>
+      (isPage ? [prefixes.lease, prefixes.page] : [prefixes.lease]).map((prefix) =>
+        keyOf(prefix, unhex(table)!, cid),
+      ),
+    );
+    return database.write(
+      keys.map((key) => ({ type: 'del', key })),
+      false,
+    );
+  };
+  const extended = (table: Uint8Array, blob: LeasedBlob, why: LeaseReason): Lease => {
+    const name = hex(blob.cid);
+    const lease = find(table, name) ?? {
+      ...blob,
+      table: hex(table),
+      name,
+      isHeld: false,
+      leftEpoch: null,
+      runMs: null,
+      untilMs: 0,
+    };
+    if ('isHeld' in why) return { ...lease, isHeld: true, leftEpoch: null };
+    if ('runMs' in why) return { ...lease, runMs: Math.max(lease.runMs ?? 0, why.runMs) };
+    return { ...lease, untilMs: Math.max(lease.untilMs, why.untilMs) };
+  };
+
+  const found = (await database.leases()).flatMap(([key, value]): Lease[] => {
+    const table = key.subarray(1, 1 + digestBytes);
+    const cid = key.subarray(1 + digestBytes);
+    const terms = tryDecode(leaseCodec, value);
+    return terms === null || !isCid(cid)
+      ? []
+      : [{ ...terms, cid, table: hex(table), name: hex(cid) }];
+  });
+  found.sort((a, b) => a.untilMs - b.untilMs).forEach(list);
+
+  /** The retired leases that have expired, and the oldest ones beyond the size limit. */
+  const expired = (timeMs: number): readonly Lease[] => {
+    const ended: Lease[] = [];
+    let left = retiredBytes;
+    for (const lease of retired) {
+      if (lease.untilMs > timeMs && left <= retiredBytesMax) break;
+      ended.push(lease);
+      left -= Math.max(lease.bytes, countedBytesMin);
+    }
+    return ended;
+  };
+  return { tables, find, write, remove, extended, expired };
 }
 
 /** Returns the same object if nothing changes. @see spec/protocol/storage.md B25 */

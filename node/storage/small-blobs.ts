@@ -137,22 +137,7 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
       }
     });
 
-  // Pinning a blob also pins the shared file that contains it. This maps blob names to file names.
-  const kept = new Map<string, string>();
-  const keepFile = (blob: string, file: string): void => {
-    const before = kept.get(blob);
-    if (before === file) return;
-    quota.pin(file);
-    kept.set(blob, file);
-    if (before !== undefined) quota.release(before);
-  };
-  const pin = (cid: Uint8Array): void => {
-    const name = pinName(cid);
-    quota.pin(name);
-    if (kept.has(name)) return;
-    const place = packs.find(cid);
-    if (place !== null) keepFile(name, place.name);
-  };
+  const { keepFile, ...pinning } = packPins(quota, packs);
 
   const putPack = async (blobs: readonly NamedBytes[], isUpload: boolean): Promise<void> => {
     const bytes = encodePack(blobs);
@@ -193,39 +178,7 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
         if (file !== undefined) used(file, true);
         return file !== undefined;
       }),
-    readAll: async (cids) => {
-      const found: (Uint8Array | null)[] = [];
-      let lastName: string = '';
-      let lastBytes: Uint8Array | null = null;
-      let read = 0;
-      let returned = 0;
-      for (const cid of cids) {
-        if (found.length > 0 && (read > readBytesMax || returned > returnedBytesMax)) break;
-        const place = find(cid);
-        let bytes: Uint8Array | null = null;
-        try {
-          if (place === null) {
-            const size = await files.size(cid);
-            if (size !== null) read += readBytesMin;
-            if (size !== null && size <= smallBlobBytesMax) bytes = await files.read(cid);
-          } else {
-            const { name, start } = place;
-            if (lastName !== name) {
-              lastBytes = await checked(name, async (path) => new Uint8Array(await readFile(path)));
-              lastName = name;
-              read += Math.max(lastBytes?.length ?? 0, readBytesMin);
-            }
-            bytes = lastBytes?.subarray(start, start + place.bytes) ?? null;
-          }
-        } catch (error) {
-          // The damaged file has been removed and reported.
-          if (!(error instanceof StorageError)) throw error;
-        }
-        returned += bytes?.length ?? 0;
-        found.push(bytes);
-      }
-      return found;
-    },
+    readAll: (cids) => readSmallBlobs(cids, files, find, checked),
     places: async (cids) => {
       const paths = new Map<string, string | null>();
       const found: (FileSource | null)[] = [];
@@ -263,8 +216,33 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
       if (bytes !== null) await files.put(bytes);
       return files.path(cid);
     },
+    ...pinning,
+  };
+}
+
+/** Pins blobs together with the shared files that contain them. */
+function packPins(quota: Quota, packs: PackIndex) {
+  /** The name of the shared file for each pinned blob. */
+  const kept = new Map<string, string>();
+  const keepFile = (blob: string, file: string): void => {
+    const before = kept.get(blob);
+    if (before === file) return;
+    quota.pin(file);
+    kept.set(blob, file);
+    if (before !== undefined) quota.release(before);
+  };
+  const pin = (cid: Uint8Array): void => {
+    const name = pinName(cid);
+    quota.pin(name);
+    if (kept.has(name)) return;
+    const place = packs.find(cid);
+    if (place !== null) keepFile(name, place.name);
+  };
+
+  return {
+    keepFile,
     pin,
-    release: (cid) => {
+    release: (cid: Uint8Array): void => {
       const name = pinName(cid);
       quota.release(name);
       const file = kept.get(name);
@@ -272,11 +250,51 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
       kept.delete(name);
       quota.release(file);
     },
-    claim: (cid) => {
+    claim: (cid: Uint8Array): void => {
       pin(cid);
       quota.named(pinName(cid));
       const file = kept.get(pinName(cid));
       if (file !== undefined) quota.named(file);
     },
   };
+}
+
+/** Implements {@link SmallBlobs.readAll}. Consecutive blobs of one shared file take one read. */
+async function readSmallBlobs(
+  cids: readonly Uint8Array[],
+  files: BlobsOfFiles,
+  find: (cid: Uint8Array) => PackedPlace | null,
+  checked: CheckedFile,
+): Promise<readonly (Uint8Array | null)[]> {
+  const found: (Uint8Array | null)[] = [];
+  let lastName: string = '';
+  let lastBytes: Uint8Array | null = null;
+  let read = 0;
+  let returned = 0;
+  for (const cid of cids) {
+    if (found.length > 0 && (read > readBytesMax || returned > returnedBytesMax)) break;
+    const place = find(cid);
+    let bytes: Uint8Array | null = null;
+    try {
+      if (place === null) {
+        const size = await files.size(cid);
+        if (size !== null) read += readBytesMin;
+        if (size !== null && size <= smallBlobBytesMax) bytes = await files.read(cid);
+      } else {
+        const { name, start } = place;
+        if (lastName !== name) {
+          lastBytes = await checked(name, async (path) => new Uint8Array(await readFile(path)));
+          lastName = name;
+          read += Math.max(lastBytes?.length ?? 0, readBytesMin);
+        }
+        bytes = lastBytes?.subarray(start, start + place.bytes) ?? null;
+      }
+    } catch (error) {
+      // The damaged file has been removed and reported.
+      if (!(error instanceof StorageError)) throw error;
+    }
+    returned += bytes?.length ?? 0;
+    found.push(bytes);
+  }
+  return found;
 }
