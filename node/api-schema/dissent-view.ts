@@ -23,7 +23,7 @@ export const dissentSchema = z
     /** The requested program, or the programs with the most dissents. */
     programs: z.array(z.object({ program: z.string(), ...rateFields })),
   })
-  .openapi('Dissent', { description: 'A count of the past. It is no part of any error bound.' });
+  .openapi('Dissent', { description: 'A count of the past. It is not part of any error bound.' });
 export type DissentView = z.infer<typeof dissentSchema>;
 
 /** The 97.5 % quantile of the normal distribution. */

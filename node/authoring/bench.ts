@@ -63,7 +63,7 @@ export type BenchOptions = {
   /** Run only this item; null or undefined to run several. */
   readonly only?: number | null;
   /** Fuel limits requested by the user. */
-  readonly wished: Partial<FuelLimits>;
+  readonly requested: Partial<FuelLimits>;
   /** Called with the progress. */
   readonly told?: (done: number, total: number) => void;
   /** Timeout in milliseconds, {@link benchMsMax} by default. */
@@ -85,11 +85,18 @@ const repeatMsMax = 500;
  */
 export async function benchProgram(
   given: SandboxedProgram,
-  { inputPath, itemCount, only = null, wished, told = () => {}, msMax = benchMsMax }: BenchOptions,
+  {
+    inputPath,
+    itemCount,
+    only = null,
+    requested,
+    told = () => {},
+    msMax = benchMsMax,
+  }: BenchOptions,
 ): Promise<Bench> {
   const startedAt = performance.now();
-  const found = await estimateJob(given, inputPath, wished, only);
-  const estimate = only === null ? underRules(found, wished, defaultRules) : found;
+  const found = await estimateJob(given, inputPath, requested, only);
+  const estimate = only === null ? underRules(found, requested, defaultRules) : found;
   const { sandboxed, items, measured, limits } = estimate;
   const unrun = measured.unrun?.reason ?? null;
   const ended = (run: Pick<Bench, 'benched' | 'unrun' | 'stoppedMs'>): Bench => ({

@@ -179,7 +179,7 @@ const defaultNetworkSize: NetworkSize = { seats: 7, lanesMax: 2 };
 /** The estimate for a network with these rules. The size defaults to that of `dev`. */
 export function underRules(
   estimate: Estimate,
-  wished: Partial<FuelLimits>,
+  requested: Partial<FuelLimits>,
   rules: number,
   size = defaultNetworkSize,
 ): Estimate {
@@ -188,7 +188,16 @@ export function underRules(
   const paidOn = ({ seats, lanesMax: lanes }: NetworkSize): PaidTerms => {
     const shape = { items: items.count, subtasks: null, slowItemMs: 0, seats };
     const { subtasks } = sharedAmongWorkers(shape);
-    return paidTerms({ items, measured, limits, wished, subtasks, isNamed: false, seats, lanes });
+    return paidTerms({
+      items,
+      measured,
+      limits,
+      requested,
+      subtasks,
+      isNamed: false,
+      seats,
+      lanes,
+    });
   };
   const paid = paidOn(size);
   return { ...estimate, limits: paid.limits, paid, paidOn };

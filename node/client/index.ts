@@ -5,6 +5,7 @@ export { SqlError } from '../sql/error.ts';
 export { formatResult } from '../sql/format.ts';
 export type { SqlResult } from '../sql/result.ts';
 export {
+  type AddressOptions,
   type AddressWish,
   addressOfKey,
   findAddress,

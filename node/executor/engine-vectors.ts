@@ -147,7 +147,8 @@ function runOnce(
   { export: name, arguments: given, fuel }: RunQuestion,
 ): VectorAnswer {
   const exports: Exports = new engine.Instance(module, {}).exports;
-  const [fuelLeft, depthLeft] = [exports.__anw_fuel, exports.__anw_depth] as [Global, Global];
+  const fuelLeft = exports.__anw_fuel as Global;
+  const depthLeft = exports.__anw_depth as Global;
   fuelLeft.value = BigInt(fuel);
   depthLeft.value = depthLimit;
   const values = given.map((text) =>

@@ -44,8 +44,9 @@ export function failureMessage(
   try {
     const text: unknown = explain();
     if (typeof text !== 'bigint') return '';
-    const [start, length] = [text >> 32n, text].map((part) => Number(BigInt.asUintN(32, part)));
-    return textAt(memory.buffer, start!, length!);
+    const start = Number(BigInt.asUintN(32, text >> 32n));
+    const length = Number(BigInt.asUintN(32, text));
+    return textAt(memory.buffer, start, length);
   } catch {
     // It failed again: then there is no message.
     return '';

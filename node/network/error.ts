@@ -31,7 +31,7 @@ const messages = {
   NETWORK_BLOB_TOO_LONG: (detail: { cid: string; bytes: number; bytesMax: number }) =>
     `${detail.cid} has ${detail.bytes} bytes where at most ${detail.bytesMax} are wanted`,
   NETWORK_BLOB_MALFORMED: (detail: { cid: string }) =>
-    `${detail.cid} names blocks that do not make up its size: whoever made it is at fault`,
+    `${detail.cid} names blocks that do not make up its size: its manifest is invalid`,
   NETWORK_BLOB_UNAVAILABLE: (detail: { cid: string; reasons: readonly string[] }) =>
     `nobody gave ${detail.cid}: ${detail.reasons.join('; ') || 'no peer to ask'}`,
 };

@@ -194,7 +194,7 @@ function strangerReason(prefix: string, protocols: readonly string[]): string {
       return `it speaks version ${version} of the protocol, this node version ${ourVersion}`;
     return `it belongs to another network: its genesis begins with ${other}, ours with ${prefix}`;
   }
-  return 'it is no node of this kind: it speaks none of our protocols';
+  return 'it is not an Anwansi node: it speaks none of our protocols';
 }
 
 // The events of a network.

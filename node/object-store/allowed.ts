@@ -26,7 +26,7 @@ export type StoreAccess = {
   /** Accounts whose jobs may use the store, in hexadecimal; null for all accounts. */
   readonly submitters: readonly string[] | null;
   readonly bytesPerJob: number;
-  readonly patience: StoreRetryPolicy;
+  readonly retryPolicy: StoreRetryPolicy;
 };
 
 /** A prefix matches whole segments: `s3://lake/logs` does not allow `s3://lake/logs-secret`. */
@@ -108,7 +108,7 @@ export async function allowedStores(
       keys: file === undefined ? async () => null : fileKeys(resolve(folder, file)),
       submitters: one.submitters ?? null,
       bytesPerJob: one.bytes_per_job ?? Number.POSITIVE_INFINITY,
-      patience: defaultRetryPolicy,
+      retryPolicy: defaultRetryPolicy,
     };
   });
   for (const { keys } of stores) await keys();
@@ -155,7 +155,7 @@ export function selectStore(
     const reason = `account ${submitter} is not among the submitters of its [[stores]]`;
     return new StoreError('OBJECT_NOT_ALLOWED', url, reason);
   }
-  const { region, keys, patience } = store;
+  const { region, keys, retryPolicy } = store;
   const address = store.address + below(store.prefix, name)!.map(escaped).join('/');
-  return { store, target: { url, address, region, keys, patience } };
+  return { store, target: { url, address, region, keys, retryPolicy } };
 }

@@ -46,7 +46,7 @@ export type OpenStoreOptions = {
   readonly endpoint?: string | undefined;
   readonly credentialsFile?: string | undefined;
   readonly environment: StoreEnvironment;
-  readonly patience?: StoreRetryPolicy;
+  readonly retryPolicy?: StoreRetryPolicy;
 };
 
 /** Maximum objects in a listing, which is held in memory, and maximum size of one listing page. */
@@ -61,7 +61,7 @@ const pageCountMax = 65_536;
  */
 export async function openStore(url: string, options: OpenStoreOptions): Promise<ObjectStore> {
   const access = await userAccess(url, options);
-  const { region, keys, patience, prefix } = access;
+  const { region, keys, retryPolicy, prefix } = access;
   const targetOf = (url: string): StoreTarget => {
     const { origin, bucket, segments } = nameOf(url);
     if (origin !== prefix.origin)
@@ -69,7 +69,7 @@ export async function openStore(url: string, options: OpenStoreOptions): Promise
     if (bucket !== null && segments.some((one) => one === '.' || one === '..'))
       throw new StoreError('OBJECT_NAME', url, 'a key with . or .. as a part has no address');
     const address = bucket === null ? url : access.address + segments.map(escaped).join('/');
-    return { url, address, region, keys, patience };
+    return { url, address, region, keys, retryPolicy };
   };
   return {
     access,
@@ -126,7 +126,7 @@ async function userAccess(url: string, options: OpenStoreOptions): Promise<Store
     keys: user?.keys ?? (async () => null),
     submitters: null,
     bytesPerJob: Number.POSITIVE_INFINITY,
-    patience: options.patience ?? defaultRetryPolicy,
+    retryPolicy: options.retryPolicy ?? defaultRetryPolicy,
   };
 }
 

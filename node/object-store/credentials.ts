@@ -69,7 +69,7 @@ async function fileText(path: string): Promise<string | null> {
   try {
     const { size } = await stat(path);
     const text = size > fileBytesMax ? null : savedText(await readFile(path));
-    if (text === null) throw new Error('it is no short text');
+    if (text === null) throw new Error('it is not a short text file');
     return text;
   } catch (cause) {
     if (isMissing(cause)) return null;

@@ -29,7 +29,7 @@ export type StoreTarget = {
   readonly address: string;
   readonly region: string;
   readonly keys: KeySource;
-  readonly patience: StoreRetryPolicy;
+  readonly retryPolicy: StoreRetryPolicy;
 };
 
 export type StoreRequest = {
@@ -54,7 +54,7 @@ async function send(
   { method, headers = {}, body }: StoreRequest,
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
-  const { address, region, patience } = target;
+  const { address, region, retryPolicy } = target;
   const keys = await target.keys();
   // Disable compression, because a range would then refer to different bytes.
   let sent = { ...headers, 'accept-encoding': 'identity' };
@@ -67,13 +67,15 @@ async function send(
   signal.throwIfAborted();
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const open = /^https:/i.test(address) ? httpsRequest : httpRequest;
-    const request = open(address, { method, headers: sent, timeout: patience.idleMs });
+    const request = open(address, { method, headers: sent, timeout: retryPolicy.idleMs });
     let answer: IncomingMessage | null = null;
     const end = (error: Error): void => void (answer ?? request).destroy(error);
     const abort = (): void => end(new Error('aborted'));
     signal.addEventListener('abort', abort);
     request.on('close', () => signal.removeEventListener('abort', abort));
-    request.on('timeout', () => end(new Silence(`it was silent for ${spanText(patience.idleMs)}`)));
+    request.on('timeout', () =>
+      end(new Silence(`it was silent for ${spanText(retryPolicy.idleMs)}`)),
+    );
     request.on('error', reject);
     request.on('response', (arrived) => {
       // The reader of the response still gets its error, even one that occurred before reading began.
@@ -153,7 +155,7 @@ type StoreRetries = {
   readonly reset: () => void;
 };
 
-function retries({ url, address, patience }: StoreTarget, signal: AbortSignal): StoreRetries {
+function retries({ url, address, retryPolicy }: StoreTarget, signal: AbortSignal): StoreRetries {
   let failures = 0;
   let silences = 0;
   const delayMs = (error: unknown): number => {
@@ -164,13 +166,13 @@ function retries({ url, address, patience }: StoreTarget, signal: AbortSignal): 
     failures += 1;
     if (error instanceof Silence) silences += 1;
     const isPermanent = /CERT|SIGNATURE|^ERR_(TLS|SSL)|^EPROTO$|^ENOTFOUND$/.test(code);
-    if (isPermanent || failures >= patience.attempts || silences >= silenceCountMax) {
+    if (isPermanent || failures >= retryPolicy.attempts || silences >= silenceCountMax) {
       const tried = failures === 1 ? '' : ` in ${failures} attempts`;
       const reason = `${new URL(address).host} failed${tried}: ${(error as Error).message || code}`;
       throw new StoreError('OBJECT_UNREACHABLE', url, reason, error);
     }
     // Add jitter, so that seats do not all retry at the same time.
-    return jitter(backoffMs(failures, patience.pauseMs));
+    return jitter(backoffMs(failures, retryPolicy.pauseMs));
   };
   return {
     delayMs,

@@ -17,7 +17,7 @@ export async function readWatched(
   request: RangeRequest,
   signal: AbortSignal,
 ): Promise<Buffer> {
-  const { idleMs } = store.patience;
+  const { idleMs } = store.retryPolicy;
   const stallMsMax = 2 * idleMs;
   const last = stalls.get(store);
   let sinceMs = performance.now();

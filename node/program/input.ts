@@ -267,15 +267,17 @@ export function fewNotes(notes: readonly string[]): readonly string[] {
 
 /** A job has one set of parameters, so its files may differ only in their decimal places. */
 function agreed(one: Uint8Array, other: Uint8Array, digits: string, path: string): Uint8Array {
-  const [first, second] = [one, other].map((bytes) => {
+  const parsed = (bytes: Uint8Array) => {
     const { [digits]: places = 0, ...rest } =
       JSON.parse(new TextDecoder().decode(bytes) || '{}') ?? {};
     return { places, rest: JSON.stringify(rest) };
-  });
-  if (first!.rest === second!.rest) return second!.places > first!.places ? other : one;
+  };
+  const first = parsed(one);
+  const second = parsed(other);
+  if (first.rest === second.rest) return second.places > first.places ? other : one;
   const reason =
-    `${path} has its column or its titles in another place than the files before it ` +
-    `(${second!.rest}, not ${first!.rest}): run it as a job of its own, or use \`anwansi sql\``;
+    `${path} has its column or its header row in a different position from the files before it ` +
+    `(${second.rest}, not ${first.rest}): run it as a job of its own, or use \`anwansi sql\``;
   throw new InputError({ code: 'INPUT_HEADER', reason });
 }
 

@@ -42,7 +42,7 @@ export function typedValue(json: string): unknown {
   const fields: Set<string>[] = [];
   for (const [at, token] of tokens.entries()) {
     if (isRounded(token))
-      refuse(`${token} would be rounded to ${Number(token)}: write it as a text, "${token}"`);
+      refuse(`${token} would be rounded to ${Number(token)}: write it as a string, "${token}"`);
     if (token === '{') fields.push(new Set());
     if (token === '}') fields.pop();
     if (tokens[at + 1] !== ':') continue;
@@ -86,7 +86,7 @@ export function sentJson(data: unknown, visit: Visit = (_key, part) => part): st
     });
   } catch (error) {
     if (error instanceof MachineError) throw error;
-    return refuse(`the value is no JSON: ${(error as Error).message}`);
+    return refuse(`the value is not JSON: ${(error as Error).message}`);
   }
 }
 

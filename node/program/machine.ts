@@ -90,7 +90,7 @@ export function draftUpdate(read: ReadEntry): Draft {
     if (address !== null) return publicCapability(address);
     // Do not look it up, because the node must not see the invitation's secret.
     if (name.startsWith('anwansi:'))
-      throw new MachineError('MACHINE_NAME', 'an invitation is no name: accept it first');
+      throw new MachineError('MACHINE_NAME', 'an invitation is not a name: accept it first');
     const [capability, another] = heldIn(await read(name));
     if (capability === undefined)
       throw new MachineError('MACHINE_NAME', `you hold no capability named ${name}`);

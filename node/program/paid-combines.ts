@@ -121,7 +121,7 @@ function foldsFuel(model: CombineModel, items: number, subtasks: number, lanesMa
 export type PaidQuestion = MeasuredJob & {
   /** The limits that the job would have if combines were free, and the limits that the submitter set. */
   readonly limits: FuelLimits;
-  readonly wished: Partial<FuelLimits>;
+  readonly requested: Partial<FuelLimits>;
   /**
    * The subtask count if combines were free. It is the minimum, and is fixed if the submitter set it.
    */
@@ -140,7 +140,7 @@ export type PaidTerms = {
 };
 
 export function paidTerms(question: PaidQuestion): PaidTerms {
-  const { measured, items, limits, wished, seats, lanes } = question;
+  const { measured, items, limits, requested, seats, lanes } = question;
   const { count } = items;
   const model = combineModel(question);
   const [room, share] = model.isSteady ? [steadyRoom, steadyShare] : [growingRoom, growingShare];
@@ -150,7 +150,7 @@ export function paidTerms(question: PaidQuestion): PaidTerms {
   const costOf = (subtasks: number) => {
     const needed = room * model.worst(Math.max(2, Math.ceil(count / subtasks)));
     const tight = within(Math.max(needed, share * model.dearestItem), fuelCallMax);
-    const combine = wished.combine ?? (isUnknown ? limits.combine : tight);
+    const combine = requested.combine ?? (isUnknown ? limits.combine : tight);
     const fuel = (count - subtasks) * Number(combine) + foldsFuel(model, count, subtasks, lanes);
     const risk = model.isSteady || subtasks === count ? 1 : tightFactor;
     return { subtasks, combine, fuel, weight: risk * (itemsFuel + fuel + subtasks * subtaskFuel) };
@@ -168,7 +168,7 @@ export function paidTerms(question: PaidQuestion): PaidTerms {
   // To allow for unsampled values, the folds get the same share of the items' escrow.
   const spare = (share * count * Number(limits.item)) / Math.max(1, foldCountMax(subtasks, seats));
   const roomy = within(Math.max(needed, spare), fuelFoldMax);
-  const fold = wished.fold ?? (isUnknown ? limits.fold : roomy);
+  const fold = requested.fold ?? (isUnknown ? limits.fold : roomy);
   return { subtasks, limits: { ...limits, combine, fold }, combineFuel: BigInt(Math.round(fuel)) };
 }
 

@@ -45,7 +45,8 @@ export async function* unpacked(
     }
   } catch (cause) {
     const isJoined = format === 'gzip' && gunzip === webGunzip && /junk/i.test(`${cause}`);
-    const reason = 'it is gzip of several members, which only the command reads: unpack it first';
+    const reason =
+      'it is gzip of several members, which only the command reads: decompress it first';
     if (isJoined) throw new ClientError({ code: 'INPUT_UNREADABLE', path, reason }, { cause });
     throw unread ?? new ClientError({ code: 'INPUT_DAMAGED', path, format }, { cause });
   }

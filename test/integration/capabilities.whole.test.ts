@@ -114,7 +114,7 @@ test(
     await Promise.all(
       ['web', 'mail'].map((name) => owner.seal(name, { route: name }, `${name}-1`)),
     );
-    await expect(owner.seal('web-1', {}, 'twice')).rejects.toThrow('no endpoint');
+    await expect(owner.seal('web-1', {}, 'twice')).rejects.toThrow('not one of your endpoints');
     await owner.give('web-1', holder.address);
     await holder.accept((await fleet.client(0).inbox(holder.address)).data[0]!.key, ['web']);
     await owner.update({ ...emptyUpdate, writes: [{ key: 'web-1', value: null }] });

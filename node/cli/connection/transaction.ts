@@ -30,7 +30,7 @@ export async function orderActions(
       keys,
       signal,
       actions,
-      patience: { away: toldAway(client.url, context) },
+      retryPolicy: { away: toldAway(client.url, context) },
       sending: (sent) => {
         const raised = price > 0n && sent.price > price;
         price = sent.price;

@@ -85,7 +85,7 @@ export function acting(
       node: client,
       keys,
       signal,
-      patience: { away: toldAway(client.url, context) },
+      retryPolicy: { away: toldAway(client.url, context) },
     });
     try {
       const [data, ...lines] = (await work({ account, client, genesis })) ?? [];

@@ -72,10 +72,10 @@ export const programBench = defineCommand({
         'Leave one of them away.',
       );
     // Loaded on demand, so that help is fast.
-    const wished = fuelLimitsOf(values);
+    const requested = fuelLimitsOf(values);
     const sandboxed = await sandboxProgram(context, program, params ?? '');
     const itemCount = items ?? defaultItemCount;
-    const options = { inputPath: input, itemCount, only: item ?? null, wished };
+    const options = { inputPath: input, itemCount, only: item ?? null, requested };
     const progress = showItems(context);
     const bench = await benchProgram(sandboxed, { ...options, told: progress.told }).finally(
       progress.end,

@@ -65,7 +65,7 @@ export function withTables(
     const tables = await openTables({
       node,
       signal,
-      patience: { away: toldAway(node.url, context) },
+      retryPolicy: { away: toldAway(node.url, context) },
       keys: needsKey ? await keysOf(values, genesis, context) : undefined,
       trust: values.trust === undefined ? undefined : trust,
       executor: () => sandboxFor(context),

@@ -21,7 +21,7 @@ import { type Asking, transportOf } from '../http/transport.ts';
 
 type Metadata = Readonly<Record<string, string>>;
 
-export type AddressWish = Asking & {
+export type AddressOptions = Asking & {
   readonly keys: Signer;
   /** Part of the address, so that one key can have several addresses. */
   readonly metadata?: Metadata;
@@ -45,7 +45,7 @@ function withinLimits<T>(encode: () => T): T {
   } catch (error) {
     if (!(error instanceof CodecError)) throw error;
     throw new AddressError(
-      'expected at most 8 places of 200 characters, 8 replicas, 8 names of 32 characters with texts of 128, and 2 KiB in all',
+      'expected at most 8 places of 200 characters, 8 replicas, 8 names of 32 characters with values of 128, and 2 KiB in all',
     );
   }
 }
@@ -57,6 +57,9 @@ function resourceOf(key: Uint8Array, metadata: Metadata): KeyResource {
   return { key, metadata: names.map((name) => ({ name, text: metadata[name]! })) };
 }
 
+/** The earlier name of {@link AddressOptions}. */
+export type AddressWish = AddressOptions;
+
 /** The address of a public key with metadata. */
 export function addressOfKey(key: Uint8Array, metadata: Metadata = {}): Uint8Array {
   return withinLimits(() => resourceAddress(resourceOf(key, metadata)));
@@ -65,7 +68,7 @@ export function addressOfKey(key: Uint8Array, metadata: Metadata = {}): Uint8Arr
 /** Replaces the record of an address. `peers` is the number of confirmations that the node reports. */
 export async function publishAddress(
   node: Client,
-  { keys, metadata = {}, places, replicas = [], forMs = 3_600_000, signal }: AddressWish,
+  { keys, metadata = {}, places, replicas = [], forMs = 3_600_000, signal }: AddressOptions,
 ): Promise<{ readonly address: Uint8Array; readonly expiresMs: number; readonly peers: number }> {
   const network = networkId(await node.genesis({ signal }));
   const resource = resourceOf(keys.publicKey, metadata);

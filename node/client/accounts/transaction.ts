@@ -41,8 +41,17 @@ export type TransactionRequest = BidTerms & {
    */
   readonly sending?: (transaction: { readonly id: string; readonly price: bigint }) => void;
   /** Retry policy for when the node is temporarily down. */
+  readonly retryPolicy?: Omit<Retrier, 'signal'>;
+  /** The earlier name of `retryPolicy`, which takes precedence. */
   readonly patience?: Omit<Retrier, 'signal'>;
 };
+
+/** The retry policy of a request, under either of its names. */
+export function retryPolicyOf(
+  request: Pick<TransactionRequest, 'retryPolicy' | 'patience'>,
+): Omit<Retrier, 'signal'> {
+  return request.retryPolicy ?? request.patience ?? {};
+}
 
 /** The outcome of a transaction, as reported by the node. */
 export type TransactionOutcome = {
@@ -90,7 +99,8 @@ export async function transactOn(
   request: TransactionRequest,
 ): Promise<TransactionOutcome> {
   const { node, signal } = request;
-  for (let [status, renewals] = [first, 0]; ; renewals++) {
+  let status = first;
+  for (let renewals = 0; ; renewals++) {
     const bidder = createBidder(request, genesis, status);
     const { isHeldUp, ...outcome } = await follow(bidder, request, status, firstPauseMs);
     if (!isHeldUp || outcome.reason !== lateCode || renewals === renewalCountMax) return outcome;
@@ -111,8 +121,8 @@ async function follow(
   status: Status,
   firstPauseMs: number,
 ): Promise<Followed> {
-  const { node, signal = new AbortController().signal, patience } = request;
-  const retrier = { ...patience, signal };
+  const { node, signal = new AbortController().signal } = request;
+  const retrier = { ...retryPolicyOf(request), signal };
   const bids = trackBids(bidder, request, signal);
   const signedAt = performance.now();
   let isKnown = false;

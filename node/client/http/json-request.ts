@@ -243,7 +243,7 @@ async function* messagesOf(
   });
   if (answer.type !== eventsType) {
     answer.close();
-    throw malformed(url, 'the events are no text/event-stream');
+    throw malformed(url, 'the events do not have the type text/event-stream');
   }
   const waiting: EventSourceMessage[] = [];
   let tooMuch = false;

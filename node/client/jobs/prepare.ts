@@ -232,7 +232,7 @@ function withPaidCombines(job: Job, options: JobOptions, found: MeasuredJob, sea
   const terms = paidTerms({
     ...found,
     limits: limitsOf(job),
-    wished: options.fuel ?? {},
+    requested: options.fuel ?? {},
     subtasks,
     isNamed: options.subtasks !== null,
     seats,

@@ -28,14 +28,14 @@ type Waiter = {
  * message.
  */
 export function openAnswers(parts: InboxParts): (context: string) => Promise<AwaitedAnswer> {
-  const { node, patience } = parts;
+  const { node, retryPolicy } = parts;
   const waiters = new Map<string, Waiter>();
   /** Entries with a lower serial number were already seen, or are older than the first message. */
   let nextSerial = 0;
   let begun: Promise<void> | null = null;
   let watching: AbortController | null = null;
   const begin = async (): Promise<void> => {
-    const { value } = await node.state(machineKeys.counters(), { signal: patience.signal });
+    const { value } = await node.state(machineKeys.counters(), { signal: retryPolicy.signal });
     nextSerial = value === null ? 0 : nextSerialOf(unhex(value)!);
   };
   const forget = (context: string): void => {
@@ -45,8 +45,8 @@ export function openAnswers(parts: InboxParts): (context: string) => Promise<Awa
     watching = null;
   };
   const watch = async (over: AbortSignal): Promise<void> => {
-    const signal = AbortSignal.any([patience.signal, over]);
-    const until = { ...parts, patience: { ...patience, signal } };
+    const signal = AbortSignal.any([retryPolicy.signal, over]);
+    const until = { ...parts, retryPolicy: { ...retryPolicy, signal } };
     try {
       while (!over.aborted) {
         const found = await nextMessages(until, { cursor: `${nextSerial}`, limit: pageCountMax });

@@ -69,7 +69,7 @@ export function endpointMethods(
       const sealer = sealerOf(target);
       if (sealer === null) throw new TypeError('to seal a context, the keys need keyedHash');
       if (capabilityName(await draftUpdate(entry).take(target)) !== capabilityName(plain))
-        throw new MachineError('MACHINE_NAME', `${target} is no endpoint of yours`);
+        throw new MachineError('MACHINE_NAME', `${target} is not one of your endpoints`);
       await keepOwn(name, { ...plain, context: await sealer.seal(context) });
     },
   };

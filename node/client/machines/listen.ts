@@ -38,19 +38,19 @@ const freePrices = 12n;
 export type InboxParts = {
   readonly node: Client;
   readonly address: Uint8Array;
-  readonly patience: Retrier;
+  readonly retryPolicy: Retrier;
 };
 
 type InboxFilter = { readonly context?: string; readonly from?: string; readonly cursor?: string };
 
 /** Returns the oldest messages that match the filter; empty if none arrives within a few seconds. */
 export async function nextMessages(
-  { node, address, patience }: InboxParts,
+  { node, address, retryPolicy }: InboxParts,
   filter: InboxFilter & { readonly limit: number },
 ): Promise<readonly EntryView[]> {
-  const { signal } = patience;
+  const { signal } = retryPolicy;
   const ask = () => node.inbox(address, { ...filter, waitMs, signal });
-  const { data } = await retryWhileDown(ask, patience);
+  const { data } = await retryWhileDown(ask, retryPolicy);
   if (data.length === 0) await wait(pauseMs, signal);
   return data;
 }
@@ -95,7 +95,7 @@ export async function listenTo(
   adapter: Adapter,
   { count = Number.POSITIVE_INFINITY, trouble, hasChanged }: ListenOptions = {},
 ): Promise<void> {
-  const { signal } = parts.patience;
+  const { signal } = parts.retryPolicy;
   let nextSerial = 0;
   let limit = 1;
   /** Filters locally, because the node cannot tell which sealed contexts belong to this endpoint. */
@@ -175,7 +175,7 @@ async function answerOf(
 }
 
 async function take(
-  { entry, update, patience }: ListenParts,
+  { entry, update, retryPolicy }: ListenParts,
   key: string,
   sends: readonly Message[],
 ): Promise<void> {
@@ -183,10 +183,10 @@ async function take(
   let isTaken = false;
   await retry(() => update(taking), {
     delayMs: async (_error, failures) => {
-      isTaken = (await retryWhileDown(() => entry(key), patience)) === null;
+      isTaken = (await retryWhileDown(() => entry(key), retryPolicy)) === null;
       return isTaken || failures === tryCountMax ? null : failures * pauseMs;
     },
-    signal: patience.signal,
+    signal: retryPolicy.signal,
   }).catch((error: unknown) => {
     if (!isTaken) throw error;
   });

@@ -1,8 +1,8 @@
 /** The state that all methods of an open account share: its keys, its outbox and its entries. */
 import { sameBytes, unhex } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
-import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
 import { machinePrice } from '../../../protocol/ledger/contract-calls.ts';
+import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { publicContext } from '../../../protocol/machine/capability.ts';
 import { isReserved } from '../../../protocol/machine/update.ts';
@@ -18,6 +18,7 @@ import { featuresOf } from '../../../protocol/versions.ts';
 import { awakeTimer } from '../../async.ts';
 import { MachineError, publicAddress, type ReadEntry, unpacking } from '../../program/machine.ts';
 import type { TransactionRequest } from '../accounts/transaction.ts';
+import { retryPolicyOf } from '../accounts/transaction.ts';
 import { rulesOf } from '../jobs/gateway.ts';
 import type { MachineAccount } from './machine-account.ts';
 import { openOutbox, sharing } from './outbox.ts';
@@ -36,14 +37,14 @@ export type AccountSession = Awaited<ReturnType<typeof openSession>>;
 
 /** @throws MachineError MACHINES_UNSUPPORTED */
 export async function openSession(request: AccountRequest) {
-  const { node, signal = new AbortController().signal, patience } = request;
+  const { node, signal = new AbortController().signal } = request;
   const [genesis, status] = await Promise.all([node.genesis({ signal }), node.status({ signal })]);
   const rules = rulesOf(status, genesis);
   if (!featuresOf(rules).machines)
     throw new MachineError('MACHINES_UNSUPPORTED', `the network has rules of version ${rules}`);
   const { publicKey: address, keyedHash } = request.keys ?? devAccount(0);
   const price = machinePrice({ genesis });
-  const inbox = { node, address, patience: { ...patience, signal } };
+  const inbox = { node, address, retryPolicy: { ...retryPolicyOf(request), signal } };
   const outbox = openOutbox({ ...request, signal }, genesis);
   const remembered = recent<OwnedEntry | null>(rememberedCountMax);
 

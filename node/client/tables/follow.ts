@@ -49,7 +49,7 @@ export async function followBatch(
   const table = unhex(ticket.table)!;
   const writer = hex(session.account);
   const withRetry = <T>(question: () => Promise<T>) =>
-    retryWhileDown(question, { ...session.patience, signal });
+    retryWhileDown(question, { ...session.retryPolicy, signal });
   const isOwn = (one: { readonly writer: string; readonly tag: string } | null): boolean =>
     one?.writer === writer && one.tag === tag;
   const all = awakeTimer(followMsMax);

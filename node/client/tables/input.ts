@@ -179,6 +179,6 @@ export async function versionOfRows(
     return { root: listBlob(pages.map(pageCodec.encode)).cid, pages, page };
   } catch (error) {
     if (!(error instanceof InvalidRow)) throw error;
-    throw new TableError('TABLE_BATCH', `these are no exported rows: ${error.message}`);
+    throw new TableError('TABLE_BATCH', `these are not exported rows: ${error.message}`);
   }
 }

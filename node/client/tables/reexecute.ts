@@ -44,7 +44,10 @@ export async function reexecuteTransition(
 ): Promise<CheckOutcome<true>> {
   const { outcome } = record;
   if (outcome.kind === 'failed' && !computedCodes.includes(outcome.failure.code))
-    return holds(`nothing was run again: ${outcome.failure.code} is no result of steps`, true);
+    return holds(
+      `nothing was run again: ${outcome.failure.code} does not come from running steps`,
+      true,
+    );
   let end: TransitionEnd;
   try {
     end = await runAgain(table, record, rerun);

@@ -10,7 +10,7 @@ import type { Client } from '../http/http.ts';
 import type { TableEndpoints } from './endpoints.ts';
 import { TableError } from './error.ts';
 
-export type TableSession = Pick<TransactionRequest, 'keys' | 'patience'> & {
+export type TableSession = Pick<TransactionRequest, 'keys' | 'retryPolicy'> & {
   readonly node: Client;
   readonly ask: TableEndpoints;
   readonly genesis: Genesis;
@@ -23,9 +23,9 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'patience'> & {
 
 /** Signs a change, and waits until it is final. */
 export async function orderChange(session: TableSession, change: TableChange): Promise<void> {
-  const { node, keys, signal, patience = {} } = session;
+  const { node, keys, signal, retryPolicy = {} } = session;
   const actions = [{ kind: 'table', change } as const];
-  const { id, state, reason } = await transact({ node, keys, signal, patience, actions });
+  const { id, state, reason } = await transact({ node, keys, signal, retryPolicy, actions });
   if (state !== 'ordered')
     throw new TableError(reason ?? 'TRANSACTION_FATE_UNKNOWN', `transaction ${id} is ${state}`);
 }

@@ -27,6 +27,7 @@ import { defaultLossExponent } from '../../defaults.ts';
 import { type FiledExecutor, threadExecutor } from '../../executor/thread.ts';
 import { checkRecipient } from '../accounts/identifiers.ts';
 import type { TransactionRequest } from '../accounts/transaction.ts';
+import { retryPolicyOf } from '../accounts/transaction.ts';
 import type { Page, PageOptions } from '../http/http.ts';
 import { rulesOf } from '../jobs/gateway.ts';
 import {
@@ -206,7 +207,7 @@ export function namedTable({ network, account }: TableSession, table: string): U
 }
 
 export async function openSession(options: TablesOptions): Promise<TableSession> {
-  const { node, keys, signal = new AbortController().signal, patience = {} } = options;
+  const { node, keys, signal = new AbortController().signal } = options;
   const [genesis, status] = await Promise.all([node.genesis({ signal }), node.status({ signal })]);
   const rules = rulesOf(status, genesis);
   if (!featuresOf(rules).tables)
@@ -217,7 +218,7 @@ export async function openSession(options: TablesOptions): Promise<TableSession>
     node,
     keys,
     signal,
-    patience,
+    retryPolicy: retryPolicyOf(options),
     genesis,
     trust,
     network: networkId(genesis),

@@ -224,7 +224,7 @@ function sideText(side: Side, shown: ValueRenderer): string {
   const view = new DataView(head.buffer, head.byteOffset, 8);
   const integer = view.getBigInt64(0, true);
   const text = shownBytes(head);
-  const letters = text.startsWith('"') ? `, ${text} as a text` : '';
+  const letters = text.startsWith('"') ? `, ${text} as a string` : '';
   return `0x${hex(head)}: ${integer} as an integer, ${view.getFloat64(0, true)} as a float${letters}`;
 }
 

@@ -140,7 +140,7 @@ test('explains in one sentence why a peer is incompatible', () => {
     'it speaks version 2 of the protocol, this node version 1',
   );
   expect(strangerReason(['/ipfs/id/1.0.0'])).toBe(
-    'it is no node of this kind: it speaks none of our protocols',
+    'it is not an Anwansi node: it speaks none of our protocols',
   );
 });
 

@@ -20,10 +20,10 @@ import { utf8 } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import {
   atFirst,
-  littlePatience,
   type Misbehaviour,
   type MockStore,
   mockStore,
+  quickRetries,
   refuses,
 } from '../../support/object-store/mock-store.ts';
 
@@ -229,13 +229,13 @@ describe('a store', () => {
     ['amid its answer', (_, response) => response.writeHead(200).flushHeaders()],
   ])('that is silent %s times out', async (_, misbehave) => {
     mock.misbehave = misbehave;
-    const hasty = [{ ...stores[0]!, patience: { ...littlePatience, idleMs: 30 } }];
+    const hasty = [{ ...stores[0]!, retryPolicy: { ...quickRetries, idleMs: 30 } }];
     expect(await seen([second], hasty)).toMatch(/UNREACHABLE .*has sent nothing/);
   });
 
   test('that is silent times out even if each subtask is canceled before the timeout', async () => {
     mock.misbehave = () => undefined;
-    const hasty = [{ ...stores[0]!, patience: { ...littlePatience, idleMs: 200 } }];
+    const hasty = [{ ...stores[0]!, retryPolicy: { ...quickRetries, idleMs: 200 } }];
     const said: string[] = [];
     while (said.length < 20 && !said.at(-1)?.startsWith('unavailable'))
       said.push(await seen([second], hasty, AbortSignal.timeout(100)));

@@ -14,9 +14,9 @@ import { layDevNetwork } from '../../../node/operator/dev-network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import {
   atFirst,
-  littlePatience,
   type MockStore,
   mockStore,
+  quickRetries,
   refuses,
 } from '../../support/object-store/mock-store.ts';
 
@@ -114,7 +114,7 @@ describe('the client', () => {
   afterEach(() => mock.reset());
   afterAll(() => mock.stop());
   const open = (url: string, environment = {}) =>
-    openStore(url, { endpoint: mock.endpoint, environment, patience: littlePatience });
+    openStore(url, { endpoint: mock.endpoint, environment, retryPolicy: quickRetries });
 
   test('distinguishes store URLs from file paths', () => {
     expect(['s3://a/b', 'https://a/b', 'http://127.0.0.1:1/b'].every(isStoreUrl)).toBe(true);

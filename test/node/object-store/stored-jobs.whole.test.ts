@@ -214,7 +214,9 @@ describe.skipIf(lacksS3)('with a real store', () => {
     ];
     mock.misbehave = (...parts) => ways[mock.requests.length % ways.length]!(...parts);
     const [store] = await mock.allow({ credentials_file: s3.credentialsFile });
-    const patient = [{ ...store!, patience: { ...store!.patience, attempts: 30, pauseMs: 1 } }];
+    const patient = [
+      { ...store!, retryPolicy: { ...store!.retryPolicy, attempts: 30, pauseMs: 1 } },
+    ];
     const [node] = await startSeats({ stores: () => patient });
     const places = placesOf(frames).map((place, at) => ({
       ...place,

@@ -274,7 +274,7 @@ describe('the commands', () => {
     } as const;
     write('fixed.wasm', packProgram(scan, manifest));
     const ground = await groundOf(join(place.directory, 'fixed.wasm'));
-    const given = { inputPath: join(place.directory, 'many'), itemCount: 500, wished: {} };
+    const given = { inputPath: join(place.directory, 'many'), itemCount: 500, requested: {} };
     const late = await benchProgram(ground, { ...given, msMax: 1 });
     expect(late.stoppedMs).toBe(1);
     expect(late.unrun).toBeNull();

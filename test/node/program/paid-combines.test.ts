@@ -44,7 +44,12 @@ function questionOf(
   const rest = { combine: null, combineMs: 0, render: null, unrun: null };
   const measured: Measured = { limits: had, items: tried, samples, ...rest };
   return {
-    ...{ measured, items: { count, bytes: null }, limits: chooseLimits({}, measured), wished: {} },
+    ...{
+      measured,
+      items: { count, bytes: null },
+      limits: chooseLimits({}, measured),
+      requested: {},
+    },
     ...{ subtasks: Math.min(count, 256), isNamed: false, seats: 4, lanes: 1, ...changes },
   };
 }
@@ -113,8 +118,10 @@ test('an input whose samples have no values, or equal values, gets one subtask p
 });
 
 test('explicit settings are kept, and a high combine limit leads to more subtasks', () => {
-  const wished = { combine: 2n ** 34n, fold: 77n };
-  const free = paidTerms(questionOf(growths.sum, 1_000, { wished }));
-  expect(free).toMatchObject({ subtasks: 1_000, limits: wished });
-  expect(paidTerms(questionOf(growths.sum, 1_000, { wished, isNamed: true })).subtasks).toBe(256);
+  const requested = { combine: 2n ** 34n, fold: 77n };
+  const free = paidTerms(questionOf(growths.sum, 1_000, { requested }));
+  expect(free).toMatchObject({ subtasks: 1_000, limits: requested });
+  expect(paidTerms(questionOf(growths.sum, 1_000, { requested, isNamed: true })).subtasks).toBe(
+    256,
+  );
 });

@@ -29,7 +29,7 @@ export type MockStore = {
   readonly stop: () => Promise<void>;
 };
 
-export const littlePatience = { idleMs: 5_000, attempts: 3, pauseMs: 2 };
+export const quickRetries = { idleMs: 5_000, attempts: 3, pauseMs: 2 };
 
 /** Responds with an S3 error document. */
 export function refuses(status: number, code: string, headers = {}): Misbehaviour {
@@ -71,7 +71,7 @@ export async function mockStore(): Promise<MockStore> {
         [{ prefix: 's3://lake/logs/', endpoint, ...settings }],
         '.',
       );
-      return stores.map((store) => ({ ...store, patience: littlePatience }));
+      return stores.map((store) => ({ ...store, retryPolicy: quickRetries }));
     },
     reset: () => {
       mock.objects.clear();

@@ -163,10 +163,10 @@ describe('a counterexample', () => {
       const options = { runs: 16, seed: '7', bounds: { ...quickBounds, shrunk: 0 } };
       return reportLines(await checkLaws(subject, given, options), () => null, '').join('\n');
     };
-    expect(await lines('株株0\n')).toContain('"株株0\\n" as a text');
+    expect(await lines('株株0\n')).toContain('"株株0\\n" as a string');
     const broken = await lines('株株\u0000\n');
     expect(broken).not.toContain('株');
-    expect(broken).toContain('"aaaaaaa\\n" as a text');
+    expect(broken).toContain('"aaaaaaa\\n" as a string');
   });
 
   test('keeps the values already computed if the check is aborted while shrinking', async () => {
