@@ -5,7 +5,7 @@
  * The `anwansi program` commands are built on the files here:
  *
  * - `build.ts` compiles a project with one of `languages/`, or with `javascript/`, and appends its
- *   manifest. `stamp.ts` detects a build that is older than its sources.
+ *   manifest. `build-stamp.ts` detects a build that is older than its sources.
  * - `test-case.ts` runs a test case as a whole job in the local sandbox (`local-job.ts`), in several
  *   orders. `machine-test.ts` runs the tests of a machine's program, and `table-test.ts` runs the
  *   tests of a table's program. `table-check.ts` checks the law for table programs.

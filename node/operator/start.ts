@@ -1,7 +1,7 @@
 /**
  * Runs a node as a process: starts its parts in order, and stops them in reverse.
  *
- * The *data directory* (`files.ts`) contains everything that a node stores: settings, keys, genesis
+ * The *data directory* (`paths.ts`) contains everything that a node stores: settings, keys, genesis
  * and database. A node is started as follows:
  *
  * 1. `config.ts` resolves the settings: flags, environment, config.toml, defaults.
@@ -17,10 +17,11 @@
  * Everything is closed in reverse order, each part within a time limit. The same happens if a later
  * part fails to start.
  *
- * - `log.ts` writes the log. `health-checks.ts` has the health checks.
- * - `readiness.ts` notifies the node when its operator is ready for new rules.
- * - `dev.ts` runs a development network: in this process, or with one process per seat.
- * - `files.ts` writes files that survive a power failure, and protects keys from other users.
+ * - `log.ts` writes the log. `health-checks.ts` has the checks that a node runs on itself,
+ *   and `doctor.ts` has the checks from the outside.
+ * - `rules-readiness.ts` notifies the node when its operator is ready for new rules.
+ * - `dev-network.ts` runs a development network: in this process, or with one process per seat.
+ * - `keys.ts` creates and reads secret keys, and protects them from other users.
  */
 
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';

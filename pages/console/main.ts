@@ -6,7 +6,7 @@
  * - `jobs.ts` lists the jobs, `machines.ts` shows machines, and `tables.ts` shows tables.
  * - `job.ts` shows one job: its lanes, its subtasks (`grid.ts`), a provisional result and its receipt.
  * - `form.ts` runs a query or a program (`programs.ts`) on the reader's files.
- * - `worker.ts` does the slow work: running a job and auditing a receipt. `tasks.ts` starts it.
+ * - `worker.ts` does the slow work: running a job and auditing a receipt. `start-worker.ts` starts it.
  *
  * `packaging/bundle.ts` bundles this folder into one HTML file. The page and the worker share its only
  * script, so that nothing is loaded or stored twice.

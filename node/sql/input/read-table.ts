@@ -3,6 +3,7 @@
  *
  * The format is detected from the content. A gzip or zstd file is decompressed first, and is then read
  * as Parquet (`parquet.ts`), JSON (`json.ts`), or delimited text such as CSV (`delimited.ts`).
+ * The rows of a new table are read with the same walk over delimited text (`record-walk.ts`).
  *
  * - Reading takes one pass. Rows do not depend on the types, which are known only at the end.
  * - Columns are matched by name across files (`columns.ts`). A column that a file lacks is NULL there.
