@@ -1,3 +1,4 @@
+/** The routes for accounts, and for the transactions that they sign. */
 import {
   type Action,
   signedTransactionCodec,

@@ -1,3 +1,4 @@
+/** The routes for address records, which are stored in the nodes' distributed hash table. */
 import { signedAddressCodec } from '../../protocol/account/address-record.ts';
 import { hex, unhex } from '../../protocol/bytes.ts';
 import { routes } from '../api-schema/routes/routes.ts';

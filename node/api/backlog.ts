@@ -1,3 +1,4 @@
+/** Back-pressure: measures the network's pending work and holds new work back. */
 import { type Hex, unhex } from '../../protocol/bytes.ts';
 import { itemCount } from '../../protocol/job/job.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';

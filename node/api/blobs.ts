@@ -1,3 +1,4 @@
+/** The routes for blobs: streaming upload and download. */
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import {
   blobCid,

@@ -1,3 +1,4 @@
+/** The API routes for the chain: genesis, trust file, headers, blocks, and entries of the state. */
 import { hex, unhex } from '../../protocol/bytes.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { jobId } from '../../protocol/job/job.ts';

@@ -1,3 +1,4 @@
+/** The read-only routes for machines and entries. Changes go through transactions. */
 import { hex, unhex } from '../../protocol/bytes.ts';
 import { isRevoked } from '../../protocol/ledger/machines/delivery.ts';
 import { waitingAt, waitingCount } from '../../protocol/ledger/machines/inbox.ts';

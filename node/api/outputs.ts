@@ -1,3 +1,4 @@
+/** The routes for output files that seats store. */
 import { unhex } from '../../protocol/bytes.ts';
 import { routes } from '../api-schema/routes/routes.ts';
 import { bytesType } from '../api-schema/schemas.ts';

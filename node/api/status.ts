@@ -1,3 +1,4 @@
+/** The routes for the node itself: health, status, peers, and the duties of its seat. */
 import { routes } from '../api-schema/routes/routes.ts';
 import type { Health, Peer, Status } from '../api-schema/schemas.ts';
 import type { Backlog } from './backlog.ts';

@@ -1,3 +1,4 @@
+/** The routes for items in object stores: whether this node would read them, and why seats could not. */
 import { unhex } from '../../protocol/bytes.ts';
 import { routes } from '../api-schema/routes/routes.ts';
 import { storeCheckSchema } from '../api-schema/store-views.ts';

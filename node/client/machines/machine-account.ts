@@ -1,3 +1,4 @@
+/** The public interface of an account that works with machines. */
 import type { Update } from '../../../protocol/machine/value.ts';
 import type { Adapter, ReadEntry } from '../../program/machine.ts';
 import type { TransactionRequest } from '../accounts/transaction.ts';
