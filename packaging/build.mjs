@@ -69,8 +69,10 @@ async function build() {
     !['', 'wasi/', 'outputs/'].some((folder) => path === at(`programs/${folder}build.ts`));
   for (const path of data)
     cpSync(at(path), at(`dist/${path}`), { recursive: true, filter: isRead });
-  const { version } = JSON.parse(readFileSync(at('package.json'), 'utf8'));
-  writeFileSync(at('dist/package.json'), `${JSON.stringify({ version, type: 'module' })}\n`);
+  const { version, imports } = JSON.parse(readFileSync(at('package.json'), 'utf8'));
+  // A file resolves `#job-host` by the nearest package.json, which is this one.
+  const inner = JSON.stringify({ version, type: 'module', imports }).replaceAll('.ts"', '.js"');
+  writeFileSync(at('dist/package.json'), `${inner}\n`);
   const worker = JSON.stringify((await bundles()).workerText());
   writeFileSync(at('dist/worker-source.js'), `export const workerSource = ${worker};\n`);
   mkdirSync(at('dist/pages'));
@@ -89,7 +91,7 @@ async function pack() {
   exports.push(['./browser/worker-source', './dist/worker-source.js']);
   renameSync(at('package.json'), kept);
   const { prepare: _, ...scripts } = manifest.scripts;
-  const packed = { ...manifest, exports: Object.fromEntries(exports), scripts };
+  const packed = { ...manifest, imports: undefined, exports: Object.fromEntries(exports), scripts };
   writeFileSync(at('package.json'), `${JSON.stringify(packed, null, 2)}\n`);
 }
 

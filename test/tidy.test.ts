@@ -57,6 +57,7 @@ const nodeRows = [
   ['api', 'simulate'],
   ['operator', 'embedded'],
   ['collections', 'data-sets'],
+  ['job-host'],
   ['cli'],
 ];
 
@@ -86,6 +87,7 @@ const roomPackages: Readonly<Record<string, RegExp>> = {
 const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^@chainsafe\/hashtree$/, 'node/runtime/hashes.ts'],
   [/^(libp2p|@libp2p\/.*|@chainsafe\/.*|@multiformats\/.*)$/, 'node/network/'],
+  [/^#job-host$/, 'node/client/jobs/library.ts'],
   [/^classic-level$/, 'node/storage/'],
   [/^(idb|ignore|ws|node-diff3)$/, 'node/collections/'],
   [/^commander$/, 'node/cli/'],
@@ -453,8 +455,15 @@ function unreached(files: ReadonlyMap<string, string>, entries: readonly string[
 }
 
 test('every source file is reachable from an entry point', () => {
-  const { bin, exports, scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-  const named = [...Object.values(bin), ...Object.values(exports), ...Object.values(scripts)];
+  const { bin, exports, imports, scripts } = JSON.parse(
+    readFileSync(join(root, 'package.json'), 'utf8'),
+  );
+  const named = [
+    ...Object.values(imports['#job-host']),
+    ...Object.values(bin),
+    ...Object.values(exports),
+    ...Object.values(scripts),
+  ];
   const entries = (named as string[]).flatMap((text) => text.match(/\w[\w/-]*\.m?[tj]s\b/g) ?? []);
   expect(entries).toEqual(expect.arrayContaining(['node/anwansi.mjs', 'protocol/verify.ts']));
   const dead = unreached(texts, entries).filter((path) =>
@@ -493,12 +502,12 @@ const twins: readonly (readonly [keyof typeof rules, string, string, string])[] 
   [
     'imports point down',
     'protocol/job/a.ts',
-    "import('../../node/ports.ts')",
+    "import('../../node/interfaces.ts')",
     'node/interfaces.ts',
   ],
   ['imports point down', 'protocol/poetry/a.ts', "import '../assert.ts';", 'poetry is no room'],
   ['imports point down', 'contracts-sim/a.ts', "from '../protocol/ledger/state.ts'", 'state.ts'],
-  ['imports point down', 'node/a.ts', "from './support/spec/lines.ts'", 'lines.ts'],
+  ['imports point down', 'node/a.ts', "from '../test/lines.ts'", 'lines.ts'],
   ['imports point down', 'node/text.ts', "from './storage/level.ts'", 'level.ts'],
   ['imports point down', 'node/network/a.ts', "from '../program/b.ts'", 'program/b.ts'],
   ['imports point down', 'node/poetry/a.ts', "from '../text.ts'", 'poetry is no folder'],

@@ -1,9 +1,27 @@
-/** Entry point of `anwansi/client`: the HTTP client, jobs, queries, machines, tables and the verifier. */
+/**
+ * Entry point of `anwansi/client`: everything that a program does with a network, in Node or a web page.
+ *
+ * A client does not trust its node: it verifies each result and each proof on its own machine.
+ *
+ * - `http/` is the HTTP client of a node. All other folders use it.
+ * - `jobs/` runs programs, queries and commands: `run`, `sql`, `exec`.
+ * - `tables/` creates tables, applies batches and reads rows with proofs.
+ * - `machines/` creates machines and sends them messages.
+ * - `accounts/` signs and follows transactions.
+ * - `verify/` verifies any receipt or proof, without a network.
+ *
+ * The command line and the web pages use the same code, and only add their input and output.
+ */
+
+export { ProtocolError as AnwansiError } from '../../protocol/errors.ts';
+export { InputError } from '../../protocol/input/error.ts';
 export type { FiledExecutor } from '../executor/thread.ts';
+export { JobError } from '../program/job-error.ts';
 export { type Adapter, type Delivery, MachineError } from '../program/machine.ts';
 export { SqlError } from '../sql/error.ts';
 export { formatResult } from '../sql/format.ts';
 export type { SqlResult } from '../sql/result.ts';
+export { CommandError } from '../wasi/error.ts';
 export {
   type AddressOptions,
   type AddressWish,
@@ -18,6 +36,10 @@ export {
   transact,
 } from './accounts/transaction.ts';
 export * from './http/http.ts';
+export { type ExecOptions, exec } from './jobs/exec/library.ts';
+export type { FileSource } from './jobs/host.ts';
+export type { CallOptions, JobUpdate, VerifiedResult } from './jobs/library.ts';
+export { type ProgramOptions, run } from './jobs/program/library.ts';
 export {
   type JobOutcome,
   type JobRequest,
@@ -25,7 +47,8 @@ export {
   type RunOptions,
   runJob,
 } from './jobs/run.ts';
-export { runSql, type SqlEvent, type SqlRequest, sqlEngine } from './jobs/sql.ts';
+export { runSql, type SqlEvent, type SqlRequest, sqlEngine } from './jobs/sql/generator.ts';
+export { type QueryOptions, type QueryResult, type QueryRow, sql } from './jobs/sql/library.ts';
 export { type MachineAccount, openAccount } from './machines/machines.ts';
 export type {
   AppliedBatch,

@@ -1,5 +1,5 @@
 /**
- * Entry point of `anwansi/embedded`: an in-process development network for `runJob`.
+ * Entry point of `anwansi/embedded`: an in-process development network for `anwansi/client`.
  *
  * This folder is the only place that connects a client directly to a node:
  *
@@ -20,7 +20,7 @@ import { folderFiles } from '../program/files.ts';
 import { startEmbedded } from '../runtime/dev-network.ts';
 import { localNode } from './local-node.ts';
 
-/** A running network. Pass it to `runJob` as its options. */
+/** A running network. Spread it into the options of `run`, `sql` or `exec`. */
 export type EmbeddedNetwork = {
   readonly node: Client;
   /** Runs programs in sandboxed child processes. */

@@ -1,8 +1,10 @@
 /** The files of a result, and the path at which each is written. */
 import { type Hex, hex } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
+import { JobError } from '../program/job-error.ts';
 import { type SummedFile, summedFiles } from '../program/kept-outputs.ts';
 import { listedFiles } from '../program/output.ts';
+import { withoutControls } from '../text.ts';
 
 export type OutputFile = SummedFile & {
   /** Its path relative to the output folder. */
@@ -45,7 +47,8 @@ const windowsTraps = /[\\:]|[. ]$|^(con|prn|aux|nul|com\d|lpt\d)(\.|$)/i;
 /** Whether an untrusted path stays inside a folder. */
 export function isPlainPath(path: string): boolean {
   const isPlain = (name: string): boolean =>
-    !/^\.{0,2}$|\p{Cc}/u.test(name) && !(process.platform === 'win32' && windowsTraps.test(name));
+    !/^\.{0,2}$|\p{Cc}/u.test(name) &&
+    !(globalThis.process?.platform === 'win32' && windowsTraps.test(name));
   return path.split('/').every(isPlain);
 }
 
@@ -58,3 +61,21 @@ export type FileSink = {
   /** @returns Why this file could not be written; null on success. */
   readonly write: (file: OutputFile, bytes: Uint8Array) => Promise<string | null>;
 };
+
+/** Whether a path refers to an object store. */
+export const isPrefix = (path: string | undefined): boolean => path?.startsWith('s3://') === true;
+
+/** @param reasons - One reason for each file that was not written. */
+export function unwritten(folder: string, reasons: readonly string[], cause?: unknown): JobError {
+  const more = reasons.length > 1 ? `; nor can ${reasons.length - 1} more of its files` : '';
+  const message = `the result cannot be written to ${folder}: ${withoutControls(reasons[0]!)}${more}`;
+  const hint = 'The receipt holds it: `anwansi verify` with --out writes it to another folder.';
+  return new JobError({ code: 'OUTPUT_UNWRITABLE', message, hint }, { cause });
+}
+
+/** @throws JobError OUTPUT_UNWRITABLE */
+export function filesFor(folder: string, result: Uint8Array): readonly OutputFile[] {
+  const files = outputFiles(result);
+  if (files !== null) return files;
+  throw unwritten(folder, ['it is not a listing of files with names in UTF-8']);
+}

@@ -1,8 +1,10 @@
 /** Admits a program on the submitter's side, and determines which rewriter its job must name. */
+
 import { largeRewriterVersion, paidJobVersion } from '../../protocol/params.ts';
 import { featuresOf } from '../../protocol/versions.ts';
 import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
 import { judgeForAny } from '../executor/program.ts';
+import { rejected } from './error.ts';
 import { refuseTableProgram } from './kind.ts';
 import type { Program } from './program.ts';
 
@@ -41,4 +43,10 @@ export function machineProgram(program: Program): Uint8Array {
   if (firstRefusal !== undefined)
     throw firstRefusal('a job can run such a program, a machine cannot');
   return bytes;
+}
+
+/** Admits a program that is given as bytes. @throws ClientError PROGRAM_REJECTED */
+export function admittedProgram(bytes: Uint8Array): Program {
+  const parts = admittedParts(bytes, (detail) => rejected('the program', detail));
+  return { name: parts.manifest.name || 'the program', bundled: false, ...parts };
 }

@@ -1,29 +1,12 @@
 /** Links commands with this installation's shim, and admits the resulting programs. */
-import { readFile, stat } from 'node:fs/promises';
 import { largeProgramBytesMax } from '../../protocol/params.ts';
 import { ProgramError, type ProgramErrorDetail } from '../../protocol/wasm/error.ts';
 import { admittedParts } from '../program/admitted.ts';
-import { ClientError } from '../program/error.ts';
 import { readShim } from '../program/linked-modules.ts';
 import type { Program } from '../program/program.ts';
-import { systemReason } from '../system-error.ts';
 import { type CommandError, notWasi, tooLarge } from './error.ts';
 import { linkCommand } from './link.ts';
-import { moduleBytesMax } from './module.ts';
 import type { CommandSetting, SideFile } from './origin.ts';
-
-/** @param name - The command's name in messages. @throws ClientError PROGRAM_NOT_FOUND, CommandError */
-export async function readCommand(path: string, name: string): Promise<Uint8Array> {
-  const missing = (reason: string, cause?: unknown): ClientError =>
-    new ClientError({ code: 'PROGRAM_NOT_FOUND', program: name, reason, meant: null }, { cause });
-  const unread = (cause: unknown): never => {
-    throw missing(`it cannot be read: ${systemReason(cause)}`, cause);
-  };
-  const found = await stat(path).catch(unread);
-  if (!found.isFile()) throw missing('expected a .wasm file');
-  if (found.size > moduleBytesMax) throw tooLarge(`it has ${found.size} bytes`);
-  return new Uint8Array(await readFile(path).catch(unread));
-}
 
 function refused({ code, reason }: ProgramErrorDetail): CommandError {
   return code === 'PROGRAM_LIMIT' || code === 'PROGRAM_TOO_LARGE'

@@ -20,8 +20,8 @@ import type { FileContent, ProgramSource } from '../../node/client/verify/reques
 import { nativeSuite } from '../../node/crypto.ts';
 import { findFiles } from '../../node/program/find-files.ts';
 import { systemRefusal } from '../../node/system-error.ts';
-import { readCommand } from '../../node/wasi/command.ts';
 import { programOrigin } from '../../node/wasi/origin.ts';
+import { readCommand } from '../../node/wasi/read-command.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 
 /** Put here by the bundler. */

@@ -2,7 +2,7 @@
 
 import { fetchProgram } from '../../node/client/jobs/named-program.ts';
 import { type RunEvent, runJob } from '../../node/client/jobs/run.ts';
-import { runSql, type SqlRequest } from '../../node/client/jobs/sql.ts';
+import { runSql, type SqlRequest } from '../../node/client/jobs/sql/generator.ts';
 import { executorHost } from '../../node/client/verify/host.ts';
 import { type VerifyReport, verifyFile } from '../../node/client/verify/verify.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';

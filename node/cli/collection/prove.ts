@@ -188,7 +188,7 @@ export async function nodeFor(
     if (node !== null) return { node, failed: context.signal };
   }
   const [{ startNetwork }, { localNode }] = await Promise.all([
-    import('../job/run-job.ts'),
+    import('../job/embedded-network.ts'),
     import('../../embedded/local-node.ts'),
   ]);
   const networkOptions = { seats: 7, faulty: 0, fault: null, seed: null, looking: true };

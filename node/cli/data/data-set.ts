@@ -9,6 +9,7 @@ import {
   listFiles,
   openStores,
 } from '../../data-sets/data-set.ts';
+import { openListed, setsFolder } from '../../data-sets/open.ts';
 import {
   addSet,
   readSet,
@@ -25,8 +26,8 @@ import type { Context } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';
 import { shownReading } from '../frame/print-work.ts';
-import { openListed, setsFolder } from './open.ts';
 import type { StoreValues } from './store-options.ts';
+import { dataUser } from './user.ts';
 
 type Named = { readonly name: string };
 
@@ -73,7 +74,7 @@ export async function add(
   context: Context,
 ) {
   const { name, source: given } = values;
-  const root = await setsFolder(context);
+  const root = await setsFolder(dataUser(context));
   setFolder(root, name);
   if (!isStoreUrl(given) && /^\w+:\/\//.test(given))
     throw usageError(
@@ -89,7 +90,7 @@ export async function add(
 }
 
 export async function update(values: Named & StoreValues, context: Context) {
-  const root = await setsFolder(context);
+  const root = await setsFolder(dataUser(context));
   const before = await readSet(root, values.name);
   const set = await listed(before.name, before, values, context);
   await replaceSet(root, set);
@@ -104,13 +105,13 @@ export async function update(values: Named & StoreValues, context: Context) {
 }
 
 export async function remove({ name }: Named, context: Context) {
-  await removeSet(await setsFolder(context), name);
+  await removeSet(await setsFolder(dataUser(context)), name);
   context.output.result({ name }, `${name} is no longer a data set; its files are kept`);
   return exitCodes.done;
 }
 
 export async function list(_: unknown, context: Context) {
-  const root = await setsFolder(context);
+  const root = await setsFolder(dataUser(context));
   const sets: ReturnType<typeof summary>[] = [];
   for (const name of await setNames(root))
     await readSet(root, name).then(
@@ -125,7 +126,7 @@ export async function list(_: unknown, context: Context) {
 }
 
 export async function show({ name }: Named, context: Context) {
-  const root = await setsFolder(context);
+  const root = await setsFolder(dataUser(context));
   const set = await readSet(root, name);
   const forms = await formsOf(set, setFolder(root, name));
   const lines = [
@@ -147,7 +148,7 @@ const namedCountMax = 20;
 
 export async function check({ name }: Named, context: Context) {
   const { output, signal } = context;
-  const data = await openListed(name, context);
+  const data = await openListed(name, dataUser(context));
   const { set } = data;
   const changes: DataChanges = changesOf(set.files, await listFiles(set, data.stores, signal));
   const other = new Set([...changes.changed, ...changes.removed]);

@@ -24,6 +24,7 @@ import { Command as CommanderCommand, CommanderError } from 'commander';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { poll, withTimeout } from '../../async.ts';
 import { codeEntry } from '../../codes.ts';
+import { JobError } from '../../program/job-error.ts';
 import { MachineError } from '../../program/machine-error.ts';
 import { systemReason, systemRefusal } from '../../system-error.ts';
 import { removeTemporaryFolders } from '../../temporary.ts';
@@ -244,6 +245,7 @@ function exitCodeOf(error: unknown): ExitCode {
 
 function hintOf(error: unknown): string {
   if (error instanceof CliError) return error.detail.hint;
+  if (error instanceof JobError && error.detail.hint !== undefined) return error.detail.hint;
   if (error instanceof ProtocolError) {
     const remedy = codeEntry(error.code)?.remedy;
     return remedy === undefined ? '' : `${remedy}\nMore: anwansi explain ${error.code}`;

@@ -1,4 +1,6 @@
 /** Shows the progress of a long operation on an input: bytes, items, and time remaining. */
+import type { Emit } from '../../client/jobs/events.ts';
+import { reportReading } from '../../client/jobs/reading.ts';
 import type { JobInput } from '../../program/input.ts';
 import type { Output, WorkView } from './output.ts';
 
@@ -11,60 +13,51 @@ function leftMs(share: number, elapsedMs: number): number | null {
   return share < 0.01 || share >= 1 ? null : (elapsedMs * (1 - share)) / share;
 }
 
-/** Wraps an input so that progress is shown while it is read and uploaded. */
-export function shownInput(input: JobInput, output: Pick<Output, 'progress'>): JobInput {
-  const read: JobInput['read'] = (job, keep) =>
-    shownReading(input.files, output, (onRead, onItem) =>
-      input.read({ ...job, onRead }, (item) => {
-        onItem();
-        return keep(item);
-      }),
-    );
-  return { ...input, read };
-}
-
 /** Runs `read` and shows the progress that it reports through its callbacks. */
-export async function shownReading<T>(
+export function shownReading<T>(
   files: JobInput['files'],
   output: Pick<Output, 'progress'>,
   read: (onRead: (bytes: number) => void, onItem: () => void) => Promise<T>,
 ): Promise<T> {
-  const isSized = files.every(({ bytes }) => bytes !== null);
-  const total = isSized ? files.reduce((sum, { bytes }) => sum + bytes!, 0) : null;
-  const startedAt = performance.now();
-  const progress = output.progress();
-  let bytes = 0;
-  let items = 0;
-  const timer = setInterval(() => {
-    const elapsedMs = performance.now() - startedAt;
-    if (elapsedMs < shortWorkMs || bytes === 0) return;
-    // A file may grow while it is read.
-    const done = Math.min(bytes, total ?? bytes);
-    const share = total === null || total === 0 ? null : done / total;
-    const work: WorkView = {
-      share,
-      bytes: { done, total },
-      items: { done: items, total: null },
-      leftMs: share === null ? null : leftMs(share, elapsedMs),
+  return reportReading(files, readingPrinter(output), read);
+}
+
+/** Shows the events `reading` until the event `read`, and ignores all others. */
+export function readingPrinter(output: Pick<Output, 'progress'>): Emit {
+  let latest = { bytes: 0, total: null as number | null, items: 0 };
+  let stop: (() => void) | null = null;
+  const start = (): (() => void) => {
+    const startedAt = performance.now();
+    const progress = output.progress();
+    const timer = setInterval(() => {
+      const elapsedMs = performance.now() - startedAt;
+      const { bytes: done, total, items } = latest;
+      if (elapsedMs < shortWorkMs || done === 0) return;
+      const share = total === null || total === 0 ? null : done / total;
+      const work: WorkView = {
+        share,
+        bytes: { done, total },
+        items: { done: items, total: null },
+        leftMs: share === null ? null : leftMs(share, elapsedMs),
+      };
+      const nothing = { lanes: [], bound: null, guess: null, awaited: null };
+      const subtasks = { done: 0, total: 0 };
+      progress.show({ state: 'reading', elapsedMs, subtasks, work, ...nothing });
+    }, tickMs);
+    return () => {
+      clearInterval(timer);
+      progress.end();
     };
-    const nothing = { lanes: [], bound: null, guess: null, awaited: null };
-    progress.show({
-      state: 'reading',
-      elapsedMs,
-      subtasks: { done: 0, total: 0 },
-      work,
-      ...nothing,
-    });
-  }, tickMs);
-  try {
-    return await read(
-      (length) => void (bytes += length),
-      () => void (items += 1),
-    );
-  } finally {
-    clearInterval(timer);
-    progress.end();
-  }
+  };
+  return (event) => {
+    if (event.kind === 'reading') {
+      latest = event;
+      stop ??= start();
+    } else if (event.kind === 'read') {
+      stop?.();
+      stop = null;
+    }
+  };
 }
 
 /** Shows how many files are done, if the operation takes a long time. */

@@ -3,17 +3,24 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { assert } from '../../../protocol/assert.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
+import { runPipeline } from '../../client/jobs/pipeline.ts';
 import type { JobOptions } from '../../client/jobs/prepare.ts';
 import { defaultLossExponent } from '../../defaults.ts';
+import { openHost } from '../../job-host/host.ts';
 import { findFiles } from '../../program/find-files.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import { filesInput } from '../../program/input.ts';
 import { scratchFolder } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
-import type { JobConnection } from './run-job.ts';
+import type { JobConnection } from './embedded-network.ts';
+import { flagOf } from './job-options.ts';
+import { jobPrinter } from './print-events.ts';
+import { badEnd } from './print-job.ts';
 
 const specFolder = fileURLToPath(new URL('../../../spec/', import.meta.url));
 /** The number of primes below twenty million is well known. */
@@ -31,7 +38,7 @@ export const demo = defineCommand({
   summary: 'Run a query over weather data, count primes and words, and verify the receipts.',
   examples: [['anwansi demo', 'Seven validators in one process; takes half a minute.']],
   run: async (context) => {
-    const { embeddedConnection, startNetwork } = await import('./run-job.ts');
+    const { embeddedConnection, startNetwork } = await import('./embedded-network.ts');
     const { formatResult } = await import('../../sql/format.ts');
     const { readSqlResult } = await import('../../sql/result.ts');
     const { output } = context;
@@ -94,7 +101,7 @@ export const demo = defineCommand({
 });
 
 async function rainJob(): Promise<Pick<JobOptions, 'program' | 'parameters' | 'input'>> {
-  const { admittedProgram } = await import('../../client/jobs/run.ts');
+  const { admittedProgram } = await import('../../program/admitted.ts');
   const { sqlEngine } = await import('../../sql/engine.ts');
   const { sqlJob } = await import('../../sql/job.ts');
   const { parseQuery } = await import('../../sql/query.ts');
@@ -109,20 +116,19 @@ async function runAndVerify(
   connection: JobConnection,
   context: Context,
 ): Promise<{ readonly result: Uint8Array; readonly text: string }> {
-  const { finishAndPrint, submitAndPrint } = await import('./run-job.ts');
-  const { passLaws } = await import('./law-check.ts');
   const named = {
     program: options.program.name,
     input: options.input?.files.map(({ path }) => path) ?? [],
+    params: options.parameters,
   };
-  if (options.isLawful !== true)
-    await passLaws(options, connection, { ...named, params: options.parameters }, context);
-  const job = await finishAndPrint(
-    await submitAndPrint(options, connection, context),
-    connection,
-    context,
-  );
-  await writeFile(receiptFile, job.receipt);
+  const { emit, connect, during } = jobPrinter(named, context);
+  connect(connection);
+  const session = { ...connection, host: openHost({ ...context, emit }), emit, option: flagOf };
+  const outcome = await during(options, runPipeline(options, session));
+  assert(outcome.kind === 'ended', 'the demo follows single jobs');
+  const { prepared, record, audited } = outcome.job;
+  if (audited === null) throw badEnd(hex(prepared.id), record.state, record.reason);
+  await writeFile(receiptFile, audited.receipt);
   const [{ verifyFile }, { commandHost }] = await Promise.all([
     import('../../client/verify/verify.ts'),
     import('../verify/host.ts'),

@@ -4,7 +4,7 @@ import { itemBytesTarget } from '../../../protocol/params.ts';
 import { defaultSubtaskCount } from '../../defaults.ts';
 import { growingSubtasks } from '../../program/kept-outputs.ts';
 import { combiners, memoryMiBRange } from '../../wasi/origin.ts';
-import { jobOptions } from './job-command.ts';
+import { jobOptions } from './job-options.ts';
 
 export const execOptions = {
   input: {

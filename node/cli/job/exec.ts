@@ -1,7 +1,7 @@
 /** The command `exec`: runs an unchanged WASI command on each item of an input. */
 import { type Command, defineCommand } from '../frame/command.ts';
 import { execOptions } from './exec-options.ts';
-import { defaultNetworks, type JobNetworks } from './job-command.ts';
+import { defaultNetworks, type JobNetworks } from './job-options.ts';
 
 export function execOn(networks: JobNetworks): Command {
   return defineCommand({
@@ -32,7 +32,7 @@ export function execOn(networks: JobNetworks): Command {
     options: execOptions,
     misnamed: { '--params': 'Put the arguments of the command behind --.' },
     run: async (context, values) =>
-      (await import('./exec-job.ts')).runCommandJob(context, values, networks),
+      (await import('./exec-request.ts')).runCommandJob(context, values, networks),
   });
 }
 

@@ -4,6 +4,7 @@ import { jobStates } from '../../../protocol/ledger/job-record.ts';
 import type { Client, JobEvent, JobView } from '../../client/http/http.ts';
 import { retryStreamWhileDown } from '../../client/http/retry.ts';
 import { isEnd, seenJob } from '../../client/jobs/gateway.ts';
+import { refusePrefix } from '../../client/jobs/outputs.ts';
 import { resultDocument } from '../../client/verify/document.ts';
 import { hasFiles } from '../../program/output.ts';
 import { plainText } from '../../text.ts';
@@ -21,11 +22,12 @@ import { exitCodes, usageError } from '../frame/error.ts';
 import { checkTarget, writeTarget } from '../frame/options.ts';
 import { table } from '../frame/output.ts';
 import { trustWord } from '../verify/trust.ts';
+import { flagOf } from './job-options.ts';
 import type { FailureWords } from './print-fuel.ts';
 import { badEnd, guessText, jobLines, leaving, programText, progressView } from './print-job.ts';
+import { writeFiles } from './print-outputs.ts';
 import { tellCertainty } from './print-question.ts';
 import { auditRemote, checkVerified, receiptBill, receiptFailure, resultOf } from './remote-job.ts';
-import { refusePrefix, writeFiles } from './result-files.ts';
 import { saveProgram, verifyLine } from './saved-program.ts';
 
 export const jobList = defineCommand({
@@ -264,7 +266,7 @@ export const jobResult = defineCommand({
         return undefined;
       }
       if (out !== null) {
-        refusePrefix(out);
+        refusePrefix(out, { option: flagOf });
         await checkTarget(out);
         await writeTarget(out, result);
       }

@@ -1,6 +1,7 @@
 /** Prints why a job is expected to fail, and how to submit it anyway. */
 
 import { programsPage } from '../../authoring/load-program.ts';
+import type { Explanation } from '../../client/jobs/engine.ts';
 import { ClientError } from '../../program/error.ts';
 import type { FailingLines, PredictedFailure } from '../../program/failure.ts';
 import {
@@ -43,21 +44,55 @@ export function jobWords({ program, input, params }: NamedJob, more = ''): strin
 /**
  * The error for a job that was not submitted because it would fail; other errors are returned
  * unchanged.
+ * @param explanation - Absent if the user wrote the program, who then gets advice for authors.
  */
-export function refusedJob(error: unknown, job: NamedJob, program: Program): unknown {
+export function refusedJob(
+  error: unknown,
+  job: NamedJob,
+  program: Program,
+  explanation?: Explanation,
+): unknown {
   if (!(error instanceof ClientError) || !('failure' in error.detail)) return error;
   const { failure, code } = error.detail;
-  const lines = [
-    'Nothing was submitted, and nothing is paid.',
-    ...failureHints(failure, program),
-    closerLine(failure, job),
-    'To submit it all the same: --unchecked.',
+  const hints =
+    explanation === undefined
+      ? [...failureHints(failure, program), closerLine(failure, job)]
+      : classHints(
+          failure,
+          failure.what,
+          failure.what === 'item' ? failure.place?.bytes : 0,
+          false,
+        );
+  const lines = [unpaidLine, ...hints, 'To submit it all the same: --unchecked.'];
+  return failureError({ code, message: error.message, lines, isPaid: false }, explanation, error);
+}
+
+const unpaidLine = 'Nothing was submitted, and nothing is paid.';
+
+/** The description of a failure for any program, with lines of advice. */
+type GeneralFailure = {
+  readonly code: string;
+  readonly message: string;
+  readonly lines: readonly string[];
+  readonly isPaid: boolean;
+};
+
+/** The error for a program's failure, in the terms of its engine if that explains it. */
+export function failureError(
+  general: GeneralFailure,
+  { instead, suffix = '', exitStatus }: Explanation = {},
+  cause?: unknown,
+): CliError {
+  const { code, message } = instead ?? { ...general, message: `${general.message}${suffix}` };
+  const paidLine = general.isPaid ? 'The job was paid for.' : unpaidLine;
+  const hint = [
+    ...(instead === undefined ? general.lines : [paidLine]),
+    ...(exitStatus === undefined
+      ? []
+      : [`If that status is not a failure: --ok-status 0,${exitStatus}.`]),
     `More: anwansi explain ${code}`,
-  ];
-  return new CliError(
-    { code, message: error.message, hint: lines.join('\n'), exitCode: exitCodes.jobFailed },
-    { cause: error },
-  );
+  ].join('\n');
+  return new CliError({ code, message, hint, exitCode: exitCodes.jobFailed }, { cause });
 }
 
 /** Suggests a command for inspecting a failure. */
@@ -117,12 +152,15 @@ function classHints(
   { class: failure, said, limit }: PredictedFailure,
   name: keyof FuelLimits,
   argumentBytes = 0,
+  isAuthor = true,
 ): readonly string[] {
   const trapped = trapHint(said);
   if (trapped !== null) return [trapped];
   if (failure === 'too-deep')
     return ['No option lets calls go deeper: recurse less, or loop over a stack of your own.'];
-  return failure === 'out-of-fuel' ? [raiseText(name, limit, leastCallFuel(argumentBytes))] : [];
+  return failure === 'out-of-fuel'
+    ? [raiseText(name, limit, leastCallFuel(argumentBytes), isAuthor)]
+    : [];
 }
 
 /**
@@ -133,8 +171,10 @@ export function raiseText(
   name: keyof FuelLimits,
   limit: bigint,
   needed = leastCallFuel(0),
+  isAuthor = true,
 ): string {
   const most = fuelMaxima[name];
+  if (limit >= most && !isAuthor) return 'That is the most that a job may give.';
   if (limit >= most)
     return 'That is the most that a job may give: let the program do less at once. `anwansi program bench PROGRAM` measures it.';
   const more = `${fuelFlags[name]} ${formatFuel(raisedLimit(name, limit, needed))}`;

@@ -21,6 +21,8 @@ import {
 import type { LaneReport } from '../../../protocol/receipt/job/lane.ts';
 import type { DrawPlan } from '../../../protocol/sampling/plan.ts';
 import type { Estimate } from '../../authoring/workspace.ts';
+import type { Explanation } from '../../client/jobs/engine.ts';
+import { failureCode, trapOf } from '../../client/jobs/fault.ts';
 import type { PredictedFailure } from '../../program/failure.ts';
 import { foreseenFailures, foreseenSentence, openEnds } from '../../program/forecast.ts';
 import {
@@ -36,9 +38,10 @@ import {
 import type { Measured } from '../../program/measure.ts';
 import { type PaidTerms, paidFields } from '../../program/paid-combines.ts';
 import type { Program } from '../../program/program.ts';
-import { CliError, type ExitCode, exitCodes } from '../frame/error.ts';
+import { type CliError, type ExitCode, exitCodes } from '../frame/error.ts';
 import {
   closerLine,
+  failureError,
   failureHints,
   foreseenDocument,
   itemCommand,
@@ -54,22 +57,18 @@ export type FailureWords = { readonly message: string; readonly hint: string };
 
 const agreed = 'Enough validators agree on it: the program is at fault, not the network.';
 
-/** The error code for a job that failed because of its program. */
-export function failureCode({ class: failure }: JobFailure): string {
-  return failure === 'combine-failed' ? 'COMBINE_FAILED' : 'JOB_ITEM_FAILED';
-}
-
 /** The error for a job that failed because of its program. */
 export function failedJob(
   failure: JobFailure,
   job: Job,
   measured: Measured | null,
   named: NamedJob | null = null,
+  explanation?: Explanation,
 ): CliError {
   const code = failureCode(failure);
-  const { message, hint } = failureWords(failure, job, measured, named);
-  const detail = { code, message, ...moreHint(hint, code), exitCode: exitCodes.jobFailed };
-  return new CliError(detail, { cause: failure });
+  const isAuthor = explanation === undefined;
+  const { message, hint } = failureWords(failure, job, measured, named, isAuthor);
+  return failureError({ code, message, lines: [hint], isPaid: true }, explanation, failure);
 }
 
 /** The error for a settled job whose result cannot be computed. */
@@ -77,15 +76,12 @@ export function unrenderableJob(
   fold: FoldOutcome,
   job: Job | null,
   reason: string | null = null,
+  explanation?: Explanation,
 ): CliError {
   const code = 'RESULT_UNRENDERABLE';
   const { message: what, hint } = unrenderableWords(fold, job);
-  const message = reason?.includes('trapped: ') ? `${what} (${reason})` : what;
-  return new CliError({ code, message, ...moreHint(hint, code), exitCode: exitCodes.jobFailed });
-}
-
-function moreHint(hint: string, code: string): { readonly hint: string } {
-  return { hint: `${hint}\nMore: anwansi explain ${code}` };
+  const message = trapOf(reason) !== null ? `${what} (${reason})` : what;
+  return failureError({ code, message, lines: [hint], isPaid: true }, explanation);
 }
 
 /**
@@ -97,32 +93,33 @@ export function failureWords(
   job: Job,
   measured: Measured | null,
   named: NamedJob | null = null,
+  isAuthor = true,
 ): FailureWords {
   const sentence = failureSentence(failure);
   const limits = limitsOf(job);
-  const closer = closerText(failure, job, named);
+  const closer = isAuthor ? `\n${closerText(failure, job, named)}` : '';
   switch (failure.class) {
     case 'out-of-fuel':
       return {
         message: `${sentence}: it used up its ${limitText(limits.item)}${measuredText(measured)}`,
-        hint: `${raiseText('item', limits.item, highestFuelOf(measured))}\n${closer}`,
+        hint: `${raiseText('item', limits.item, highestFuelOf(measured), isAuthor)}${closer}`,
       };
     case 'too-deep':
       return {
         message: `${sentence}: its calls go deeper than any program’s may`,
-        hint: `No option changes that limit: recurse less deeply, or loop over a stack of your own.\n${closer}`,
+        hint: `No option changes that limit: recurse less deeply, or loop over a stack of your own.${closer}`,
       };
     case 'combine-failed':
       return {
         message: sentence,
         hint:
-          `${agreed}\n${closer}\n` +
+          `${agreed}${closer}\n` +
           `Why it failed depends on the seat. ${failedCombineText(job, failure.subtask === null)}`,
       };
     default:
       return {
         message: sentence,
-        hint: `${agreed}\n${closer}`,
+        hint: `${agreed}${closer}`,
       };
   }
 }

@@ -1,12 +1,16 @@
 /** Prints the outcome of a run: the result, its assurance, and the path of its receipt. */
 import { resolve } from 'node:path';
 import { hex } from '../../../protocol/bytes.ts';
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { formatRatio } from '../../../protocol/ratio.ts';
+import type { Explanation } from '../../client/jobs/engine.ts';
+import type { EndedJob } from '../../client/jobs/submit.ts';
 import { resultDocument } from '../../client/verify/document.ts';
 import { limitsOf } from '../../program/fuel.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { writeTarget } from '../frame/options.ts';
+import type { JobConnection } from './embedded-network.ts';
 import { tellDissent } from './print-dissent.ts';
 import type { NamedJob } from './print-forecast.ts';
 import {
@@ -18,7 +22,16 @@ import {
   unrenderableJob,
 } from './print-fuel.ts';
 import { tellCertainty } from './print-question.ts';
-import type { FinishedJob } from './run-job.ts';
+
+/** A job that ended with a receipt. */
+export type FinishedJob = Omit<EndedJob, 'audited'> &
+  NonNullable<EndedJob['audited']> &
+  Pick<JobConnection, 'node' | 'url'> & {
+    readonly genesis: Genesis;
+    readonly executedItems: number | null;
+    /** Absent if the user wrote the program. */
+    readonly explanation: Explanation | undefined;
+  };
 
 /** Converts a result into the output to show, plus any extra fields for the `--json` document. */
 export type Present = (
@@ -90,11 +103,11 @@ export async function tellRun(
   if (result === null && unkept !== null) output.warn(`${unkept.message}. ${unkept.detail.hint}`);
   if (conclusion.failure !== null) {
     if (output.json) output.result(data(null), '');
-    throw failedJob(conclusion.failure, terms, prepared.measured, named);
+    throw failedJob(conclusion.failure, terms, prepared.measured, named, job.explanation);
   }
   if (result === null) {
     if (output.json) output.result(data(null), '');
-    throw unrenderableJob(job.fold, terms, job.foldReason);
+    throw unrenderableJob(job.fold, terms, job.foldReason, job.explanation);
   }
   const { shown, fields } = (await present?.(result, job)) ?? { shown: result };
   const unwritten =
@@ -182,6 +195,6 @@ function document(
       drawn: record.includedHeight + 1,
       settled: record.ended,
     },
-    timings: { ...timings, networkMs },
+    timings: { networkMs, ...timings },
   };
 }

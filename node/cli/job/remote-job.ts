@@ -17,6 +17,7 @@ import { scratchFolder, toldAway } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { chosenTrust } from '../verify/trust.ts';
+import type { JobConnection } from './embedded-network.ts';
 import {
   type Bill,
   billOf,
@@ -25,7 +26,6 @@ import {
   failureWords,
   unrenderableJob,
 } from './print-fuel.ts';
-import type { JobConnection } from './run-job.ts';
 
 /** The user's options for a job that runs through a node. */
 export type RemoteValues = {
@@ -63,7 +63,6 @@ export async function remoteConnection(
   return {
     gateway,
     executor,
-    scratch,
     files,
     keys,
     trust,

@@ -1,13 +1,7 @@
-/** The command `run`: runs a program as a job on a network and saves its receipt. */
-import { loadProgram } from '../../authoring/load-program.ts';
-import { ClientError } from '../../program/error.ts';
-import { refuseTableProgram } from '../../program/kind.ts';
-import { programOutput, takesFiles } from '../../program/output.ts';
+import type { EngineContext } from '../../client/jobs/engine.ts';
 import { type Command, defineCommand } from '../frame/command.ts';
-import { usageError } from '../frame/error.ts';
 import { programArgument } from '../frame/options.ts';
-
-import { defaultNetworks, type JobNetworks, jobOptions, runJobCommand } from './job-command.ts';
+import { defaultNetworks, type JobNetworks, jobOptions } from './job-options.ts';
 
 /** Creates the command, which uses a node from `find` or an embedded network from `start`. */
 export function runOn(
@@ -79,57 +73,15 @@ export function runOn(
       '--seats': 'Use --nodes N for the number of validators of an embedded network.',
     },
     run: async (context, values) => {
-      const { each, params } = values;
-      if (each.length > 0 && values.input.length > 0)
-        throw usageError('--input and --each exclude each other', 'Give one of them.');
-      const paths = [...values.input, ...each];
-      if (values.table !== undefined && paths.length + values.data.length > 0)
-        throw usageError('--table is the whole input', 'Give no files or data set beside it.');
-      const program = await loadProgram(values.program, context.resolvePath);
-      refuseTableProgram(program, 'a job');
-      const { outputOptions } = await import('./result-files.ts');
-      const { values: outputs, ...made } = await outputOptions(program, values, context);
-      const work = async () => {
-        const { findFiles } = await import('../../program/find-files.ts');
-        const { filesInput } = await import('../../program/input.ts');
-        const mayBeEmpty = takesFiles(program.bytes);
-        if (each.length > 0 && !mayBeEmpty)
-          throw usageError(
-            `--each: ${program.name} does not take whole files`,
-            'Use --input. For --each, a program has a `map` alone, or "input": {"kind":"files"}.',
-          );
-        const hasInput = paths.length + values.data.length > 0 || values.table !== undefined;
-        if (hasInput && program.exports.generates)
-          throw new ClientError({ code: 'INPUT_NEEDLESS', program: program.name });
-        const data =
-          values.data.length === 0
-            ? undefined
-            : await (await import('./data-job.ts')).onlyData(values.data, paths, context);
-        const table =
-          values.table === undefined
-            ? undefined
-            : await (await import('./table-input.ts')).pagesInput(
-                values.table,
-                program,
-                values,
-                context,
-              );
-        const input = hasInput
-          ? filesInput((table ?? data)?.files ?? (await findFiles(paths, { mayBeEmpty })))
-          : null;
-        const named = { program: values.program, input: paths, params };
-        const isLawful = programOutput(program.bytes) !== null;
-        return {
-          parameters: params ?? '',
-          input,
-          data,
-          tables: table?.saved,
-          named,
-          isLawful,
-          ...made,
-        };
-      };
-      return runJobCommand(context, { ...values, ...outputs }, work, { start, find });
+      const [{ programWork }, { runJobCommand }] = await Promise.all([
+        import('../../client/jobs/program/work.ts'),
+        import('./job-command.ts'),
+      ]);
+      const { program, input, each, params } = values;
+      const request = { ...values, parameters: params ?? '' };
+      const named = { program, input: [...input, ...each], params };
+      const prepare = (engine: EngineContext) => programWork(request, engine);
+      return runJobCommand(context, values, { named, prepare }, { start, find });
     },
   });
 }

@@ -1,6 +1,6 @@
 /** The command `sql`: runs a query over files as a job, and saves its receipt. */
 import { defineCommand } from '../frame/command.ts';
-import { defaultNetworks, type JobNetworks, jobOptions } from './job-command.ts';
+import { defaultNetworks, type JobNetworks, jobOptions } from './job-options.ts';
 
 // The SQL engine ships with Anwansi, so there are no laws to check.
 const { unchecked, ...options } = jobOptions;
@@ -75,7 +75,7 @@ export function sqlOn(networks: JobNetworks) {
       '--input': "Name the file in the query, as in FROM 'sales.csv', or use --table NAME=PATH.",
     },
     run: async (context, values) => {
-      const { explainQuery, runQuery } = await import('./sql-job.ts');
+      const { explainQuery, runQuery } = await import('./sql-request.ts');
       return values.explain ? explainQuery(values, context) : runQuery(values, context, networks);
     },
   });

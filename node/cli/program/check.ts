@@ -19,7 +19,6 @@ import { shellWord } from '../../text.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { checkTarget, programArgument, writeTarget } from '../frame/options.ts';
-import { checkProgress, rememberCheck } from '../job/law-check.ts';
 import {
   closerLine,
   failureHints,
@@ -28,6 +27,8 @@ import {
   type NamedJob,
 } from '../job/print-forecast.ts';
 import { foreseenOf } from '../job/print-fuel.ts';
+import { checkProgress } from './check-progress.ts';
+import { rememberCheck } from './remember-check.ts';
 import { checkTableProgram } from './table-check.ts';
 
 export const programCheck = defineCommand({

@@ -11,6 +11,7 @@ import { fileKindOf, fileKinds } from '../../client/verify/kinds.ts';
 import type { FileContent, ReaderCopies, VerifyRequest } from '../../client/verify/request.ts';
 import { sideFileCheck } from '../../client/verify/table-input.ts';
 import { type VerifyReport, verifyFile } from '../../client/verify/verify.ts';
+import { checkFolder } from '../../outputs/folder.ts';
 import { findFiles, findLinkedFiles } from '../../program/find-files.ts';
 import { hasFiles } from '../../program/output.ts';
 import { usageError } from '../frame/error.ts';
@@ -18,7 +19,7 @@ import { checkTarget, writeTarget } from '../frame/options.ts';
 import type { Output } from '../frame/output.ts';
 import { programBeside } from './audit-files.ts';
 import { printReport } from './print-report.ts';
-import { checkFolder, writeFolder } from './result-folder.ts';
+import { writeFolder } from './write-folder.ts';
 
 /**
  * Reads a file that could be a program; null for a folder, a missing file, or a file that is too

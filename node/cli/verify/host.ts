@@ -10,13 +10,12 @@ import type { Reexecution, VerifyHost } from '../../client/verify/request.ts';
 import { nativeSha256, nativeSuite } from '../../crypto.ts';
 import type { FiledExecutor } from '../../executor/thread.ts';
 import { type HashedFile, hashedFile, type OutputCopy } from '../../outputs/compare.ts';
-import { isPlainPath } from '../../outputs/files.ts';
+import { isPlainPath, isPrefix } from '../../outputs/files.ts';
 import { ClientError } from '../../program/error.ts';
 import { findFiles } from '../../program/find-files.ts';
 import { type NodeValues, openClient } from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import type { Context } from '../frame/command.ts';
-import { isPrefix } from './result-folder.ts';
 
 export type CommandHost = VerifyHost & { readonly reexecution: (count: number) => Reexecution };
 

@@ -9,8 +9,8 @@ import { openProject } from '../../authoring/project.ts';
 import { isFile, projectFile } from '../../authoring/project-folder.ts';
 import type { FileContent } from '../../client/verify/request.ts';
 import { AuthoringError } from '../../program/error.ts';
-import { readCommand } from '../../wasi/command.ts';
 import { programOrigin } from '../../wasi/origin.ts';
+import { readCommand } from '../../wasi/read-command.ts';
 import type { Context } from '../frame/command.ts';
 
 /**

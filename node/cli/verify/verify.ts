@@ -183,8 +183,9 @@ function inputSource(
         paths.length === 0 ? [] : await findFiles(paths, { mayBeEmpty }),
       ];
       for (const name of dataSets) {
-        const { openData } = await import('../data/open.ts');
-        files.push((await openData(name, context)).files);
+        const { openData } = await import('../../data-sets/open.ts');
+        const { dataUser } = await import('../data/user.ts');
+        files.push((await openData(name, dataUser(context))).files);
       }
       return files.flat();
     },

@@ -2,7 +2,7 @@
 
 import { randomBytes, randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
-import { mkdtemp, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { type Cid, formatCid, parseCid } from '../../../protocol/merkle/cid.ts';
@@ -11,9 +11,8 @@ import { costTableVersion, itemCountMax, rewriterVersion } from '../../../protoc
 import { deadline } from '../../async.ts';
 import { nativeSha256 } from '../../crypto.ts';
 import { makeFolder } from '../../folders.ts';
-import type { Executor } from '../../interfaces.ts';
+import type { Executor, Files } from '../../interfaces.ts';
 import { nameBlob } from '../../storage/blob-files.ts';
-import { folderFiles } from '../files.ts';
 import type { InputOf, JobInput } from '../input.ts';
 import type { Program, SandboxedProgram } from '../program.ts';
 import { type Check, checkLaws, quickBounds, quickRunCount } from './check.ts';
@@ -158,8 +157,8 @@ export type LawStatus = {
 
 export type LawCheckParts = {
   readonly executor: Executor;
-  /** A folder that the executor may read. */
-  readonly scratch: string;
+  /** Files that the executor can read. Those that the check writes are removed at its end. */
+  readonly files: Files;
   readonly remembered: ReportCache;
   readonly signal: AbortSignal;
   /**
@@ -182,7 +181,7 @@ export async function lawsBefore(
     readonly parameters: string;
     readonly input: JobInput | null;
   },
-  { executor, scratch, remembered, signal, broke: onBroken = () => {} }: LawCheckParts,
+  { executor, files: shared, remembered, signal, broke: onBroken = () => {} }: LawCheckParts,
 ): Promise<LawStatus | null> {
   const cid = nameBlob(program.bytes).cid as Cid;
   const passed = new TextEncoder().encode(parameters);
@@ -191,7 +190,12 @@ export async function lawsBefore(
   const isRefuted = narrow !== null && (await hasItems(input, job, narrow.input));
   const known = isRefuted ? narrow : await remembered.read(cid, passed);
   if (known !== null) return { report: known, check: null, late: false };
-  const folder = await mkdtemp(join(scratch, 'laws-'));
+  const written: Promise<string>[] = [];
+  const write: Files['write'] = (bytes) => {
+    const path = shared.write(bytes);
+    written.push(path);
+    return path;
+  };
   const late = deadline();
   late.set(checkMsMax);
   let shrinkDeadline = Number.POSITIVE_INFINITY;
@@ -202,7 +206,7 @@ export async function lawsBefore(
     onBroken();
   };
   try {
-    const files = folderFiles(folder);
+    const files = { ...shared, write };
     const programPath = await files.write(program.bytes);
     const subject: SandboxedProgram = {
       program,
@@ -229,7 +233,7 @@ export async function lawsBefore(
     return { report, check, late: late.signal.aborted };
   } finally {
     late.clear();
-    await rm(folder, { recursive: true, force: true });
+    await Promise.allSettled(written.map(async (path) => shared.remove(await path)));
   }
 }
 

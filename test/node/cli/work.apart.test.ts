@@ -7,7 +7,8 @@ import {
   renderProgress,
   startProgress,
 } from '../../../node/cli/frame/output.ts';
-import { executionWork, shortWorkMs, shownInput } from '../../../node/cli/frame/print-work.ts';
+import { executionWork, readingPrinter, shortWorkMs } from '../../../node/cli/frame/print-work.ts';
+import { reportedInput } from '../../../node/client/jobs/reading.ts';
 import { type JobInput, memoryFile, type ReadInput } from '../../../node/program/input.ts';
 
 beforeEach(() => void vi.useFakeTimers());
@@ -33,7 +34,10 @@ async function reading(pieceMs: number, { isTTY = false, isSized = true, fails =
       return {} as ReadInput;
     },
   };
-  const read = shownInput(input, output).read({ program: none, parameters: none }, async () => {});
+  const read = reportedInput(input, readingPrinter(output)).read(
+    { program: none, parameters: none },
+    async () => {},
+  );
   expect(
     await read.then(
       () => false,

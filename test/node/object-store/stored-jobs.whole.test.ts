@@ -11,7 +11,7 @@ import { wait } from '../../../node/async.ts';
 import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { type Gateway, remoteGateway } from '../../../node/client/jobs/gateway.ts';
 import { type JobOptions, prepareJob } from '../../../node/client/jobs/prepare.ts';
-import { finishJob } from '../../../node/client/jobs/run.ts';
+import { finishJob } from '../../../node/client/jobs/submit.ts';
 import { nativeKeys, nativeSuite } from '../../../node/crypto.ts';
 import { localNode } from '../../../node/embedded/local-node.ts';
 import type { Network, StoredPlace } from '../../../node/interfaces.ts';
@@ -128,7 +128,10 @@ async function prepare(node: AnwansiNode, items: Uint8Array[], places: (StoredPl
   const finish = async (by = gateway): Promise<string> => {
     const trust = checkpointOf(machines.genesis, devPolicy);
     const parts = { gateway: by, executor, files, keys, trust, suite: nativeSuite };
-    const { audited } = await finishJob(prepared, parts, signal, () => undefined);
+    const { audited } = await finishJob(
+      { prepared, prepareMs: 0 },
+      { ...parts, signal, emit: () => undefined },
+    );
     return Buffer.from(audited!.conclusion.result!).toString();
   };
   const submit = () => gateway.submit(prepared.signed, signal, hint);

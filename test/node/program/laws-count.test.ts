@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type ChildPool, createExecutor } from '../../../node/executor/pool.ts';
+import { folderFiles } from '../../../node/program/files.ts';
 import { forgetful, lawsBefore } from '../../../node/program/laws/cache.ts';
 import { itemCountMax } from '../../../protocol/params.ts';
 import { i32, i64, op, program } from '../../fixtures/programs/assemble.ts';
@@ -35,7 +36,7 @@ const looked = (items: bigint) => {
   const named = { ...subject, name: 'counting', bundled: false };
   return lawsBefore(
     { program: named, parameters: '', input: null },
-    { executor, scratch, remembered: forgetful, signal },
+    { executor, files: folderFiles(scratch), remembered: forgetful, signal },
   );
 };
 const most = BigInt(itemCountMax);

@@ -7,7 +7,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { passLaws } from '../../../node/cli/job/law-check.ts';
 import { programCheck } from '../../../node/cli/program/check.ts';
 import { type ChildPool, createExecutor } from '../../../node/executor/pool.ts';
 import type { Executor } from '../../../node/interfaces.ts';
@@ -17,6 +16,7 @@ import { eightByteProgram } from '../../fixtures/programs/lawless.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { inputAt } from '../../support/programs/inputs.ts';
 import { lawSubject } from '../../support/programs/law-subject.ts';
+import { passLaws } from '../../support/programs/pass-laws.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-laws-spared-'));
 const sound = eightByteProgram('sum');

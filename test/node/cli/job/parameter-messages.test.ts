@@ -3,7 +3,8 @@
 // Method: pass possible executor responses to the functions that count items, and check the code
 // catalog.
 import { expect, test } from 'vitest';
-import { submitAndPrint } from '../../../../node/cli/job/run-job.ts';
+import { flagOf } from '../../../../node/cli/job/job-options.ts';
+import { submitJob } from '../../../../node/client/jobs/submit.ts';
 import { codeEntry } from '../../../../node/codes.ts';
 import { countItems } from '../../../../node/program/measure.ts';
 import { bytes, never } from '../../../support/execution/sandbox.ts';
@@ -47,10 +48,9 @@ test('an error about rejected parameters says where to find the expected ones', 
     const gateway = { putBlob: async () => bytes(''), file: async () => '' };
     const reason = 'anw_count refused these parameters';
     const executor = { count: async () => ({ ...trapped, class: 'bad-value', reason }) };
-    const ground = { gateway, executor, scratch: '' };
-    const context = { output: {}, signal: never };
+    const session = { gateway, executor, signal: never, option: flagOf };
     const full = { ...wish, input: null };
-    return submitAndPrint(full as never, ground as never, context as never).then(
+    return submitJob(full as never, session as never).then(
       () => ({ message: '', detail: { hint: '' } }),
       (error: unknown) => error as { message: string; detail: { hint: string } },
     );
@@ -60,7 +60,7 @@ test('an error about rejected parameters says where to find the expected ones', 
   expect(theirs.detail.hint).toContain('docs/programs.md says what primes expects');
   const own = await refusal('collatz', false, '');
   expect(own.message).toMatch(/^no --params was given: anw_count refused/);
-  expect(own.detail.hint).toContain('what collatz expects, its author knows');
+  expect(own.detail.hint).toContain('ask the author of collatz what it expects');
   expect(own.detail.hint).not.toContain('docs/programs.md');
 });
 

@@ -13,13 +13,9 @@ import {
   progressLine,
   startProgress,
 } from '../../../../node/cli/frame/output.ts';
-import {
-  checkProgress,
-  passLaws,
-  unlookedLine,
-  untestedLines,
-} from '../../../../node/cli/job/law-check.ts';
+import { unlookedLine, untestedLines } from '../../../../node/cli/job/print-laws.ts';
 import { programCheck } from '../../../../node/cli/program/check.ts';
+import { checkProgress } from '../../../../node/cli/program/check-progress.ts';
 import { type ChildPool, createExecutor } from '../../../../node/executor/pool.ts';
 import { checkLaws, quickBounds } from '../../../../node/program/laws/check.ts';
 import { readLawReport } from '../../../../node/program/laws/report.ts';
@@ -29,6 +25,7 @@ import { type CombineName, eightByteProgram } from '../../../fixtures/programs/l
 import { runWords } from '../../../support/cli/command-line.ts';
 import { inputAt } from '../../../support/programs/inputs.ts';
 import { floatItems, lawSubject } from '../../../support/programs/law-subject.ts';
+import { passLaws } from '../../../support/programs/pass-laws.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-laws-words-'));
 let executor: ChildPool;
@@ -212,7 +209,7 @@ describe('a counterexample', () => {
         context as never,
       );
     };
-    await expect(passed('first')).rejects.toMatchObject({ detail: { exitCode: 4 } });
+    await expect(passed('first')).rejects.toMatchObject({ code: expect.stringMatching(/^LAW_/) });
     expect(notes).toEqual([
       'a law is broken; making the example small, at most 3 s and what runs then',
     ]);

@@ -2,20 +2,14 @@
 import { constants, lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { valueBytesMax } from '../../../protocol/params.ts';
-import { deliver } from '../../client/jobs/output-files.ts';
-import { makeFolder } from '../../folders.ts';
-import type { FileSink } from '../../outputs/files.ts';
-import { digestOf, isPlainPath, type OutputFile, outputFiles } from '../../outputs/files.ts';
-import { isMissing, systemCode, systemReason } from '../../system-error.ts';
-import { withoutControls } from '../../text.ts';
-import { CliError, exitCodes } from '../frame/error.ts';
-import { unwritable } from '../frame/options.ts';
+import { valueBytesMax } from '../../protocol/params.ts';
+import { makeFolder } from '../folders.ts';
+import { JobError } from '../program/job-error.ts';
+import { isMissing, systemCode, systemReason } from '../system-error.ts';
+import type { FileSink } from './files.ts';
+import { digestOf, isPlainPath, type OutputFile, unwritten } from './files.ts';
 
-/** Whether a path refers to an object store. */
-export const isPrefix = (path: string | undefined): boolean => path?.startsWith('s3://') === true;
-
-/** Checks that a folder is writable or can be created, before the work starts. @throws CliError */
+/** Checks that a folder is writable or can be created, before the work starts. @throws JobError */
 export async function checkFolder(folder: string): Promise<void> {
   const refuse = (cause: Error): never => {
     throw unwritable(folder, systemReason(cause), cause);
@@ -31,29 +25,17 @@ export async function checkFolder(folder: string): Promise<void> {
   }
 }
 
-/** @param reasons - One reason for each file that was not written. */
-export function unwritten(folder: string, reasons: readonly string[], cause?: unknown): CliError {
-  const more = reasons.length > 1 ? `; nor can ${reasons.length - 1} more of its files` : '';
-  const message = `the result cannot be written to ${folder}: ${withoutControls(reasons[0]!)}${more}`;
-  const hint = 'The receipt holds it: `anwansi verify` with --out writes it to another folder.';
-  return new CliError(
-    { code: 'OUTPUT_UNWRITABLE', message, hint, exitCode: exitCodes.usage },
-    { cause },
-  );
-}
-
-/** @throws CliError OUTPUT_UNWRITABLE */
-export function filesFor(folder: string, result: Uint8Array): readonly OutputFile[] {
-  const files = outputFiles(result);
-  if (files !== null) return files;
-  throw unwritten(folder, ['it is not a listing of files with names in UTF-8']);
+function unwritable(folder: string, reason: string, cause?: Error): JobError {
+  const message = `${folder} cannot be written: ${reason}`;
+  const hint = 'Name a file in a directory that exists and that you may write to.';
+  return new JobError({ code: 'OUTPUT_UNWRITABLE', message, hint }, { cause });
 }
 
 /**
  * Creates a sink that writes into a folder. It never follows links inside the folder, and it replaces
  * an existing file instead of writing into it.
  * @param replaces - Whether a file with different content may be replaced.
- * @throws CliError OUTPUT_UNWRITABLE
+ * @throws JobError OUTPUT_UNWRITABLE
  */
 export async function folderSink(folder: string, replaces: boolean): Promise<FileSink> {
   const entered = new Set<string>();
@@ -120,26 +102,4 @@ export async function folderSink(folder: string, replaces: boolean): Promise<Fil
       ),
     write: async (file, bytes) => tried(() => write(file, bytes), String),
   };
-}
-
-/** The file that is written when a result contains only the hashes of its files. */
-const sumsName = 'SHA256SUMS';
-
-/**
- * Writes the files contained in a receipt or, if it has only their hashes, a checksum file.
- * @returns The number of files written.
- * @throws CliError OUTPUT_UNWRITABLE
- */
-export async function writeFolder(
-  folder: string,
-  result: Uint8Array,
-  replaces: boolean,
-): Promise<number> {
-  const named = filesFor(folder, result);
-  const files = named.some(({ bytes }) => bytes === null)
-    ? [{ path: sumsName, place: sumsName, digest: digestOf(result), bytes: result }]
-    : named;
-  const { refusals } = await deliver(files, await folderSink(folder, replaces), null);
-  if (refusals.length > 0) throw unwritten(folder, refusals);
-  return files.length;
 }

@@ -1,15 +1,11 @@
 /** Runs a SQL query on a network, from its tables to the verified rows: `runSql`. */
-import { type InputData, memoryFile } from '../../program/input.ts';
-import { SqlError } from '../../sql/error.ts';
-import type { TableOptions } from '../../sql/input/read-table.ts';
-import type { SqlResult } from '../../sql/result.ts';
-import {
-  admittedProgram,
-  type JobSettings,
-  jobEvents,
-  type RunEvent,
-  type RunOptions,
-} from './run.ts';
+
+import { admittedProgram } from '../../../program/admitted.ts';
+import { type InputData, memoryFile } from '../../../program/input.ts';
+import { SqlError } from '../../../sql/error.ts';
+import type { TableOptions } from '../../../sql/input/read-table.ts';
+import type { SqlResult } from '../../../sql/result.ts';
+import { type JobSettings, jobEvents, type RunEvent, type RunOptions } from '../run.ts';
 
 export type SqlRequest = JobSettings &
   TableOptions & {
@@ -26,11 +22,12 @@ type EndedEvent = Extract<RunEvent, { readonly kind: 'ended' }>;
 /** The events of `runJob`. The last one has the result `table` if its receipt is verified. */
 export type SqlEvent =
   | Exclude<RunEvent, EndedEvent>
-  | (EndedEvent & { readonly table: SqlResult | null });
+  | (Extract<EndedEvent, { readonly reason: null }> & { readonly table: SqlResult })
+  | (Exclude<EndedEvent, { readonly reason: null }> & { readonly table: null });
 
 /** The program that runs queries: SQLite, linked with Anwansi's part. It needs Node. */
 export async function sqlEngine(): Promise<Uint8Array> {
-  return (await import('../../sql/engine.ts')).sqlEngine();
+  return (await import('../../../sql/engine.ts')).sqlEngine();
 }
 
 /** @throws SqlError with a code; the errors of `runJob` */
@@ -40,9 +37,9 @@ export async function* runSql(
 ): AsyncGenerator<SqlEvent, void, undefined> {
   // Loaded on demand: most users of this package never parse a query.
   const [{ knownOptions, sqlFuel, sqlJob }, { parseQuery }, { readSqlResult }] = await Promise.all([
-    import('../../sql/job.ts'),
-    import('../../sql/query.ts'),
-    import('../../sql/result.ts'),
+    import('../../../sql/job.ts'),
+    import('../../../sql/query.ts'),
+    import('../../../sql/result.ts'),
   ]);
   const { tables, types, headerLine, decimal } = request;
   const query = parseQuery(request.query);
@@ -73,7 +70,7 @@ export async function* runSql(
     freeFuel: sqlFuel,
   };
   for await (const event of jobEvents(work, request, options))
-    yield event.kind === 'ended'
-      ? { ...event, table: event.result && readSqlResult(event.result) }
-      : event;
+    if (event.kind !== 'ended') yield event;
+    else if (event.result === null) yield { ...event, table: null };
+    else yield { ...event, table: readSqlResult(event.result) };
 }

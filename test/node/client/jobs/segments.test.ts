@@ -3,8 +3,8 @@
 // Method: seeded histories of appended, changed and removed items.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { planSegments } from '../../../node/data-sets/segments.ts';
-import { segmentCountMax } from '../../../protocol/receipt/job/bundle.ts';
+import { planSegments } from '../../../../node/client/jobs/segments.ts';
+import { segmentCountMax } from '../../../../protocol/receipt/job/bundle.ts';
 
 type Files = readonly (readonly string[])[];
 

@@ -1,5 +1,5 @@
 /** Divides the items of a data set into segments, and finds the earlier segments that can be reused. */
-import { segmentCountMax } from '../../protocol/receipt/job/bundle.ts';
+import { segmentCountMax } from '../../../protocol/receipt/job/bundle.ts';
 
 /** Target number of segments. One change invalidates about one segment's share of the items. */
 const targetSegmentCount = 16;

@@ -1,0 +1,120 @@
+/** Checks the options of a job command against each other, and chooses its network. */
+import { rm } from 'node:fs/promises';
+import {
+  type AdversaryName,
+  adversaryDenominators,
+  adversaryWords,
+} from '../../../protocol/job/job.ts';
+import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
+import type { Client } from '../../client/http/http.ts';
+import { defaultSeatCount } from '../../defaults.ts';
+import { jobNameMax } from '../../interfaces.ts';
+import { type FaultName, faultNames } from '../../runtime/simulated-faults.ts';
+import { isMissing } from '../../system-error.ts';
+import { plainText } from '../../text.ts';
+import { defaultApi, openClient } from '../connection/connect.ts';
+import type { Context } from '../frame/command.ts';
+import { CliError, usageError } from '../frame/error.ts';
+import { parseAdversary, unwritable, writeNew } from '../frame/options.ts';
+import type { JobNetworks, JobValues } from './job-options.ts';
+
+export function checkName(name: string | undefined): void {
+  if (name === undefined || (name !== '' && name === plainText(name, jobNameMax))) return;
+  throw usageError(
+    `--name: expected one line of 1 to ${jobNameMax} characters`,
+    'Use a shorter name on one line.',
+  );
+}
+
+export function checkSince({ data, since, upload, detach }: JobValues): void {
+  if (data.length === 0 && (since !== undefined || upload))
+    throw usageError(
+      `${upload ? '--upload' : '--since'} needs --data`,
+      'Make the files a data set: anwansi data add NAME PATH',
+    );
+  if (since !== undefined && detach)
+    throw usageError(
+      '--since and --detach exclude each other',
+      'The jobs are submitted one by one.',
+    );
+}
+
+export function checkFaults({ nodes = defaultSeatCount, faulty = 0, fault }: JobValues): {
+  readonly nodes: number;
+  readonly faulty: number;
+  readonly fault: FaultName | null;
+} {
+  if (faulty > 0 && fault === undefined)
+    throw usageError('--faulty needs --fault', `Add --fault ${faultNames.join('|')}.`);
+  if (faulty >= nodes)
+    throw usageError(`--faulty ${faulty} leaves no honest validator of ${nodes}`, 'Use fewer.');
+  if (fault === 'equivocate' && faulty > Math.floor((nodes - 1) / 3))
+    throw usageError(
+      `${faulty} of ${nodes} equivocating validators can break consensus itself`,
+      `Use at most ${Math.floor((nodes - 1) / 3)}.`,
+    );
+  return { nodes, faulty, fault: faulty > 0 ? (fault ?? null) : null };
+}
+
+/** The given node, or one found at the default URL; null for an embedded network. @throws USAGE */
+export async function chosenNode(
+  values: JobValues,
+  find: JobNetworks['find'],
+  context: Context,
+): Promise<Client | null> {
+  const { api, nodes, faulty, fault, seed, rules } = values;
+  const own = Object.entries({ nodes, faulty, fault, seed, rules })
+    .filter(([, value]) => value !== undefined)
+    .map(([name]) => `--${name}`);
+  const remote = api !== undefined && api !== 'embedded';
+  if (remote && own.length > 0)
+    throw usageError(
+      `${own.join(', ')} and --api ${api} exclude each other`,
+      'The first is for an embedded network, the second for an existing one.',
+    );
+  if (remote) return openClient(values, context);
+  // These options need a node.
+  const nodeOnlyFlags = [
+    ...(values.detach ? ['--detach'] : []),
+    ...(values.keyFile === undefined ? [] : ['--key-file']),
+    ...(values.trust === undefined ? [] : ['--trust']),
+  ];
+  const needsNode = nodeOnlyFlags.length > 0;
+  const client =
+    api === 'embedded' || own.length > 0 ? null : await find(values, context, needsNode);
+  if (client !== null) return client;
+  if (needsNode)
+    throw usageError(
+      `${nodeOnlyFlags.join(', ')}: not possible with an embedded network, which ends with this command`,
+      `Give a node with --api URL; none was found at ${defaultApi}, or an embedded network was chosen.`,
+    );
+  return null;
+}
+
+/**
+ * Creates and removes a file, because permissions do not show whether a file system accepts new files
+ * (/proc does not).
+ * @throws CliError
+ */
+export async function tryCreating(file: string): Promise<void> {
+  try {
+    await writeNew(file, new Uint8Array(0));
+  } catch (error) {
+    if (error instanceof CliError && error.code === 'OUTPUT_EXISTS') return;
+    const { cause } = error as Error;
+    if (!isMissing(cause)) throw error;
+    throw unwritable(file, 'the system lets no file be made there', cause as Error);
+  }
+  await rm(file, { force: true });
+}
+
+export function adversaryWord(
+  text: string | undefined,
+  seats: number,
+  { output }: Context,
+): AdversaryName {
+  const denominator = text === undefined ? defaultAdversary(seats) : parseAdversary(text);
+  const word = adversaryWords[adversaryDenominators.indexOf(denominator)]!;
+  if (text === undefined) output.detail(`adversary ${word} (default)`);
+  return word;
+}

@@ -1,0 +1,98 @@
+/** Starts the network inside a command, and connects to it. */
+import { randomBytes } from 'node:crypto';
+import { utf8 } from '../../../protocol/bytes.ts';
+import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
+import { ApiError } from '../../client/http/error.ts';
+import type { Client } from '../../client/http/http.ts';
+import { type Gateway, remoteGateway } from '../../client/jobs/gateway.ts';
+import type { Auditor } from '../../client/jobs/plan.ts';
+import type { Submitter } from '../../client/jobs/prepare.ts';
+import { nativeKeys, nativeSuite } from '../../crypto.ts';
+import { countExecuted, type Executed, localNode } from '../../embedded/local-node.ts';
+import type { StoreAccess } from '../../object-store/client.ts';
+import { ClientError } from '../../program/error.ts';
+import { folderFiles } from '../../program/files.ts';
+import { type Embedded, startEmbedded } from '../../runtime/dev-network.ts';
+import type { FaultName } from '../../runtime/simulated-faults.ts';
+import type { Context } from '../frame/command.ts';
+
+/** The settings of an embedded network, including any injected faults. */
+export type EmbeddedJobOptions = {
+  readonly seats: number;
+  readonly faulty: number;
+  readonly fault: FaultName | null;
+  readonly seed: string | null;
+  /** Whether the seats check the laws of programs; unnecessary if this process checks them first. */
+  readonly looking: boolean;
+  /** The version of the network's rules. Defaults to `defaultRules`. */
+  readonly rules?: number | undefined;
+  /** The object stores that the seats may read. */
+  readonly stores?: readonly StoreAccess[];
+};
+
+/** Starts the embedded network; it is stopped and removed when the command ends. */
+export async function startNetwork(
+  options: EmbeddedJobOptions,
+  context: Context,
+): Promise<Embedded> {
+  const { output, onExit } = context;
+  const nonce = options.seed === null ? randomBytes(32) : sha256(utf8(options.seed));
+  const { seats, faulty, fault, looking, rules = defaultRules, stores = [] } = options;
+  const common = { nonce, readable: [], unchecked: !looking, rules, sharesItems: true, stores };
+  const starting = startEmbedded({ seats, faulty, fault, ...common });
+  // Also stop a network that is still starting at Ctrl+C. A network that fails to start stops itself.
+  onExit(async () => (await starting.catch(() => null))?.stop());
+  const network = await starting;
+  const last = Array.from({ length: faulty }, (_, place) => seats - faulty + place);
+  if (fault !== null && faulty > 0)
+    output.note(`network of ${seats} validators, ${fault}: seats ${last.join(', ')}`);
+  else
+    output.note(`network of ${seats} validators on loopback, keys public: for trying things out`);
+  if (faulty > Math.floor((seats - 1) / 3))
+    output.warn('beyond the assumption: the result may be wrong');
+  return network;
+}
+
+/** The network that a job runs on, and what its submitter needs. */
+export type JobConnection = Submitter &
+  Auditor & {
+    /** Fires when the command is interrupted, or the embedded network has failed. */
+    readonly signal: AbortSignal;
+    readonly node: Client;
+    /** URL of the node; null for an embedded network, which ends with the command. */
+    readonly url: string | null;
+    /** Counts the executions of a job, on an embedded network. */
+    readonly executed: ((job: Uint8Array) => Executed) | null;
+  };
+
+/** Connects to an embedded network as its first dev account. */
+export async function embeddedConnection(
+  network: Embedded,
+  context: Context,
+): Promise<JobConnection> {
+  const { executor, scratch, nodes } = network;
+  const { node, failed } = localNode(network);
+  const signal = AbortSignal.any([context.signal, failed]);
+  const files = folderFiles(scratch);
+  const gateway = await remoteGateway(node, { files, signal });
+  const submit: Gateway['submit'] = (...job) =>
+    gateway.submit(...job).catch((error: unknown) => {
+      if (!(error instanceof ApiError)) throw error;
+      throw new ClientError({ code: 'JOB_REFUSED', refusal: error.code });
+    });
+  return {
+    gateway: { ...gateway, submit },
+    executor,
+    files,
+    signal,
+    node,
+    url: null,
+    keys: nativeKeys(devAccountSeed(0)),
+    trust: devTrust,
+    suite: nativeSuite,
+    executed: countExecuted(nodes),
+  };
+}

@@ -1,0 +1,165 @@
+import { spareCountMax } from '../../../protocol/params.ts';
+import { defaultRules, latestRules } from '../../../protocol/versions.ts';
+import type { Client } from '../../client/http/http.ts';
+import {
+  defaultFeeFactor,
+  defaultLoss,
+  defaultSeatCount,
+  defaultSubtaskCount,
+} from '../../defaults.ts';
+import type { Embedded } from '../../runtime/dev-network.ts';
+import { faultNames } from '../../runtime/simulated-faults.ts';
+import { defaultApi, findNode, type NodeValues, nodeOptions } from '../connection/connect.ts';
+import type { Context, Values } from '../frame/command.ts';
+import { fuelOptions } from '../frame/options.ts';
+import type { EmbeddedJobOptions } from './embedded-network.ts';
+
+export const jobOptions = {
+  data: {
+    kind: 'repeated',
+    placeholder: 'NAME',
+    describe: 'A data set as the input; see `anwansi data add`.',
+  },
+  since: {
+    kind: 'path',
+    placeholder: 'RECEIPTS',
+    describe: 'With --data, run only what the receipts in this file lack, and add to them.',
+  },
+  upload: {
+    kind: 'flag',
+    describe: 'With --data, upload the items, for seats that may not read their store.',
+  },
+  subtasks: {
+    kind: 'integer',
+    placeholder: 'M',
+    describe: `Number of subtasks. Default: one per item, at most ${defaultSubtaskCount}; more if that is cheaper.`,
+    min: 1,
+    max: 65_536,
+  },
+  loss: {
+    kind: 'text',
+    placeholder: 'P',
+    describe: 'Accepted probability of a wrong result, 1e-1 to 1e-15; `none` checks nothing.',
+    default: defaultLoss,
+  },
+  adversary: {
+    kind: 'text',
+    placeholder: 'SHARE',
+    describe: 'Share of seats assumed to collude: 0.05, 0.1, 0.2, max.',
+  },
+  spare: {
+    kind: 'integer',
+    placeholder: 'N',
+    describe:
+      'Seats of a lane that may be silent without a further draw; those that work are paid. Default: none; under rules 2 and 3, one where a lane has no more than K seats.',
+    min: 0,
+    max: spareCountMax,
+  },
+  expectWorkers: {
+    kind: 'integer',
+    placeholder: 'N',
+    describe: 'Cores in the fleet of each seat: more subtasks, and deadlines N times shorter.',
+    min: 1,
+    max: 65_536,
+  },
+  ...fuelOptions,
+  feeMax: {
+    kind: 'integer',
+    placeholder: 'N',
+    describe: `Most tokens to offer for a million units of fuel. Default: ${defaultFeeFactor} times the minimum fee.`,
+    min: 1,
+    max: 2 ** 40,
+  },
+  unchecked: {
+    kind: 'flag',
+    describe: 'Submit without the checks of the laws and the cut, even if test items fail.',
+  },
+  nodes: {
+    kind: 'integer',
+    placeholder: 'N',
+    describe: `Validators of an embedded network. Default: ${defaultSeatCount}.`,
+    min: 4,
+    max: 31,
+  },
+  faulty: {
+    kind: 'integer',
+    placeholder: 'K',
+    describe: 'Number of faulty validators in an embedded network.',
+    min: 0,
+    max: 31,
+  },
+  fault: {
+    kind: 'text',
+    placeholder: 'KIND',
+    describe: 'Fault of these validators.',
+    choices: faultNames,
+  },
+  seed: {
+    kind: 'text',
+    placeholder: 'S',
+    describe: 'Seed for a reproducible embedded network.',
+  },
+  rules: {
+    kind: 'integer',
+    placeholder: 'N',
+    describe: `Version of the rules of an embedded network. Default: ${defaultRules}.`,
+    min: 1,
+    max: latestRules(),
+  },
+  api: {
+    kind: 'text',
+    placeholder: 'URL',
+    describe: `URL of a node, or \`embedded\`. Default: ${defaultApi} if a node answers there.`,
+  },
+  tokenFile: nodeOptions.tokenFile,
+  keyFile: {
+    kind: 'source',
+    placeholder: 'FILE',
+    describe: 'Key of the paying account, with a node. Default on development networks: dev0.',
+  },
+  trust: {
+    kind: 'text',
+    placeholder: 'FILE|dev',
+    orSource: true,
+    describe: 'Trust file, with a node. Default: that of the node.',
+  },
+  name: {
+    kind: 'text',
+    placeholder: 'NAME',
+    describe: 'Name shown in `job list`; only the node that you submit to stores it.',
+  },
+  detach: { kind: 'flag', describe: 'Print the job id and exit without waiting; needs a node.' },
+  out: {
+    kind: 'target',
+    orOutput: true,
+    placeholder: 'FILE',
+    describe: 'File for the result. Default: standard output.',
+  },
+  receipt: {
+    kind: 'target',
+    placeholder: 'FILE',
+    describe: 'File for the receipt. Default: PROGRAM-ID.receipt in this directory.',
+  },
+} as const;
+
+/** Starts an embedded network. */
+type Start = (request: EmbeddedJobOptions, context: Context) => Promise<Embedded>;
+
+/** Finds a running node; null if there is none. */
+type Find = (values: NodeValues, context: Context, needsNode: boolean) => Promise<Client | null>;
+
+/** The ways to get a network for a job. Tests substitute their own. */
+export type JobNetworks = { readonly start: Start; readonly find: Find };
+
+export const defaultNetworks: JobNetworks = {
+  start: async (options, context) =>
+    (await import('./embedded-network.ts')).startNetwork(options, context),
+  find: findNode,
+};
+
+export type JobValues = Values<object, typeof jobOptions>;
+
+/** Spells the name of an option as a flag: `okStatus` as `--ok-status`. */
+export function flagOf(name: string): string {
+  return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+}

@@ -1,0 +1,174 @@
+/** Saves the receipt of a job command, and prints how the pipeline ended. */
+import { hex } from '../../../protocol/bytes.ts';
+import { formatRatio } from '../../../protocol/ratio.ts';
+import type { PipelineOutcome } from '../../client/jobs/pipeline.ts';
+import type { JobPlan } from '../../client/jobs/plan.ts';
+import type { VerifiedBundle } from '../../client/jobs/since.ts';
+import { resultDocument } from '../../client/verify/document.ts';
+import { formatFuel } from '../../program/fuel.ts';
+import type { Context } from '../frame/command.ts';
+import { exitCodes } from '../frame/error.ts';
+import { writeTarget } from '../frame/options.ts';
+import { trustWord } from '../verify/trust.ts';
+import type { JobConnection } from './embedded-network.ts';
+import type { JobValues } from './job-options.ts';
+import { printState } from './print-events.ts';
+import type { NamedJob } from './print-forecast.ts';
+import { billOf, unrenderableJob } from './print-fuel.ts';
+import { attachLine, badEnd } from './print-job.ts';
+import { writeFiles } from './print-outputs.ts';
+import { tellCertainty } from './print-question.ts';
+import { failureOf, type Present, tellRun } from './print-run.ts';
+import { saveProgram, verifyLine } from './saved-program.ts';
+
+/** What a command has run, and where. */
+type CommandRun = {
+  readonly plan: JobPlan;
+  readonly connection: JobConnection;
+  readonly networkMs: number;
+  readonly named: NamedJob;
+  readonly present?: Present | undefined;
+};
+
+/** Returns the exit code. @throws CliError if there is no result, or a file could not be written */
+export async function saveAndPrint(
+  outcome: PipelineOutcome,
+  given: CommandRun,
+  givenValues: JobValues,
+  context: Context,
+): Promise<number> {
+  const { outputs } = given.plan;
+  const present: Present | undefined =
+    outputs === undefined
+      ? given.present
+      : (result, job) => writeFiles(outputs, result, job, context);
+  const run = { ...given, present };
+  const values = outputs === undefined ? givenValues : { ...givenValues, out: undefined };
+  switch (outcome.kind) {
+    case 'detached':
+      return printDetached(outcome.prepared.id, run, values, context);
+    case 'bundle':
+      return printBundle(outcome.bundle, run, values, context);
+    case 'ended': {
+      // The receipt of a job that stopped an incremental run must not overwrite the earlier receipts.
+      const receipt = values.since === undefined ? values.receipt : undefined;
+      return printEnded(outcome, run, { ...values, receipt }, context);
+    }
+  }
+}
+
+function receiptFileOf(
+  { program }: JobPlan,
+  id: Uint8Array,
+  { receipt }: JobValues,
+  { resolvePath }: Context,
+): string {
+  return receipt ?? resolvePath(`${program.name}-${hex(id.subarray(0, 4))}.receipt`);
+}
+
+/** Saves the proof of the input tables and returns its path; null if the job reads no table. */
+async function saveTables({ tables }: JobPlan, receiptFile: string): Promise<string | null> {
+  if (tables === undefined) return null;
+  await writeTarget(`${receiptFile}.table`, tables);
+  return `${receiptFile}.table`;
+}
+
+async function printDetached(
+  id: Uint8Array,
+  { plan, connection }: CommandRun,
+  values: JobValues,
+  context: Context,
+): Promise<number> {
+  const { output } = context;
+  if (plan.outputs !== undefined)
+    output.note('--out is not written now: use anwansi job result JOB --out');
+  const tables = await saveTables(plan, receiptFileOf(plan, id, values, context));
+  if (tables !== null) output.note(`its input is proved by: verify --table ${tables}`);
+  const job = hex(id);
+  const attach = attachLine(job, connection.url!);
+  output.note(`the job continues in the background; follow it: ${attach}`);
+  output.note('if no block includes it before its deadline, it is not resubmitted: run it again');
+  output.result({ job, state: 'pending', attach }, job);
+  return exitCodes.done;
+}
+
+async function printEnded(
+  { job: { audited, ...ended }, explanation }: Extract<PipelineOutcome, { readonly kind: 'ended' }>,
+  { plan, connection, networkMs, named, present }: CommandRun,
+  values: JobValues,
+  context: Context,
+): Promise<number> {
+  const { id } = ended.prepared;
+  if (audited === null) {
+    printState(context.output, id, ended.record.state);
+    throw badEnd(hex(id), ended.record.state, ended.record.reason);
+  }
+  const { node, url, gateway, executed } = connection;
+  const receiptFile = receiptFileOf(plan, id, values, context);
+  let tables: string | null = null;
+  const saving = writeTarget(receiptFile, audited.receipt).then(async () => {
+    await saveProgram(receiptFile, audited.audit);
+    tables = await saveTables(plan, receiptFile);
+  });
+  const again =
+    url === null
+      ? 'Its network ended with this command: run the job again for a receipt.'
+      : `The node has it: anwansi job receipt ${hex(id)} --out FILE --api ${url}`;
+  const unkept = await failureOf(saving, again);
+  const verify = verifyLine(receiptFile, trustWord(connection.trust, values.trust), audited.audit);
+  const verifying = tables === null ? verify : `${verify} --table ${tables}`;
+  const job = {
+    ...ended,
+    ...audited,
+    node,
+    url,
+    genesis: gateway.genesis,
+    executedItems: executed?.(id).items ?? null,
+    explanation: plan.explain && explanation,
+  };
+  const outFile = values.out ?? null;
+  return tellRun(
+    job,
+    { networkMs, verifying, receiptFile, unkept, outFile, named, present },
+    context,
+  );
+}
+
+async function printBundle(
+  { audit, result, jobs, counts, ...bundle }: VerifiedBundle,
+  { plan, connection, present }: CommandRun,
+  values: JobValues,
+  { output }: Context,
+): Promise<number> {
+  if (result === null)
+    throw unrenderableJob(bundle.fold, null, bundle.foldReason, bundle.explanation);
+  const file = plan.since!.next;
+  await saveProgram(file, audit);
+  tellCertainty(audit, output);
+  const spent = { mapFuel: 0n, total: 0n };
+  for (const { audited } of jobs) {
+    const bill = billOf(audited!.audit, connection.gateway.genesis)!;
+    spent.mapFuel += bill.mapFuel;
+    spent.total += bill.total;
+  }
+  output.note(
+    `fuel: one execution of the items that were run used ${formatFuel(spent.mapFuel)} units; paid: ${spent.total} tokens`,
+  );
+  const verify = verifyLine(file, trustWord(connection.trust, values.trust), audit);
+  output.note(`receipts ${file}, verified on this machine; verify them again, offline: ${verify}`);
+  const { shown, fields } = (await present?.(result, null)) ?? { shown: result };
+  const out = values.out ?? null;
+  if (out !== null) await writeTarget(out, shown);
+  const { loss, bound, condition } = audit.assurance!;
+  const document = {
+    jobs: jobs.map(({ prepared }) => hex(prepared.id)),
+    state: 'settled',
+    result: resultDocument(shown, out),
+    loss: { target: formatRatio(loss), bound: bound && formatRatio(bound), condition },
+    work: counts,
+    fuel: spent,
+    receipt: { file, bytes: bundle.bytes.length },
+  };
+  output.result({ ...document, ...fields }, out === null ? shown : `result ${out}`);
+  return exitCodes.done;
+}

@@ -1,0 +1,56 @@
+/** Writes the files of a job's result to `--out`, and prints the progress and how to resume. */
+import { hex, utf8 } from '../../../protocol/bytes.ts';
+import type { Emit } from '../../client/jobs/events.ts';
+import { type OutputsOfJob, writeOutputs } from '../../client/jobs/outputs.ts';
+import { openHost } from '../../job-host/host.ts';
+import { filesFor } from '../../outputs/files.ts';
+import { JobError } from '../../program/job-error.ts';
+import { shellWord } from '../../text.ts';
+import { toldAway } from '../connection/connect.ts';
+import type { Context } from '../frame/command.ts';
+import { shownCount } from '../frame/print-work.ts';
+import type { Present } from './print-run.ts';
+
+/**
+ * @param job - Null for the result of a bundle. Its `url` is null for an embedded network.
+ * @throws JobError OUTPUT_UNWRITABLE, OUTPUTS_MISSING; StoreError
+ */
+export async function writeFiles(
+  out: string,
+  result: Uint8Array,
+  job: (OutputsOfJob & { readonly url: string | null }) | null,
+  context: Context,
+): ReturnType<Present> {
+  const { output, signal } = context;
+  const files = filesFor(out, result);
+  const isHeld = files.every(({ bytes }) => bytes !== null);
+  const again =
+    job?.url == null
+      ? 'Its network ended with this command: run the job again.'
+      : `To go on: anwansi job result ${hex(job.audit.jobId!)} --out ${shellWord(out)} --api ${job.url}`;
+  if (!isHeld && job?.url != null)
+    output.note(`fetching ${files.length} files from the seats. ${again}`);
+  const shown = shownCount('writing', files.length, output);
+  const emit: Emit = (event) => {
+    if (event.kind === 'writing') shown.done(event.files);
+    if (event.kind === 'note') output.note(event.text);
+    if (event.kind === 'warning') output.warn(event.text);
+    if (event.kind === 'node-away') toldAway(job!.node.url, context)();
+  };
+  try {
+    await writeOutputs(out, result, job, { host: openHost({ ...context, emit }), signal, emit });
+  } catch (error) {
+    if (!(error instanceof JobError)) throw error;
+    const { code, message, detail } = error;
+    if (code === 'OUTPUT_UNWRITABLE' && isHeld) throw error;
+    const remedy = detail.isDropped ? 'Run their inputs again, with --subtasks 65536.' : again;
+    const hint = code === 'OUTPUTS_MISSING' ? `${remedy}\nMore: anwansi explain ${code}` : again;
+    throw new JobError({ code, message, hint }, { cause: error });
+  } finally {
+    shown.end();
+  }
+  return {
+    shown: utf8(`result ${files.length} ${files.length === 1 ? 'file' : 'files'} in ${out}\n`),
+    fields: { result: { bytes: result.length, file: out, files: files.length } },
+  };
+}

@@ -1,0 +1,75 @@
+/** The function `exec` of `anwansi/client`. */
+import { JobError } from '../../../program/job-error.ts';
+import { type CommandSetting, combiners, memoryMiBRange } from '../../../wasi/origin.ts';
+import type { FileSource } from '../host.ts';
+import {
+  type CallOptions,
+  checkInteger,
+  listOf,
+  runVerified,
+  type VerifiedResult,
+} from '../library.ts';
+
+export type ExecOptions = CallOptions & {
+  readonly args?: readonly string[] | undefined;
+  /** Environment variables. Validators and readers of the receipt see them. */
+  readonly env?: Readonly<Record<string, string>> | undefined;
+  /** Files, of which the command reads one part at a time. */
+  readonly input?: FileSource | readonly FileSource[] | undefined;
+  /** Files, of which the command gets one whole file at a time. */
+  readonly each?: FileSource | readonly FileSource[] | undefined;
+  /** In Node: the name of a data set as the input. */
+  readonly data?: string | undefined;
+  /** Files that the command finds in its own folder. */
+  readonly file?: FileSource | readonly FileSource[] | undefined;
+  /** How outputs become one result (default: `files` with `each` and `out`, otherwise `concat`). */
+  readonly combine?: CommandSetting['combine'] | undefined;
+  readonly cut?: CommandSetting['cut'] | undefined;
+  /** With `each`, the extension of the files that hold the standard output. */
+  readonly extension?: string | undefined;
+  /** The most memory that the command may take (default: the maximum). */
+  readonly memoryMiB?: number | undefined;
+  /** Exit statuses that count as success (default: 0). */
+  readonly okStatus?: readonly number[] | undefined;
+  /** In Node: the folder or `s3://` prefix for a result that consists of files. */
+  readonly out?: string | undefined;
+};
+
+/**
+ * Runs an unchanged WASI command on each item of an input, and verifies the result on this machine.
+ * @param module - A module for WASI preview 1, or in Node its path.
+ * @throws an AnwansiError, which has a `code`; the signal's reason
+ */
+export function exec(module: string | Uint8Array, options: ExecOptions): Promise<VerifiedResult> {
+  return runVerified(options, async (context) => {
+    const { memoryMiB = memoryMiBRange.max, okStatus = [0], args = [], env = {} } = options;
+    checkInteger('memoryMiB', memoryMiB, memoryMiBRange.min, memoryMiBRange.max);
+    for (const status of okStatus) checkInteger('okStatus', status, 0, 255);
+    checkChoice('combine', options.combine, combiners);
+    checkChoice('cut', options.cut, ['lines', 'whole', 'each']);
+    const { commandWork } = await import('./work.ts');
+    const request = {
+      module,
+      args,
+      env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
+      input: listOf(options.input),
+      each: listOf(options.each),
+      data: listOf(options.data),
+      file: listOf(options.file),
+      combine: options.combine,
+      cut: options.cut,
+      extension: options.extension,
+      memoryMiB,
+      okStatuses: okStatus,
+      out: options.out,
+      since: options.since,
+    };
+    return commandWork(request, context);
+  });
+}
+
+function checkChoice(name: string, value: string | undefined, choices: readonly string[]): void {
+  if (value === undefined || choices.includes(value)) return;
+  const message = `${name}: expected one of ${choices.join(', ')}, not ${value}`;
+  throw new JobError({ code: 'USAGE', message });
+}

@@ -1,0 +1,192 @@
+/**
+ * The engine of WASI commands: links an unchanged command into a program, and opens its input.
+ *
+ * The command runs once for each item, and sees no other item. An item is about 1 MiB of whole lines
+ * on standard input or, with `each`, one whole file. The outputs of all items are combined in one of
+ * a few fixed ways, such as joining or adding them, so there are no laws to test.
+ *
+ * - The *setting* (how to cut and combine, memory, accepted exit statuses) and the *side files* are
+ *   linked into the program by `node/wasi/`.
+ * - Arguments and environment variables are the job's parameters.
+ *
+ * A failure is reported with the place of its item in the input, and with the command's exit status.
+ */
+import { joinBytes, utf8 } from '../../../../protocol/bytes.ts';
+import { largeProgramBytesMax, parameterBytesMax } from '../../../../protocol/params.ts';
+import { programNameMax } from '../../../../protocol/wasm/manifest.ts';
+import { filesInput, type InputFile } from '../../../program/input.ts';
+import { invalidOptions } from '../../../program/job-error.ts';
+import { commandProgram } from '../../../wasi/command.ts';
+import { tooLarge } from '../../../wasi/error.ts';
+import { hidesDevice } from '../../../wasi/link.ts';
+import { type CommandSetting, commandParameters, type SideFile } from '../../../wasi/origin.ts';
+import type { EngineContext, Explanation, JobFault, JobWork } from '../engine.ts';
+import { type FileSource, openFiles } from '../host.ts';
+import { type InputRequest, openInput } from '../job-input.ts';
+import { type OutputRequest, withOutputs } from '../outputs.ts';
+
+export type CommandRequest = InputRequest &
+  OutputRequest &
+  Pick<CommandSetting, 'memoryMiB' | 'okStatuses'> & {
+    /** The module, or in Node its path. */
+    readonly module: string | Uint8Array;
+    readonly args: readonly string[];
+    /** Environment variables, each as `NAME=VALUE`. */
+    readonly env: readonly string[];
+    /** Files that the command finds in its own folder. */
+    readonly file: readonly FileSource[];
+    readonly combine?: CommandSetting['combine'] | undefined;
+    readonly cut?: CommandSetting['cut'] | undefined;
+    readonly extension?: string | undefined;
+  };
+
+/** @throws JobError, CommandError, ClientError */
+export async function commandWork(
+  request: CommandRequest,
+  context: EngineContext,
+): Promise<JobWork> {
+  const { host, emit, option } = context;
+  const setting = settingOf(request, context);
+  const parameters = parametersOf(setting.name, request, context);
+  const module =
+    typeof request.module === 'string'
+      ? await host.readCommand(request.module)
+      : new Uint8Array(request.module);
+  const program = await commandProgram(module, setting, await sideFiles(request.file, context));
+  const isEach = setting.cut === 'each';
+  const { files, data } = await openInput(request, isEach, context);
+  if (isEach && setting.combine === 'files') checkNamesDiffer(files, option('each'));
+  const work = await withOutputs(program, request, context);
+  emit({
+    kind: 'note',
+    text:
+      setting.cut === 'lines'
+        ? `${setting.name} runs once per item of about 1 MiB of whole lines, and sees no other, as under \`parallel --pipe\``
+        : `${setting.name} runs once per file, and sees no other`,
+  });
+  return { ...work, parameters, input: filesInput(files), data, isLawful: true, explain };
+}
+
+function settingOf(request: CommandRequest, { option }: EngineContext): CommandSetting {
+  const { module, input, each, out, cut, extension = '' } = request;
+  const inputOption = option('input');
+  const eachOption = option('each');
+  const isEach = each.length > 0 || cut === 'each';
+  if (request.data.length === 0 && each.length > 0 === input.length > 0)
+    throw invalidOptions(
+      each.length > 0
+        ? `${inputOption} and ${eachOption} exclude each other`
+        : 'the command has no input',
+      `Give ${inputOption} PATH to run it on parts of files, or ${eachOption} PATH to run it on each file.`,
+    );
+  if (isEach && cut === 'lines')
+    throw invalidOptions(
+      `${eachOption} takes whole files`,
+      `Leave out ${option('cut')}, or use ${inputOption}.`,
+    );
+  const { combine = isEach && out !== undefined ? 'files' : 'concat' } = request;
+  if (extension !== '' && !(isEach && combine === 'files'))
+    throw invalidOptions(
+      `${option('extension')} names the files of ${eachOption}`,
+      `Add ${eachOption} PATH ${option('out')} FOLDER.`,
+    );
+  if (!/^(\.?\w[\w.+-]{0,31})?$/.test(extension))
+    throw invalidOptions(
+      `${option('extension')} ${extension} is not a valid extension`,
+      'Write it like html.',
+    );
+  return {
+    name: typeof module === 'string' ? nameOf(module) : 'command',
+    combine,
+    cut: isEach ? 'each' : (cut ?? 'lines'),
+    memoryMiB: request.memoryMiB,
+    okStatuses: [...new Set(request.okStatuses)].sort((a, b) => a - b),
+    extension: extension.replace(/^\./, ''),
+  };
+}
+
+/** The name of a command: that of its file, without `.wasm`. */
+function nameOf(path: string): string {
+  const separator = globalThis.process?.platform === 'win32' ? /[/\\]/ : '/';
+  const file = path.split(separator).at(-1)!;
+  return file
+    .replace(/\.wasm$/, '')
+    .slice(0, programNameMax)
+    .toWellFormed();
+}
+
+function parametersOf(
+  name: string,
+  { args, env }: CommandRequest,
+  { option }: EngineContext,
+): string {
+  const odd = env.find((one) => !/^[^=]+=/.test(one));
+  if (odd !== undefined)
+    throw invalidOptions(
+      `${option('env')} ${odd} has no value`,
+      `Write it like ${option('env')} NAME=VALUE. Validators and readers of the receipt see it.`,
+    );
+  const byName = new Map(env.map((one) => [one.split('=', 1)[0], one]));
+  const text = commandParameters({ args: [name, ...args], env: [...byName.values()] });
+  const bytes = utf8(text).length;
+  if (bytes <= parameterBytesMax) return text;
+  throw invalidOptions(
+    `the arguments and variables have ${bytes} bytes; at most ${parameterBytesMax} are allowed`,
+    `Put long strings into a file, and give it with ${option('file')}.`,
+  );
+}
+
+async function sideFiles(
+  sources: readonly FileSource[],
+  { host, option }: EngineContext,
+): Promise<SideFile[]> {
+  const found = await openFiles(sources, 'file', host.findLinkedFiles);
+  checkNamesDiffer(found, option('file'));
+  const hiding = found.find(({ name }) => hidesDevice(name));
+  if (hiding !== undefined)
+    throw invalidOptions(
+      `${option('file')} ${hiding.path}: the command has a /dev and a /tmp of its own`,
+      'Rename it.',
+    );
+  const checkSize = (bytes: number): void => {
+    if (bytes <= largeProgramBytesMax) return;
+    throw tooLarge(
+      `the files of ${option('file')} have ${bytes} bytes; a program may have ${largeProgramBytesMax}`,
+    );
+  };
+  checkSize(found.reduce((sum, file) => sum + (file.bytes ?? 0), 0));
+  const files: SideFile[] = [];
+  let total = 0;
+  for (const file of found) {
+    const pieces: Uint8Array[] = [];
+    for await (const piece of file.open()) {
+      // The size of a stream is known only now.
+      checkSize((total += piece.length));
+      pieces.push(piece);
+    }
+    files.push({ name: file.name, bytes: joinBytes(pieces) });
+  }
+  return files.sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+function checkNamesDiffer(files: readonly InputFile[], option: string): void {
+  const paths = new Map<string, string>();
+  for (const { name, path } of files) {
+    if (paths.has(name))
+      throw invalidOptions(
+        `${option}: ${paths.get(name)} and ${path} are both called ${name}`,
+        'Name the folder above them, or put a pattern in quotes.',
+      );
+    paths.set(name, path);
+  }
+}
+
+function explain({ said, item }: JobFault): Explanation {
+  // The shim reports the status in its trap message (programs/wasi/source/process.c).
+  const status = /\bexit status (\d+)/.exec(said ?? '')?.[1];
+  const exit = status === undefined ? {} : { exitStatus: Number(status) };
+  if (item === null) return exit;
+  const { line, file } = item;
+  const place = line === 0 ? `the file ${file}` : `from line ${line} of ${file ?? 'the input'}`;
+  return { ...exit, suffix: `; it is ${place}${said === null ? '' : ` (${said})`}` };
+}

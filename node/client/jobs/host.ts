@@ -1,0 +1,102 @@
+/** What jobs need from the computer. `node/job-host/` implements it in Node; a web page has none of it. */
+import type { StoreAccess } from '../../object-store/client.ts';
+import type { FileSink } from '../../outputs/files.ts';
+import {
+  type InputData,
+  type InputFile,
+  memoryFile,
+  type ReadInput,
+  type ReadItem,
+} from '../../program/input.ts';
+import { invalidOptions } from '../../program/job-error.ts';
+import type { Program } from '../../program/program.ts';
+import type { Emit } from './events.ts';
+import type { JobOptions, Submitter, SuppliedInput } from './prepare.ts';
+
+export type JobHost = {
+  /** Lists the files of paths, folders and patterns. */
+  readonly findFiles: (
+    paths: readonly string[],
+    options?: { readonly mayBeEmpty: boolean },
+  ) => Promise<readonly InputFile[]>;
+  /** Lists files that are linked into a command as they are, without decompression. */
+  readonly findLinkedFiles: (paths: readonly string[]) => Promise<readonly InputFile[]>;
+  /** Loads an example program by its name, a project's folder, or a .wasm file. */
+  readonly loadProgram: (name: string) => Promise<Program>;
+  readonly readCommand: (path: string) => Promise<Uint8Array>;
+  readonly openDataSet: (name: string) => Promise<DataSetInput>;
+  /** Tests the program on a few items of the job. @throws JobError if it breaks a law */
+  readonly checkLaws: (
+    job: Pick<JobOptions, 'program' | 'parameters' | 'input'>,
+    sandbox: Pick<Submitter, 'executor' | 'files'>,
+  ) => Promise<void>;
+  /** Checks that a folder or object store prefix is writable, without changing it. */
+  readonly checkSink: (out: string) => Promise<void>;
+  readonly openSink: (out: string) => Promise<FileSink>;
+  /** Returns null if the file does not exist. */
+  readonly readFile: (path: string, bytesMax: number) => Promise<Uint8Array | 'too-long' | null>;
+  /** Replaces a file atomically. */
+  readonly writeFile: (path: string, bytes: Uint8Array) => Promise<void>;
+  readonly removeFile: (path: string) => Promise<void>;
+};
+
+export type HostOptions = {
+  readonly signal: AbortSignal;
+  readonly emit: Emit;
+  /** The folder with data sets and caches. Default: ANWANSI_DATA_DIR, or the system's folders. */
+  readonly dataDir?: string | undefined;
+  readonly environment?: Readonly<Record<string, string | undefined>>;
+  readonly resolvePath?: (path: string) => string;
+};
+
+/** A data set whose files are unchanged since it was listed. */
+export type DataSetInput = {
+  readonly files: readonly InputFile[];
+  /** The object stores that the seats of an embedded network must be allowed to read. */
+  readonly stores: readonly StoreAccess[];
+  /** Cuts it into the items of a job; null if the job has to read the files together. */
+  readonly listItems: (
+    job: JobOptions & { readonly upload?: boolean | undefined },
+    submitter: Pick<Submitter, 'gateway' | 'keys'>,
+  ) => Promise<DataSetItems | null>;
+};
+
+/** The items of a data set. Its functions take indexes into `all`. */
+export type DataSetItems = Pick<ReadInput, 'notes' | 'reading' | 'parameters'> & {
+  /** Each item's content id in hexadecimal, and whether it is the last item of its file. */
+  readonly all: readonly { readonly cid: string; readonly isLast: boolean }[];
+  /** Copies any of these items that the seats cannot read where they are. */
+  readonly complete: (indexes: readonly number[]) => Promise<unknown>;
+  readonly inputOf: (indexes: readonly number[]) => Promise<SuppliedInput>;
+  /** Reads one item, without reading those before it. */
+  readonly readItem: (index: number) => Promise<ReadItem | null>;
+};
+
+/** A path, folder or pattern (in Node), or the content of a file, with a name if that matters. */
+export type FileSource = string | InputData | { readonly name: string; readonly data: InputData };
+
+/** Opens files in the given order. Content without a name is called `what`. */
+export async function openFiles(
+  sources: readonly FileSource[],
+  what: string,
+  find: (paths: readonly string[]) => Promise<readonly InputFile[]>,
+): Promise<readonly InputFile[]> {
+  // Paths are listed together, so that a file which two patterns match is handled as in a command.
+  if (sources.every((source) => typeof source === 'string'))
+    return sources.length === 0 ? [] : find(sources);
+  const files: InputFile[] = [];
+  for (const [at, source] of sources.entries())
+    if (typeof source === 'string') files.push(...(await find([source])));
+    else files.push(contentFile(source, sources.length === 1 ? what : `${what}[${at}]`));
+  return files;
+}
+
+function contentFile(source: Exclude<FileSource, string>, defaultName: string): InputFile {
+  const { name = defaultName, data = source } = Object(source);
+  if (data instanceof Uint8Array || data instanceof Blob || Symbol.asyncIterator in Object(data))
+    return memoryFile(name, data);
+  throw invalidOptions(
+    `${defaultName}: expected a path, bytes, a Blob or a stream`,
+    'Encode a string with new TextEncoder().encode(text).',
+  );
+}

@@ -1,0 +1,273 @@
+/** Runs the pipeline for `run`, `sql` and `exec` of `anwansi/client`: a verified result, or an error. */
+
+import { assert } from '../../../protocol/assert.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import { spareCountMax, subtaskCountMax } from '../../../protocol/params.ts';
+import { formatRatio } from '../../../protocol/ratio.ts';
+import type { Audit } from '../../../protocol/receipt/job/audit.ts';
+import { failureSentence } from '../../../protocol/receipt/job/audit.ts';
+import { omitsProgram } from '../../../protocol/receipt/job/named-program.ts';
+import { checkLimits, type FuelLimits, fuelNames } from '../../program/fuel.ts';
+import { invalidOptions, JobError } from '../../program/job-error.ts';
+import type { EngineContext, Explanation, JobWork } from './engine.ts';
+import type { Emit } from './events.ts';
+import { explainRefusal, failureCode } from './fault.ts';
+import { checkPlan, type PipelineOutcome, runPipeline } from './pipeline.ts';
+import type { JobPlan } from './plan.ts';
+import { type RunProgress, stepEvents } from './run.ts';
+import {
+  adversaryOf,
+  type JobSettings,
+  openJobSession,
+  type RunOptions,
+  termsOf,
+} from './session.ts';
+
+/** The options that `run`, `sql` and `exec` share. Each is like the command's option of that name. */
+export type CallOptions = JobSettings &
+  RunOptions & {
+    readonly onProgress?: ((update: JobUpdate) => void) | undefined;
+    /** In Node: a file of receipts. Only items of the data set that it lacks are run, and added to it. */
+    readonly since?: string | undefined;
+    /** Upload the items of the data set, for seats that may not read its store. */
+    readonly upload?: boolean | undefined;
+    /** In Node: the folder with your data sets (default: ANWANSI_DATA_DIR, or the system's folder). */
+    readonly dataDir?: string | undefined;
+    readonly subtasks?: number | undefined;
+    /** Seats of a lane that may be silent without a further draw. */
+    readonly spare?: number | undefined;
+    /** Cores in the fleet of each seat. */
+    readonly expectWorkers?: number | undefined;
+    /** Fuel limits (default: measured on a few items). */
+    readonly fuel?: { readonly [Name in keyof FuelLimits]?: number | bigint } | undefined;
+    /** Skip the preflight checks. */
+    readonly unchecked?: boolean | undefined;
+  };
+
+export type JobUpdate =
+  | RunProgress
+  /** The node has the job. If you abort now, it continues, and `anwansi job result` gets its result. */
+  | { readonly kind: 'submitted'; readonly job: string }
+  | { readonly kind: 'note' | 'warning'; readonly text: string }
+  | { readonly kind: 'reading'; readonly bytes: number; readonly total: number | null }
+  | { readonly kind: 'writing'; readonly files: number; readonly total: number };
+
+export type VerifiedResult = {
+  readonly verdict: 'verified';
+  /** The ids of the jobs that were paid for: one, or with `since` any number. */
+  readonly jobs: readonly string[];
+  readonly result: Uint8Array;
+  /** Decodes the result as UTF-8. */
+  readonly text: () => string;
+  /** Keep it: anyone can verify the result with it, offline. With `since`, the content of that file. */
+  readonly receipt: Uint8Array;
+  /** A program that is too large for the receipt. `verify` then needs it as its option `supplied`. */
+  readonly supplied?: Uint8Array;
+  /** The proof of the network's tables that the job read, for the option `table` of `verify`. */
+  readonly tableProof?: Uint8Array;
+  /** An upper bound on the probability that the result is wrong; null if `loss` is `none`. */
+  readonly errorBound: string | null;
+  /** The files in the folder or store that `out` names, relative to it. */
+  readonly files: readonly string[];
+  /** What a command would print as warnings, such as about cells that were skipped. */
+  readonly warnings: readonly string[];
+};
+
+/** Wraps an option that takes one value or a list. */
+export function listOf<T>(given: T | readonly T[] | undefined): readonly T[] {
+  return given === undefined ? [] : Array.isArray(given) ? given : [given as T];
+}
+
+/** Prepares an engine's work and runs it. @throws an AnwansiError; the signal's reason */
+export async function runVerified(
+  options: CallOptions & { readonly out?: string | undefined; readonly data?: unknown },
+  prepare: (context: EngineContext) => Promise<JobWork>,
+): Promise<VerifiedResult> {
+  const settings = settingsOf(options);
+  const warnings: string[] = [];
+  const context = await contextOf(options, warnings);
+  const work = await prepare(context);
+  if (options.out !== undefined && work.outputs === undefined)
+    throw invalidOptions('out: the result does not consist of files', 'Write `result` yourself.');
+  const session = await openJobSession(options, options.name, context);
+  const adversary = checked(() => adversaryOf(options.adversary, session.gateway.seats));
+  const plan: JobPlan = { ...work, ...settings, adversary };
+  await checkPlan(plan, session);
+  const outcome = await runPipeline(plan, session).catch((error: unknown) => {
+    const { instead } = explainRefusal(work, error);
+    throw instead === undefined ? error : new JobError(instead, { cause: error });
+  });
+  const { audit, ...verified } = verifiedOf(outcome);
+  const job = outcome.kind === 'bundle' ? null : { audit, node: options.node };
+  const files =
+    work.outputs === undefined
+      ? []
+      : await (await import('./outputs.ts'))
+          .writeOutputs(work.outputs, verified.result, job, session)
+          .catch((cause: unknown) => {
+            if (!(cause instanceof JobError)) throw cause;
+            // The job is paid for, so its receipt must not get lost.
+            const paid = { job: verified.jobs[0] ?? '', receipt: verified.receipt };
+            throw new JobError({ ...cause.detail, ...paid, message: cause.message }, { cause });
+          });
+  const bound = audit.assurance?.bound ?? null;
+  return {
+    verdict: 'verified',
+    ...verified,
+    text: () => new TextDecoder().decode(verified.result),
+    ...(omitsProgram(audit.job!) && { supplied: work.program.bytes }),
+    ...(work.tables !== undefined && { tableProof: work.tables }),
+    errorBound: bound === null ? null : formatRatio(bound),
+    files: files.map(({ place }) => place),
+    warnings,
+  };
+}
+
+/** Converts the RangeError of a setting to an error with a code. */
+function checked<T>(convert: () => T): T {
+  try {
+    return convert();
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) throw cause;
+    throw new JobError({ code: 'USAGE', message: cause.message }, { cause });
+  }
+}
+
+/** @throws JobError USAGE unless the value is absent or an integer in the range */
+export function checkInteger(name: string, value: unknown, min: number, max: number): void {
+  if (value === undefined) return;
+  if (Number.isInteger(value) && (value as number) >= min && (value as number) <= max) return;
+  const message = `${name}: expected an integer from ${min} to ${max}, not ${String(value)}`;
+  throw new JobError({ code: 'USAGE', message });
+}
+
+function settingsOf(options: CallOptions & { readonly data?: unknown }) {
+  const { since, upload, subtasks, spare, expectWorkers, unchecked = false } = options;
+  if (typeof options.node?.status !== 'function')
+    throw invalidOptions(
+      'node: expected the client of a node',
+      'Pass createClient({ url }), or the `node` of startNetwork() from anwansi/embedded.',
+    );
+  if (listOf(options.data).length === 0 && (since !== undefined || upload))
+    throw invalidOptions(
+      `${upload ? 'upload' : 'since'} needs data`,
+      'Make the files a data set: anwansi data add NAME PATH',
+    );
+  checkInteger('subtasks', subtasks, 1, subtaskCountMax);
+  checkInteger('spare', spare, 0, spareCountMax);
+  checkInteger('expectWorkers', expectWorkers, 1, subtaskCountMax);
+  const fuel: { -readonly [Name in keyof FuelLimits]?: bigint } = {};
+  for (const name of fuelNames) {
+    const limit = options.fuel?.[name];
+    if (limit !== undefined) fuel[name] = checked(() => BigInt(limit));
+  }
+  checkLimits(fuel);
+  return {
+    ...checked(() => termsOf(options)),
+    since: since === undefined ? undefined : { earlier: since, next: since },
+    subtasks: subtasks ?? null,
+    upload,
+    spare,
+    expectWorkers,
+    fuel,
+    unchecked,
+  };
+}
+
+async function contextOf(options: CallOptions, warnings: string[]): Promise<EngineContext> {
+  const { node, keys, trust, dataDir, signal = new AbortController().signal } = options;
+  signal.throwIfAborted();
+  const emit = updates((update) => {
+    if (update.kind === 'warning') warnings.push(update.text);
+    if (update.kind === 'prepared') warnings.push(...update.notes);
+    options.onProgress?.(update);
+  });
+  const { openHost } = await import('#job-host');
+  return {
+    host: openHost({ signal, emit, dataDir }),
+    signal,
+    emit,
+    option: String,
+    openTable: async (name) => {
+      const { namedTable, openSession } = await import('../tables/tables.ts');
+      const session = await openSession({ node, keys, trust, signal });
+      return { session, address: namedTable(session, name) };
+    },
+  };
+}
+
+/** Converts the pipeline's events to the updates that the library documents. */
+function updates(report: (update: JobUpdate) => void): Emit {
+  const steps = stepEvents(report);
+  const warn = (text: string): void => report({ kind: 'warning', text });
+  const untested = 'whether the order in which values are combined changes the result';
+  return (event) => {
+    switch (event.kind) {
+      case 'note':
+      case 'warning':
+        return report({ kind: event.kind, text: event.text });
+      case 'reading':
+        return report({ kind: 'reading', bytes: event.bytes, total: event.total });
+      case 'writing':
+        return report(event);
+      case 'submitted':
+        return report({ kind: 'submitted', job: hex(event.prepared.id) });
+      case 'node-away':
+        return report({ kind: 'note', text: 'the node does not answer: waiting for it' });
+      case 'laws-skipped':
+        return warn(`not tested: ${untested}`);
+      case 'laws-checked':
+        return event.status.report.verdict === 'untested'
+          ? warn(`not tested: ${untested}`)
+          : undefined;
+      default:
+        return steps(event);
+    }
+  };
+}
+
+type Verified = Pick<VerifiedResult, 'jobs' | 'result' | 'receipt'> & {
+  readonly audit: Pick<Audit, 'assurance' | 'job' | 'jobId' | 'receipt'>;
+};
+
+/** @throws JobError unless the outcome has a verified result */
+function verifiedOf(outcome: PipelineOutcome): Verified {
+  assert(outcome.kind !== 'detached', 'the library follows every job');
+  if (outcome.kind === 'bundle') {
+    const { result, bytes: receipt, audit, explanation, foldReason } = outcome.bundle;
+    const jobs = outcome.bundle.jobs.map(({ prepared }) => hex(prepared.id));
+    if (result !== null) return { jobs, result, receipt, audit };
+    throw new JobError({ ...explained(unrenderable(foldReason), explanation), receipt });
+  }
+  const { prepared, record, audited } = outcome.job;
+  const job = hex(prepared.id);
+  if (audited === null)
+    throw new JobError({ code: record.reason, message: `job ${job} is ${record.state}`, job });
+  const { receipt, audit, foldReason } = audited;
+  const { verdict, code, findings, failure, result } = audited.conclusion;
+  if (verdict !== 'verified') {
+    const because = findings.find((finding) => finding.code === code)?.because ?? verdict;
+    const message = `the receipt of the job does not verify: ${because}`;
+    throw new JobError({ code: code ?? 'RECEIPT_UNVERIFIED', message, job, receipt });
+  }
+  if (result !== null) return { jobs: [job], result, receipt, audit };
+  const general =
+    failure === null
+      ? unrenderable(foldReason)
+      : { code: failureCode(failure), message: failureSentence(failure) };
+  throw new JobError({ ...explained(general, outcome.explanation), job, receipt });
+}
+
+type Description = NonNullable<Explanation['instead']>;
+
+function unrenderable(reason: string | null): Description {
+  const message = `the program cannot fold or render the result${reason === null ? '' : `: ${reason}`}`;
+  return { code: 'RESULT_UNRENDERABLE', message };
+}
+
+function explained(
+  { code, message }: Description,
+  { instead, suffix = '' }: Explanation,
+): Description {
+  return instead ?? { code, message: `${message}${suffix}` };
+}

@@ -1,0 +1,25 @@
+/** The host of jobs in a web page, which has no files: `#job-host` resolves to it outside Node. */
+import { invalidOptions } from '../../program/job-error.ts';
+import type { HostOptions, JobHost } from './host.ts';
+
+export function openHost({ emit }: HostOptions): JobHost {
+  const unavailable = async (): Promise<never> => {
+    throw invalidOptions(
+      'paths, data sets and output folders need Node',
+      'In a web page, pass the content of files: bytes, a Blob or a stream.',
+    );
+  };
+  return {
+    findFiles: unavailable,
+    findLinkedFiles: unavailable,
+    loadProgram: unavailable,
+    readCommand: unavailable,
+    openDataSet: unavailable,
+    checkLaws: async () => emit({ kind: 'laws-skipped' }),
+    checkSink: unavailable,
+    openSink: unavailable,
+    readFile: unavailable,
+    writeFile: unavailable,
+    removeFile: unavailable,
+  };
+}

@@ -1,0 +1,66 @@
+/**
+ * The pipeline that every job goes through, whether a command, the library or a web page runs it.
+ *
+ * An *engine* (`program/`, `sql/`, `exec/`; see `engine.ts`) turns a request into *work*: a program
+ * and its input. The caller adds the settings and opens a *session* with a node. Then the steps are:
+ *
+ * 1. Check that the program's `combine` obeys the laws, and list the items of a data set. Both need
+ *    files, so the *host* does them (`host.ts`).
+ * 2. Prepare (`prepare.ts`): upload the program and its input, run a few items here, and derive the
+ *    fuel limits. `submit.ts` refuses a job that would fail, before it costs anything.
+ * 3. Submit and follow (`follow.ts`): wait until the chain has ended the job, and submit it again if
+ *    it was lost.
+ * 4. Verify (`submit.ts`): fetch the receipt and audit it here, because the node is not trusted. If
+ *    the job failed, `fault.ts` finds out why.
+ *
+ * With `since`, steps 2 to 4 run for each part of a data set that earlier receipts do not cover
+ * (`since.ts`). Callers save the receipt first, and then fetch output files (`outputs.ts`).
+ *
+ * Progress is reported as events (`events.ts`). Nothing here prints or imports a module of Node.
+ * `library.ts` wraps the pipeline in a promise, and `run.ts` in a generator.
+ */
+import { checkParameters } from '../../program/input.ts';
+import type { Explanation } from './engine.ts';
+import { explainFailure } from './fault.ts';
+import type { JobPlan, JobSession } from './plan.ts';
+import { isGenerated, type PreparedJob } from './prepare.ts';
+import { checkSince, runSince, type VerifiedBundle } from './since.ts';
+import { type EndedJob, finishJob, submitJob } from './submit.ts';
+
+export type PipelineOutcome =
+  /** The job was submitted, and continues without the submitter. */
+  | { readonly kind: 'detached'; readonly prepared: PreparedJob }
+  /** With `since`, this is a job that ended without a result, and so stopped the run. */
+  | { readonly kind: 'ended'; readonly job: EndedJob; readonly explanation: Explanation }
+  | { readonly kind: 'bundle'; readonly bundle: VerifiedBundle };
+
+/** Checks what can be checked before a network is started or contacted. @throws an error with a code */
+export async function checkPlan(
+  plan: JobPlan,
+  context: Pick<JobSession, 'host' | 'option'>,
+): Promise<void> {
+  checkParameters(plan.parameters);
+  isGenerated(plan);
+  if (plan.since !== undefined) await checkSince(plan, plan.since, context);
+}
+
+/** Runs a plan that has passed {@link checkPlan}. @throws an error with a code; the signal's reason */
+export async function runPipeline(plan: JobPlan, session: JobSession): Promise<PipelineOutcome> {
+  if (!plan.isLawful) {
+    if (plan.unchecked) session.emit({ kind: 'laws-skipped' });
+    else await session.host.checkLaws(plan, session);
+  }
+  const items = (await plan.data?.listItems(plan, session)) ?? null;
+  const ended = async (job: EndedJob, indexes: readonly number[]): Promise<PipelineOutcome> => {
+    const explanation = await explainFailure(plan, job, items && { items, indexes }, session);
+    return { kind: 'ended', job, explanation };
+  };
+  if (plan.since !== undefined) {
+    const end = await runSince(plan, plan.since, items, session);
+    return end.kind === 'bundle' ? end : ended(end.job, end.indexes);
+  }
+  const indexes = items?.all.map((_, index) => index) ?? [];
+  const submitted = await submitJob({ ...plan, supplied: await items?.inputOf(indexes) }, session);
+  if (plan.detach) return { kind: 'detached', prepared: submitted.prepared };
+  return ended(await finishJob(submitted, session), indexes);
+}

@@ -1,0 +1,28 @@
+/** The two arguments of the pipeline: the plan of a job, and the session in which it runs. */
+import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
+import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
+import type { Client } from '../http/http.ts';
+import type { EngineContext, JobWork } from './engine.ts';
+import type { JobOptions, Submitter } from './prepare.ts';
+
+/** The files of an incremental run: the earlier receipts, and where the new bundle is written. */
+export type SinceFiles = { readonly earlier: string; readonly next: string };
+
+/** An engine's work, with the submitter's settings. */
+export type JobPlan = JobOptions &
+  JobWork & {
+    readonly since?: SinceFiles | undefined;
+    /** Upload the items of a data set, even if the seats could read them from its store. */
+    readonly upload?: boolean | undefined;
+    /** Return as soon as the job is submitted. */
+    readonly detach?: boolean | undefined;
+    /** Keeps the behavior that `runJob` was released with: a result that depends on the cut is a note. */
+    readonly isLenient?: boolean;
+  };
+
+/** What a receipt is audited with. */
+export type Auditor = { readonly trust: Trust; readonly suite: CryptoSuite };
+
+export type JobSession = Submitter &
+  Auditor &
+  Omit<EngineContext, 'openTable'> & { readonly node: Client };

@@ -1,0 +1,108 @@
+/** Opens a session with a node from the options of the library, and converts its settings. */
+import { portableSuite } from '../../../protocol/crypto/signature.ts';
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import {
+  type AdversaryName,
+  adversaryDenominators,
+  adversaryWords,
+} from '../../../protocol/job/job.ts';
+import { lossExponentMax, lossExponentMin } from '../../../protocol/params.ts';
+import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { isDevGenesis, parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts';
+import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
+import { defaultLoss } from '../../defaults.ts';
+import { type FiledExecutor, threadExecutor } from '../../executor/thread.ts';
+import { ClientError } from '../../program/error.ts';
+import { defaultFee } from '../../program/fuel.ts';
+import type { Client } from '../http/http.ts';
+import { remoteGateway } from './gateway.ts';
+import type { JobSession } from './plan.ts';
+import type { JobOptions } from './prepare.ts';
+
+export type JobSettings = {
+  /**
+   * Accepted probability of a wrong result: a power of ten, 1e-15 to 0.1 (default: 1e-9). `none` runs
+   * the job on one seat per lane, without any check; networks with rules 1 do not support it.
+   */
+  readonly loss?: number | 'none' | undefined;
+  /** Share of seats that may collude (default: 0.2, in small networks `max`). */
+  readonly adversary?: 0.05 | 0.1 | 0.2 | 'max' | undefined;
+  /**
+   * The highest fee to offer, in tokens per million units of fuel. A busy network requires a higher fee
+   * (default: 8 times the network's minimum fee).
+   */
+  readonly feeMax?: number | bigint | undefined;
+  /** The name under which the node lists the job: one line of at most 100 characters. */
+  readonly name?: string | undefined;
+};
+
+export type RunOptions = {
+  readonly node: Client;
+  /** Executes a few items and renders the result (default: in this thread). You close it. */
+  readonly executor?: FiledExecutor | undefined;
+  /** Keys of the account that pays (default: a public account of development networks). */
+  readonly keys?: SeatKeys | undefined;
+  /** What the receipt is audited against (default: the trust file of the node). */
+  readonly trust?: Trust | undefined;
+  /** Stops waiting. A job that was submitted continues. */
+  readonly signal?: AbortSignal | undefined;
+};
+
+/** @throws ClientError ACCOUNT_KEY_NEEDED; errors of the node */
+export async function openJobSession(
+  { node, executor = threadExecutor(), keys, trust }: RunOptions,
+  jobName: string | undefined,
+  context: Pick<JobSession, 'host' | 'signal' | 'emit' | 'option'>,
+): Promise<JobSession> {
+  const { signal, emit } = context;
+  const { files } = executor;
+  // Waits for a node that restarts while the job runs.
+  const patience = { away: () => emit({ kind: 'node-away' }) };
+  const gateway = await remoteGateway(node, { files, signal, jobName, patience });
+  if (keys === undefined && !isDevGenesis(gateway.genesis))
+    throw new ClientError({ code: 'ACCOUNT_KEY_NEEDED' });
+  return {
+    ...context,
+    node,
+    gateway,
+    executor,
+    files,
+    keys: keys ?? devAccount(0),
+    trust: trust ?? parseTrust(await node.trust({ signal })),
+    suite: portableSuite,
+  };
+}
+
+/** How sure the result must be, and what the job offers. @throws RangeError for an invalid `loss` */
+export function termsOf({
+  loss = Number(defaultLoss),
+  feeMax,
+}: JobSettings): Pick<JobOptions, 'lossExponent' | 'tier' | 'fee' | 'feeMax'> {
+  return {
+    lossExponent: loss === 'none' ? lossExponentMin : lossExponentOf(loss),
+    tier: loss === 'none' ? 'none' : 'exact',
+    fee: defaultFee,
+    feeMax: feeMax === undefined ? undefined : BigInt(feeMax),
+  };
+}
+
+function lossExponentOf(loss: number): number {
+  for (let exponent = lossExponentMin; exponent <= lossExponentMax; exponent++)
+    if (loss === Number(`1e-${exponent}`)) return exponent;
+  throw new RangeError(`loss: expected a power of ten from 1e-${lossExponentMax} to 0.1`);
+}
+
+/** @throws RangeError */
+export function adversaryOf(share: JobSettings['adversary'], seats: number): AdversaryName {
+  const denominator =
+    share === undefined ? defaultAdversary(seats) : share === 'max' ? 0 : Math.round(1 / share);
+  const word = adversaryWords[(adversaryDenominators as readonly number[]).indexOf(denominator)];
+  if (word !== undefined) return word;
+  throw new RangeError("adversary: expected 0.05, 0.1, 0.2 or 'max'");
+}
+
+/** Parameters as JSON text; empty if there are none. */
+export function parametersOf(params: string | object | undefined): string {
+  if (params === undefined) return '';
+  return typeof params === 'string' ? params : JSON.stringify(params);
+}

@@ -1,0 +1,119 @@
+/** The function `sql` of `anwansi/client`. */
+import { invalidOptions, JobError } from '../../../program/job-error.ts';
+import { formatResult, type ResultFormat } from '../../../sql/format.ts';
+import type { TableOptions } from '../../../sql/input/read-table.ts';
+import type { SqlSource } from '../../../sql/job.ts';
+import { readSqlResult, type SqlResult, type SqlValue } from '../../../sql/result.ts';
+import type { EngineContext } from '../engine.ts';
+import { type FileSource, openFiles } from '../host.ts';
+import { type CallOptions, listOf, runVerified, type VerifiedResult } from '../library.ts';
+
+export type QueryOptions = CallOptions &
+  TableOptions & {
+    /** The files of each table. In Node, a table that is missing here is a path, as in `FROM 'a.csv'`. */
+    readonly tables?: Readonly<Record<string, FileSource | readonly FileSource[]>> | undefined;
+    /** In Node: data sets, each as the table of its name. */
+    readonly data?: string | readonly string[] | undefined;
+    /** Tables of the network, each as `TABLE` or `TABLE@VERSION`. */
+    readonly table?: string | readonly string[] | undefined;
+    /** In a web page: the bytes that `sqlEngine()` returned in Node. */
+    readonly engine?: Uint8Array | undefined;
+  };
+
+/** Integers are numbers; only those beyond 2^53 are `bigint`, which `JSON.stringify` writes as strings. */
+export type QueryRow = Readonly<Record<string, SqlValue>>;
+
+export type QueryResult<Row = QueryRow> = VerifiedResult & {
+  /** The keys of a row, in order. A name that is repeated gets a suffix: `id`, `id_1`. */
+  readonly columns: readonly string[];
+  readonly rows: readonly Row[];
+  /** Formats the rows as the command does. */
+  readonly format: (format: ResultFormat) => string;
+};
+
+/**
+ * Runs one SELECT statement, in SQLite's dialect, and verifies its result on this machine.
+ * @typeParam Row - The type of a row. It is your claim, and is not checked.
+ * @throws an AnwansiError, which has a `code`; the signal's reason
+ */
+export async function sql<Row = QueryRow>(
+  query: string,
+  options: QueryOptions,
+): Promise<QueryResult<Row>> {
+  const verified = await runVerified(options, async (context) => {
+    // Loaded on demand: most users of this package never parse a query.
+    const [{ queryWork }, { knownOptions }] = await Promise.all([
+      import('./work.ts'),
+      import('../../../sql/job.ts'),
+    ]);
+    const { types, headerLine, decimal, tables = {} } = options;
+    const reading = knownOptions(JSON.parse(JSON.stringify({ types, headerLine, decimal })));
+    if (reading === null)
+      throw new JobError({
+        code: 'USAGE',
+        message:
+          "expected types of integer, real or text, a headerLine from 0, and a decimal of '.' or ','",
+      });
+    const request = {
+      query,
+      reading,
+      data: listOf(options.data),
+      networkTables: listOf(options.table),
+      filesOf: (names: readonly string[]) => sourcesOf(names, tables, context),
+      engine: options.engine,
+    };
+    return queryWork(request, context);
+  });
+  const table = readSqlResult(verified.result);
+  const { columns, rows } = namedRows(table);
+  const format = (kind: ResultFormat): string => formatResult(table, kind);
+  return { ...verified, columns, rows: rows as readonly Row[], format };
+}
+
+async function sourcesOf(
+  names: readonly string[],
+  tables: NonNullable<QueryOptions['tables']>,
+  { host }: EngineContext,
+): Promise<readonly SqlSource[]> {
+  const { isSameTable, tableSource } = await import('./work.ts');
+  const given = Object.entries(tables);
+  const unused = given.find(([table]) => !names.some((name) => isSameTable(name, table)));
+  if (unused !== undefined)
+    throw invalidOptions(
+      `tables.${unused[0]}: the query reads no such table`,
+      `It reads ${names.join(', ')}.`,
+    );
+  const sources: SqlSource[] = [];
+  for (const name of names) {
+    const own = given.filter(([table]) => isSameTable(name, table));
+    const files = own.length === 0 ? [name] : own.flatMap(([, source]) => listOf(source));
+    if (files.length === 0) throw invalidOptions(`tables.${name} is empty`, 'Give it a file.');
+    sources.push(tableSource(name, await openFiles(files, name, host.findFiles)));
+  }
+  return sources;
+}
+
+/** Converts a table to one object for each row. */
+export function namedRows(table: SqlResult): Pick<QueryResult, 'columns' | 'rows'> {
+  const taken = new Set(table.columns);
+  const columns = table.columns.map((name, at) => {
+    if (table.columns.indexOf(name) === at) return name;
+    let count = 1;
+    while (taken.has(`${name}_${count}`)) count++;
+    taken.add(`${name}_${count}`);
+    return `${name}_${count}`;
+  });
+  const objectOf = (cells: readonly SqlValue[]): QueryRow =>
+    Object.fromEntries(columns.map((name, at) => [name, cells[at]!]));
+  const rows = table.rows.map((exact) => {
+    const cells = exact.map((cell) =>
+      typeof cell === 'bigint' && Number.isSafeInteger(Number(cell)) ? Number(cell) : cell,
+    );
+    const row = objectOf(cells);
+    if (!cells.some((cell) => typeof cell === 'bigint') || taken.has('toJSON')) return row;
+    const value = () =>
+      objectOf(cells.map((cell) => (typeof cell === 'bigint' ? `${cell}` : cell)));
+    return Object.defineProperty(row, 'toJSON', { value });
+  });
+  return { columns, rows };
+}

@@ -1,0 +1,32 @@
+/** Opens proved versions of the network's tables as the input of a job. */
+import { invalidOptions } from '../../program/job-error.ts';
+import { TableError } from '../tables/error.ts';
+import {
+  type InputVersion,
+  inputTableCountMax,
+  saveVersions,
+  versionText,
+} from '../tables/input.ts';
+import { provedVersion } from '../tables/read.ts';
+import type { EngineContext } from './engine.ts';
+
+/** Opens each `TABLE` or `TABLE@VERSION`. `proof` is the file that belongs next to the receipt. */
+export async function openInputTables(
+  names: readonly string[],
+  { openTable, emit }: EngineContext,
+): Promise<{ readonly versions: readonly InputVersion[]; readonly proof: Uint8Array }> {
+  if (names.length > inputTableCountMax)
+    throw invalidOptions(`a job reads at most ${inputTableCountMax} tables`, 'Name fewer.');
+  const versions = [];
+  for (const text of names) {
+    const [, name, number] = /^(.*?)(?:@(\d{1,15}))?$/s.exec(text)!;
+    const { session, address } = await openTable(name!);
+    const requested = number === undefined ? undefined : Number(number);
+    const version = await provedVersion(session, address, requested);
+    if (version.pages.every(({ rows }) => rows === 0))
+      throw new TableError('INPUT_EMPTY', `${versionText(version)} has no rows`);
+    emit({ kind: 'note', text: `${versionText(version)}, root ${version.root}` });
+    versions.push(version);
+  }
+  return { versions, proof: saveVersions(versions) };
+}

@@ -1,0 +1,52 @@
+/**
+ * The host of jobs in Node: everything that the job pipeline needs from files and folders.
+ *
+ * The pipeline (`node/client/jobs/`) also runs in web pages, so it imports no module of Node, and asks
+ * its *host* instead (`node/client/jobs/host.ts`). This folder implements the host with:
+ *
+ * - files, folders and patterns as inputs, and programs by their names;
+ * - the user's data sets, and the copies of their items that seats need (`data-sets.ts`);
+ * - the check of a program's laws, with its cache (`laws.ts`);
+ * - folders and object stores for output files, and the files of incremental runs.
+ *
+ * Commands import it directly. The library imports `#job-host`, which package.json resolves to this
+ * file in Node, and elsewhere to a host without files. Parts that few jobs need are loaded on demand.
+ */
+import { rm } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import type { HostOptions, JobHost } from '../client/jobs/host.ts';
+import { readBounded, writeWhole } from '../files.ts';
+import { type FileSink, isPrefix } from '../outputs/files.ts';
+import { checkFolder, folderSink } from '../outputs/folder.ts';
+import { findFiles, findLinkedFiles } from '../program/find-files.ts';
+
+export function openHost(options: HostOptions): JobHost {
+  const { signal, emit, environment = process.env, resolvePath = resolve } = options;
+  const named = options.dataDir ?? environment.ANWANSI_DATA_DIR?.trim() ?? '';
+  const user = {
+    dataDir: named === '' ? null : resolvePath(named),
+    environment,
+    signal,
+    emit,
+    warn: (text: string) => emit({ kind: 'warning', text }),
+  };
+  const openSink = async (out: string): Promise<FileSink> =>
+    isPrefix(out)
+      ? (await import('../outputs/store.ts')).storeSink(out, user)
+      : folderSink(out, true);
+  return {
+    findFiles,
+    findLinkedFiles,
+    loadProgram: async (name) =>
+      (await import('../authoring/load-program.ts')).loadProgram(name, resolvePath),
+    readCommand: async (path) =>
+      (await import('../wasi/read-command.ts')).readCommand(resolvePath(path), path),
+    openDataSet: async (name) => (await import('./data-sets.ts')).dataSetInput(name, user),
+    checkLaws: async (job, sandbox) => (await import('./laws.ts')).checkJobLaws(job, sandbox, user),
+    checkSink: async (out) => void (await (isPrefix(out) ? openSink(out) : checkFolder(out))),
+    openSink,
+    readFile: readBounded,
+    writeFile: writeWhole,
+    removeFile: (path) => rm(path, { force: true }),
+  };
+}

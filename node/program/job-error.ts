@@ -1,0 +1,30 @@
+/** The error of a job that was refused before it was submitted, or that ended without a result. */
+import { ProtocolError } from '../../protocol/errors.ts';
+
+export type JobErrorDetail = {
+  readonly code: string;
+  /** What to do about it. If absent, the advice for the code in docs/reference/codes.md applies. */
+  readonly hint?: string;
+  /** The id of the job. Present only if the job was submitted, and so may have been paid for. */
+  readonly job?: string;
+  /** The job's receipt, if it has one. A receipt can also prove that a job failed. */
+  readonly receipt?: Uint8Array;
+  /** The law that the program breaks, such as `commutative`. */
+  readonly law?: string;
+  /** For OUTPUTS_MISSING: whether the seats dropped the files, so that a retry cannot fetch them. */
+  readonly isDropped?: boolean;
+};
+
+export class JobError extends ProtocolError<JobErrorDetail> {
+  constructor(
+    { message, ...detail }: JobErrorDetail & { readonly message: string },
+    options?: ErrorOptions,
+  ) {
+    super(detail, message, options);
+  }
+}
+
+/** The error for options that are invalid or contradict each other. */
+export function invalidOptions(message: string, hint: string): JobError {
+  return new JobError({ code: 'USAGE', message, hint });
+}

@@ -1,0 +1,199 @@
+// Goal: the main paths work end to end. A query, a program, a command and a table's batch each reach a
+// receipt or proof that verifies offline, through the library and through the command line; a failure is
+// an error with a code, and costs nothing if a sample shows it.
+// Method: one embedded network of four validators, and files in a temporary folder.
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, expect, expectTypeOf, test } from 'vitest';
+import { loadProgram } from '../../../../node/authoring/load-program.ts';
+import { dataSetCommands } from '../../../../node/cli/data/data-set-commands.ts';
+import { sqlOn } from '../../../../node/cli/job/sql.ts';
+import {
+  AnwansiError,
+  type CallOptions,
+  exec,
+  JobError,
+  type JobUpdate,
+  openTables,
+  run,
+  sql,
+  verify,
+} from '../../../../node/client/index.ts';
+import { namedRows } from '../../../../node/client/jobs/sql/library.ts';
+import { localNode } from '../../../../node/embedded/local-node.ts';
+import { folderFiles } from '../../../../node/program/files.ts';
+import { type Embedded, startEmbedded } from '../../../../node/runtime/dev-network.ts';
+import { eightByteProgram } from '../../../fixtures/programs/lawless.ts';
+import { runWords } from '../../../support/cli/command-line.ts';
+import { catGuest } from '../../../support/execution/wasi-guests.ts';
+
+const slow = { timeout: 180_000 };
+const folder = mkdtempSync(join(tmpdir(), 'anwansi-library-'));
+const bytesOf = (text: string) => new TextEncoder().encode(text);
+const salesText = 'city,total\nAccra,10\nKumasi,5\nAccra,7\n';
+let network: Embedded;
+let on: CallOptions;
+
+function put(name: string, content: string | Uint8Array): string {
+  mkdirSync(dirname(join(folder, name)), { recursive: true });
+  writeFileSync(join(folder, name), content);
+  return join(folder, name);
+}
+
+beforeAll(async () => {
+  const nonce = new Uint8Array(32).fill(35);
+  network = await startEmbedded({ seats: 4, faulty: 0, fault: null, nonce, readable: [] });
+  const executor = { ...network.executor, files: folderFiles(network.scratch) };
+  on = { node: localNode(network).node, executor, dataDir: join(folder, 'home') };
+}, slow.timeout);
+afterAll(async () => {
+  await network?.stop();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+/** The error of a call, and whether a job was sent. */
+async function failureOf(call: (options: CallOptions) => Promise<unknown>) {
+  let isSent = false;
+  const onProgress = ({ kind }: JobUpdate) => void (isSent ||= kind === 'submitting');
+  const error = await call({ ...on, onProgress }).then(
+    () => null,
+    (thrown: unknown) => thrown,
+  );
+  expect(error).toBeInstanceOf(AnwansiError);
+  const { code, message } = error as JobError;
+  return { code, message, isSent, error };
+}
+
+test('a query over a path gives typed rows, and a receipt for that file only', slow, async () => {
+  const kinds: string[] = [];
+  const { rows, receipt, ...rest } = await sql<{ city: string; total: number }>(
+    'select city, sum(total) as total from sales group by 1',
+    {
+      ...on,
+      tables: { sales: put('sales.csv', salesText) },
+      onProgress: ({ kind }) => kinds.push(kind),
+    },
+  );
+  expectTypeOf(rows[0]!.total).toEqualTypeOf<number>();
+  expect(JSON.stringify(rows)).toBe('[{"city":"Accra","total":17},{"city":"Kumasi","total":5}]');
+  expect(rest.format('csv')).toBe('city,total\nAccra,17\nKumasi,5\n');
+  expect(kinds).toEqual(expect.arrayContaining(['reading', 'prepared', 'submitting', 'submitted']));
+  const verdictFor = async (text: string) =>
+    (await verify(receipt, { trust: 'dev', input: bytesOf(text) })).verdict;
+  expect(await verdictFor(salesText)).toBe('verified');
+  expect(await verdictFor(salesText.replace('10', '11'))).toBe('cannot-tell');
+});
+
+test('the command `sql` saves a receipt that verifies', slow, async () => {
+  const command = sqlOn({ start: async () => network, find: async () => null });
+  const receipt = join(folder, 'command.receipt');
+  const query = `select sum(total) as total from '${put('command.csv', salesText)}'`;
+  const ran = await runWords([command], ['sql', query, '--nodes', '4', '--receipt', receipt]);
+  expect(ran).toMatchObject({ exitCode: 0, out: 'total\n22\n' });
+  expect((await verify(readFileSync(receipt), { trust: 'dev' })).verdict).toBe('verified');
+});
+
+test('a command writes a file for each input file, and its receipt proves them', slow, async () => {
+  put('in/a.txt', 'first\n');
+  put('in/deep/b.txt', 'second\n');
+  const out = join(folder, 'out');
+  const done = await exec(put('cat.wasm', catGuest), { ...on, each: join(folder, 'in'), out });
+  expect(done.files).toEqual(['a.txt', 'deep/b.txt']);
+  expect(readFileSync(join(out, 'deep/b.txt'), 'utf8')).toBe('second\n');
+  const verdictFor = async (first: string) => {
+    const output = [
+      { name: 'a.txt', data: bytesOf(first) },
+      { name: 'deep/b.txt', data: bytesOf('second\n') },
+    ];
+    return (await verify(done.receipt, { trust: 'dev', output, supplied: done.supplied })).verdict;
+  };
+  expect(await verdictFor('first\n')).toBe('verified');
+  expect(await verdictFor('forged\n')).toBe('cannot-tell');
+});
+
+test('a program over a data set pays only once with `since`', slow, async () => {
+  const words = dirname(put('words/one.txt', 'to be or not to be\n'));
+  const environment = { ANWANSI_DATA_DIR: on.dataDir! };
+  const added = await runWords(dataSetCommands, ['data', 'add', 'words', words], { environment });
+  expect(added.exitCode).toBe(0);
+  const options = { ...on, data: 'words', since: join(folder, 'words.receipts') };
+  const first = await run('wordcount', options);
+  const second = await run('wordcount', options);
+  expect(second.text()).toBe('{"be":2,"not":1,"or":1,"to":2}');
+  expect([first.jobs.length, second.jobs.length]).toEqual([1, 0]);
+  expect((await verify(readFileSync(options.since), { trust: 'dev' })).verdict).toBe('verified');
+});
+
+test('a batch changes a table, a row is proved, and a query reads the table', slow, async () => {
+  const tables = await openTables({ node: on.node });
+  const program = (await loadProgram('bank', () => '/nowhere')).bytes;
+  const rows = ['ama', 'kofi'].map((key) => ({ key, value: { cents: 1_000 } }));
+  await tables.create('bank', { program, rows });
+  await tables.apply('bank', { messages: [{ key: 'ama', message: { to: 'kofi', cents: 250 } }] });
+  const { value, proof } = await tables.get('bank', 'kofi');
+  expect(value).toEqual({ cents: 1_250 });
+  expect((await verify(proof, { trust: 'dev' })).verdict).toBe('verified');
+  const read = await sql('select max(cents) as most from bank', { ...on, table: 'bank' });
+  expect(read.rows).toEqual([{ most: 1_250 }]);
+  expect(read.tableProof).toBeInstanceOf(Uint8Array);
+});
+
+test('a query that fails gives the message of SQLite, before or after payment', slow, async () => {
+  const query = 'select abs(-9223372036854775807 - total / total) from t';
+  const tables = { t: bytesOf(salesText) };
+  const expected = { code: 'SQL_FAILED', message: expect.stringContaining('integer overflow') };
+  const early = await failureOf((options) => sql(query, { ...options, tables }));
+  expect(early).toMatchObject({ ...expected, isSent: false });
+  const late = await failureOf((options) => sql(query, { ...options, tables, unchecked: true }));
+  expect(late).toMatchObject({ ...expected, isSent: true });
+  expect(late.error).toBeInstanceOf(JobError);
+  const { receipt } = (late.error as JobError).detail;
+  expect((await verify(receipt!, { trust: 'dev' })).verdict).toBe('verified');
+});
+
+const numbers = new Uint8Array(Float64Array.of(1, 2, 3, 4, 5).buffer);
+const sales = { t: bytesOf(salesText) };
+
+test.each<[string, string | RegExp, (options: CallOptions) => Promise<unknown>]>([
+  ['a missing file', 'INPUT_NOT_FOUND', (o) => sql("select * from '/no/such.csv'", o)],
+  ['an unused table', 'USAGE', (o) => sql('select * from u', { ...o, tables: sales })],
+  ['a number as a file', 'USAGE', (o) => run('wordcount', { ...o, input: 7 as never })],
+  ['an invalid loss', 'USAGE', (o) => run('primes', { ...o, loss: 0.3 })],
+  ['no node', 'USAGE', (o) => run('primes', { ...o, node: undefined as never })],
+  ['since without data', 'USAGE', (o) => run('primes', { ...o, since: 'x' })],
+  ['a folder for one value', 'USAGE', (o) => run('primes', { ...o, out: folder })],
+  ['an invalid status', 'USAGE', (o) => exec(catGuest, { ...o, input: numbers, okStatus: [256] })],
+  ['invalid parameters', 'PARAMETERS_REFUSED', (o) => run('primes', { ...o, params: [] })],
+  ['a broken law', /^LAW_/, (o) => run(eightByteProgram('first'), { ...o, input: numbers })],
+])('%s is refused with %s before anything is sent', slow, async (_, code, call) => {
+  expect(await failureOf(call)).toMatchObject({ code: expect.stringMatching(code), isSent: false });
+});
+
+test('an aborted call rejects with the reason, and the submitted job continues', slow, async () => {
+  const stop = new AbortController();
+  let job = '';
+  const onProgress = (update: JobUpdate) => {
+    if (update.kind !== 'submitted') return;
+    job = update.job;
+    stop.abort(new Error('enough'));
+  };
+  const params = { from: 0, to: 100 };
+  const running = run('primes', { ...on, params, signal: stop.signal, onProgress });
+  await expect(running).rejects.toThrow('enough');
+  await expect.poll(async () => (await on.node.job(job)).state, slow).toBe('settled');
+});
+
+test('rows keep large integers, repeated names and odd names, also in JSON', () => {
+  const columns = ['id', 'id', 'id_1', '__proto__'];
+  const { rows } = namedRows({ columns, rows: [[1n, 2n ** 60n, 0.5, null]] });
+  expect(Object.entries(rows[0]!)).toEqual([
+    ['id', 1],
+    ['id_2', 2n ** 60n],
+    ['id_1', 0.5],
+    ['__proto__', null],
+  ]);
+  expect(JSON.stringify(rows)).toBe(
+    '[{"id":1,"id_2":"1152921504606846976","id_1":0.5,"__proto__":null}]',
+  );
+});
