@@ -1,7 +1,6 @@
 /** Waits for the answers to all of an account's messages, using one request at a time. */
 import { unhex } from '../../../protocol/bytes.ts';
-import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
-import { nextSerialOf } from '../../../protocol/ledger/tasks/store.ts';
+import { nextSerialOf, taskKeys } from '../../../protocol/ledger/tasks/store.ts';
 import { type OwnedEntry, ownedEntryCodec } from '../../../protocol/machine/value.ts';
 import { serialOf } from '../../program/machine.ts';
 import { type InboxParts, nextMessages } from './listen.ts';
@@ -35,7 +34,7 @@ export function openAnswers(parts: InboxParts): (context: string) => Promise<Awa
   let begun: Promise<void> | null = null;
   let watching: AbortController | null = null;
   const begin = async (): Promise<void> => {
-    const { value } = await node.state(machineKeys.counters(), { signal: retryPolicy.signal });
+    const { value } = await node.state(taskKeys.counters(), { signal: retryPolicy.signal });
     nextSerial = value === null ? 0 : nextSerialOf(unhex(value)!);
   };
   const forget = (context: string): void => {

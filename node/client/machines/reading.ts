@@ -1,7 +1,6 @@
 /** Tries a message on proved state first, so that a read-only message needs no turn. */
 import { hex, unhex } from '../../../protocol/bytes.ts';
-import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
-import { nextSerialOf } from '../../../protocol/ledger/tasks/store.ts';
+import { nextSerialOf, taskKeys } from '../../../protocol/ledger/tasks/store.ts';
 import { recent } from '../../../protocol/lru.ts';
 import type { Message } from '../../../protocol/machine/value.ts';
 import { ClientError } from '../../program/error.ts';
@@ -54,7 +53,7 @@ export type MachineReader = {
 
 export function openReader(node: Client, signal: AbortSignal): MachineReader {
   const history = tryHistory();
-  const counters = sharing(() => node.state(machineKeys.counters(), { signal }));
+  const counters = sharing(() => node.state(taskKeys.counters(), { signal }));
   const seen = { serial: 0, height: 0 };
   const attempt: MachineReader['attempt'] = async (message, parts) => {
     const kind = JSON.stringify([hex(message.to.to), message.to.context, message.method]);

@@ -2,11 +2,12 @@
 
 import { mark, unreachable } from '../../../protocol/assert.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
-import { machineKeys, machineStore } from '../../../protocol/ledger/machines/store.ts';
+import { machineStore } from '../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { runTableLane } from '../../../protocol/ledger/tables/work.ts';
 import type { TableTask } from '../../../protocol/ledger/tasks/store.ts';
+import { taskKeys } from '../../../protocol/ledger/tasks/store.ts';
 import { listBlobStretches } from '../../../protocol/merkle/blob.ts';
 import { type Cid, cidCodec, rawCodec } from '../../../protocol/merkle/cid.ts';
 import { mapGet } from '../../../protocol/merkle/map.ts';
@@ -81,7 +82,7 @@ export async function runTableTask(
     ? await bringProgram(task.job, parts, signal, hex(duty.job))
     : null;
   // On two forks, one job can have two tasks.
-  const encoded = mapGet(duty.task!.map, machineKeys.task(duty.job))!;
+  const encoded = mapGet(duty.task!.map, taskKeys.task(duty.job))!;
   const name = `${hex(nativeSha256(encoded))}/${duty.lane}/${duty.lanes}`;
   let lane = parts.running.get(name);
   if (lane === undefined) {

@@ -31,7 +31,7 @@ import { digestBytes, heightMax, lossExponentMax } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
 import { machinePrice } from '../contract-calls.ts';
 import type { StateCursor } from '../state.ts';
-import { cid, entriesOf, serial, type TaskLedger, taskKeys, taskStore } from '../tasks/store.ts';
+import { cid, entriesOf, serial, type TaskLedger, taskStore } from '../tasks/store.ts';
 
 /** The maximum number of batches waiting for one machine, for one clock second, or for random numbers. */
 export const waitingCountMax = 256;
@@ -84,7 +84,6 @@ export type MachineRecord = ShapeOf<typeof machineShape>;
 export const machineCodec: Codec<MachineRecord> = codec('machine', 16_384, machineShape);
 
 export const machineKeys = {
-  ...taskKeys,
   machine: (address: Uint8Array) => concatBytes(utf8('machine/'), address),
   entry: (address: Uint8Array, key: string) => concatBytes(utf8('entry/'), address, utf8(key)),
   batch: (number: number) => concatBytes(utf8('batch/'), uint64(number)),

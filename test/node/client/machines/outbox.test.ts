@@ -10,7 +10,8 @@ import {
   transactionCodec,
 } from '../../../../protocol/account/transaction.ts';
 import { hex, sameBytes } from '../../../../protocol/bytes.ts';
-import { machineKeys, waitingCountMax } from '../../../../protocol/ledger/machines/store.ts';
+import { waitingCountMax } from '../../../../protocol/ledger/machines/store.ts';
+import { taskKeys } from '../../../../protocol/ledger/tasks/store.ts';
 import { madeBy } from '../../../../protocol/machine/capability.ts';
 import { jsonValue, type Message, ownedEntryCodec } from '../../../../protocol/machine/value.ts';
 import { ledgerValueBytesMax } from '../../../../protocol/params.ts';
@@ -49,7 +50,7 @@ async function scene(rule: Ruling = taken, signal?: AbortSignal) {
     state: async (key: Uint8Array) => {
       asked.state++;
       const entry = { value: jsonValue(0, [held.capability]), deposit: 0n, envelope: null };
-      const isName = !sameBytes(key, machineKeys.counters());
+      const isName = !sameBytes(key, taskKeys.counters());
       return { value: isName ? hex(ownedEntryCodec.encode(entry)) : null };
     },
     submitTransaction: async ({ transaction }: SignedTransaction, asking: Repeating) => {
