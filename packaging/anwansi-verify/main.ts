@@ -7,14 +7,14 @@ import { Worker as Thread } from 'node:worker_threads';
 import type { PageWorker } from '../../node/browser/executor.ts';
 import { CliError, type ExitCode, exitCodes, usageError } from '../../node/cli/frame/error.ts';
 import { type Output, openOutput } from '../../node/cli/frame/output.ts';
-import { readProof, readTrust } from '../../node/cli/verify/audit-files.ts';
+import { verdictCode } from '../../node/cli/verify/print-report.ts';
+import { readProof, readTrust } from '../../node/cli/verify/read-proof.ts';
 import {
   readProgramFile,
   readSideFiles,
   savedPrograms,
   verifyAndPrint,
-} from '../../node/cli/verify/files.ts';
-import { verdictCode } from '../../node/cli/verify/print-report.ts';
+} from '../../node/cli/verify/verify-files.ts';
 import { workerHost } from '../../node/client/verify/host.ts';
 import type { FileContent, ProgramSource } from '../../node/client/verify/request.ts';
 import { nativeSuite } from '../../node/crypto.ts';

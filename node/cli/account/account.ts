@@ -8,7 +8,7 @@ import { bondText, turnText } from '../connection/print-seats.ts';
 import { catalogued, costText, orderActions } from '../connection/transaction.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { checkTarget } from '../frame/options.ts';
+import { checkTarget } from '../frame/write-files.ts';
 import { accountKey, keyFile, keyForms, keysIn, ownKeys, parseTokens } from './keys.ts';
 
 export const accountNew = defineCommand({

@@ -9,24 +9,18 @@ import { parseJson } from '../../../protocol/json.ts';
 import { readTokenFile } from '../../api/token-file.ts';
 import { fired } from '../../async.ts';
 import { putBlob, streamBlob } from '../../collections/blobs.ts';
-import type { Collection } from '../../collections/collection.ts';
-import { checkHeldKey, isPublicKey } from '../../collections/collection.ts';
+import { type Collection, checkHeldKey, isPublicKey } from '../../collections/collection.ts';
 import { defaultHost, defaultPorts } from '../../defaults.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 import { systemReason } from '../../system-error.ts';
 import { withoutControls } from '../../text.ts';
 import { keyFile, ownKeys } from '../account/keys.ts';
-import {
-  dataDirectory,
-  dataDirOption,
-  nodeOptions,
-  openClient,
-  shortened,
-} from '../connection/connect.ts';
+import { nodeOptions, openClient, shortened } from '../connection/connect.ts';
+import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand, type Values } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { checkTarget, unwritable } from '../frame/options.ts';
+import { checkTarget, unwritable } from '../frame/write-files.ts';
 
 export const name = { kind: 'text', describe: 'Name of the collection.' } as const;
 export const key = { kind: 'text', describe: 'Key, of at most 200 bytes.' } as const;

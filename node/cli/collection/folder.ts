@@ -8,8 +8,12 @@ import { wait } from '../../async.ts';
 import type { Collection } from '../../collections/collection.ts';
 import { checkPresent, makeOwnFolder } from '../../collections/folder/files.ts';
 import type { FolderEvent } from '../../collections/folder/folder.ts';
-import type { FileHistory, StoredVersion } from '../../collections/folder/history.ts';
-import { folderHistory, restoreFiles } from '../../collections/folder/history.ts';
+import {
+  type FileHistory,
+  folderHistory,
+  restoreFiles,
+  type StoredVersion,
+} from '../../collections/folder/history.ts';
 import { nearestWord, withoutControls } from '../../text.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand, type OptionValues } from '../frame/command.ts';

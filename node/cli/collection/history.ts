@@ -1,11 +1,16 @@
 /** The commands `collection log`, `collection diff` and `collection patch`. */
 import { readFile, stat } from 'node:fs/promises';
-import type { LoggedEntry } from '../../collections/history.ts';
-import { compareEntries, diffValues, keyLog, patchValue } from '../../collections/history.ts';
+import {
+  compareEntries,
+  diffValues,
+  keyLog,
+  type LoggedEntry,
+  patchValue,
+} from '../../collections/history.ts';
 import { machineOrder } from '../../collections/machine-order.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
-import { readTrust } from '../verify/audit-files.ts';
+import { readTrust } from '../verify/read-proof.ts';
 import {
   asJson,
   key,

@@ -20,7 +20,7 @@ import { duplexPair, webSocket } from '../../collections/transports.ts';
 import { type OperatorPaths, operatorPaths } from '../../operator/paths.ts';
 import { isMissing, systemReason } from '../../system-error.ts';
 import { nearestWord, plainText, withoutControls } from '../../text.ts';
-import { dataDirectory } from '../connection/connect.ts';
+import { dataDirectory } from '../connection/data-directory.ts';
 import { catalogued } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';
 import type { CliError } from '../frame/error.ts';

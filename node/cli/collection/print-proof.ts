@@ -6,7 +6,7 @@ import { readCuts } from '../../collections/cuts.ts';
 import { guessResult, machineOrder, type Proved, provedResults } from '../../collections/prove.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import type { Context } from '../frame/command.ts';
-import { readTrust } from '../verify/audit-files.ts';
+import { readTrust } from '../verify/read-proof.ts';
 
 const keysShownMax = 8;
 

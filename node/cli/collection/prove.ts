@@ -3,22 +3,16 @@
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { loadProgram } from '../../authoring/load-program.ts';
 import type { Client } from '../../client/http/http.ts';
-import type { Sequencer } from '../../collections/cuts.ts';
-import { makeCut } from '../../collections/cuts.ts';
+import { makeCut, type Sequencer } from '../../collections/cuts.ts';
 import { defaultLoss } from '../../defaults.ts';
 import { keyFile, ownKeys } from '../account/keys.ts';
-import {
-  askNode,
-  findNode,
-  nodeOptions,
-  openClient,
-  shortened,
-  toldError,
-} from '../connection/connect.ts';
+import { askNode, nodeOptions, openClient, shortened, toldError } from '../connection/connect.ts';
+import { findNode } from '../connection/find-node.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { checkTarget, parseLoss, programArgument, writeTarget } from '../frame/options.ts';
+import { parseLoss, programArgument } from '../frame/options.ts';
+import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { chosenTrust } from '../verify/trust.ts';
 import {
   entriesText,

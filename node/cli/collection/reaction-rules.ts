@@ -2,11 +2,20 @@
 
 import { readFile } from 'node:fs/promises';
 import { registerHooks } from 'node:module';
+import { extname } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { RuleCheck, RulesReport } from '../../../protocol/collections/confluence.ts';
-import { exampleCountMax, reportRules } from '../../../protocol/collections/confluence.ts';
-import type { NamedRule, StatedFact } from '../../../protocol/collections/rules.ts';
-import { contestText, isStatedFact } from '../../../protocol/collections/rules.ts';
+import {
+  exampleCountMax,
+  type RuleCheck,
+  type RulesReport,
+  reportRules,
+} from '../../../protocol/collections/confluence.ts';
+import {
+  contestText,
+  isStatedFact,
+  type NamedRule,
+  type StatedFact,
+} from '../../../protocol/collections/rules.ts';
 import { systemReason } from '../../system-error.ts';
 import { withoutControls } from '../../text.ts';
 import { catalogued } from '../connection/transaction.ts';
@@ -31,7 +40,7 @@ export const rulesCheck = defineCommand({
       );
     };
     // If the CLI is installed globally, the user's file cannot resolve this package on its own.
-    const own = import.meta.url.replace(/cli\/collection\/rules(?=\.\w+$)/, 'collections/react');
+    const own = new URL(`../../collections/react${extname(import.meta.url)}`, import.meta.url).href;
     const source = await readFile(file).catch((error: unknown) => invalid(systemReason(error)));
     if (source[0] === 0xff || source[0] === 0xfe) invalid('it is UTF-16, expected UTF-8');
     const hooks = registerHooks({

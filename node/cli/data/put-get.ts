@@ -12,7 +12,7 @@ import { isMissing, systemReason } from '../../system-error.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
-import { checkTarget, unwritable } from '../frame/options.ts';
+import { checkTarget, unwritable } from '../frame/write-files.ts';
 
 export const dataPut = defineCommand({
   name: 'data put',

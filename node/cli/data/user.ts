@@ -1,6 +1,6 @@
 /** Describes the user of a command to the code that opens data sets. */
 import type { DataUser } from '../../data-sets/open.ts';
-import { dataDirectory } from '../connection/connect.ts';
+import { dataDirectory } from '../connection/data-directory.ts';
 import type { Context } from '../frame/command.ts';
 
 export function dataUser(context: Context): DataUser {

@@ -5,7 +5,7 @@ import { FileError } from '../../files.ts';
 import type { FleetStatus } from '../../fleet/messages.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 import { plainText, shellWord } from '../../text.ts';
-import { dataDirectory, dataDirOption } from '../connection/connect.ts';
+import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
 import { orphaned } from '../frame/orphaned.ts';

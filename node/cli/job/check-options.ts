@@ -15,7 +15,8 @@ import { plainText } from '../../text.ts';
 import { defaultApi, openClient } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, usageError } from '../frame/error.ts';
-import { parseAdversary, unwritable, writeNew } from '../frame/options.ts';
+import { parseAdversary } from '../frame/options.ts';
+import { unwritable, writeNew } from '../frame/write-files.ts';
 import type { JobNetworks, JobValues } from './job-options.ts';
 
 export function checkName(name: string | undefined): void {

@@ -5,8 +5,8 @@ import { ownKeys } from '../account/keys.ts';
 import { askNode } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { tableOfWord } from '../table/command.ts';
-import { readTrust } from '../verify/audit-files.ts';
+import { tableOfWord } from '../table/open.ts';
+import { readTrust } from '../verify/read-proof.ts';
 import type { JobValues } from './job-options.ts';
 
 export async function openTable(

@@ -11,7 +11,8 @@ import { openClient, retriesOf, shortened, toldError } from '../connection/conne
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkApart } from '../frame/files.ts';
-import { checkReceiptFolder, checkTarget, fuelLimitsOf, parseTier } from '../frame/options.ts';
+import { fuelLimitsOf, parseTier } from '../frame/options.ts';
+import { checkReceiptFolder, checkTarget } from '../frame/write-files.ts';
 import {
   adversaryWord,
   checkFaults,

@@ -9,7 +9,8 @@ import {
 } from '../../defaults.ts';
 import type { Embedded } from '../../runtime/dev-network.ts';
 import { faultNames } from '../../runtime/simulated-faults.ts';
-import { defaultApi, findNode, type NodeValues, nodeOptions } from '../connection/connect.ts';
+import { defaultApi, type NodeValues, nodeOptions } from '../connection/connect.ts';
+import { findNode } from '../connection/find-node.ts';
 import type { Context, Values } from '../frame/command.ts';
 import { fuelOptions } from '../frame/options.ts';
 import type { EmbeddedJobOptions } from './embedded-network.ts';

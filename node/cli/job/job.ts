@@ -8,20 +8,13 @@ import { refusePrefix } from '../../client/jobs/outputs.ts';
 import { resultDocument } from '../../client/verify/document.ts';
 import { hasFiles } from '../../program/output.ts';
 import { plainText } from '../../text.ts';
-import {
-  agoText,
-  askNode,
-  everyJob,
-  findJob,
-  nodeOptions,
-  shortened,
-  toldAway,
-} from '../connection/connect.ts';
+import { agoText, askNode, nodeOptions, shortened, toldAway } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
-import { checkTarget, writeTarget } from '../frame/options.ts';
 import { table } from '../frame/output.ts';
+import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { trustWord } from '../verify/trust.ts';
+import { everyJob, findJob } from './find-job.ts';
 import { flagOf } from './job-options.ts';
 import type { FailureWords } from './print-fuel.ts';
 import { badEnd, guessText, jobLines, leaving, programText, progressView } from './print-job.ts';

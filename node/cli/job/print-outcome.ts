@@ -8,7 +8,7 @@ import { resultDocument } from '../../client/verify/document.ts';
 import { formatFuel } from '../../program/fuel.ts';
 import type { Context } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
-import { writeTarget } from '../frame/options.ts';
+import { writeTarget } from '../frame/write-files.ts';
 import { trustWord } from '../verify/trust.ts';
 import type { JobConnection } from './embedded-network.ts';
 import type { JobValues } from './job-options.ts';

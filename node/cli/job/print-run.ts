@@ -9,7 +9,7 @@ import { resultDocument } from '../../client/verify/document.ts';
 import { limitsOf } from '../../program/fuel.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
-import { writeTarget } from '../frame/options.ts';
+import { writeTarget } from '../frame/write-files.ts';
 import type { JobConnection } from './embedded-network.ts';
 import { tellDissent } from './print-dissent.ts';
 import type { NamedJob } from './print-forecast.ts';

@@ -1,8 +1,8 @@
 /** Saves a program next to a receipt that refers to it without including it. */
 import type { Audit } from '../../../protocol/receipt/job/audit.ts';
 import { omitsProgram } from '../../../protocol/receipt/job/named-program.ts';
-import { writeTarget } from '../frame/options.ts';
-import { programBeside } from '../verify/audit-files.ts';
+import { writeTarget } from '../frame/write-files.ts';
+import { programBeside } from '../verify/read-proof.ts';
 
 type AuditedProgram = Pick<Audit, 'job' | 'question' | 'receipt'>;
 

@@ -15,7 +15,8 @@ import { defaultRules, featuresOf, latestRules } from '../../../protocol/version
 import { defaultFee } from '../../program/fuel.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { checkAbsent, checkTarget, parseEpoch, writeNew, writeTarget } from '../frame/options.ts';
+import { parseEpoch } from '../frame/options.ts';
+import { checkAbsent, checkTarget, writeNew, writeTarget } from '../frame/write-files.ts';
 
 /** The only version of the rules that accepts jobs from anyone without a fee. */
 const freeRules = 1;

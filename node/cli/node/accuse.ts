@@ -16,7 +16,7 @@ import { nativeSuite } from '../../crypto.ts';
 import { shortened } from '../connection/connect.ts';
 import { catalogued, orderActions } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';
-import { readProof } from '../verify/audit-files.ts';
+import { readProof } from '../verify/read-proof.ts';
 
 type Accuser = {
   readonly client: Client;

@@ -6,7 +6,7 @@ import { sandboxFor } from '../connection/sandbox.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';
-import { readTrust } from '../verify/audit-files.ts';
+import { readTrust } from '../verify/read-proof.ts';
 
 const nodeCountMax = 32;
 

@@ -15,13 +15,12 @@ import { plainText, shellWord } from '../../text.ts';
 import {
   agoText,
   askNode,
-  dataDirectory,
-  dataDirOption,
   everyPage,
   nodeOptions,
   openClient,
   shortened,
 } from '../connection/connect.ts';
+import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { epochLines, ownState } from '../connection/print-seats.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';

@@ -10,13 +10,8 @@ import { genesisOf } from '../../operator/genesis.ts';
 import { readKey } from '../../operator/keys.ts';
 import { settledApi } from '../../operator/local-settings.ts';
 import { operatorPaths } from '../../operator/paths.ts';
-import {
-  dataDirectory,
-  dataDirOption,
-  nodeOptions,
-  openClient,
-  toldError,
-} from '../connection/connect.ts';
+import { nodeOptions, openClient, toldError } from '../connection/connect.ts';
+import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { turnText } from '../connection/print-seats.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';

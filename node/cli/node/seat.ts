@@ -14,23 +14,17 @@ import { readValidator } from '../../operator/genesis.ts';
 import { readKey } from '../../operator/keys.ts';
 import { settledApi } from '../../operator/local-settings.ts';
 import { operatorPaths } from '../../operator/paths.ts';
-import type { SeatOffer } from '../../operator/seat-offer.ts';
-import { formatOffer, readOffer } from '../../operator/seat-offer.ts';
+import { formatOffer, readOffer, type SeatOffer } from '../../operator/seat-offer.ts';
 import { bareDigits } from '../../saved-text.ts';
 import { shellWord } from '../../text.ts';
 import { accountKey, keysIn, parseTokens } from '../account/keys.ts';
-import {
-  askNode,
-  dataDirectory,
-  dataDirOption,
-  nodeOptions,
-  shortened,
-} from '../connection/connect.ts';
+import { askNode, nodeOptions, shortened } from '../connection/connect.ts';
+import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { admissionOf, returnText, turnText } from '../connection/print-seats.ts';
 import { catalogued, costText, orderActions } from '../connection/transaction.ts';
 import { type Context, defineCommand, type OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { writeTarget } from '../frame/options.ts';
+import { writeTarget } from '../frame/write-files.ts';
 import { accuseSigners } from './accuse.ts';
 
 const seatOptions = {

@@ -7,7 +7,7 @@ import { settleConfig } from '../../operator/config.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 import type { Validator } from '../../operator/start.ts';
 import { shellWord } from '../../text.ts';
-import { dataDirectory, dataDirOption } from '../connection/connect.ts';
+import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { orphaned } from '../frame/orphaned.ts';

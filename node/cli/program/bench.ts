@@ -2,8 +2,7 @@
 
 import { fuelUnit } from '../../../contracts-sim/contracts.ts';
 import { guardPicosecondsPerFuel, itemCountMax } from '../../../protocol/params.ts';
-import type { Bench, Spread } from '../../authoring/bench.ts';
-import { benchProgram } from '../../authoring/bench.ts';
+import { type Bench, benchProgram, type Spread } from '../../authoring/bench.ts';
 import { sandboxProgram } from '../../authoring/workspace.ts';
 import { itemText, linesText } from '../../program/forecast.ts';
 import { formatFuel } from '../../program/fuel.ts';

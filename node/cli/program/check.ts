@@ -18,7 +18,8 @@ import type { Program } from '../../program/program.ts';
 import { shellWord } from '../../text.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
-import { checkTarget, programArgument, writeTarget } from '../frame/options.ts';
+import { programArgument } from '../frame/options.ts';
+import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import {
   closerLine,
   failureHints,

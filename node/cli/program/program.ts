@@ -22,8 +22,7 @@ import { bundledProgram } from '../../authoring/load-program.ts';
 import { testMachine } from '../../authoring/machine-test.ts';
 import { beginProject, openProject, readCases } from '../../authoring/project.ts';
 import { testTable } from '../../authoring/table-test.ts';
-import type { TestedCase } from '../../authoring/test-case.ts';
-import { testCase } from '../../authoring/test-case.ts';
+import { type TestedCase, testCase } from '../../authoring/test-case.ts';
 import { sandboxProgram } from '../../authoring/workspace.ts';
 import { resultDocument } from '../../client/verify/document.ts';
 import { makeFolder } from '../../folders.ts';
@@ -32,7 +31,7 @@ import { systemReason } from '../../system-error.ts';
 import { plainText, shellWord } from '../../text.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
-import { unwritable, writeTarget } from '../frame/options.ts';
+import { unwritable, writeTarget } from '../frame/write-files.ts';
 
 export const programNew = defineCommand({
   name: 'program new',

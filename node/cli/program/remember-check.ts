@@ -4,7 +4,7 @@ import { lawCache } from '../../job-host/laws.ts';
 import { standsForQuick } from '../../program/laws/cache.ts';
 import type { Check } from '../../program/laws/check.ts';
 import { lawBlob } from '../../program/laws/report.ts';
-import { dataDirectory } from '../connection/connect.ts';
+import { dataDirectory } from '../connection/data-directory.ts';
 import type { Context } from '../frame/command.ts';
 
 /** Caches the result of `program check` if it refutes a law or can replace the check before a job. */

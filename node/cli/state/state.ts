@@ -12,7 +12,7 @@ import { nativeSuite } from '../../crypto.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
-import { checkTarget, writeTarget } from '../frame/options.ts';
+import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { chosenTrust, trustWord } from '../verify/trust.ts';
 
 export const stateGet = defineCommand({

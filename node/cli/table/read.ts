@@ -11,7 +11,7 @@ import { withoutControls } from '../../text.ts';
 import { everyPage, shortened } from '../connection/connect.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { checkTarget, unwritable, writeTarget } from '../frame/options.ts';
+import { checkTarget, unwritable, writeTarget } from '../frame/write-files.ts';
 import {
   countOption,
   fileOption,
@@ -21,7 +21,7 @@ import {
   tableOptions,
   textOption,
   withTables,
-} from './command.ts';
+} from './open.ts';
 
 const get = defineCommand({
   name: 'table get',

@@ -19,11 +19,12 @@ import { findFiles } from '../../program/find-files.ts';
 import { tableProgram } from '../../program/kind.ts';
 import { plainText, shellWord, withoutControls } from '../../text.ts';
 import { accountKey, keyForms, parseTokens } from '../account/keys.ts';
-import { dataDirectory } from '../connection/connect.ts';
+import { dataDirectory } from '../connection/data-directory.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { checkTarget, parseAdversary, parseLoss, writeTarget } from '../frame/options.ts';
+import { parseAdversary, parseLoss } from '../frame/options.ts';
+import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import {
   countOption,
   fileOption,
@@ -33,7 +34,7 @@ import {
   tableOptions,
   textOption,
   withTables,
-} from './command.ts';
+} from './open.ts';
 import { tableLines, tableReadCommands } from './read.ts';
 
 /** Limits how many refusals and warnings about a file are printed. */

@@ -4,7 +4,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { isDevGenesis, parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { Client } from '../../client/http/http.ts';
 import type { Context } from '../frame/command.ts';
-import { readTrust } from './audit-files.ts';
+import { readTrust } from './read-proof.ts';
 
 /** Loads the user's trust file, or else the node's own. `note` reports which one is used. */
 export async function chosenTrust(

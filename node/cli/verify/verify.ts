@@ -14,10 +14,10 @@ import type { InputFile } from '../../program/input.ts';
 import { nodeOptions } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { readProof, readTrust } from './audit-files.ts';
-import { readProgramFile, readSideFiles, savedPrograms, verifyAndPrint } from './files.ts';
 import { commandHost, readOutputCopy } from './host.ts';
 import { verdictCode } from './print-report.ts';
+import { readProof, readTrust } from './read-proof.ts';
+import { readProgramFile, readSideFiles, savedPrograms, verifyAndPrint } from './verify-files.ts';
 
 export const verify = defineCommand({
   name: 'verify',

@@ -18,7 +18,7 @@ import {
 import { dirname, join, resolve } from 'node:path';
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import { defineCommand } from '../../../../node/cli/frame/command.ts';
-import { readTrust } from '../../../../node/cli/verify/audit-files.ts';
+import { readTrust } from '../../../../node/cli/verify/read-proof.ts';
 import { codeEntry } from '../../../../node/codes.ts';
 import { systemRefusal } from '../../../../node/system-error.ts';
 import {

@@ -4,7 +4,7 @@
 // protocol, with short timeouts.
 import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
-import { findNode } from '../../../../node/cli/connection/connect.ts';
+import { findNode } from '../../../../node/cli/connection/find-node.ts';
 import type { Context } from '../../../../node/cli/frame/command.ts';
 import { defineCommand } from '../../../../node/cli/frame/command.ts';
 import { jobList } from '../../../../node/cli/job/job.ts';

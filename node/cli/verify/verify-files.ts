@@ -15,10 +15,10 @@ import { checkFolder } from '../../outputs/folder.ts';
 import { findFiles, findLinkedFiles } from '../../program/find-files.ts';
 import { hasFiles } from '../../program/output.ts';
 import { usageError } from '../frame/error.ts';
-import { checkTarget, writeTarget } from '../frame/options.ts';
 import type { Output } from '../frame/output.ts';
-import { programBeside } from './audit-files.ts';
+import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { printReport } from './print-report.ts';
+import { programBeside } from './read-proof.ts';
 import { writeFolder } from './write-folder.ts';
 
 /**

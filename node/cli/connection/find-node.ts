@@ -1,0 +1,119 @@
+/** Finds a running node on this machine, and waits for a slow one. */
+
+import { wait } from '../../async.ts';
+import { ApiError, isTransient } from '../../client/http/error.ts';
+import type { Client } from '../../client/http/http.ts';
+import { acceptsConnections } from '../../operator/port-probe.ts';
+import { ClientError } from '../../program/error.ts';
+import type { Context } from '../frame/command.ts';
+import { CliError, exitCodes } from '../frame/error.ts';
+import { defaultApi, type NodeValues, openClient, tokenFor } from './connect.ts';
+
+/** Where to look for a node, and for how long in milliseconds. */
+export type NodeSearch = {
+  readonly url: string;
+  /** The time within which an idle node responds. */
+  readonly probeMs: number;
+  /** The total time to wait for a node that exists but may be busy. */
+  readonly slowProbeMs: number;
+};
+
+const defaultNodeSearch: NodeSearch = { url: defaultApi, probeMs: 300, slowProbeMs: 10_000 };
+
+/** Milliseconds to wait before retrying after a broken connection. */
+const pauseMs = 200;
+
+/** Milliseconds within which a local connection is accepted, even on a busy machine. */
+const connectMs = 1_000;
+
+/**
+ * Returns a client for the node at the default local address, if it speaks our protocol and reports a
+ * network. Returns null if nothing is listening, or if the listener is not a node.
+ * @param needsNode - Whether the command requires a node. If so, nothing is printed while waiting.
+ * @throws CliError NODE_SILENT if something is listening but does not respond. The user then has to
+ * decide where the job runs.
+ */
+export async function findNode(
+  values: NodeValues,
+  context: Context,
+  needsNode = false,
+  { url, probeMs, slowProbeMs }: NodeSearch = defaultNodeSearch,
+): Promise<Client | null> {
+  const { output, signal } = context;
+  const token = await tokenFor(url, values, context);
+  const ask = (answerMs: number): Promise<Probed> => probe({ url, token, answerMs, signal });
+  const until = performance.now() + slowProbeMs;
+  let found = await ask(needsNode ? slowProbeMs : probeMs);
+  if (found.kind === 'silent' && !needsNode)
+    output.note(
+      `something listens at ${url} and has not answered in ${probeMs} ms: ` +
+        `waiting for it, at most ${slowProbeMs / 1_000} s (--api embedded does without)`,
+    );
+  while (found.kind === 'silent' && performance.now() < until) {
+    await wait(pauseMs, signal);
+    found = await ask(Math.max(1, Math.ceil(until - performance.now())));
+  }
+  switch (found.kind) {
+    case 'node':
+      return openClient({ ...values, api: url }, context);
+    case 'other':
+      output.note(`${found.reason}; it is not asked`);
+      return null;
+    case 'none':
+      output.detail(`no node at ${url}: ${found.reason}`);
+      return null;
+    case 'silent':
+      throw silent(url, slowProbeMs, found.reason);
+  }
+}
+
+type Probed =
+  | { readonly kind: 'node' }
+  /**
+   * `none`: nothing is listening. `other`: the listener is not a usable node. `silent`: the listener
+   * does not respond.
+   */
+  | { readonly kind: 'none' | 'other' | 'silent'; readonly reason: string };
+
+type Probe = {
+  readonly url: string;
+  readonly token: string | undefined;
+  readonly answerMs: number;
+  readonly signal: AbortSignal;
+};
+
+async function probe({ url, token, answerMs, signal }: Probe): Promise<Probed> {
+  const { createClient } = await import('../../client/http/http.ts');
+  const client = createClient({ url, token, retries: 0, answerMs });
+  const late = AbortSignal.timeout(answerMs);
+  try {
+    await client.status({ signal: AbortSignal.any([signal, late]) });
+    return { kind: 'node' };
+  } catch (error) {
+    signal.throwIfAborted();
+    const reason = late.aborted ? 'no answer in time' : (error as Error).message;
+    // A node that requires a token may be the intended one.
+    if (error instanceof ApiError && !isTransient(error))
+      return { kind: 'other', reason: `the node at ${url} refuses: ${reason}` };
+    const isMute = error instanceof ClientError && muteCodes.includes(error.code);
+    if (!late.aborted && !isMute && !isTransient(error)) return { kind: 'other', reason };
+    const { hostname: host, port } = new URL(url);
+    const listens = await acceptsConnections({ host, port: Number(port) }, connectMs);
+    return { kind: listens ? 'silent' : 'none', reason };
+  }
+}
+
+const muteCodes: readonly string[] = ['CLIENT_TIMEOUT', 'CLIENT_UNREACHABLE', 'CLIENT_BROKEN_OFF'];
+
+function silent(url: string, ms: number, reason: string): CliError {
+  return new CliError({
+    code: 'NODE_SILENT',
+    message: `something listens at ${url} and gave no answer in ${ms / 1_000} s (the last: ${reason})`,
+    hint:
+      'Nothing was submitted, and nothing is computed elsewhere unasked.\n' +
+      `If it is your node, wait until it has less to do, or ask it all the same: --api ${url}.\n` +
+      'Without it, on a network inside this command: --api embedded.\n' +
+      'More: anwansi explain NODE_SILENT',
+    exitCode: exitCodes.network,
+  });
+}

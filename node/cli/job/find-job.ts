@@ -1,0 +1,54 @@
+/** Finds a job on a node by its name or by the first digits of its id. */
+
+import type { Client, JobView } from '../../client/http/http.ts';
+import { everyPage } from '../connection/connect.ts';
+import { CliError, exitCodes, usageError } from '../frame/error.ts';
+
+const shownCountMax = 5;
+
+/**
+ * Resolves an id prefix or a job name to the full job id. A prefix takes precedence over a name.
+ * @throws CliError JOB_NOT_FOUND, USAGE
+ */
+export async function findJob(client: Client, text: string, signal: AbortSignal): Promise<string> {
+  const prefix = text.toLowerCase();
+  const isDigits = /^[0-9a-f]{1,64}$/.test(prefix);
+  if (isDigits && prefix.length === 64) return prefix;
+  if (text === '') throw usageError('missing job id', idHint);
+  const begun = new Set<string>();
+  const called = new Set<string>();
+  for await (const { id, name } of everyJob(client, signal)) {
+    if (isDigits && id.startsWith(prefix)) begun.add(id);
+    if (name === text) called.add(id);
+  }
+  const found = begun.size > 0 ? begun : called;
+  const [only, ...others] = found;
+  if (only !== undefined && others.length === 0) return only;
+  if (only !== undefined) {
+    const shown = [...found].slice(0, shownCountMax).join('\n');
+    throw begun.size > 0
+      ? usageError(`${found.size} jobs begin with ${prefix}`, `Give more digits:\n${shown}`)
+      : usageError(`${found.size} jobs are called ${text}`, `Give the id of one:\n${shown}`);
+  }
+  if (!isDigits) throw usageError(`${text} is neither a job id nor the name of a job`, idHint);
+  throw new CliError({
+    code: 'JOB_NOT_FOUND',
+    message: `the node knows no job that begins with ${prefix}`,
+    hint: 'List what it knows: `anwansi job list`. A whole id is asked for as it is.',
+    exitCode: exitCodes.notFound,
+  });
+}
+
+const idHint =
+  'Give its 64 hexadecimal digits, the first few, or its name; `anwansi job list` shows both.';
+
+/** The jobs of a node, newest first. */
+export function everyJob(
+  client: Client,
+  signal: AbortSignal,
+  state?: string,
+): AsyncGenerator<JobView, void, undefined> {
+  return everyPage((page) =>
+    client.jobs(state === undefined ? { ...page, signal } : { ...page, signal, state }),
+  );
+}
