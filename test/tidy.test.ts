@@ -4,47 +4,9 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path/posix';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { ledgerRows, protocolRows } from './support/protocol-layers.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-
-/** Folders of protocol/, low to high: a file imports its own folder or a lower row, nothing else. */
-const protocolRows = [
-  ['assert', 'bytes', 'versions'],
-  ['errors'],
-  ['steps', 'lru', 'json'],
-  ['ratio'],
-  ['params'],
-  ['codec'],
-  ['crypto'],
-  ['merkle'],
-  ['algebra', 'sampling', 'collections'],
-  ['wasm', 'execution', 'machine'],
-  ['input'],
-  ['job'],
-  ['table'],
-  ['account'],
-  ['consensus', 'lane'],
-  ['ledger'],
-  ['receipt'],
-  ['replica'],
-  ['index', 'verify'],
-];
-
-/** Folders and files of protocol/ledger/, low to high, by the same rule. */
-const ledgerRows = [
-  ['genesis', 'header', 'switch-certificate'],
-  ['block', 'job-record', 'epoch-record'],
-  ['state'],
-  ['chain', 'context', 'item-fault', 'weight'],
-  ['contract-calls'],
-  ['epochs', 'tasks'],
-  ['jobs'],
-  ['machines', 'tables'],
-  ['accounts', 'item-weight', 'task-scheduler'],
-  ['legacy'],
-  ['modules', 'state-entry'],
-  ['transition'],
-];
 
 /** Folders of node/, low to high, by the same rule. Files at its root are the lowest row. */
 const nodeRows = [
