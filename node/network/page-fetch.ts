@@ -2,7 +2,7 @@
 import { mark } from '../../protocol/assert.ts';
 import type { Hex } from '../../protocol/bytes.ts';
 import { recent } from '../../protocol/lru.ts';
-import { wait, withTimeout } from '../async.ts';
+import { backoffMs, poll, withTimeout } from '../async.ts';
 import type { Network } from '../interfaces.ts';
 import { encodePageRequest, readPageAnswer } from './page-requests.ts';
 import type { PeerKeys } from './seat-peers.ts';
@@ -127,13 +127,14 @@ export function pageFetcher(
   return async (fetch) => {
     const pages: (Uint8Array | null)[] = fetch.cids.map(() => null);
     let untilMs = performance.now() + fetch.fetchTimeoutMs;
-    for (let ms = roundMs.min; ; ms = Math.min(2 * ms, roundMs.max)) {
+    const round = async (): Promise<typeof pages | undefined> => {
       if (fetch.waitsForPeers && network.peers().length === 0)
         untilMs = performance.now() + fetch.fetchTimeoutMs;
       await askAll(fetch, pages);
       fetch.signal.throwIfAborted();
-      if (!pages.includes(null) || performance.now() >= untilMs) return pages;
-      await wait(ms, fetch.signal);
-    }
+      return !pages.includes(null) || performance.now() >= untilMs ? pages : undefined;
+    };
+    const intervalMs = (rounds: number): number => backoffMs(rounds, roundMs.min, roundMs.max);
+    return poll(round, { intervalMs, signal: fetch.signal });
   };
 }

@@ -14,7 +14,7 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { publicKeyBytes } from '../../../protocol/params.ts';
-import { ApiError } from '../http/error.ts';
+import { isNotFound } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { findAddress } from './addresses.ts';
 
@@ -135,7 +135,7 @@ async function isLiveMachine(address: Uint8Array, { node, signal }: IdentifierOp
   try {
     return (await node.machine(address, { signal })).deleted !== true;
   } catch (error) {
-    if (error instanceof ApiError && error.detail.status === 404) return false;
+    if (isNotFound(error)) return false;
     throw error;
   }
 }
