@@ -37,7 +37,8 @@ export type AccountSession = Awaited<ReturnType<typeof openSession>>;
 
 /** @throws MachineError MACHINES_UNSUPPORTED */
 export async function openSession(request: AccountRequest) {
-  const { node, signal = new AbortController().signal } = request;
+  const { node } = request;
+  const signal: AbortSignal = request.signal ?? new AbortController().signal;
   const [genesis, status] = await Promise.all([node.genesis({ signal }), node.status({ signal })]);
   const rules = rulesOf(status, genesis);
   if (!featuresOf(rules).machines)
