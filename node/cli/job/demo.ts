@@ -7,7 +7,6 @@ import { assert } from '../../../protocol/assert.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
-import { runPipeline } from '../../client/jobs/pipeline.ts';
 import type { JobOptions } from '../../client/jobs/prepare.ts';
 import { defaultLossExponent } from '../../defaults.ts';
 import { openHost } from '../../job-host/host.ts';
@@ -19,8 +18,6 @@ import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import type { JobConnection } from './embedded-network.ts';
 import { flagOf } from './job-options.ts';
-import { jobPrinter } from './print-events.ts';
-import { badEnd } from './print-job.ts';
 
 const specFolder = fileURLToPath(new URL('../../../spec/', import.meta.url));
 /** The number of primes below twenty million is well known. */
@@ -121,6 +118,9 @@ async function runAndVerify(
     input: options.input?.files.map(({ path }) => path) ?? [],
     params: options.parameters,
   };
+  const { runPipeline } = await import('../../client/jobs/pipeline.ts');
+  const { jobPrinter } = await import('./print-events.ts');
+  const { badEnd } = await import('./print-job.ts');
   const { emit, connect, during } = jobPrinter(named, context);
   connect(connection);
   const session = { ...connection, host: openHost({ ...context, emit }), emit, option: flagOf };

@@ -14,10 +14,6 @@ import type { InputFile } from '../../program/input.ts';
 import { nodeOptions } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { commandHost, readOutputCopy } from './host.ts';
-import { verdictCode } from './print-report.ts';
-import { readProof, readTrust } from './read-proof.ts';
-import { readProgramFile, readSideFiles, savedPrograms, verifyAndPrint } from './verify-files.ts';
 
 export const verify = defineCommand({
   name: 'verify',
@@ -139,6 +135,11 @@ export const verify = defineCommand({
     if (renew && (trustName === null || trustName === 'dev'))
       throw usageError('--renew needs a trust file', 'Name one with --trust FILE.');
     if (confirm && !renew) throw usageError('--confirm needs --renew', 'Add --renew.');
+    // The general help loads this file too, and should not wait for the verifier.
+    const { commandHost, readOutputCopy } = await import('./host.ts');
+    const { verdictCode } = await import('./print-report.ts');
+    const { readProof, readTrust } = await import('./read-proof.ts');
+    const { readSideFiles, savedPrograms, verifyAndPrint } = await import('./verify-files.ts');
     const bytes = await readProof(name);
     const next: FileContent[] = [];
     for (const file of values.next) next.push({ name: file, bytes: await readProof(file) });
@@ -195,7 +196,8 @@ function inputSource(
 function programSource(name: string, context: Context): ProgramSource {
   return {
     name,
-    read: () => readProgramFile(context.resolvePath(name)),
+    read: async () =>
+      (await import('./verify-files.ts')).readProgramFile(context.resolvePath(name)),
     build: async (ran, link) =>
       (await import('./program-copy.ts')).programCopy(name, ran, link, context),
   };

@@ -126,9 +126,9 @@ describe('an output file', () => {
 });
 
 test('an output file that does not fit on disk is not left partly written', () => {
-  const options = JSON.stringify(join(packageRoot, 'node', 'cli', 'frame', 'options.ts'));
+  const writer = JSON.stringify(join(packageRoot, 'node', 'cli', 'frame', 'write-files.ts'));
   const code = `
-    const { writeTarget } = await import(${options});
+    const { writeTarget } = await import(${writer});
     for (const [file, bytes] of [['new', 8_192], ['new', 9], ['new', 10], ['large', 8_192]])
       await writeTarget(file, new Uint8Array(bytes)).catch(({ message }) => console.log(message));`;
   // The shell's file size limit of one block simulates a full disk.
