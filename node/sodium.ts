@@ -79,7 +79,7 @@ function isExact(addon: SodiumAddon): boolean {
   // The secret scalar and the nonce are both 1.
   const key = timesBase(1n);
   const message = new Uint8Array(1);
-  for (let [r, count] = [key, 0]; count < 8; [r, count] = [add(r, torsion), count + 1]) {
+  for (let r = key, count = 0; count < 8; r = add(r, torsion), count++) {
     const s = scalarBytes(Curve.Fn.create(1n + hashToScalar(r, key, message)));
     const isAccepted = addon.crypto_sign_verify_detached(concatBytes(r, s), message, key);
     if (isAccepted !== (count === 0)) return false;
@@ -107,7 +107,7 @@ function sodiumLibrary(addon: SodiumAddon): CurveLibrary {
       const point = doublings(candidateOf(publicKey, alpha, counter))?.[3];
       if (point !== undefined && !sameBytes(point, identity)) return point;
     }
-    assert(false, '256 hashes in a row are no points: less likely than 2^-250');
+    assert(false, '256 hashes in a row are not points: less likely than 2^-250');
   };
   // Up to libsodium 1.0.20, the addon's own order check accepts some points with torsion.
   const validKey = (key: Uint8Array): boolean => {

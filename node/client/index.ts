@@ -37,7 +37,7 @@ export {
 } from './accounts/transaction.ts';
 export * from './http/http.ts';
 export { type ExecOptions, exec } from './jobs/exec/library.ts';
-export type { FileSource } from './jobs/host.ts';
+export type { JobFile } from './jobs/host.ts';
 export type { CallOptions, JobUpdate, VerifiedResult } from './jobs/library.ts';
 export { type ProgramOptions, run } from './jobs/program/library.ts';
 export {

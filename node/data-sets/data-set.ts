@@ -75,7 +75,10 @@ export async function listFiles(
   if (stores.source === null) {
     for (const { path, name, bytes } of await findFiles([source], { mayBeEmpty: true })) {
       if (bytes === null)
-        throw new DataError('DATA_SET_SOURCE', `${path} can be read only once: it is no file`);
+        throw new DataError(
+          'DATA_SET_SOURCE',
+          `${path} can be read only once: it is not a regular file`,
+        );
       files.push({ url: path, name, bytes, etag: await diskTag(path) });
     }
     return files;

@@ -28,7 +28,7 @@ export function setFolder(root: string, name: string): string {
   if (namePattern.test(name)) return join(root, name.toLowerCase());
   throw new DataError(
     'DATA_SET_NAME',
-    `${JSON.stringify(name)} is no name of a data set: it has up to 64 letters, digits, _ and -, and a letter first`,
+    `${JSON.stringify(name)} is not a valid name for a data set, which has up to 64 letters, digits, _ and -, and a letter first`,
   );
 }
 

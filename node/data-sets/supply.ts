@@ -83,7 +83,7 @@ export async function readPacked(
 
 export async function openSupply(data: OpenDataSet, options: SupplyOptions): Promise<DataSupply> {
   const { set, stores } = data;
-  const { gateway, signal, warn } = options;
+  const { gateway, signal } = options;
   const refusalOf = async (urls: readonly string[]) =>
     options.uploads ? '--upload was given' : gateway.storeRefusal(urls, options.submitter, signal);
   const urls = set.files.map(({ url }) => url).filter((url) => stores.source && isPlaceable(url));
@@ -97,25 +97,7 @@ export async function openSupply(data: OpenDataSet, options: SupplyOptions): Pro
     stores.source !== null &&
     sourceRefusal === null &&
     isPlaceable(file.path);
-  // A user who gives local files and no store already expects an upload, so needs no warning.
-  let isWarned = options.uploads || (stores.source === null && set.to === null);
-  const warnOfCopy = ({ file, start, place }: CutItem, bytes: number): void => {
-    // A small remainder, such as a file's last line without a newline, is not worth a warning.
-    const isRest = start === undefined && place > 0 && bytes < file.bytes! / (place + 1);
-    if (isWarned || isRest || file.bytes === 0) return;
-    isWarned = true;
-    const why =
-      start === undefined
-        ? `the program does not take ${file.path} as it is, but unpacked or rewritten`
-        : stores.source === null
-          ? `${file.path} is on this machine`
-          : (sourceRefusal ?? `seats do not fetch a name such as ${file.path}`);
-    const how =
-      to !== null
-        ? `packed into ${to}, once`
-        : `uploaded to the node, unless it has them (${toRefusal ?? `\`anwansi data update ${set.name} --to s3://…\` names a store for them`})`;
-    warn(`items of ${set.name} must be copied: ${why}. They are ${how}`);
-  };
+  const warnOfCopy = copyWarning(data, options, { sourceRefusal, toRefusal });
 
   const packing = boundedWork(compressedAtOnce, signal);
   const uploads = itemUploads(gateway, signal);
@@ -204,4 +186,35 @@ export async function openSupply(data: OpenDataSet, options: SupplyOptions): Pro
     };
   };
   return { offer, settle, complete, inputOf };
+}
+
+/** Why the seats would not read the set's own store, and the store for its copies; null if they would. */
+type StoreRefusals = { readonly sourceRefusal: string | null; readonly toRefusal: string | null };
+
+/** Returns a function that warns, once, that the items of a data set have to be copied. */
+function copyWarning(
+  { set, stores }: OpenDataSet,
+  options: SupplyOptions,
+  { sourceRefusal, toRefusal }: StoreRefusals,
+): (item: CutItem, bytes: number) => void {
+  const to = toRefusal === null ? set.to : null;
+  // A user who gives local files and no store already expects an upload, so needs no warning.
+  let isWarned = options.uploads || (stores.source === null && set.to === null);
+  return ({ file, start, place }: CutItem, bytes: number): void => {
+    // A small remainder, such as a file's last line without a newline, is not worth a warning.
+    const isRest = start === undefined && place > 0 && bytes < file.bytes! / (place + 1);
+    if (isWarned || isRest || file.bytes === 0) return;
+    isWarned = true;
+    const why =
+      start === undefined
+        ? `the program does not take ${file.path} as it is, but decompressed or rewritten`
+        : stores.source === null
+          ? `${file.path} is on this machine`
+          : (sourceRefusal ?? `seats do not fetch a name such as ${file.path}`);
+    const how =
+      to !== null
+        ? `packed into ${to}, once`
+        : `uploaded to the node, unless it has them (${toRefusal ?? `\`anwansi data update ${set.name} --to s3://…\` names a store for them`})`;
+    options.warn(`items of ${set.name} must be copied: ${why}. They are ${how}`);
+  };
 }

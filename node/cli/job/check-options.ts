@@ -1,10 +1,12 @@
 /** Checks the options of a job command against each other, and chooses its network. */
+
 import { rm } from 'node:fs/promises';
 import {
   type AdversaryName,
   adversaryDenominators,
   adversaryWords,
 } from '../../../protocol/job/job.ts';
+import { faultyMax } from '../../../protocol/params.ts';
 import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
 import type { Client } from '../../client/http/http.ts';
 import { defaultSeatCount } from '../../defaults.ts';
@@ -49,10 +51,10 @@ export function checkFaults({ nodes = defaultSeatCount, faulty = 0, fault }: Job
     throw usageError('--faulty needs --fault', `Add --fault ${faultNames.join('|')}.`);
   if (faulty >= nodes)
     throw usageError(`--faulty ${faulty} leaves no honest validator of ${nodes}`, 'Use fewer.');
-  if (fault === 'equivocate' && faulty > Math.floor((nodes - 1) / 3))
+  if (fault === 'equivocate' && faulty > faultyMax(nodes))
     throw usageError(
       `${faulty} of ${nodes} equivocating validators can break consensus itself`,
-      `Use at most ${Math.floor((nodes - 1) / 3)}.`,
+      `Use at most ${faultyMax(nodes)}.`,
     );
   return { nodes, faulty, fault: faulty > 0 ? (fault ?? null) : null };
 }

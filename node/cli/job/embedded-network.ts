@@ -1,7 +1,9 @@
 /** Starts the network inside a command, and connects to it. */
+
 import { randomBytes } from 'node:crypto';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { faultyMax } from '../../../protocol/params.ts';
 import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
@@ -51,8 +53,7 @@ export async function startNetwork(
     output.note(`network of ${seats} validators, ${fault}: seats ${last.join(', ')}`);
   else
     output.note(`network of ${seats} validators on loopback, keys public: for trying things out`);
-  if (faulty > Math.floor((seats - 1) / 3))
-    output.warn('beyond the assumption: the result may be wrong');
+  if (faulty > faultyMax(seats)) output.warn('beyond the assumption: the result may be wrong');
   return network;
 }
 

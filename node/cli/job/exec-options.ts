@@ -50,7 +50,7 @@ export const execOptions = {
   okStatus: {
     kind: 'text',
     placeholder: 'N,N',
-    describe: 'Exit statuses that are no failure.',
+    describe: 'Exit statuses that count as success.',
     default: '0',
   },
   ...jobOptions,

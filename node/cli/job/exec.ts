@@ -27,10 +27,10 @@ export function execOn(networks: JobNetworks): Command {
     ],
     arguments: {
       module: { kind: 'text', describe: 'A .wasm file for WASI preview 1.' },
-      args: { kind: 'text', describe: 'Its arguments, behind --.', optional: true, many: true },
+      args: { kind: 'text', describe: 'Its arguments, after --.', optional: true, many: true },
     },
     options: execOptions,
-    misnamed: { '--params': 'Put the arguments of the command behind --.' },
+    misnamed: { '--params': 'Put the arguments of the command after --.' },
     run: async (context, values) =>
       (await import('./exec-request.ts')).runCommandJob(context, values, networks),
   });

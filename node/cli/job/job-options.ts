@@ -1,3 +1,4 @@
+/** The options that `run`, `sql` and `exec` share, and the ways in which they get a network. */
 import { spareCountMax } from '../../../protocol/params.ts';
 import { defaultRules, latestRules } from '../../../protocol/versions.ts';
 import type { Client } from '../../client/http/http.ts';

@@ -38,7 +38,7 @@ export async function tellDissent(
   if (view?.programs[0] === undefined) return null;
   const [{ all }, { program: _, ...program }] = [view, view.programs[0]];
   output.note(
-    `dissent so far, on the node's word and no part of the bound: ${rateText(program)} for this program` +
+    `dissent so far, as this node reports it (not verified, and not part of the bound): ${rateText(program)} for this program` +
       (all.answers === program.answers ? '' : `, ${rateText(all)} for all`),
   );
   if (Math.max(program.low, all.low) > adversarial / seats)

@@ -1,5 +1,7 @@
 /** Prints the events of the job pipeline, and adds the command line's advice to its errors. */
+
 import { hex } from '../../../protocol/bytes.ts';
+import { faultyMax } from '../../../protocol/params.ts';
 import type { JobWork } from '../../client/jobs/engine.ts';
 import type { Emit, PipelineEvent } from '../../client/jobs/events.ts';
 import { explainRefusal } from '../../client/jobs/fault.ts';
@@ -186,7 +188,7 @@ function renewalText({ reason, before, prepared }: Renewal): string {
 
 /** The error for a stalled embedded network. It stops with the command, so the job cannot resume. */
 function stalledHere(error: ClientError, seats: number): CliError {
-  const most = Math.floor((seats - 1) / 3);
+  const most = faultyMax(seats);
   return new CliError(
     {
       code: error.code,

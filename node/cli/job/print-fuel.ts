@@ -153,7 +153,7 @@ const paramsLengthMax = 200;
 export function unrenderableWords(fold: FoldOutcome, job: Job | null): FailureWords {
   const outcome = fold.kind === 'unrenderable' ? `${fold.class} in the ${fold.step}` : fold.kind;
   const start = 'the job is settled, but its program cannot fold or render the result';
-  const same = 'It is the same for every auditor: mend the program, or let its result be smaller.';
+  const same = 'It is the same for every auditor: fix the program, or let its result be smaller.';
   if (fold.kind !== 'unrenderable')
     return {
       message: `${start}: ${fold.kind === 'not-run' ? fold.because : 'no reason is known'}`,

@@ -1,7 +1,7 @@
 /** The command `quote`: estimates a job's cost in executions and fuel, and its error bound. */
 
 import { fuelUnit } from '../../../contracts-sim/contracts.ts';
-import { seatCountMax, seatCountMin } from '../../../protocol/params.ts';
+import { faultyMax, seatCountMax, seatCountMin } from '../../../protocol/params.ts';
 import { formatRatio, type Ratio } from '../../../protocol/ratio.ts';
 import { SamplingError } from '../../../protocol/sampling/error.ts';
 import {
@@ -230,7 +230,7 @@ function condition({ adversarial, seats }: DrawPlan): string {
 }
 
 function faulty({ seats }: DrawPlan): number {
-  return Math.floor((seats - 1) / 3);
+  return faultyMax(seats);
 }
 
 function legend(asked: string, estimate: Estimate | null): readonly string[] {

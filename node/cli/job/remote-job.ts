@@ -47,12 +47,12 @@ export async function remoteConnection(
 ): Promise<JobConnection> {
   const { signal } = context;
   const scratch = scratchFolder(context);
-  const patience = { away: toldAway(client.url, context) };
+  const retryPolicy = { away: toldAway(client.url, context) };
   const files = folderFiles(scratch);
   const gateway = await remoteGateway(client, {
     files,
     signal,
-    patience,
+    retryPolicy,
     jobName: values.name,
   });
   const keys = await ownKeys(gateway.genesis, values.keyFile, context);

@@ -1,3 +1,4 @@
+/** The command `run`: runs a program as a job on a network and saves its receipt. */
 import type { EngineContext } from '../../client/jobs/engine.ts';
 import { type Command, defineCommand } from '../frame/command.ts';
 import { programArgument } from '../frame/options.ts';

@@ -57,7 +57,7 @@ export function sqlOn(networks: JobNetworks) {
       headerLine: {
         kind: 'integer',
         placeholder: 'N',
-        describe: 'The line with the column titles; 0 for none. Default: found in the file.',
+        describe: 'The line of the header row; 0 for none. Default: found in the file.',
         min: 0,
         max: 10_000,
       },

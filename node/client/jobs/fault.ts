@@ -26,13 +26,13 @@ export function explainRefusal({ explain }: JobWork, error: unknown): Explanatio
 }
 
 /** The items of a data set that a job ran. */
-type JobItems = { readonly items: DataSetItems; readonly indexes: readonly number[] };
+type RunItems = { readonly items: DataSetItems; readonly indexes: readonly number[] };
 
 /** Explains a verified job that has no result; empty for other jobs. */
 export async function explainFailure(
   work: JobWork,
   { audited }: EndedJob,
-  data: JobItems | null,
+  data: RunItems | null,
   session: JobSession,
 ): Promise<Explanation> {
   if (work.explain === undefined || audited === null) return {};
@@ -48,7 +48,7 @@ export async function explainFailure(
 async function runItem(
   index: number,
   work: JobWork,
-  data: JobItems | null,
+  data: RunItems | null,
   { executor, files, signal }: JobSession,
 ): Promise<Pick<JobFault, 'item' | 'said'> | null> {
   const { item, parameters } =

@@ -132,7 +132,7 @@ export type RemoteOptions = {
   /** The name under which the node lists the submitted jobs. */
   readonly jobName?: string | undefined;
   /** Retry policy for node outages while a submitted job is followed. Default: no retries. */
-  readonly patience?: Omit<Retrier, 'signal'>;
+  readonly retryPolicy?: Omit<Retrier, 'signal'>;
 };
 
 /**
@@ -142,7 +142,7 @@ export type RemoteOptions = {
  */
 export async function remoteGateway(
   client: Client,
-  { files, signal, jobName, patience = { awayMs: 0 } }: RemoteOptions,
+  { files, signal, jobName, retryPolicy = { awayMs: 0 } }: RemoteOptions,
 ): Promise<Gateway> {
   const [status, genesis] = await Promise.all([
     client.status({ signal }),
@@ -197,7 +197,7 @@ export async function remoteGateway(
       const view = await unlessUnknown(client.job(hex(job), { signal }));
       return view === null ? null : seenJob(view);
     },
-    sightings: (job, signal) => sightings(client, hex(job), { ...patience, signal }),
+    sightings: (job, signal) => sightings(client, hex(job), { ...retryPolicy, signal }),
     pulse: async (signal) => {
       const { final, heard, seats, quorum } = await client.status({ signal });
       return { height: final.height, timeMs: final.timeMs, heard, seats, quorum };
@@ -205,7 +205,7 @@ export async function remoteGateway(
     record: async (job, signal) => {
       const key = stateKeys.job(job);
       const entry = await retryWhileDown(() => client.state(key, { signal }), {
-        ...patience,
+        ...retryPolicy,
         signal,
       });
       if (!sameBytes(unhex(entry.key) ?? key, key) || entry.value === null) return null;
@@ -214,7 +214,7 @@ export async function remoteGateway(
       return record;
     },
     receipt: (job, signal) =>
-      retryWhileDown(() => client.receipt(hex(job), { signal }), { ...patience, signal }),
+      retryWhileDown(() => client.receipt(hex(job), { signal }), { ...retryPolicy, signal }),
   };
 }
 
@@ -263,10 +263,10 @@ export function isEnd({ state }: Pick<JobView, 'state'>): boolean {
 async function* sightings(
   client: Client,
   job: string,
-  patience: Retrier,
+  retryPolicy: Retrier,
 ): AsyncGenerator<JobSnapshot, void, undefined> {
-  const open = () => client.events(job, { signal: patience.signal });
-  for await (const { job: view } of retryStreamWhileDown(open, patience)) yield seenJob(view);
+  const open = () => client.events(job, { signal: retryPolicy.signal });
+  for await (const { job: view } of retryStreamWhileDown(open, retryPolicy)) yield seenJob(view);
 }
 
 async function unlessUnknown<T>(answer: Promise<T>): Promise<T | null> {

@@ -73,11 +73,11 @@ export type DataSetItems = Pick<ReadInput, 'notes' | 'reading' | 'parameters'> &
 };
 
 /** A path, folder or pattern (in Node), or the content of a file, with a name if that matters. */
-export type FileSource = string | InputData | { readonly name: string; readonly data: InputData };
+export type JobFile = string | InputData | { readonly name: string; readonly data: InputData };
 
 /** Opens files in the given order. Content without a name is called `what`. */
 export async function openFiles(
-  sources: readonly FileSource[],
+  sources: readonly JobFile[],
   what: string,
   find: (paths: readonly string[]) => Promise<readonly InputFile[]>,
 ): Promise<readonly InputFile[]> {
@@ -91,7 +91,7 @@ export async function openFiles(
   return files;
 }
 
-function contentFile(source: Exclude<FileSource, string>, defaultName: string): InputFile {
+function contentFile(source: Exclude<JobFile, string>, defaultName: string): InputFile {
   const { name = defaultName, data = source } = Object(source);
   if (data instanceof Uint8Array || data instanceof Blob || Symbol.asyncIterator in Object(data))
     return memoryFile(name, data);

@@ -2,13 +2,13 @@
 import type { InputFile } from '../../program/input.ts';
 import { invalidOptions } from '../../program/job-error.ts';
 import type { EngineContext } from './engine.ts';
-import { type DataSetInput, type FileSource, openFiles } from './host.ts';
+import { type DataSetInput, type JobFile, openFiles } from './host.ts';
 
 export type InputRequest = {
   /** Files that are cut into items. */
-  readonly input: readonly FileSource[];
+  readonly input: readonly JobFile[];
   /** Files that are one item each. */
-  readonly each: readonly FileSource[];
+  readonly each: readonly JobFile[];
   /** Names of data sets; at most one is valid. */
   readonly data: readonly string[];
 };

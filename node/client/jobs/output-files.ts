@@ -13,7 +13,7 @@ export type OutputSource = {
   readonly job: Hex;
   readonly receipt: Pick<Receipt, 'job' | 'lanes'>;
   readonly node: Pick<Client, 'output'>;
-  readonly patience: Retrier;
+  readonly retryPolicy: Retrier;
   /** Milliseconds that seats may take to learn that the job is settled. */
   readonly lagMs?: number;
 };
@@ -52,7 +52,7 @@ export async function deliver(
   let written = 0;
   let overflowed = 0;
   const inTurn = async <T>(some: readonly T[], width: number, work: (one: T) => Promise<void>) => {
-    await mapLimit(some, width, work, { signal: source?.patience.signal });
+    await mapLimit(some, width, work, { signal: source?.retryPolicy.signal });
   };
   const write = async (file: OutputFile, bytes: Uint8Array): Promise<void> => {
     const refusal = await sink.write(file, bytes);
@@ -103,13 +103,13 @@ function subtasksWith(
 }
 
 /** Returns a function that fetches a value from the node, or returns null if no seat provides it. */
-function valueFetcher({ job, node, patience, lagMs = defaultLagMs }: OutputSource) {
-  const { signal } = patience;
+function valueFetcher({ job, node, retryPolicy, lagMs = defaultLagMs }: OutputSource) {
+  const { signal } = retryPolicy;
   let until: number | null = null;
   return async (hash: Hex): Promise<Uint8Array | null> => {
     for (;;) {
       try {
-        const value = await retryWhileDown(() => node.output(job, hash, { signal }), patience);
+        const value = await retryWhileDown(() => node.output(job, hash, { signal }), retryPolicy);
         if (digestOf(value) === hash) return value;
       } catch (error) {
         if (!(error instanceof ApiError && error.detail.status === 404)) throw error;

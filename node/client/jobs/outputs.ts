@@ -91,7 +91,7 @@ export async function writeOutputs(
     job: hex(job.audit.jobId!),
     receipt: job.audit.receipt!,
     node: job.node,
-    patience: { signal, away: () => emit({ kind: 'node-away' }) },
+    retryPolicy: { signal, away: () => emit({ kind: 'node-away' }) },
   };
   const renamed = files.filter(({ path, place }) => path !== place);
   for (const { path, place } of renamed.slice(0, warningCountMax)) {

@@ -57,8 +57,8 @@ export async function openJobSession(
   const { signal, emit } = context;
   const { files } = executor;
   // Waits for a node that restarts while the job runs.
-  const patience = { away: () => emit({ kind: 'node-away' }) };
-  const gateway = await remoteGateway(node, { files, signal, jobName, patience });
+  const retryPolicy = { away: () => emit({ kind: 'node-away' }) };
+  const gateway = await remoteGateway(node, { files, signal, jobName, retryPolicy });
   if (keys === undefined && !isDevGenesis(gateway.genesis))
     throw new ClientError({ code: 'ACCOUNT_KEY_NEEDED' });
   return {

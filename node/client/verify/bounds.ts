@@ -55,7 +55,7 @@ export function checkBound(bound: ErrorBound, policy: Policy): CheckOutcome<true
 }
 
 function jobSentences(assurance: Assurance): readonly string[] {
-  const blocks = assurance.patientBlocks?.toLocaleString('en');
+  const blocks = assurance.blocksUntilWrong?.toLocaleString('en');
   const waiting = `A submitter who is one of the liars, and may wait for a draw that suits them, needs about ${blocks} blocks.`;
   return [plainAssurance(assurance), ...(blocks === undefined ? [] : [waiting])];
 }

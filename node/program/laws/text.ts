@@ -57,7 +57,17 @@ export function reportLines(
   fails = false,
 ): string[] {
   const { report, blob, notTried, warning } = check;
-  const { tried, pool, refusedItems, failedAlike, oneSided, dear, example, seed, runs } = report;
+  const {
+    tried,
+    pool,
+    refusedItems,
+    failedAlike,
+    oneSided,
+    dear: tooExpensive,
+    example,
+    seed,
+    runs,
+  } = report;
   const nothing = combinesNothing(report);
   const lines = lawNames.flatMap((law) => lawLine(law, check) ?? []);
   const counts = Object.entries(pool).map(
@@ -70,7 +80,8 @@ export function reportLines(
     lines.push(`WARN  ${oneSided} statements are doubtful: combine failed on one side only`);
   if (warning !== null && !hasFailure(warning))
     lines.push('WARN  with generated values, numbers above 2^53 are rounded');
-  if (dear > 0) lines.push(`not   ${dear} statements: a side exceeds the fuel limit of the check`);
+  if (tooExpensive > 0)
+    lines.push(`not   ${tooExpensive} statements: a side exceeds the fuel limit of the check`);
   for (const what of notTried) lines.push(`not   ${what}`);
   if (example !== null) lines.push('', ...exampleLines(example, shown), '');
   if (warning !== null)

@@ -45,6 +45,8 @@ export type Assurance = {
    * The expected number of blocks until an author gets one wrong result, if the author colludes with K
    * seats and can wait for a favorable draw. Null if `condition` applies instead, or with `isRedrawn`.
    */
+  readonly blocksUntilWrong: bigint | null;
+  /** The earlier name of `blocksUntilWrong`. */
   readonly patientBlocks: bigint | null;
   /**
    * The bound for f adversarial seats; null if f seats are still too few to get a wrong value accepted.
@@ -90,6 +92,7 @@ export function assuranceOf(
   const boundAtFaulty = worst(faulty);
   const certain = bound.numerator === 0n;
   mark(certain ? 'V37' : 'V38');
+  const blocks = certain || isRedrawn ? null : blocksUntilWrong(plan, bound, lanes, fixedOrder);
   return {
     rules: versionAt(headerAt(record.includedHeight), genesis),
     tier: job.tier,
@@ -103,7 +106,8 @@ export function assuranceOf(
     anchorViews: headerAt(record.includedHeight).view - record.anchorView,
     loss: ratio(1n, 10n ** BigInt(job.lossExponent)),
     bound: certain ? null : bound,
-    patientBlocks: certain || isRedrawn ? null : blocksUntilWrong(plan, bound, lanes, fixedOrder),
+    blocksUntilWrong: blocks,
+    patientBlocks: blocks,
     condition: certain ? conditionOf(job.tier, adversarial, seats) : null,
     boundAtFaulty: boundAtFaulty.numerator === 0n ? null : boundAtFaulty,
     validators: lanes.map((lane) => voters(lane).length),
@@ -172,7 +176,7 @@ function acceptedBound(
   return acceptedRisk({ ...rules, skippedViews: drawnViews(lane, rules) }, bad);
 }
 
-function waitingAttackText({ patientBlocks: blocks }: Assurance): string {
+function waitingAttackText({ blocksUntilWrong: blocks }: Assurance): string {
   return blocks === null ? '' : `an author among them who may wait needs about ${blocks} blocks; `;
 }
 

@@ -269,8 +269,10 @@ export function jointAssurance(parts: readonly Assurance[]): Assurance {
     parts.find(({ tier }) => tier === 'none') ??
     parts.reduce((a, b) => (b.adversarial < a.adversarial ? b : a));
   const bound = sum(parts.map((one) => one.bound));
-  const blockCounts = parts.flatMap(({ patientBlocks }) => patientBlocks ?? []);
+  const blockCounts = parts.flatMap((one) => one.blocksUntilWrong ?? []);
   const isRedrawn = parts.some((one) => one.isRedrawn);
+  const blocks =
+    isRedrawn || blockCounts.length === 0 ? null : blockCounts.reduce((a, b) => (b < a ? b : a));
   return {
     ...weakest,
     segments: parts.length,
@@ -278,8 +280,8 @@ export function jointAssurance(parts: readonly Assurance[]): Assurance {
     bound: bound && smaller(bound, certain),
     condition: bound === null ? weakest.condition : null,
     boundAtFaulty: sum(parts.map((one) => one.boundAtFaulty)),
-    patientBlocks:
-      isRedrawn || blockCounts.length === 0 ? null : blockCounts.reduce((a, b) => (b < a ? b : a)),
+    blocksUntilWrong: blocks,
+    patientBlocks: blocks,
     lanes: parts.reduce((count, { lanes }) => count + lanes, 0),
     validators: parts.flatMap((one) => one.validators),
     waves: parts.flatMap((one) => one.waves),

@@ -123,7 +123,12 @@ async function fetched(values: readonly Uint8Array[], there: readonly string[], 
       job: { job: { input: { items: 3 }, subtasks: 3 } },
       lanes: [{ leaves, value: keptValue([0, 1, 2], false) }],
     },
-    ...{ job: '', node: { output }, lagMs: 0, patience: { signal: new AbortController().signal } },
+    ...{
+      job: '',
+      node: { output },
+      lagMs: 0,
+      retryPolicy: { signal: new AbortController().signal },
+    },
   } as unknown as OutputSource;
   const { missing, overflowed } = await deliver(outputFiles(utf8(sums.join('')))!, sink, source);
   return [written.sort(), asked.length, missing.map(({ path }) => path), overflowed];

@@ -1,7 +1,7 @@
 /** The function `exec` of `anwansi/client`. */
 import { JobError } from '../../../program/job-error.ts';
 import { type CommandSetting, combiners, memoryMiBRange } from '../../../wasi/origin.ts';
-import type { FileSource } from '../host.ts';
+import type { JobFile } from '../host.ts';
 import {
   type CallOptions,
   checkInteger,
@@ -15,13 +15,13 @@ export type ExecOptions = CallOptions & {
   /** Environment variables. Validators and readers of the receipt see them. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   /** Files, of which the command reads one part at a time. */
-  readonly input?: FileSource | readonly FileSource[] | undefined;
+  readonly input?: JobFile | readonly JobFile[] | undefined;
   /** Files, of which the command gets one whole file at a time. */
-  readonly each?: FileSource | readonly FileSource[] | undefined;
+  readonly each?: JobFile | readonly JobFile[] | undefined;
   /** In Node: the name of a data set as the input. */
   readonly data?: string | undefined;
   /** Files that the command finds in its own folder. */
-  readonly file?: FileSource | readonly FileSource[] | undefined;
+  readonly file?: JobFile | readonly JobFile[] | undefined;
   /** How outputs become one result (default: `files` with `each` and `out`, otherwise `concat`). */
   readonly combine?: CommandSetting['combine'] | undefined;
   readonly cut?: CommandSetting['cut'] | undefined;

@@ -21,7 +21,7 @@ import { tooLarge } from '../../../wasi/error.ts';
 import { hidesDevice } from '../../../wasi/link.ts';
 import { type CommandSetting, commandParameters, type SideFile } from '../../../wasi/origin.ts';
 import type { EngineContext, Explanation, JobFault, JobWork } from '../engine.ts';
-import { type FileSource, openFiles } from '../host.ts';
+import { type JobFile, openFiles } from '../host.ts';
 import { type InputRequest, openInput } from '../job-input.ts';
 import { type OutputRequest, withOutputs } from '../outputs.ts';
 
@@ -34,7 +34,7 @@ export type CommandRequest = InputRequest &
     /** Environment variables, each as `NAME=VALUE`. */
     readonly env: readonly string[];
     /** Files that the command finds in its own folder. */
-    readonly file: readonly FileSource[];
+    readonly file: readonly JobFile[];
     readonly combine?: CommandSetting['combine'] | undefined;
     readonly cut?: CommandSetting['cut'] | undefined;
     readonly extension?: string | undefined;
@@ -137,7 +137,7 @@ function parametersOf(
 }
 
 async function sideFiles(
-  sources: readonly FileSource[],
+  sources: readonly JobFile[],
   { host, option }: EngineContext,
 ): Promise<SideFile[]> {
   const found = await openFiles(sources, 'file', host.findLinkedFiles);

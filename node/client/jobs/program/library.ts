@@ -1,5 +1,5 @@
 /** The function `run` of `anwansi/client`. */
-import type { FileSource } from '../host.ts';
+import type { JobFile } from '../host.ts';
 import { type CallOptions, listOf, runVerified, type VerifiedResult } from '../library.ts';
 import { parametersOf } from '../session.ts';
 
@@ -7,9 +7,9 @@ export type ProgramOptions = CallOptions & {
   /** Parameters of the program: a value, or JSON text. */
   readonly params?: string | object | undefined;
   /** Files, which the program cuts into items. Omitted if it generates its items. */
-  readonly input?: FileSource | readonly FileSource[] | undefined;
+  readonly input?: JobFile | readonly JobFile[] | undefined;
   /** Files, for a program that takes one whole file at a time. */
-  readonly each?: FileSource | readonly FileSource[] | undefined;
+  readonly each?: JobFile | readonly JobFile[] | undefined;
   /** In Node: the name of a data set as the input. */
   readonly data?: string | undefined;
   /** A table of the network as the input: `TABLE` or `TABLE@VERSION`. */

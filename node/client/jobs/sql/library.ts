@@ -5,13 +5,13 @@ import type { TableOptions } from '../../../sql/input/read-table.ts';
 import type { SqlSource } from '../../../sql/job.ts';
 import { readSqlResult, type SqlResult, type SqlValue } from '../../../sql/result.ts';
 import type { EngineContext } from '../engine.ts';
-import { type FileSource, openFiles } from '../host.ts';
+import { type JobFile, openFiles } from '../host.ts';
 import { type CallOptions, listOf, runVerified, type VerifiedResult } from '../library.ts';
 
 export type QueryOptions = CallOptions &
   TableOptions & {
     /** The files of each table. In Node, a table that is missing here is a path, as in `FROM 'a.csv'`. */
-    readonly tables?: Readonly<Record<string, FileSource | readonly FileSource[]>> | undefined;
+    readonly tables?: Readonly<Record<string, JobFile | readonly JobFile[]>> | undefined;
     /** In Node: data sets, each as the table of its name. */
     readonly data?: string | readonly string[] | undefined;
     /** Tables of the network, each as `TABLE` or `TABLE@VERSION`. */
