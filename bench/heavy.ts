@@ -1,7 +1,7 @@
 /** Measure the processor time of networks of real processes: for a block, and for a heavy job. */
 import { readFile } from 'node:fs/promises';
 import { wait } from '../node/async.ts';
-import { runJob } from '../node/client/jobs/run.ts';
+import { runJob } from '../node/client/jobs/generator.ts';
 import { nativeKeys } from '../node/crypto.ts';
 import { transactionMessage } from '../protocol/account/transaction.ts';
 import { utf8 } from '../protocol/bytes.ts';

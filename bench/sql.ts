@@ -12,8 +12,8 @@ import {
 } from '../node/executor/program.ts';
 import { sqlEngine } from '../node/sql/engine.ts';
 import { withTables } from '../node/sql/linked-tables.ts';
+import { parseQuery } from '../node/sql/parse.ts';
 import { planQuery } from '../node/sql/plan.ts';
-import { parseQuery } from '../node/sql/query.ts';
 import { readSqlResult } from '../node/sql/result.ts';
 import type { LinkedTable, SqlType } from '../node/sql/table.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';

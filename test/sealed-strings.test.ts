@@ -18,7 +18,7 @@ import {
   plainMessage,
 } from '../protocol/machine/value.ts';
 import { emptyTableList } from '../protocol/table/page.ts';
-import { pageCountMax, roundBytesMax, tableBytesMax } from '../protocol/table/round.ts';
+import { pageCountMax, roundBytesMax, tableBytesMax } from '../protocol/table/round-formats.ts';
 import { runTransition } from '../protocol/table/table.ts';
 import { builtIn, idle, logging, MachineWorld } from './support/machines/world.ts';
 import { TableHost } from './support/tables/model.ts';

@@ -4,7 +4,7 @@ import { hex } from '../../protocol/bytes.ts';
 import { adversaryWords } from '../../protocol/job/job.ts';
 import type { TransitionRecord, TransitionRequest } from '../../protocol/ledger/tables/store.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
-import type { TableSize } from '../../protocol/table/round.ts';
+import type { TableSize } from '../../protocol/table/round-formats.ts';
 
 const address = z.string().regex(/^[0-9a-f]{64}$/);
 const amount = z.string().regex(/^\d{1,20}$/);

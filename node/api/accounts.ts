@@ -13,7 +13,7 @@ import { routes } from '../api-schema/routes/routes.ts';
 import type { AccountView, TransactionView } from '../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { batchMissingCode } from '../runtime/tables/batch-gate.ts';
-import type { Backlog } from './backlog.ts';
+import type { Backlog } from './back-pressure.ts';
 import type { ApiParts } from './dependencies.ts';
 import { bondsOf, epochOf, seatsOwnedBy } from './epoch-view.ts';
 import { ApiServerError, refused } from './error.ts';

@@ -10,7 +10,7 @@
  *
  * Clients derive their requests from the same declarations, and
  * `/openapi.json` is generated from them. `job-view.ts` and `status-view.ts` build the two largest
- * responses, `events.ts` streams the changes of a job, `results.ts` issues receipts, and `backlog.ts`
+ * responses, `events.ts` streams the changes of a job, `results.ts` issues receipts, and `back-pressure.ts`
  * holds new work back under load.
  *
  * Prometheus metrics are served by a separate server (`metrics.ts`).
@@ -22,7 +22,7 @@ import type { Context } from 'hono';
 import { routes as declared } from '../api-schema/routes/routes.ts';
 import { accountRoutes } from './accounts.ts';
 import { addressRoutes } from './addresses.ts';
-import { createBacklog } from './backlog.ts';
+import { createBacklog } from './back-pressure.ts';
 import { blobRoutes } from './blobs.ts';
 import { chainRoutes } from './chain.ts';
 import type { ApiLog, ApiParts } from './dependencies.ts';

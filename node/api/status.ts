@@ -1,7 +1,7 @@
 /** The routes for the node itself: health, status, peers, and the duties of its seat. */
 import { routes } from '../api-schema/routes/routes.ts';
 import type { Health, Peer, Status } from '../api-schema/schemas.ts';
-import type { Backlog } from './backlog.ts';
+import type { Backlog } from './back-pressure.ts';
 import type { ApiParts } from './dependencies.ts';
 import { epochOf } from './epoch-view.ts';
 import { badCursor } from './jobs.ts';

@@ -14,7 +14,7 @@ import {
   pagesOfList,
   type TablePage,
 } from '../../protocol/table/page.ts';
-import { roundBytesMax } from '../../protocol/table/round.ts';
+import { roundBytesMax } from '../../protocol/table/round-formats.ts';
 import { cidView } from '../api-schema/table-views.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';

@@ -18,7 +18,7 @@ import {
   parseJsonText,
   valueText,
 } from '../../protocol/table/row.ts';
-import type { TableSandbox } from '../program/table.ts';
+import type { TableSandbox } from '../program/local-table.ts';
 import {
   failureText,
   firstOtherLine,

@@ -15,7 +15,7 @@ import {
   readPageList,
   readPages,
 } from '../../protocol/table/page.ts';
-import { eachBytesMax, messageFuelMax, roundCountMax } from '../../protocol/table/round.ts';
+import { eachBytesMax, messageFuelMax, roundCountMax } from '../../protocol/table/round-formats.ts';
 import {
   bytesOfLines,
   compareKeys,
@@ -28,7 +28,12 @@ import {
 } from '../../protocol/table/row.ts';
 import { runTransition } from '../../protocol/table/table.ts';
 import { AuthoringError } from '../program/error.ts';
-import { driveTable, TableBlobs, TableHostError, type TableSandbox } from '../program/table.ts';
+import {
+  driveTable,
+  TableBlobs,
+  TableHostError,
+  type TableSandbox,
+} from '../program/local-table.ts';
 import { savedText } from '../saved-text.ts';
 import type { Case } from './project.ts';
 import type { TestedCase } from './test-case.ts';

@@ -1,11 +1,11 @@
 /** Runs a test of a program: with the items that a network would use, then with smaller ones. */
 import { InputError } from '../../protocol/input/error.ts';
 import { ClientError } from '../program/error.ts';
-import { linesText, trapHint } from '../program/forecast.ts';
 import { checkParameters } from '../program/input.ts';
 import { shownBytes, wholeLetters } from '../program/laws/property.ts';
 import type { Items } from '../program/laws/runner.ts';
 import { firstFailing } from '../program/measure.ts';
+import { linesText, trapHint } from '../program/predict-failure.ts';
 import type { SandboxedProgram } from '../program/program.ts';
 import { callFuelMax, type LocalJob, runLocally } from './local-job.ts';
 import type { Case } from './project.ts';

@@ -37,16 +37,16 @@ export {
 } from './accounts/transaction.ts';
 export * from './http/http.ts';
 export { type ExecOptions, exec } from './jobs/exec/library.ts';
-export type { JobFile } from './jobs/host.ts';
-export type { CallOptions, JobUpdate, VerifiedResult } from './jobs/library.ts';
-export { type ProgramOptions, run } from './jobs/program/library.ts';
 export {
   type JobOutcome,
   type JobRequest,
   type RunEvent,
   type RunOptions,
   runJob,
-} from './jobs/run.ts';
+} from './jobs/generator.ts';
+export type { CallOptions, JobUpdate, VerifiedResult } from './jobs/library.ts';
+export type { JobFile } from './jobs/open-files.ts';
+export { type ProgramOptions, run } from './jobs/program/library.ts';
 export { runSql, type SqlEvent, type SqlRequest, sqlEngine } from './jobs/sql/generator.ts';
 export { type QueryOptions, type QueryResult, type QueryRow, sql } from './jobs/sql/library.ts';
 export { type MachineAccount, openAccount } from './machines/machines.ts';

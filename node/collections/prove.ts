@@ -26,13 +26,18 @@ import { programAmong } from '../../protocol/receipt/job/named-program.ts';
 import { isSameExample } from '../../protocol/receipt/job/question.ts';
 import { receiptBytesMax } from '../../protocol/receipt/job/receipt.ts';
 import { parseTrust, type Trust } from '../../protocol/receipt/trust/trust.ts';
-import { type JobRequest, type RunEvent, type RunOptions, runJob } from '../client/jobs/run.ts';
+import {
+  type JobRequest,
+  type RunEvent,
+  type RunOptions,
+  runJob,
+} from '../client/jobs/generator.ts';
 import type { CallResult } from '../executor/instance.ts';
 import { combine, mapItem, openProgram, render } from '../executor/program.ts';
 import { threadExecutor } from '../executor/thread.ts';
+import { foldWork } from '../program/audit-result.ts';
 import { fuelMaxima } from '../program/fuel.ts';
 import { checkParameters } from '../program/input.ts';
-import { foldWork } from '../program/result.ts';
 import { namingBytes } from './algebra-names.ts';
 import { claimedBlob, putBlob } from './blobs.ts';
 import type { Collection } from './collection.ts';

@@ -7,7 +7,7 @@ import { itemBytesMax } from '../../protocol/params.ts';
 import { boundedWork } from '../async.ts';
 import type { Gateway } from '../client/jobs/gateway.ts';
 import { itemUploads } from '../client/jobs/item-uploads.ts';
-import type { SuppliedInput } from '../client/jobs/prepare.ts';
+import type { SuppliedInput } from '../client/jobs/upload-input.ts';
 import type { StoredPlace } from '../interfaces.ts';
 import { isPlaceable, type StoredObject, StoreError } from '../object-store/client.ts';
 import { wholeOf } from './data-set.ts';

@@ -1,7 +1,7 @@
 /** Opens a data set as the input of a job, and makes its items available to the seats. */
 import type { Emit } from '../client/jobs/events.ts';
 import type { DataSetInput } from '../client/jobs/host.ts';
-import { reportReading } from '../client/jobs/reading.ts';
+import { reportReading } from '../client/jobs/read-progress.ts';
 import { listItems } from '../data-sets/items.ts';
 import { type DataUser, openData } from '../data-sets/open.ts';
 import { openSupply } from '../data-sets/supply.ts';

@@ -31,7 +31,7 @@ import { type AddressDirectory, addressDirectory } from './directory.ts';
 import { type ReportedPeer, type Searches, startSearches } from './discovery.ts';
 import { NetworkError } from './error.ts';
 import { type Gossip, startGossip } from './gossip.ts';
-import { createHost, type Host, listeningOf, stopHost } from './host.ts';
+import { createHost, type Host, listeningOf, stopHost } from './libp2p-host.ts';
 import {
   type NetworkEvent,
   type NetworkLog,

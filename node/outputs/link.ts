@@ -9,7 +9,7 @@
  *
  * - This file links the keeper. `../program/kept-outputs.ts` reads its values and results.
  * - `files.ts` says which files a result has, and where each is written.
- * - `../client/jobs/output-files.ts` writes the files to a folder, or to a store (`store.ts`).
+ * - `../client/jobs/fetch-outputs.ts` writes the files to a folder, or to a store (`store.ts`).
  * - `compare.ts` compares a reader's files with them.
  *
  * Readers relink their copy of a program to compare it, so the output of this file and the keeper must

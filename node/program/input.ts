@@ -13,8 +13,8 @@ import { numberedItem } from '../../protocol/input/numbered.ts';
 import { lineEnds } from '../../protocol/input/text.ts';
 import { itemBytesMax, itemCountMax, parameterBytesMax } from '../../protocol/params.ts';
 import { programManifest } from '../../protocol/wasm/manifest.ts';
+import { type PackedFile, unpacked } from './decompress.ts';
 import { ClientError } from './error.ts';
-import { type PackedFile, unpacked } from './unpack.ts';
 
 /** A file on disk, in a web page or in memory. It may be larger than the available memory. */
 export type InputFile = PackedFile & {

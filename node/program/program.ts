@@ -8,9 +8,9 @@
  *
  * - `input.ts` reads a file and splits it into items.
  * - Before a job is submitted, `measure.ts` runs a few of its items. `fuel-limits.ts` derives its
- *   limits, and `forecast.ts` rejects jobs that would fail. `failing-lines.ts` finds the lines of the
+ *   limits, and `predict-failure.ts` rejects jobs that would fail. `failing-lines.ts` finds the lines of the
  *   input that cause a failure. `laws/` checks that the result does not depend on the order.
- * - `result.ts` audits a receipt and renders its result.
+ * - `audit-result.ts` audits a receipt and renders its result.
  * - `machine.ts` runs the steps of a machine.
  */
 import type { ProgramExports } from '../../protocol/wasm/abi.ts';

@@ -23,8 +23,8 @@ import { SqlError } from './error.ts';
 import { Columns, checkColumn, type SavedColumns } from './input/columns.ts';
 import { type ReadTable, readTable, readTableFile, type TableOptions } from './input/read-table.ts';
 import { withTables } from './linked-tables.ts';
+import type { SqlQuery } from './parse.ts';
 import { planQuery, type SqlPlan } from './plan.ts';
-import type { SqlQuery } from './query.ts';
 import { type LinkedTable, sqlTypes } from './table.ts';
 
 /** A table of a query, with its files. */

@@ -20,8 +20,8 @@ import type {
   Span,
 } from 'sqlite3-parser';
 import { cutText, nearestWord } from '../text.ts';
+import { choosing, computing, functionName, tableFunctionColumns } from './allowed-functions.ts';
 import { SqlError } from './error.ts';
-import { choosing, computing, functionName, tableFunctionColumns } from './functions.ts';
 import {
   argumentsOf,
   bare,

@@ -5,7 +5,7 @@
  * *input* is the table whose rows are the items of the job. Other tables are small, and are *linked*
  * into the program (`linked-tables.ts`). `table.ts` defines the row format.
  *
- * `query.ts` parses the text, `names.ts` resolves its names, and `split.ts` chooses one of three modes:
+ * `parse.ts` parses the text, `names.ts` resolves its names, and `split.ts` chooses one of three modes:
  *
  * - *rows*: each item produces its sorted rows, up to the limit. Values merge like sorted lists.
  * - *groups*: each item produces its groups, with counts, exact sums, extremes and sets. At the end, a
@@ -24,7 +24,7 @@ import { SqlError } from './error.ts';
 import { byName } from './linked-tables.ts';
 import { resolveNames, type SqlColumnUse, type SqlNames } from './names.ts';
 import { type SqlPlannedTable, wholeSteps, writeParameters } from './parameters.ts';
-import type { SqlQuery } from './query.ts';
+import type { SqlQuery } from './parse.ts';
 import { type SqlSplit, splitQuery } from './split.ts';
 import { folded, textOf } from './syntax.ts';
 import type { SqlTable } from './table.ts';

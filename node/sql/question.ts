@@ -6,8 +6,8 @@ import { formatCid } from '../../protocol/merkle/cid.ts';
 import { parameterBytesMax, programBytesMax } from '../../protocol/params.ts';
 import { withoutTables } from './linked-tables.ts';
 import type { SqlParameters } from './parameters.ts';
+import { parseQuery } from './parse.ts';
 import { planQuery } from './plan.ts';
-import { parseQuery } from './query.ts';
 import { type LinkedTable, type SqlTable, sqlTypes } from './table.ts';
 
 /** The released engines by their content ids. Entries are only ever added. */

@@ -2,9 +2,9 @@
 import type { AstNode, Expr, Select, SelectFrom, SelectTable } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../protocol/params.ts';
 import { cutText } from '../text.ts';
+import { functionName, isAggregate, mergeableAggregates } from './allowed-functions.ts';
 import { SqlError } from './error.ts';
 import { scanFilters } from './filters.ts';
-import { functionName, isAggregate, mergeableAggregates } from './functions.ts';
 import { fileName, joinBits, joinType, positionOf, type SqlNames } from './names.ts';
 import { noLimit, type SqlShape, type SqlSteps, wholeSteps } from './parameters.ts';
 import {

@@ -5,7 +5,7 @@
  * The shim implements the WASI calls on in-memory files, and the functions of the ABI: `anw_map` runs
  * the guest on one item, and `anw_combine` is the *combiner* that the user chose.
  *
- * - `guest.ts` validates the guest and rewrites its functions, and `shim.ts` rewrites those of the shim.
+ * - `guest.ts` validates the guest and rewrites its functions, and `relocate-shim.ts` rewrites those of the shim.
  *   `module.ts` has the helpers for both.
  * - This file lays out the memory and writes the module. The guest keeps all its indexes: stubs replace
  *   its imports, and the shim's functions come last.
@@ -44,7 +44,7 @@ import {
   programOrigin,
   type SideFile,
 } from './origin.ts';
-import { isAddress, shimBodies, shimData } from './shim.ts';
+import { isAddress, shimBodies, shimData } from './relocate-shim.ts';
 
 const pageBytes = 65_536;
 const shimStackBytes = 65_536;

@@ -2,8 +2,8 @@
 
 import type { JobReport } from '../../node/client/verify/chain.ts';
 import type { Fact, ReportFinding } from '../../node/client/verify/evidence.ts';
+import { capitalized, sentence } from '../../node/client/verify/text.ts';
 import type { VerifyReport } from '../../node/client/verify/verify.ts';
-import { capitalized, sentence } from '../../node/client/verify/words.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { sourceOf } from '../../protocol/receipt/job/question.ts';
 import { developmentSentence } from '../../protocol/receipt/signers.ts';

@@ -1,6 +1,6 @@
 /** The form that runs a query or a program on the reader's files. */
 
-import type { RunEvent } from '../../node/client/jobs/run.ts';
+import type { RunEvent } from '../../node/client/jobs/generator.ts';
 import { plainText } from '../../node/text.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import { seedBytes } from '../../protocol/crypto/signature.ts';

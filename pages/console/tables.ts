@@ -10,7 +10,7 @@ import {
   howMany,
   stageText,
   versionText,
-} from '../../node/client/tables/words.ts';
+} from '../../node/client/tables/text.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import { byId, element, visible } from '../elements.ts';
 import { failureText } from './labels.ts';

@@ -1,15 +1,15 @@
 /** The web worker of the console: runs jobs, audits receipts, and folds provisional results. */
 
+import { type RunEvent, runJob } from '../../node/client/jobs/generator.ts';
 import { fetchProgram } from '../../node/client/jobs/named-program.ts';
-import { type RunEvent, runJob } from '../../node/client/jobs/run.ts';
 import { runSql, type SqlRequest } from '../../node/client/jobs/sql/generator.ts';
 import { executorHost } from '../../node/client/verify/host.ts';
 import { type VerifyReport, verifyFile } from '../../node/client/verify/verify.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';
+import { foldWork } from '../../node/program/audit-result.ts';
 import { memoryFile } from '../../node/program/input.ts';
-import { foldWork } from '../../node/program/result.ts';
 import { SqlError } from '../../node/sql/error.ts';
-import { parseQuery } from '../../node/sql/query.ts';
+import { parseQuery } from '../../node/sql/parse.ts';
 import { filesNamed } from '../../node/sql/table-files.ts';
 import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 import { portableKeys } from '../../protocol/crypto/signature.ts';

@@ -5,7 +5,7 @@ import type { StepReply } from '../machine/turn.ts';
 import { fuelCallMax } from '../params.ts';
 import { TableFault, tableFailure, tableReasonLengthMax } from './failure.ts';
 import type { TableWork } from './host.ts';
-import { byteFuel, callBaseFuel, type RoundInput } from './round.ts';
+import { byteFuel, callBaseFuel, type RoundInput } from './round-formats.ts';
 import {
   blaming,
   bytesOfLines,

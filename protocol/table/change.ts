@@ -21,7 +21,7 @@ import {
   messageFuelMax,
   roundBytesMax,
   roundCountMax,
-} from './round.ts';
+} from './round-formats.ts';
 
 export const tableNameShape = sizedText(72, 1);
 export const writerCountMax = 64;

@@ -37,7 +37,7 @@ import {
   type SteppedPart,
   steppedCodec,
   tableBytesMax,
-} from './round.ts';
+} from './round-formats.ts';
 import {
   blaming,
   bytesOfLines,

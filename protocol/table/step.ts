@@ -31,7 +31,7 @@ import {
   roundBytesMax,
   roundPartCodec,
   type SteppedPart,
-} from './round.ts';
+} from './round-formats.ts';
 import {
   bytesOfLines,
   compareKeys,

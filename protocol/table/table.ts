@@ -21,7 +21,7 @@ import { type TableFailure, tableFailure } from './failure.ts';
 import { gather } from './gather.ts';
 import { blobsOf, type TableWork } from './host.ts';
 import { type PageLimits, pageLimits } from './page.ts';
-import { type Gathered, type GatherInput, type RoundInput, steppedCodec } from './round.ts';
+import { type Gathered, type GatherInput, type RoundInput, steppedCodec } from './round-formats.ts';
 import { stepPart } from './step.ts';
 
 /** Everything that a transition depends on, apart from its program. */

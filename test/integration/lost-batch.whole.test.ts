@@ -2,7 +2,7 @@
 // Method: run a network of four in this process, and fail the first batch request to each peer.
 import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { runJob } from '../../node/client/jobs/run.ts';
+import { runJob } from '../../node/client/jobs/generator.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
 import type { Network } from '../../node/interfaces.ts';
 import { isBatchRequest } from '../../node/network/blob-batch.ts';

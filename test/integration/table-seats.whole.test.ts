@@ -10,7 +10,7 @@ import { wait } from '../../node/async.ts';
 import { loadProgram } from '../../node/authoring/load-program.ts';
 import { nativeKeys } from '../../node/crypto.ts';
 import type { Executor } from '../../node/interfaces.ts';
-import { driveTable, TableBlobs } from '../../node/program/table.ts';
+import { driveTable, TableBlobs } from '../../node/program/local-table.ts';
 import { type AnwansiNode, type NodeOptions, startNode } from '../../node/runtime/node.ts';
 import { concatBytes, hex, utf8 } from '../../protocol/bytes.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';

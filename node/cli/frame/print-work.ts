@@ -1,6 +1,6 @@
 /** Shows the progress of a long operation on an input: bytes, items, and time remaining. */
 import type { Emit } from '../../client/jobs/events.ts';
-import { reportReading } from '../../client/jobs/reading.ts';
+import { reportReading } from '../../client/jobs/read-progress.ts';
 import type { JobInput } from '../../program/input.ts';
 import type { Output, WorkView } from './output.ts';
 

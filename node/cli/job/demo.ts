@@ -101,7 +101,7 @@ async function rainJob(): Promise<Pick<JobOptions, 'program' | 'parameters' | 'i
   const { admittedProgram } = await import('../../program/admitted.ts');
   const { sqlEngine } = await import('../../sql/engine.ts');
   const { sqlJob } = await import('../../sql/job.ts');
-  const { parseQuery } = await import('../../sql/query.ts');
+  const { parseQuery } = await import('../../sql/parse.ts');
   const weather = { name: 'weather', files: await findFiles([fileURLToPath(weatherFile)]) };
   const { program, input } = await sqlJob(await sqlEngine(), parseQuery(rainQuery), [weather], {});
   return { program: admittedProgram(program), parameters: '', input };

@@ -25,8 +25,8 @@ import type { JobConnection } from './embedded-network.ts';
 import { flagOf, type JobNetworks, type JobValues } from './job-options.ts';
 import { jobPrinter } from './print-events.ts';
 import type { NamedJob } from './print-forecast.ts';
-import { saveAndPrint } from './print-outcome.ts';
 import type { Present } from './print-run.ts';
+import { saveAndPrint } from './save-receipt.ts';
 
 /** What differs between the job commands. */
 export type JobCommand = {

@@ -4,7 +4,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { faultyMax } from '../../../protocol/params.ts';
 import type { JobWork } from '../../client/jobs/engine.ts';
 import type { Emit, PipelineEvent } from '../../client/jobs/events.ts';
-import { explainRefusal } from '../../client/jobs/fault.ts';
+import { explainRefusal } from '../../client/jobs/explain-failure.ts';
 import type { Renewal } from '../../client/jobs/follow.ts';
 import type { PreparedJob } from '../../client/jobs/prepare.ts';
 import { cutRemedy } from '../../client/jobs/submit.ts';

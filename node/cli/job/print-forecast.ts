@@ -5,13 +5,6 @@ import type { Explanation } from '../../client/jobs/engine.ts';
 import { ClientError } from '../../program/error.ts';
 import type { FailingLines, PredictedFailure } from '../../program/failure.ts';
 import {
-  foreseenFailures,
-  foreseenSentence,
-  openEnds,
-  shownLine,
-  trapHint,
-} from '../../program/forecast.ts';
-import {
   type FuelLimits,
   formatFuel,
   fuelFlags,
@@ -20,6 +13,13 @@ import {
 } from '../../program/fuel.ts';
 import { raisedLimit } from '../../program/fuel-limits.ts';
 import type { Measured } from '../../program/measure.ts';
+import {
+  foreseenFailures,
+  foreseenSentence,
+  openEnds,
+  shownLine,
+  trapHint,
+} from '../../program/predict-failure.ts';
 import type { Program } from '../../program/program.ts';
 import { shellWord } from '../../text.ts';
 import { CliError, exitCodes } from '../frame/error.ts';

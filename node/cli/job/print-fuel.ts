@@ -22,9 +22,8 @@ import type { LaneReport } from '../../../protocol/receipt/job/lane.ts';
 import type { DrawPlan } from '../../../protocol/sampling/plan.ts';
 import type { Estimate } from '../../authoring/workspace.ts';
 import type { Explanation } from '../../client/jobs/engine.ts';
-import { failureCode, trapOf } from '../../client/jobs/fault.ts';
+import { failureCode, trapOf } from '../../client/jobs/explain-failure.ts';
 import type { PredictedFailure } from '../../program/failure.ts';
-import { foreseenFailures, foreseenSentence, openEnds } from '../../program/forecast.ts';
 import {
   defaultFee,
   type FuelLimits,
@@ -37,6 +36,7 @@ import {
 } from '../../program/fuel.ts';
 import type { Measured } from '../../program/measure.ts';
 import { type PaidTerms, paidFields } from '../../program/paid-combines.ts';
+import { foreseenFailures, foreseenSentence, openEnds } from '../../program/predict-failure.ts';
 import type { Program } from '../../program/program.ts';
 import { type CliError, type ExitCode, exitCodes } from '../frame/error.ts';
 import {

@@ -3,7 +3,6 @@
 import { randomBytes } from 'node:crypto';
 import { estimateItems, openItems, sandboxProgram, sizedItems } from '../../authoring/workspace.ts';
 import type { PredictedFailure } from '../../program/failure.ts';
-import { foreseenCode, foreseenSentence } from '../../program/forecast.ts';
 import { isTableProgram } from '../../program/kind.ts';
 import { checkLaws } from '../../program/laws/check.ts';
 import { seedLengthMax } from '../../program/laws/report.ts';
@@ -14,6 +13,7 @@ import {
   reportDocument,
   reportLines,
 } from '../../program/laws/text.ts';
+import { foreseenCode, foreseenSentence } from '../../program/predict-failure.ts';
 import type { Program } from '../../program/program.ts';
 import { shellWord } from '../../text.ts';
 import { defineCommand } from '../frame/command.ts';

@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream/promises';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { TableHoldingView, TableView, TransitionView } from '../../api-schema/table-views.ts';
 import type { TableRow } from '../../client/tables/batch.ts';
-import { batchText, endText, howMany, stageText, versionText } from '../../client/tables/words.ts';
+import { batchText, endText, howMany, stageText, versionText } from '../../client/tables/text.ts';
 import { systemCode, systemReason } from '../../system-error.ts';
 import { withoutControls } from '../../text.ts';
 import { everyPage, shortened } from '../connection/connect.ts';

@@ -1,5 +1,5 @@
 /** Writes the files of a verified receipt to the folder that `verify --out` names. */
-import { deliver } from '../../client/jobs/output-files.ts';
+import { deliver } from '../../client/jobs/fetch-outputs.ts';
 import { digestOf, filesFor, unwritten } from '../../outputs/files.ts';
 import { folderSink } from '../../outputs/folder.ts';
 

@@ -1,17 +1,11 @@
 /** What jobs need from the computer. `node/job-host/` implements it in Node; a web page has none of it. */
 import type { StoreAccess } from '../../object-store/client.ts';
 import type { FileSink } from '../../outputs/files.ts';
-import {
-  type InputData,
-  type InputFile,
-  memoryFile,
-  type ReadInput,
-  type ReadItem,
-} from '../../program/input.ts';
-import { invalidOptions } from '../../program/job-error.ts';
+import type { InputFile, ReadInput, ReadItem } from '../../program/input.ts';
 import type { Program } from '../../program/program.ts';
 import type { Emit } from './events.ts';
-import type { JobOptions, Submitter, SuppliedInput } from './prepare.ts';
+import type { JobOptions, Submitter } from './prepare.ts';
+import type { SuppliedInput } from './upload-input.ts';
 
 export type JobHost = {
   /** Lists the files of paths, folders and patterns. */
@@ -71,32 +65,3 @@ export type DataSetItems = Pick<ReadInput, 'notes' | 'reading' | 'parameters'> &
   /** Reads one item, without reading those before it. */
   readonly readItem: (index: number) => Promise<ReadItem | null>;
 };
-
-/** A path, folder or pattern (in Node), or the content of a file, with a name if that matters. */
-export type JobFile = string | InputData | { readonly name: string; readonly data: InputData };
-
-/** Opens files in the given order. Content without a name is called `what`. */
-export async function openFiles(
-  sources: readonly JobFile[],
-  what: string,
-  find: (paths: readonly string[]) => Promise<readonly InputFile[]>,
-): Promise<readonly InputFile[]> {
-  // Paths are listed together, so that a file which two patterns match is handled as in a command.
-  if (sources.every((source) => typeof source === 'string'))
-    return sources.length === 0 ? [] : find(sources);
-  const files: InputFile[] = [];
-  for (const [at, source] of sources.entries())
-    if (typeof source === 'string') files.push(...(await find([source])));
-    else files.push(contentFile(source, sources.length === 1 ? what : `${what}[${at}]`));
-  return files;
-}
-
-function contentFile(source: Exclude<JobFile, string>, defaultName: string): InputFile {
-  const { name = defaultName, data = source } = Object(source);
-  if (data instanceof Uint8Array || data instanceof Blob || Symbol.asyncIterator in Object(data))
-    return memoryFile(name, data);
-  throw invalidOptions(
-    `${defaultName}: expected a path, bytes, a Blob or a stream`,
-    'Encode a string with new TextEncoder().encode(text).',
-  );
-}

@@ -2,7 +2,8 @@
 import type { InputFile } from '../../program/input.ts';
 import { invalidOptions } from '../../program/job-error.ts';
 import type { EngineContext } from './engine.ts';
-import { type DataSetInput, type JobFile, openFiles } from './host.ts';
+import type { DataSetInput } from './host.ts';
+import { type JobFile, openFiles } from './open-files.ts';
 
 export type InputRequest = {
   /** Files that are cut into items. */

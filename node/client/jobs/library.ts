@@ -11,10 +11,10 @@ import { checkLimits, type FuelLimits, fuelNames } from '../../program/fuel.ts';
 import { invalidOptions, JobError } from '../../program/job-error.ts';
 import type { EngineContext, Explanation, JobWork } from './engine.ts';
 import type { Emit } from './events.ts';
-import { explainRefusal, failureCode } from './fault.ts';
+import { explainRefusal, failureCode } from './explain-failure.ts';
+import { type RunProgress, stepEvents } from './generator.ts';
 import { checkPlan, type PipelineOutcome, runPipeline } from './pipeline.ts';
 import type { JobPlan } from './plan.ts';
-import { type RunProgress, stepEvents } from './run.ts';
 import {
   adversaryOf,
   type JobSettings,

@@ -13,7 +13,7 @@ import type { Program } from '../../program/program.ts';
 import { oneLine } from '../../text.ts';
 import type { Client } from '../http/http.ts';
 import type { EngineContext, JobWork } from './engine.ts';
-import { deliver, type FileDelivery } from './output-files.ts';
+import { deliver, type FileDelivery } from './fetch-outputs.ts';
 
 export type OutputRequest = {
   /** Where the result goes: a file, or a folder or object store prefix for a result of files. */

@@ -7,21 +7,21 @@
  * 1. Check that the program's `combine` obeys the laws, and list the items of a data set. Both need
  *    files, so the *host* does them (`host.ts`).
  * 2. Prepare (`prepare.ts`): upload the program and its input, run a few items here, and derive the
- *    fuel limits. `submit.ts` refuses a job that would fail, before it costs anything.
+ *    fuel limits, the deadlines and the fee. `submit.ts` refuses a job that would fail, before it costs anything.
  * 3. Submit and follow (`follow.ts`): wait until the chain has ended the job, and submit it again if
  *    it was lost.
  * 4. Verify (`submit.ts`): fetch the receipt and audit it here, because the node is not trusted. If
- *    the job failed, `fault.ts` finds out why.
+ *    the job failed, `explain-failure.ts` finds out why.
  *
  * With `since`, steps 2 to 4 run for each part of a data set that earlier receipts do not cover
  * (`since.ts`). Callers save the receipt first, and then fetch output files (`outputs.ts`).
  *
  * Progress is reported as events (`events.ts`). Nothing here prints or imports a module of Node.
- * `library.ts` wraps the pipeline in a promise, and `run.ts` in a generator.
+ * `library.ts` wraps the pipeline in a promise, and `generator.ts` in a generator.
  */
 import { checkParameters } from '../../program/input.ts';
 import type { Explanation } from './engine.ts';
-import { explainFailure } from './fault.ts';
+import { explainFailure } from './explain-failure.ts';
 import type { JobPlan, JobSession } from './plan.ts';
 import { isGenerated, type PreparedJob } from './prepare.ts';
 import { checkSince, runSince, type VerifiedBundle } from './since.ts';

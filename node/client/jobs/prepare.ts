@@ -15,44 +15,29 @@ import { planOf } from '../../../protocol/ledger/jobs/draw.ts';
 import { type Cid, cidDigest } from '../../../protocol/merkle/cid.ts';
 import {
   costTableVersion,
-  jobLifeMsMax,
   protocolVersion,
   rewriterVersion,
-  slowItemMsMax,
-  smallBlobBytesMax,
   subtaskCountMax,
   waveCountMin,
 } from '../../../protocol/params.ts';
 import { planFor, tolerableSeats } from '../../../protocol/sampling/plan.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
-import { defaultFeeFactor } from '../../defaults.ts';
 import type { Executor, Files } from '../../interfaces.ts';
 import { rewriterFields } from '../../program/admitted.ts';
 import { ClientError } from '../../program/error.ts';
 import { sharedAmongWorkers } from '../../program/expected-workers.ts';
 import { type FuelLimits, limitsOf } from '../../program/fuel.ts';
 import { chooseLimits } from '../../program/fuel-limits.ts';
-import {
-  checkParameters,
-  type InputOf,
-  type JobInput,
-  type ReadInput,
-} from '../../program/input.ts';
+import { checkParameters, type JobInput } from '../../program/input.ts';
 import { keptSubtasks } from '../../program/kept-outputs.ts';
-import {
-  countItems,
-  fetchedBytesPerMs,
-  type JobItems,
-  type Measured,
-  measuredCountMax,
-  measureJob,
-  slowItemMs,
-} from '../../program/measure.ts';
+import { countItems, type Measured, measureJob, slowItemMs } from '../../program/measure.ts';
 import { type MeasuredJob, paidFields, paidTerms } from '../../program/paid-combines.ts';
 import type { Program } from '../../program/program.ts';
 import { trySmallerCut } from '../../program/smaller-cut.ts';
-import type { Anchor, Gateway } from './gateway.ts';
-import { itemUploads } from './item-uploads.ts';
+import { fetcherCount, underLoad, withOpening } from './deadlines.ts';
+import { anchored, feeMaxOf, feeNotes } from './fee.ts';
+import type { Gateway } from './gateway.ts';
+import { type CutInput, jobItems, type SuppliedInput, storeInput } from './upload-input.ts';
 
 /** The submitter's options for a job. */
 export type JobOptions = {
@@ -73,7 +58,7 @@ export type JobOptions = {
   readonly expectWorkers?: number | undefined;
   /** Tokens per million units of fuel of one execution. Raised if the network requires more. */
   readonly fee: bigint;
-  /** The highest acceptable fee. Default: {@link defaultFeeFactor} times the network's minimum fee. */
+  /** The highest acceptable fee. Default: `defaultFeeFactor` times the network's minimum fee. */
   readonly feeMax?: bigint | undefined;
   /** Requested fuel limits; the others are chosen by the measurement. */
   readonly fuel?: Partial<FuelLimits>;
@@ -258,38 +243,6 @@ export async function renewJob(
   return { ...before, ...named, renewals: before.renewals + 1 };
 }
 
-/** Program bytes that a seat loads per millisecond. A busy seat or hostile code is slower. */
-const openedBytesPerMs = 4_096;
-
-/** Adds the time that seats need, once per lane, to fetch and compile a program for rewriter 2. */
-function withOpening(job: Job, gateway: Gateway): Job {
-  const { programBytes: bytes } = job;
-  if (bytes === undefined) return job;
-  const openingMs = bytes / openedBytesPerMs + (fetcherCount(gateway) * bytes) / fetchedBytesPerMs;
-  const itemsOfLane = Math.ceil(job.input.items / planOf(job, gateway.seats, 0).lanes);
-  const each = job.slowItemMs + Math.round(openingMs / itemsOfLane);
-  return { ...job, slowItemMs: Math.min(each, slowItemMsMax) };
-}
-
-/** Cap on the backlog that a node reports, in milliseconds. A silent seat delays the job twice as long. */
-const backlogMsMax = 5_000;
-
-/**
- * Declares that a lane takes at least as long as the backlog ahead of it. Otherwise more seats would be
- * drawn to replace seats that are merely busy, which adds to the load. The price is not affected.
- */
-export function underLoad(
-  job: Job,
-  { backlogMs = 0 }: Pick<Anchor, 'backlogMs'>,
-  { rules, seats }: Pick<Gateway, 'rules' | 'seats'>,
-): Job {
-  // The long deadlines of version 1 already allow for a backlog.
-  if (backlogMs <= 0 || !featuresOf(rules).shortWindows) return job;
-  const itemsOfLane = Math.ceil(job.input.items / planOf(job, seats, 0).lanes);
-  const backlogPerItemMs = Math.floor(Math.min(backlogMs, backlogMsMax) / itemsOfLane);
-  return { ...job, slowItemMs: Math.max(job.slowItemMs, backlogPerItemMs) };
-}
-
 /**
  * One spare seat if a lane has no more than K seats. In that case a single silent seat would cause
  * another draw, which weakens the receipt's bound (V81). Version 1 has no spare seats and needs none,
@@ -305,44 +258,8 @@ export function defaultSpare(
   return planFor({ seats, adversarial, lossExponent, skippedViews: 0 }).certain ? 0 : 1;
 }
 
-/** Beyond this number, seats are assumed to fetch the input from each other. */
-const fetcherCountMax = 8;
-
-/**
- * Number of seats that share the uplink of the submitter's node. The long deadlines of version 1 already
- * allow for them.
- */
-function fetcherCount({ rules, seats }: Gateway): number {
-  return featuresOf(rules).shortWindows ? Math.min(seats, fetcherCountMax) : 1;
-}
-
 export function freshNonce(): bigint {
   return crypto.getRandomValues(new BigUint64Array(1))[0]!;
-}
-
-function feeMaxOf({ fee, feeMax }: JobOptions, { genesis }: Gateway): bigint {
-  const defaultMax = defaultFeeFactor * (genesis.leastFee ?? 0n);
-  return feeMax ?? (defaultMax > fee ? defaultMax : fee);
-}
-
-/**
- * The fields that depend on the latest block. The fee is the higher of the requested fee and the
- * network's minimum.
- * @throws ClientError FEE_TOO_HIGH
- */
-function anchored(
-  { height, hash, timeMs, leastFee }: Anchor,
-  { fee: requested, feeMax }: { readonly fee: bigint; readonly feeMax: bigint },
-) {
-  const fee = requested > leastFee ? requested : leastFee;
-  if (fee > feeMax)
-    throw new ClientError({ code: 'FEE_TOO_HIGH', fee: `${fee}`, feeMax: `${feeMax}` });
-  return { anchorHeight: height, anchorHash: hash, includeByMs: timeMs + jobLifeMsMax, fee };
-}
-
-function feeNotes(fee: bigint, requested: bigint): readonly string[] {
-  if (fee === requested) return [];
-  return [`the network now takes ${fee} tokens for a million units of fuel, and not ${requested}`];
 }
 
 function signJob(
@@ -352,119 +269,4 @@ function signJob(
 ): { readonly signed: SignedJob; readonly id: Uint8Array } {
   const message = signedMessage('job', network as Digest, jobCodec.encode(job));
   return { signed: { job, signature: keys.sign(message) }, id: jobId(job) };
-}
-
-/** The items of a stored input, or those that the program generates. */
-async function jobItems(
-  list: CutInput | null,
-  { gateway, files }: Pick<Submitter, 'gateway' | 'files'>,
-  signal: AbortSignal,
-  count: () => Promise<number>,
-): Promise<JobItems> {
-  if (list === null) {
-    const source = (index: number) => ({ kind: 'generated', index }) as const;
-    return { count: await count(), bytes: null, largest: null, source };
-  }
-  const { cids, bytes, largest, starts, lines, paths, isReformed } = list;
-  const source = async (index: number) => {
-    const held = await list.held(index);
-    const path = held === undefined ? gateway.file(cids[index]!, signal) : files.write(held);
-    return { kind: 'file', path: await path } as const;
-  };
-  const start = (index: number): number => starts[index]!;
-  const size = (index: number): number => starts[index + 1]! - starts[index]!;
-  const line = (index: number): number => lines[index]!;
-  const file = (index: number) => paths[index];
-  return { count: lines.length, bytes, largest, source, start, size, line, file, isReformed };
-}
-
-// Uploads an input as items, without holding all of it in memory.
-
-/** The items of an input, by content id. */
-export type ItemList = CutInput & {
-  /** CID of the list. Its digest is the input root of the job. */
-  readonly list: Cid;
-};
-
-/** An input whose items the node already has, or can locate through the `places` blob. */
-export type SuppliedInput = ItemList & {
-  readonly places?: Cid | undefined;
-  /** Whether the input has further items, which other jobs run. */
-  readonly isPart: boolean;
-};
-
-/** An input that was read to its end. */
-type CutInput = ReadInput & {
-  /** Content ids of the items. The ids of the first items may still be missing. */
-  readonly cids: readonly Cid[];
-  /** Index of the largest item. */
-  readonly largest: number;
-  /** Byte offset of each item in the data that was read, followed by the end offset. */
-  readonly starts: readonly number[];
-  /** Returns an item that is available locally, so that measuring it needs no download. */
-  readonly held: (index: number) => Promise<Uint8Array | undefined>;
-  /** Line of the file in which each item begins. */
-  readonly lines: readonly number[];
-  /** The file of each item, if the input has several files. */
-  readonly paths: readonly (string | undefined)[];
-};
-
-/** How many bytes of the first items are kept in memory. */
-const firstBytesMax = 8 * 1024 * 1024;
-
-/**
- * Cuts a file into items and uploads them. Memory holds only the items of one chunk and those that
- * are being uploaded.
- * @param meanwhile - Runs while the first items are uploaded. They stay in memory anyway, so they are
- *   uploaded last.
- * @throws ClientError, InputError, errors of the gateway and of `meanwhile`
- */
-export async function storeInput(
-  input: JobInput,
-  job: InputOf,
-  gateway: Gateway,
-  meanwhile: (read: CutInput) => Promise<unknown> = async () => undefined,
-): Promise<ItemList> {
-  const { signal = new AbortController().signal } = job;
-  const cids: Cid[] = [];
-  const starts: number[] = [];
-  const lines: number[] = [];
-  const paths: (string | undefined)[] = [];
-  const first: Uint8Array[] = [];
-  let largest = 0;
-  let largestBytes = 0;
-  let end = 0;
-  const uploads = itemUploads(gateway, signal);
-  const upload = (index: number, bytes: Uint8Array): Promise<void> =>
-    uploads.add(bytes, (cid) => {
-      cids[index] = cid;
-    });
-  const postponed: number[] = [];
-  let cut: CutInput;
-  let beside: Promise<unknown> = Promise.resolve();
-  try {
-    const read = await input.read(job, async ({ bytes, line, start, file }) => {
-      if (bytes.length > largestBytes) [largest, largestBytes] = [starts.length, bytes.length];
-      const isSmall = bytes.length <= smallBlobBytesMax;
-      lines.push(line);
-      paths.push(file);
-      starts.push(start);
-      end = start + bytes.length;
-      if (starts.length <= measuredCountMax && end <= firstBytesMax) first.push(bytes);
-      if (!isSmall && first.length === starts.length) return void postponed.push(first.length - 1);
-      await upload(starts.length - 1, bytes);
-    });
-    await uploads.finish();
-    const held = async (index: number) => first[index];
-    cut = { ...read, cids, largest, starts: [...starts, end], lines, paths, held };
-    beside = meanwhile(cut);
-    beside.catch(() => undefined); // Awaited below.
-    for (const at of postponed) await upload(at, first[at]!);
-  } finally {
-    // Wait even after a failure, so that no upload outlives this call.
-    await Promise.allSettled([uploads.settled(), beside]);
-  }
-  await uploads.finish();
-  await beside;
-  return { ...cut, list: await gateway.putList(cids, signal) };
 }

@@ -2,14 +2,14 @@
 import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { Executor } from '../../interfaces.ts';
-import { refuseForeseen, refuseUnkept } from '../../program/forecast.ts';
+import { type SettledReceipt, settleReceipt } from '../../program/audit-result.ts';
 import { limitsOf } from '../../program/fuel.ts';
 import { JobError } from '../../program/job-error.ts';
-import { type SettledReceipt, settleReceipt } from '../../program/result.ts';
+import { refuseForeseen, refuseUnkept } from '../../program/predict-failure.ts';
 import { followJob, type Renewal, submitRenewing } from './follow.ts';
 import type { JobPlan, JobSession } from './plan.ts';
 import { type PreparedJob, prepareJob } from './prepare.ts';
-import { reportedInput } from './reading.ts';
+import { reportedInput } from './read-progress.ts';
 
 export type SubmittedJob = { readonly prepared: PreparedJob; readonly prepareMs: number };
 

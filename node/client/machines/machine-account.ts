@@ -2,7 +2,7 @@
 import type { Update } from '../../../protocol/machine/value.ts';
 import type { Adapter, ReadEntry } from '../../program/machine.ts';
 import type { TransactionRequest } from '../accounts/transaction.ts';
-import type { RunOptions } from '../jobs/run.ts';
+import type { RunOptions } from '../jobs/generator.ts';
 import type { AskedAnswer } from './ask.ts';
 import type { ListenOptions } from './listen.ts';
 

@@ -8,7 +8,7 @@
  * 4. `follow.ts` finds the record by the tag, or proves that there will be none.
  *
  * `read.ts` audits every row and result that is returned. Lists and status are not verified.
- * `questions.ts` has the requests, `session.ts` the shared state, and `words.ts` the display strings.
+ * `questions.ts` has the requests, `session.ts` the shared state, and `text.ts` the display strings.
  *
  * The rules are in spec/protocol/table.md.
  */
@@ -23,7 +23,11 @@ import {
 import { queueFee } from '../../../protocol/ledger/tables/tables.ts';
 import { lesser } from '../../../protocol/machine/value.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { eachBytesMax, messageFuelMax, roundCountMax } from '../../../protocol/table/round.ts';
+import {
+  eachBytesMax,
+  messageFuelMax,
+  roundCountMax,
+} from '../../../protocol/table/round-formats.ts';
 import { bytesOfLines } from '../../../protocol/table/row.ts';
 import { cidView, type TransitionView, transitionView } from '../../api-schema/table-views.ts';
 import { ClientError } from '../../program/error.ts';

@@ -1,6 +1,6 @@
 /** Validates messages and rows as the seats will, and encodes them as batches. */
 import { joinBytes } from '../../../protocol/bytes.ts';
-import { roundBytesMax } from '../../../protocol/table/round.ts';
+import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
 import {
   bytesOfLines,
   InvalidRow,

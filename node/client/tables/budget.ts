@@ -9,7 +9,11 @@ import { gatherTask, stepTask } from '../../../protocol/ledger/tables/task.ts';
 import type { TableTask } from '../../../protocol/ledger/tasks/store.ts';
 import { lesser } from '../../../protocol/machine/value.ts';
 import { pageLimits } from '../../../protocol/table/page.ts';
-import { messageFuelMax, partCountMax, roundBytesMax } from '../../../protocol/table/round.ts';
+import {
+  messageFuelMax,
+  partCountMax,
+  roundBytesMax,
+} from '../../../protocol/table/round-formats.ts';
 import type { TransitionForecast } from './sample.ts';
 
 /** A message may use this many times the fuel of the most expensive sampled message. */

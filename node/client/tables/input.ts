@@ -34,7 +34,7 @@ import {
   valueText,
 } from '../../../protocol/table/row.ts';
 import type { InputFile } from '../../program/input.ts';
-import { driveTable, TableBlobs } from '../../program/table.ts';
+import { driveTable, TableBlobs } from '../../program/local-table.ts';
 import { oneLine } from '../../text.ts';
 import { TableError } from './error.ts';
 import { type PageSource, pagesOf } from './pages.ts';

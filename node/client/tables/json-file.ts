@@ -1,7 +1,7 @@
 /** Reads messages and exported rows from files of JSON objects, in any encoding or compression. */
 import { parseJson } from '../../../protocol/json.ts';
+import { unpacked } from '../../program/decompress.ts';
 import type { InputFile } from '../../program/input.ts';
-import { unpacked } from '../../program/unpack.ts';
 import { decoded } from '../../sql/input/decode.ts';
 import { jsonObjects } from '../../sql/input/json.ts';
 import type { TableMessage, TableRow } from './batch.ts';

@@ -10,7 +10,12 @@ import { runTransition, type TransitionResult } from '../../../protocol/table/ta
 import { cidView } from '../../api-schema/table-views.ts';
 import type { Executor, Files } from '../../interfaces.ts';
 import { ClientError } from '../../program/error.ts';
-import { driveTable, TableBlobs, TableHostError, type TableRead } from '../../program/table.ts';
+import {
+  driveTable,
+  TableBlobs,
+  TableHostError,
+  type TableRead,
+} from '../../program/local-table.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { tableEndpoints } from './endpoints.ts';

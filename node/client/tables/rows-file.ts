@@ -1,8 +1,8 @@
 /** Reads the rows of a new table from a CSV or JSON file. */
 
 import { cellsOf } from '../../../protocol/input/csv.ts';
+import { peeked } from '../../program/decompress.ts';
 import type { InputFile } from '../../program/input.ts';
-import { peeked } from '../../program/unpack.ts';
 import { jsonTestBytes, startsLikeJson } from '../../sql/input/json.ts';
 import {
   filledCount,

@@ -12,7 +12,7 @@ import {
   callBaseFuel,
   messageFuelMax,
   type RoundInput,
-} from '../../../protocol/table/round.ts';
+} from '../../../protocol/table/round-formats.ts';
 import { linesOfBytes, pathOf, textAt } from '../../../protocol/table/row.ts';
 import type { TableBatch } from './batch.ts';
 import { TableError } from './error.ts';

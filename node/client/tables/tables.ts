@@ -13,7 +13,7 @@ import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
 import { tableAddress, writerCountMax } from '../../../protocol/table/change.ts';
-import { tableBytesMax } from '../../../protocol/table/round.ts';
+import { tableBytesMax } from '../../../protocol/table/round-formats.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
 import {

@@ -18,7 +18,7 @@ import {
 import { checkTerms, termsSentence } from '../../../protocol/receipt/state/terms.ts';
 import { type Policy, policyLoss } from '../../../protocol/receipt/trust/trust.ts';
 import type { ErrorBound } from './evidence.ts';
-import { sentence } from './words.ts';
+import { sentence } from './text.ts';
 
 export function boundSentences(bound: ErrorBound): readonly string[] {
   switch (bound.kind) {

@@ -8,11 +8,11 @@ import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { stallMs } from '../../api-schema/schemas.ts';
 import { threadExecutor } from '../../executor/thread.ts';
-import { settleReceipt } from '../../program/result.ts';
+import { settleReceipt } from '../../program/audit-result.ts';
 import { plainText } from '../../text.ts';
 import type { Client } from '../http/http.ts';
+import type { RunOptions } from '../jobs/generator.ts';
 import { fetchProgram } from '../jobs/named-program.ts';
-import type { RunOptions } from '../jobs/run.ts';
 
 /**
  * Timeout for a state proof. It is below the allowed lag, so that one late response cannot make all the

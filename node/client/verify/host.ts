@@ -3,8 +3,8 @@ import { portableSuite } from '../../../protocol/crypto/signature.ts';
 import { foldAndRender } from '../../browser/executor.ts';
 import { type PageSandbox, workerSteps } from '../../browser/worker-call.ts';
 import type { FiledExecutor } from '../../executor/thread.ts';
+import { foldWork } from '../../program/audit-result.ts';
 import { readKeeper, readShim } from '../../program/linked-modules.ts';
-import { foldWork } from '../../program/result.ts';
 import type { LinkedModules, VerifyHost } from './request.ts';
 
 /** @param executor - Called only if a program has to run. */

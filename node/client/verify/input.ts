@@ -12,7 +12,7 @@ import type { InputOf, JobInput } from '../../program/input.ts';
 import { SqlError } from '../../sql/error.ts';
 import { TableError } from '../tables/error.ts';
 import type { CopyComparison } from './evidence.ts';
-import { counted } from './words.ts';
+import { counted } from './text.ts';
 
 /** What a receipt or bundle says that it ran, before any of that is proved. */
 export type ClaimedWork = InputOf & {

@@ -17,7 +17,7 @@ import {
   sideFileCheck,
   sideFileEvidence,
 } from './table-input.ts';
-import { namedPaths } from './words.ts';
+import { namedPaths } from './text.ts';
 
 export type JobComparison = {
   readonly program: JobProgram;

@@ -8,7 +8,7 @@ import type { CopyComparison, Dependency, Fact } from './evidence.ts';
 import type { JobComparison } from './job-copies.ts';
 import { compareProgramCopy, programDependency } from './program.ts';
 import { columnsRow, copyToGive, linkedTableRows, queryRows } from './query-facts.ts';
-import { dateText } from './words.ts';
+import { dateText } from './text.ts';
 
 export function questionRows(
   audit: Audit,

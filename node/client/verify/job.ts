@@ -20,7 +20,7 @@ import { compareJob, type JobComparison } from './job-copies.ts';
 import { questionRows } from './job-facts.ts';
 import type { VerifyRequest } from './request.ts';
 import { idText } from './table-facts.ts';
-import { sentence } from './words.ts';
+import { sentence } from './text.ts';
 
 /** How one of the reader's folders or files compares with the outputs of a job. */
 export type ComparedOutput = {

@@ -8,7 +8,7 @@ import { linkedAgain } from '../../wasi/link.ts';
 import { programOrigin } from '../../wasi/origin.ts';
 import { type CopyComparison, type Dependency, notCompared } from './evidence.ts';
 import type { FileContent, ProgramSource, VerifyHost, VerifyRequest } from './request.ts';
-import { programWords } from './words.ts';
+import { programWords } from './text.ts';
 
 /** A copy that is a built module. */
 export function moduleSource({ name, bytes }: FileContent): ProgramSource {

@@ -9,7 +9,7 @@ import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
 import { type InputFile, pathsOf } from '../../program/input.ts';
 import type { TableOptions } from '../../sql/input/read-table.ts';
 import { knownOptions, smallTable, sqlInput } from '../../sql/job.ts';
-import { parseQuery } from '../../sql/query.ts';
+import { parseQuery } from '../../sql/parse.ts';
 import type { SqlQuestion } from '../../sql/question.ts';
 import type { LinkedTable } from '../../sql/table.ts';
 import { dataFiles, filesNamed, rootOf } from '../../sql/table-files.ts';
@@ -24,7 +24,7 @@ import {
   neededRows,
 } from './input.ts';
 import type { NetworkTable } from './table-input.ts';
-import { namedPaths } from './words.ts';
+import { namedPaths } from './text.ts';
 
 export type QueryCopies = {
   /** What the report calls all files together. */

@@ -10,7 +10,7 @@ import { oneLine } from '../../text.ts';
 import type { Dependency, FileEvidence, ProvedOutcome, SignedPart } from './evidence.ts';
 import type { VerifyRequest } from './request.ts';
 import { entryWords } from './state-entry.ts';
-import { dateText } from './words.ts';
+import { dateText } from './text.ts';
 
 export type StateFields = {
   readonly kind: 'state-proof';

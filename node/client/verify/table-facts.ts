@@ -6,7 +6,7 @@ import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import type { ProvedOfTable } from '../../../protocol/receipt/table/audit.ts';
 import { oneLine } from '../../text.ts';
 import type { Fact } from './evidence.ts';
-import { counted, dateText } from './words.ts';
+import { counted, dateText } from './text.ts';
 
 /** If all seats of a lane lie, they can name any bytes as a root. */
 export const idText = (cid: Uint8Array): string => (isCid(cid) ? formatCid(cid) : hex(cid));

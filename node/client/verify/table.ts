@@ -25,7 +25,7 @@ import {
 import type { FileContent, InputSource, VerifyRequest } from './request.ts';
 import { stateParts } from './state.ts';
 import { idText, outcomeFacts, tableFacts } from './table-facts.ts';
-import { counted, sentence } from './words.ts';
+import { counted, sentence } from './text.ts';
 
 export type TableFields = {
   readonly kind: 'table-proof';

@@ -22,7 +22,7 @@ import { jobLifeMsMax } from '../../../protocol/params.ts';
 import { seatIndex } from '../../../protocol/replica/epoch.ts';
 import { bucketOf } from '../../../protocol/table/holders.ts';
 import { emptyTableList } from '../../../protocol/table/page.ts';
-import type { TableSize } from '../../../protocol/table/round.ts';
+import type { TableSize } from '../../../protocol/table/round-formats.ts';
 import type { TableNeeds, TableShelf } from '../../storage/page-store.ts';
 import { scheduleTables } from './schedule.ts';
 import type { ListedPage, PageListing, TableSupply } from './supply.ts';

@@ -15,7 +15,7 @@ import { inlineValueBytesMax } from '../../../protocol/params.ts';
 import type { Duty } from '../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../protocol/replica/input.ts';
 import type { TableReply, TableRequest } from '../../../protocol/table/host.ts';
-import { gatheredCodec } from '../../../protocol/table/round.ts';
+import { gatheredCodec } from '../../../protocol/table/round-formats.ts';
 import { abortable, boundedWork, immediate, unhurried } from '../../async.ts';
 import { nativeSha256 } from '../../crypto.ts';
 import type { Executor } from '../../interfaces.ts';

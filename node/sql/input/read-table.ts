@@ -15,8 +15,8 @@
 import { joinBytes } from '../../../protocol/bytes.ts';
 import { InputError } from '../../../protocol/input/error.ts';
 import { itemBytesMax, itemBytesTarget } from '../../../protocol/params.ts';
+import { peeked, unpacked } from '../../program/decompress.ts';
 import { counted, fewNotes, type InputFile, type InputOf, naming } from '../../program/input.ts';
-import { peeked, unpacked } from '../../program/unpack.ts';
 import type { SqlType } from '../table.ts';
 import { Columns } from './columns.ts';
 import { decoded } from './decode.ts';

@@ -4,7 +4,7 @@ import { sameBytes } from '../../bytes.ts';
 import { jobId } from '../../job/job.ts';
 import { tableFailure } from '../../table/failure.ts';
 import { emptyTableList } from '../../table/page.ts';
-import { listEntryCost, type TableSize } from '../../table/round.ts';
+import { listEntryCost, type TableSize } from '../../table/round-formats.ts';
 import { defaultTableBytes } from '../genesis.ts';
 import type { TableTask, TaskLedger } from '../tasks/store.ts';
 import { askForPlace } from './job-slots.ts';

@@ -13,7 +13,7 @@ import {
   transitionRequestFields,
 } from '../../table/change.ts';
 import { tableFailureShape } from '../../table/failure.ts';
-import { cidShape, countShape, roundCountMax, tableSizeFields } from '../../table/round.ts';
+import { cidShape, countShape, roundCountMax, tableSizeFields } from '../../table/round-formats.ts';
 import type { StateCursor } from '../state.ts';
 
 /** The maximum number of batches queued for one table. The owner gets one extra slot. */

@@ -5,7 +5,7 @@ import { adversaryDenominator } from '../../job/job.ts';
 import { tolerableSeats } from '../../sampling/plan.ts';
 import type { TableChangeOf } from '../../table/change.ts';
 import { type HolderSeats, holdersOf } from '../../table/holders.ts';
-import type { TableSize } from '../../table/round.ts';
+import type { TableSize } from '../../table/round-formats.ts';
 import type { BlockContext } from '../context.ts';
 import { survives } from '../item-fault.ts';
 import type { TaskLedger } from '../tasks/store.ts';

@@ -14,7 +14,7 @@ import {
   pageCountMax,
   partCountMax,
   roundBytesMax,
-} from '../../table/round.ts';
+} from '../../table/round-formats.ts';
 import type { TableTask, TaskLedger } from '../tasks/store.ts';
 import { batchMs, taskJob } from '../tasks/task.ts';
 import type { TableHead, TableRun } from './store.ts';

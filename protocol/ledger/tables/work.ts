@@ -6,7 +6,12 @@ import { tableFailure } from '../../table/failure.ts';
 import { gather } from '../../table/gather.ts';
 import type { TableWork } from '../../table/host.ts';
 import { type PageLimits, pageLimits } from '../../table/page.ts';
-import { callBaseFuel, gatheredCodec, type SteppedPart, steppedCodec } from '../../table/round.ts';
+import {
+  callBaseFuel,
+  gatheredCodec,
+  type SteppedPart,
+  steppedCodec,
+} from '../../table/round-formats.ts';
 import { stepPart } from '../../table/step.ts';
 import type { TableTask } from '../tasks/store.ts';
 

@@ -23,7 +23,7 @@ import {
   seatCountMax,
   timeMsMax,
 } from '../../params.ts';
-import { gatherShape, partCountMax, roundShape } from '../../table/round.ts';
+import { gatherShape, partCountMax, roundShape } from '../../table/round-formats.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { StateCursor } from '../state.ts';
 

@@ -6,7 +6,7 @@ import { bytesUpTo, type ShapeOf, struct, text, uint, union } from '../../codec/
 import { sizedText } from '../../machine/value.ts';
 import { inclusionProof, listProofShape } from '../../merkle/list.ts';
 import { pageCodec, pageLimits, pageShape, type TablePage } from '../../table/page.ts';
-import { pageCountMax } from '../../table/round.ts';
+import { pageCountMax } from '../../table/round-formats.ts';
 import { rowKeyBytesMax } from '../../table/row.ts';
 import { frontVersion } from '../magic.ts';
 import { stateProofBytesMax } from '../state/proof.ts';

@@ -2,7 +2,7 @@
 // of long-running jobs.
 // Method: synthetic replica states, one block after another.
 import { expect, test } from 'vitest';
-import { createBacklog } from '../../../node/api/backlog.ts';
+import { createBacklog } from '../../../node/api/back-pressure.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import type { JobRecord } from '../../../protocol/ledger/job-record.ts';

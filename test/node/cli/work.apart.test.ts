@@ -8,7 +8,7 @@ import {
   startProgress,
 } from '../../../node/cli/frame/output.ts';
 import { executionWork, readingPrinter, shortWorkMs } from '../../../node/cli/frame/print-work.ts';
-import { reportedInput } from '../../../node/client/jobs/reading.ts';
+import { reportedInput } from '../../../node/client/jobs/read-progress.ts';
 import { type JobInput, memoryFile, type ReadInput } from '../../../node/program/input.ts';
 
 beforeEach(() => void vi.useFakeTimers());

@@ -10,7 +10,7 @@ import { judgeProgram } from '../../../node/executor/program.ts';
 import { threadExecutor } from '../../../node/executor/thread.ts';
 import type { Executor } from '../../../node/interfaces.ts';
 import { admittedProgram, machineProgram, rewriterFields } from '../../../node/program/admitted.ts';
-import { foldWork } from '../../../node/program/result.ts';
+import { foldWork } from '../../../node/program/audit-result.ts';
 import { bringProgram } from '../../../node/runtime/lanes/program.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';

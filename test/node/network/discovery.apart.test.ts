@@ -7,7 +7,7 @@ import { KEEP_ALIVE, type Libp2p } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { banList } from '../../../node/network/bans.ts';
-import { createHost, type Host, stopHost } from '../../../node/network/host.ts';
+import { createHost, type Host, stopHost } from '../../../node/network/libp2p-host.ts';
 import {
   foundMsMax,
   foundPeerCountMax,

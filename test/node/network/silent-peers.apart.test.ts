@@ -8,7 +8,7 @@ import type { Stream } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
 import { expect, test, vi } from 'vitest';
 import { banList } from '../../../node/network/bans.ts';
-import { createHost, stopHost } from '../../../node/network/host.ts';
+import { createHost, stopHost } from '../../../node/network/libp2p-host.ts';
 import { dialMsMax } from '../../../node/network/limits.ts';
 import { createRedial } from '../../../node/network/peers.ts';
 import { eventually } from '../interfaces/network.ts';

@@ -6,7 +6,7 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { deliver, type OutputSource } from '../../../node/client/jobs/output-files.ts';
+import { deliver, type OutputSource } from '../../../node/client/jobs/fetch-outputs.ts';
 import type { FileSink } from '../../../node/outputs/files.ts';
 import { digestOf, outputFiles } from '../../../node/outputs/files.ts';
 import { packOutput } from '../../../node/program/output.ts';

@@ -12,7 +12,7 @@ import { programBench } from '../../../node/cli/program/bench.ts';
 import { programCheck } from '../../../node/cli/program/check.ts';
 import type { FailureClass } from '../../../node/interfaces.ts';
 import { failingLines, smallestRun } from '../../../node/program/failing-lines.ts';
-import { linesText, shownLine, trapHint } from '../../../node/program/forecast.ts';
+import { linesText, shownLine, trapHint } from '../../../node/program/predict-failure.ts';
 import { packProgram } from '../../../protocol/wasm/manifest.ts';
 import { op, program } from '../../fixtures/programs/assemble.ts';
 import { newPlace } from '../../support/cli/anwansi-process.ts';

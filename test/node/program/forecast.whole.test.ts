@@ -16,11 +16,15 @@ import { programCheck } from '../../../node/cli/program/check.ts';
 import { functionNames, trapPlace } from '../../../node/executor/trap-place.ts';
 import type { FailureClass } from '../../../node/interfaces.ts';
 import { ClientError } from '../../../node/program/error.ts';
-import { foreseenFailures, openEnds, refuseForeseen } from '../../../node/program/forecast.ts';
 import type { FuelLimits } from '../../../node/program/fuel.ts';
 import { chooseLimits } from '../../../node/program/fuel-limits.ts';
 import { quickBounds } from '../../../node/program/laws/check.ts';
 import type { Measured, MeasuredItem } from '../../../node/program/measure.ts';
+import {
+  foreseenFailures,
+  openEnds,
+  refuseForeseen,
+} from '../../../node/program/predict-failure.ts';
 import { packProgram } from '../../../protocol/wasm/manifest.ts';
 import { custom, i32, i64, op, program, unsigned } from '../../fixtures/programs/assemble.ts';
 import { eightByteProgram, sampledProgram } from '../../fixtures/programs/lawless.ts';

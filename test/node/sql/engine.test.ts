@@ -5,8 +5,8 @@
 import { expect, test } from 'vitest';
 import { sqlEngine } from '../../../node/sql/engine.ts';
 import { wholeSteps, writeParameters } from '../../../node/sql/parameters.ts';
+import { parseQuery } from '../../../node/sql/parse.ts';
 import { planQuery } from '../../../node/sql/plan.ts';
-import { parseQuery } from '../../../node/sql/query.ts';
 import { readSqlResult } from '../../../node/sql/result.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';

@@ -3,10 +3,10 @@
 // Method: lists of queries with their expected outcomes; a pinned hash of the plans of many queries.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { allowedFunctions } from '../../../node/sql/allowed-functions.ts';
 import { SqlError } from '../../../node/sql/error.ts';
-import { allowedFunctions } from '../../../node/sql/functions.ts';
+import { parseQuery } from '../../../node/sql/parse.ts';
 import { planQuery, type SqlPlan } from '../../../node/sql/plan.ts';
-import { parseQuery } from '../../../node/sql/query.ts';
 import { hex, joinBytes } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { drawing, generatedPlan, linkedTables } from './generated.ts';

@@ -55,7 +55,7 @@ import {
   pageCountMax,
   roundBytesMax,
   tableBytesMax,
-} from '../../../protocol/table/round.ts';
+} from '../../../protocol/table/round-formats.ts';
 import { hiddenWorld, smallProgram } from '../../support/ledger/world.ts';
 
 const {

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildProgram } from '../../../node/authoring/build.ts';
 import { openProject } from '../../../node/authoring/project.ts';
-import { runJob } from '../../../node/client/jobs/run.ts';
+import { runJob } from '../../../node/client/jobs/generator.ts';
 import { startNetwork } from '../../../node/embedded/embedded.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { newPlace } from '../cli/anwansi-process.ts';

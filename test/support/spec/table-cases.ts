@@ -12,7 +12,7 @@ import {
   roundPartCodec,
   type SteppedPart,
   steppedCodec,
-} from '../../../protocol/table/round.ts';
+} from '../../../protocol/table/round-formats.ts';
 import { type Draw, type WireType, wireType } from './wire-cases.ts';
 
 const tokens = 2n ** 64n - 1n;

@@ -30,7 +30,7 @@ import {
 import { tableFailure } from '../../../protocol/table/failure.ts';
 import { bucketOf } from '../../../protocol/table/holders.ts';
 import type { PageLimits } from '../../../protocol/table/page.ts';
-import { gatheredCodec, steppedCodec } from '../../../protocol/table/round.ts';
+import { gatheredCodec, steppedCodec } from '../../../protocol/table/round-formats.ts';
 import { signedTransfer } from '../ledger/transactions.ts';
 import { fakeKeys, hiddenWorld, LedgerWorld } from '../ledger/world.ts';
 import { TableHost } from './model.ts';

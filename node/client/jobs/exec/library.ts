@@ -1,7 +1,6 @@
 /** The function `exec` of `anwansi/client`. */
 import { JobError } from '../../../program/job-error.ts';
 import { type CommandSetting, combiners, memoryMiBRange } from '../../../wasi/origin.ts';
-import type { JobFile } from '../host.ts';
 import {
   type CallOptions,
   checkInteger,
@@ -9,6 +8,7 @@ import {
   runVerified,
   type VerifiedResult,
 } from '../library.ts';
+import type { JobFile } from '../open-files.ts';
 
 export type ExecOptions = CallOptions & {
   readonly args?: readonly string[] | undefined;

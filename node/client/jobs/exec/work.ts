@@ -21,8 +21,8 @@ import { tooLarge } from '../../../wasi/error.ts';
 import { hidesDevice } from '../../../wasi/link.ts';
 import { type CommandSetting, commandParameters, type SideFile } from '../../../wasi/origin.ts';
 import type { EngineContext, Explanation, JobFault, JobWork } from '../engine.ts';
-import { type JobFile, openFiles } from '../host.ts';
 import { type InputRequest, openInput } from '../job-input.ts';
+import { type JobFile, openFiles } from '../open-files.ts';
 import { type OutputRequest, withOutputs } from '../outputs.ts';
 
 export type CommandRequest = InputRequest &

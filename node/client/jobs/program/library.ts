@@ -1,6 +1,7 @@
 /** The function `run` of `anwansi/client`. */
-import type { JobFile } from '../host.ts';
+
 import { type CallOptions, listOf, runVerified, type VerifiedResult } from '../library.ts';
+import type { JobFile } from '../open-files.ts';
 import { parametersOf } from '../session.ts';
 
 export type ProgramOptions = CallOptions & {

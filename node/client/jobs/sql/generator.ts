@@ -5,7 +5,7 @@ import { type InputData, memoryFile } from '../../../program/input.ts';
 import { SqlError } from '../../../sql/error.ts';
 import type { TableOptions } from '../../../sql/input/read-table.ts';
 import type { SqlResult } from '../../../sql/result.ts';
-import { type JobSettings, jobEvents, type RunEvent, type RunOptions } from '../run.ts';
+import { type JobSettings, jobEvents, type RunEvent, type RunOptions } from '../generator.ts';
 
 export type SqlRequest = JobSettings &
   TableOptions & {
@@ -38,7 +38,7 @@ export async function* runSql(
   // Loaded on demand: most users of this package never parse a query.
   const [{ knownOptions, sqlFuel, sqlJob }, { parseQuery }, { readSqlResult }] = await Promise.all([
     import('../../../sql/job.ts'),
-    import('../../../sql/query.ts'),
+    import('../../../sql/parse.ts'),
     import('../../../sql/result.ts'),
   ]);
   const { tables, types, headerLine, decimal } = request;

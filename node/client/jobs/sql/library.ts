@@ -5,8 +5,8 @@ import type { TableOptions } from '../../../sql/input/read-table.ts';
 import type { SqlSource } from '../../../sql/job.ts';
 import { readSqlResult, type SqlResult, type SqlValue } from '../../../sql/result.ts';
 import type { EngineContext } from '../engine.ts';
-import { type JobFile, openFiles } from '../host.ts';
 import { type CallOptions, listOf, runVerified, type VerifiedResult } from '../library.ts';
+import { type JobFile, openFiles } from '../open-files.ts';
 
 export type QueryOptions = CallOptions &
   TableOptions & {

@@ -17,12 +17,12 @@ import { invalidOptions } from '../../../program/job-error.ts';
 import { sqlEngine } from '../../../sql/engine.ts';
 import type { TableOptions } from '../../../sql/input/read-table.ts';
 import { type SqlJob, type SqlSource, sqlFuel, sqlJob } from '../../../sql/job.ts';
-import { parseQuery } from '../../../sql/query.ts';
+import { parseQuery } from '../../../sql/parse.ts';
 import { dataFiles } from '../../../sql/table-files.ts';
 import { oneLine } from '../../../text.ts';
 import { rowsFile } from '../../tables/input.ts';
 import type { EngineContext, Explanation, JobFault, JobWork } from '../engine.ts';
-import { trapOf } from '../fault.ts';
+import { trapOf } from '../explain-failure.ts';
 import type { DataSetInput } from '../host.ts';
 import { openInputTables } from '../table-input.ts';
 

@@ -30,16 +30,16 @@ import {
   type JobOptions,
   type PreparedJob,
   prepareJob,
-  storeInput,
 } from '../../../../node/client/jobs/prepare.ts';
+import { storeInput } from '../../../../node/client/jobs/upload-input.ts';
 import { nativeKeys, nativeSuite } from '../../../../node/crypto.ts';
 import { createExecutor } from '../../../../node/executor/pool.ts';
 import type { Executor } from '../../../../node/interfaces.ts';
 import { lockKey } from '../../../../node/operator/key-lock.ts';
 import { makeKeys, readKey } from '../../../../node/operator/keys.ts';
 import { operatorPaths } from '../../../../node/operator/paths.ts';
+import { settleReceipt } from '../../../../node/program/audit-result.ts';
 import { folderFiles } from '../../../../node/program/files.ts';
-import { settleReceipt } from '../../../../node/program/result.ts';
 import type { AnwansiNode } from '../../../../node/runtime/node-interface.ts';
 import { concatBytes, hex } from '../../../../protocol/bytes.ts';
 import { cutInput } from '../../../../protocol/input/cut.ts';

@@ -9,7 +9,7 @@ import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { tableFailure } from '../../../../protocol/table/failure.ts';
 import { gather } from '../../../../protocol/table/gather.ts';
 import { emptyTableList } from '../../../../protocol/table/page.ts';
-import { steppedCodec } from '../../../../protocol/table/round.ts';
+import { steppedCodec } from '../../../../protocol/table/round-formats.ts';
 import { loadCutFile } from '../../../support/cut-file.ts';
 import { liveTable, tableLaws } from '../../../support/tables/laws.ts';
 import { TableHost } from '../../../support/tables/model.ts';

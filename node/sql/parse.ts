@@ -2,14 +2,14 @@
 import { type AstNode, parse, type Select } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../protocol/params.ts';
 import { cutText, nearestWord } from '../text.ts';
-import { SqlError } from './error.ts';
 import {
   allowedFunctions,
   dateFunctions,
   functionName,
   mergeableAggregates,
   tableFunctions,
-} from './functions.ts';
+} from './allowed-functions.ts';
+import { SqlError } from './error.ts';
 import { depthMax, fileName, resolveNames, tooDeep } from './names.ts';
 import { argumentsOf, bare, childrenOf, errorAt, folded, isCall, type SqlCall } from './syntax.ts';
 

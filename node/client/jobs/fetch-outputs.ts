@@ -2,10 +2,10 @@
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import { subtaskItems } from '../../../protocol/job/split.ts';
 import type { Receipt } from '../../../protocol/receipt/job/receipt.ts';
-import { mapLimit, wait } from '../../async.ts';
+import { mapLimit, poll } from '../../async.ts';
 import { digestOf, type FileSink, type OutputFile } from '../../outputs/files.ts';
 import { isWholeValue, keptFiles } from '../../program/kept-outputs.ts';
-import { ApiError } from '../http/error.ts';
+import { isNotFound } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { type Retrier, retryWhileDown } from '../http/retry.ts';
 
@@ -106,17 +106,16 @@ function subtasksWith(
 function valueFetcher({ job, node, retryPolicy, lagMs = defaultLagMs }: OutputSource) {
   const { signal } = retryPolicy;
   let until: number | null = null;
-  return async (hash: Hex): Promise<Uint8Array | null> => {
-    for (;;) {
-      try {
-        const value = await retryWhileDown(() => node.output(job, hash, { signal }), retryPolicy);
-        if (digestOf(value) === hash) return value;
-      } catch (error) {
-        if (!(error instanceof ApiError && error.detail.status === 404)) throw error;
-      }
-      until ??= performance.now() + lagMs;
-      if (performance.now() >= until) return null;
-      await wait(retryMs, signal);
+  const attempt = async (hash: Hex): Promise<Uint8Array | null | undefined> => {
+    try {
+      const value = await retryWhileDown(() => node.output(job, hash, { signal }), retryPolicy);
+      if (digestOf(value) === hash) return value;
+    } catch (error) {
+      if (!isNotFound(error)) throw error;
     }
+    // All values share one waiting time, which starts at the first miss.
+    until ??= performance.now() + lagMs;
+    return performance.now() >= until ? null : undefined;
   };
+  return (hash: Hex) => poll(() => attempt(hash), { intervalMs: retryMs, signal });
 }
