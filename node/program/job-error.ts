@@ -9,6 +9,9 @@ export type JobErrorDetail = {
   readonly job?: string;
   /** The job's receipt, if it has one. A receipt can also prove that a job failed. */
   readonly receipt?: Uint8Array;
+  /** What `verify` needs beside that receipt, as in a verified result. */
+  readonly supplied?: Uint8Array;
+  readonly tableProof?: Uint8Array;
   /** The law that the program breaks, such as `commutative`. */
   readonly law?: string;
   /** For OUTPUTS_MISSING: whether the seats dropped the files, so that a retry cannot fetch them. */

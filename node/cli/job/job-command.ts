@@ -51,12 +51,12 @@ export async function runJobCommand(
   try {
     const printer = jobPrinter(command.named, context);
     const engine = engineContext(values, printer.emit, context);
-    let startedAt = Date.now();
+    const work = await command.prepare(engine);
     const seats = client === null ? faults.nodes : await seatsOf(client, context);
-    const plan = planOf(await command.prepare(engine), values, seats, context);
+    const plan = planOf(work, values, seats, context);
     await checkTargets(plan, values, context);
     await checkPlan(plan, engine);
-    if (client === null) startedAt = Date.now();
+    const startedAt = Date.now();
     const connection =
       client === null
         ? await connectEmbedded(start, plan, { ...values, ...faults }, context)

@@ -1,6 +1,6 @@
 /** Runs a job through a node: selects the key and the trust file, and audits the receipt locally. */
 
-import { hex } from '../../../protocol/bytes.ts';
+import { hex, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { genesisCodec } from '../../../protocol/ledger/genesis.ts';
 import type { Audit, JobFailure } from '../../../protocol/receipt/job/audit.ts';
@@ -8,6 +8,7 @@ import { parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts
 import type { Client } from '../../client/http/http.ts';
 import { remoteGateway } from '../../client/jobs/gateway.ts';
 import { fetchProgram } from '../../client/jobs/named-program.ts';
+import { otherReceipt } from '../../client/jobs/submit.ts';
 import { nativeSuite } from '../../crypto.ts';
 import { createExecutor } from '../../executor/pool.ts';
 import { auditSupplied, type SettledReceipt, settleReceipt } from '../../program/audit-result.ts';
@@ -99,12 +100,7 @@ export async function auditRemote(
     programOf: (cid) => fetchProgram(client, cid, signal),
   });
   if (settled.audit.jobId !== null && hex(settled.audit.jobId) !== job)
-    throw new CliError({
-      code: 'CLIENT_RECEIPT_OTHER',
-      message: `the node gave the receipt of another job, ${hex(settled.audit.jobId)}`,
-      hint: 'Ask another node; this one is at fault.',
-      exitCode: exitCodes.refuted,
-    });
+    throw otherReceipt(settled.audit.jobId, unhex(job)!);
   return { receipt, trust, ...settled };
 }
 

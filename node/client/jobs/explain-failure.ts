@@ -40,7 +40,8 @@ export async function explainFailure(
   if (verdict !== 'verified' || result !== null) return {};
   const code = failure === null ? 'RESULT_UNRENDERABLE' : failureCode(failure);
   const index = code === 'JOB_ITEM_FAILED' && failure?.subtask != null ? failure.item : null;
-  const again = index === null ? null : await runItem(index, work, data, session);
+  // The job is paid for, so a failure here, even an interruption, must not keep its receipt from the caller.
+  const again = index === null ? null : await runItem(index, work, data, session).catch(() => null);
   return work.explain({ code, isPaid: true, said: audited.foldReason, item: null, ...again });
 }
 

@@ -2,13 +2,17 @@
 
 import { assert } from '../../../protocol/assert.ts';
 import { hex } from '../../../protocol/bytes.ts';
+import { ProtocolError } from '../../../protocol/errors.ts';
 import { spareCountMax, subtaskCountMax } from '../../../protocol/params.ts';
 import { formatRatio } from '../../../protocol/ratio.ts';
 import type { Audit } from '../../../protocol/receipt/job/audit.ts';
 import { failureSentence } from '../../../protocol/receipt/job/audit.ts';
 import { omitsProgram } from '../../../protocol/receipt/job/named-program.ts';
+import { abortable } from '../../async.ts';
+import { threadExecutor } from '../../executor/thread.ts';
 import { checkLimits, type FuelLimits, fuelNames } from '../../program/fuel.ts';
-import { invalidOptions, JobError } from '../../program/job-error.ts';
+import { invalidOptions, JobError, type JobErrorDetail } from '../../program/job-error.ts';
+import { trackedFiles } from '../../program/tracked-files.ts';
 import type { EngineContext, Explanation, JobWork } from './engine.ts';
 import type { Emit } from './events.ts';
 import { explainRefusal, failureCode } from './explain-failure.ts';
@@ -78,10 +82,26 @@ export function listOf<T>(given: T | readonly T[] | undefined): readonly T[] {
   return given === undefined ? [] : Array.isArray(given) ? given : [given as T];
 }
 
+type EngineOptions = CallOptions & { readonly out?: string | undefined; readonly data?: unknown };
+type PrepareWork = (context: EngineContext) => Promise<JobWork>;
+
 /** Prepares an engine's work and runs it. @throws an AnwansiError; the signal's reason */
 export async function runVerified(
-  options: CallOptions & { readonly out?: string | undefined; readonly data?: unknown },
-  prepare: (context: EngineContext) => Promise<JobWork>,
+  options: EngineOptions,
+  prepare: PrepareWork,
+): Promise<VerifiedResult> {
+  const { executor = threadExecutor(), signal = new AbortController().signal } = options;
+  signal.throwIfAborted();
+  // The executor may serve many calls, so each removes what it has written.
+  const files = trackedFiles(executor.files);
+  const own = { ...options, executor: { ...executor, files }, signal };
+  // The caller's stream may never deliver its next piece, so an abort does not wait for the steps.
+  return abortable(runSteps(own, prepare).finally(files.removeAll), signal);
+}
+
+async function runSteps(
+  options: EngineOptions & { readonly signal: AbortSignal },
+  prepare: PrepareWork,
 ): Promise<VerifiedResult> {
   const settings = settingsOf(options);
   const warnings: string[] = [];
@@ -97,29 +117,53 @@ export async function runVerified(
     const { instead } = explainRefusal(work, error);
     throw instead === undefined ? error : new JobError(instead, { cause: error });
   });
-  const { audit, ...verified } = verifiedOf(outcome);
-  const job = outcome.kind === 'bundle' ? null : { audit, node: options.node };
-  const files =
-    work.outputs === undefined
-      ? []
-      : await (await import('./outputs.ts'))
-          .writeOutputs(work.outputs, verified.result, job, session)
-          .catch((cause: unknown) => {
-            if (!(cause instanceof JobError)) throw cause;
-            // The job is paid for, so its receipt must not get lost.
-            const paid = { job: verified.jobs[0] ?? '', receipt: verified.receipt };
-            throw new JobError({ ...cause.detail, ...paid, message: cause.message }, { cause });
-          });
-  const bound = audit.assurance?.bound ?? null;
+  assert(outcome.kind !== 'detached', 'the library follows every job');
+  const evidence = evidenceOf(outcome, work);
+  try {
+    const { audit, ...verified } = verifiedOf(outcome);
+    const job = outcome.kind === 'bundle' ? null : { audit, node: options.node };
+    const files =
+      work.outputs === undefined
+        ? []
+        : await (await import('./outputs.ts')).writeOutputs(
+            work.outputs,
+            verified.result,
+            job,
+            session,
+          );
+    const bound = audit.assurance?.bound ?? null;
+    const { job: _, ...sideFiles } = evidence;
+    return {
+      verdict: 'verified',
+      ...sideFiles,
+      ...verified,
+      text: () => new TextDecoder().decode(verified.result),
+      errorBound: bound === null ? null : formatRatio(bound),
+      files: files.map(({ place }) => place),
+      warnings,
+    };
+  } catch (cause) {
+    if (!(cause instanceof ProtocolError)) throw cause;
+    // The job is paid for, so its receipt must not get lost.
+    throw new JobError({ code: cause.code, message: cause.message, ...evidence }, { cause });
+  }
+}
+
+type FollowedOutcome = Exclude<PipelineOutcome, { readonly kind: 'detached' }>;
+
+/** The id and the receipt of what was paid for, and the files that `verify` needs beside the receipt. */
+function evidenceOf(
+  outcome: FollowedOutcome,
+  { program, tables }: JobWork,
+): Pick<JobErrorDetail, 'job' | 'receipt' | 'supplied' | 'tableProof'> {
+  const isBundle = outcome.kind === 'bundle';
+  const receipt = isBundle ? outcome.bundle.bytes : outcome.job.audited?.receipt;
+  const job = isBundle ? outcome.bundle.audit.job! : outcome.job.prepared.signed.job;
   return {
-    verdict: 'verified',
-    ...verified,
-    text: () => new TextDecoder().decode(verified.result),
-    ...(omitsProgram(audit.job!) && { supplied: work.program.bytes }),
-    ...(work.tables !== undefined && { tableProof: work.tables }),
-    errorBound: bound === null ? null : formatRatio(bound),
-    files: files.map(({ place }) => place),
-    warnings,
+    ...(!isBundle && { job: hex(outcome.job.prepared.id) }),
+    ...(receipt !== undefined && { receipt }),
+    ...(omitsProgram(job) && { supplied: program.bytes }),
+    ...(tables !== undefined && { tableProof: tables }),
   };
 }
 
@@ -174,9 +218,11 @@ function settingsOf(options: CallOptions & { readonly data?: unknown }) {
   };
 }
 
-async function contextOf(options: CallOptions, warnings: string[]): Promise<EngineContext> {
-  const { node, keys, trust, dataDir, signal = new AbortController().signal } = options;
-  signal.throwIfAborted();
+async function contextOf(
+  options: CallOptions & { readonly signal: AbortSignal },
+  warnings: string[],
+): Promise<EngineContext> {
+  const { node, keys, trust, dataDir, signal } = options;
   const emit = updates((update) => {
     if (update.kind === 'warning') warnings.push(update.text);
     if (update.kind === 'prepared') warnings.push(...update.notes);
@@ -231,31 +277,30 @@ type Verified = Pick<VerifiedResult, 'jobs' | 'result' | 'receipt'> & {
 };
 
 /** @throws JobError unless the outcome has a verified result */
-function verifiedOf(outcome: PipelineOutcome): Verified {
-  assert(outcome.kind !== 'detached', 'the library follows every job');
+function verifiedOf(outcome: FollowedOutcome): Verified {
   if (outcome.kind === 'bundle') {
     const { result, bytes: receipt, audit, explanation, foldReason } = outcome.bundle;
     const jobs = outcome.bundle.jobs.map(({ prepared }) => hex(prepared.id));
     if (result !== null) return { jobs, result, receipt, audit };
-    throw new JobError({ ...explained(unrenderable(foldReason), explanation), receipt });
+    throw new JobError(explained(unrenderable(foldReason), explanation));
   }
   const { prepared, record, audited } = outcome.job;
   const job = hex(prepared.id);
   if (audited === null)
-    throw new JobError({ code: record.reason, message: `job ${job} is ${record.state}`, job });
+    throw new JobError({ code: record.reason, message: `job ${job} is ${record.state}` });
   const { receipt, audit, foldReason } = audited;
   const { verdict, code, findings, failure, result } = audited.conclusion;
   if (verdict !== 'verified') {
     const because = findings.find((finding) => finding.code === code)?.because ?? verdict;
     const message = `the receipt of the job does not verify: ${because}`;
-    throw new JobError({ code: code ?? 'RECEIPT_UNVERIFIED', message, job, receipt });
+    throw new JobError({ code: code ?? 'RECEIPT_UNVERIFIED', message });
   }
   if (result !== null) return { jobs: [job], result, receipt, audit };
   const general =
     failure === null
       ? unrenderable(foldReason)
       : { code: failureCode(failure), message: failureSentence(failure) };
-  throw new JobError({ ...explained(general, outcome.explanation), job, receipt });
+  throw new JobError(explained(general, outcome.explanation));
 }
 
 type Description = NonNullable<Explanation['instead']>;

@@ -47,7 +47,9 @@ export async function checkPlan(
 /** Runs a plan that has passed {@link checkPlan}. @throws an error with a code; the signal's reason */
 export async function runPipeline(plan: JobPlan, session: JobSession): Promise<PipelineOutcome> {
   if (!plan.isLawful) {
-    if (plan.unchecked) session.emit({ kind: 'laws-skipped' });
+    // The check would consume a stream, which can be read only once.
+    const isStream = plan.input?.files.some(({ bytes }) => bytes === null) ?? false;
+    if (plan.unchecked || isStream) session.emit({ kind: 'laws-skipped' });
     else await session.host.checkLaws(plan, session);
   }
   const items = (await plan.data?.listItems(plan, session)) ?? null;

@@ -44,7 +44,7 @@ type SinceEnd =
 /** Rejects a job that cannot run in segments, before its input is read. @throws JobError */
 export async function checkSince(
   { tier, lossExponent, data, tables, program }: JobPlan,
-  { earlier }: SinceFiles,
+  { earlier, next }: SinceFiles,
   { host, option }: Pick<JobSession, 'host' | 'option'>,
 ): Promise<void> {
   const since = option('since');
@@ -59,6 +59,10 @@ export async function checkSince(
       `Choose a larger ${option('loss')}.`,
     );
   await segmentsIn(earlier, program.bytes, host);
+  // Jobs whose receipts cannot be saved would be paid for again by every run.
+  const probe = `${next}.${crypto.randomUUID().slice(0, 8)}`;
+  await host.writeFile(probe, new Uint8Array());
+  await host.removeFile(probe);
 }
 
 /** Runs the missing segments, and saves the new bundle. */

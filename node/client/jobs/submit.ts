@@ -1,4 +1,5 @@
 /** Submits one job after its preflight checks, follows it to its end, and audits its receipt. */
+import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { Executor } from '../../interfaces.ts';
@@ -38,7 +39,8 @@ export async function submitJob(plan: JobPlan, session: JobSession): Promise<Sub
   const options = {
     ...plan,
     input: plan.input && reportedInput(plan.input, emit),
-    keepsOutputs: () => node.keepsOutputs({ signal }),
+    // The generators do not fetch output files, so their result must contain them.
+    keepsOutputs: async () => !plan.isLenient && node.keepsOutputs({ signal }),
   };
   const executor = plan.isLenient ? session.executor : refusingParameters(plan, session);
   const first = await prepareJob(options, { ...session, executor }, signal);
@@ -87,11 +89,24 @@ export async function finishJob(
     const trust = trustFor(prepared.signed.job, session.trust);
     const programOf = async () => prepared.program ?? null;
     audited = { ...(await settleReceipt(receipt, trust, { ...session, programOf })), receipt };
+    // A valid receipt of any other job would verify too.
+    const { jobId } = audited.audit;
+    if (jobId !== null && !sameBytes(jobId, prepared.id)) throw otherReceipt(jobId, prepared.id);
   }
   emit({ kind: 'finished' });
   const { prepareMs } = submitted;
   const timings = { prepareMs, settleMs: elapsedMs, receiptMs: Date.now() - followedAt };
   return { prepared, record, timings, audited };
+}
+
+/** The error for a node that answers with the receipt of another job than the requested one. */
+export function otherReceipt(found: Uint8Array, requested: Uint8Array): JobError {
+  return new JobError({
+    code: 'CLIENT_RECEIPT_OTHER',
+    message: `the node gave the receipt of another job, ${hex(found)}`,
+    hint: 'Ask another node; this one is at fault.',
+    job: hex(requested),
+  });
 }
 
 /** A submitter who requested an unchecked job accepts its result, although a reader's policy does not. */

@@ -15,6 +15,7 @@ import type { Executor, Files } from '../../interfaces.ts';
 import { nameBlob } from '../../storage/blob-files.ts';
 import type { InputOf, JobInput } from '../input.ts';
 import type { Program, SandboxedProgram } from '../program.ts';
+import { trackedFiles } from '../tracked-files.ts';
 import { type Check, checkLaws, quickBounds, quickRunCount } from './check.ts';
 import {
   type LawBlob,
@@ -190,12 +191,7 @@ export async function lawsBefore(
   const isRefuted = narrow !== null && (await hasItems(input, job, narrow.input));
   const known = isRefuted ? narrow : await remembered.read(cid, passed);
   if (known !== null) return { report: known, check: null, late: false };
-  const written: Promise<string>[] = [];
-  const write: Files['write'] = (bytes) => {
-    const path = shared.write(bytes);
-    written.push(path);
-    return path;
-  };
+  const files = trackedFiles(shared);
   const late = deadline();
   late.set(checkMsMax);
   let shrinkDeadline = Number.POSITIVE_INFINITY;
@@ -206,7 +202,6 @@ export async function lawsBefore(
     onBroken();
   };
   try {
-    const files = { ...shared, write };
     const programPath = await files.write(program.bytes);
     const subject: SandboxedProgram = {
       program,
@@ -233,7 +228,7 @@ export async function lawsBefore(
     return { report, check, late: late.signal.aborted };
   } finally {
     late.clear();
-    await Promise.allSettled(written.map(async (path) => shared.remove(await path)));
+    await files.removeAll();
   }
 }
 

@@ -1,5 +1,6 @@
 /** The function `sql` of `anwansi/client`. */
 import { invalidOptions, JobError } from '../../../program/job-error.ts';
+import { SqlError } from '../../../sql/error.ts';
 import { formatResult, type ResultFormat } from '../../../sql/format.ts';
 import type { TableOptions } from '../../../sql/input/read-table.ts';
 import type { SqlSource } from '../../../sql/job.ts';
@@ -10,7 +11,7 @@ import { type JobFile, openFiles } from '../open-files.ts';
 
 export type QueryOptions = CallOptions &
   TableOptions & {
-    /** The files of each table. In Node, a table that is missing here is a path, as in `FROM 'a.csv'`. */
+    /** The files of each table. Without it, names in the query are paths, as in `FROM 'a.csv'`. */
     readonly tables?: Readonly<Record<string, JobFile | readonly JobFile[]>> | undefined;
     /** In Node: data sets, each as the table of its name. */
     readonly data?: string | readonly string[] | undefined;
@@ -46,7 +47,12 @@ export async function sql<Row = QueryRow>(
       import('./work.ts'),
       import('../../../sql/job.ts'),
     ]);
-    const { types, headerLine, decimal, tables = {} } = options;
+    const { types, headerLine, decimal, tables } = options;
+    if (options.engine === undefined && globalThis.process?.getBuiltinModule === undefined)
+      throw invalidOptions(
+        'engine is needed outside Node',
+        'Pass what sqlEngine() returns in Node.',
+      );
     const reading = knownOptions(JSON.parse(JSON.stringify({ types, headerLine, decimal })));
     if (reading === null)
       throw new JobError({
@@ -72,11 +78,11 @@ export async function sql<Row = QueryRow>(
 
 async function sourcesOf(
   names: readonly string[],
-  tables: NonNullable<QueryOptions['tables']>,
+  tables: QueryOptions['tables'],
   { host }: EngineContext,
 ): Promise<readonly SqlSource[]> {
   const { isSameTable, tableSource } = await import('./work.ts');
-  const given = Object.entries(tables);
+  const given = Object.entries(tables ?? {});
   const unused = given.find(([table]) => !names.some((name) => isSameTable(name, table)));
   if (unused !== undefined)
     throw invalidOptions(
@@ -86,8 +92,10 @@ async function sourcesOf(
   const sources: SqlSource[] = [];
   for (const name of names) {
     const own = given.filter(([table]) => isSameTable(name, table));
-    const files = own.length === 0 ? [name] : own.flatMap(([, source]) => listOf(source));
-    if (files.length === 0) throw invalidOptions(`tables.${name} is empty`, 'Give it a file.');
+    // With `tables`, a query from an untrusted user cannot name other files of this computer.
+    const files = tables === undefined ? [name] : own.flatMap(([, source]) => listOf(source));
+    if (files.length === 0)
+      throw new SqlError('SQL_TABLE', `the query reads ${name}, for which no file is given`);
     sources.push(tableSource(name, await openFiles(files, name, host.findFiles)));
   }
   return sources;

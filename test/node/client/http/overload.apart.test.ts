@@ -11,9 +11,10 @@ import {
   type Fetch,
 } from '../../../../node/client/http/http.ts';
 import { awayMsMax } from '../../../../node/client/http/retry.ts';
+import { underLoad } from '../../../../node/client/jobs/deadlines.ts';
 import { renewalCountMax, submitRenewing } from '../../../../node/client/jobs/follow.ts';
 import type { Gateway } from '../../../../node/client/jobs/gateway.ts';
-import { type PreparedJob, underLoad } from '../../../../node/client/jobs/prepare.ts';
+import type { PreparedJob } from '../../../../node/client/jobs/prepare.ts';
 import { devAccount, devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { codeOf, digest, problem, status } from '../../../support/nodes/client-answers.ts';
 import { signPrimes } from '../../../support/nodes/in-process.ts';

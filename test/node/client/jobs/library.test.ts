@@ -2,7 +2,7 @@
 // receipt or proof that verifies offline, through the library and through the command line; a failure is
 // an error with a code, and costs nothing if a sample shows it.
 // Method: one embedded network of four validators, and files in a temporary folder.
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, expectTypeOf, test } from 'vitest';
@@ -118,6 +118,9 @@ test('a program over a data set pays only once with `since`', slow, async () => 
   const added = await runWords(dataSetCommands, ['data', 'add', 'words', words], { environment });
   expect(added.exitCode).toBe(0);
   const options = { ...on, data: 'words', since: join(folder, 'words.receipts') };
+  const since = join(folder, 'words/one.txt/below-a-file');
+  const unwritable = await failureOf((given) => run('wordcount', { ...options, ...given, since }));
+  expect(unwritable.isSent).toBe(false);
   const first = await run('wordcount', options);
   const second = await run('wordcount', options);
   expect(second.text()).toBe('{"be":2,"not":1,"or":1,"to":2}');
@@ -152,12 +155,61 @@ test('a query that fails gives the message of SQLite, before or after payment', 
   expect((await verify(receipt!, { trust: 'dev' })).verdict).toBe('verified');
 });
 
+test('the valid receipt of another job is not taken for the result', slow, async () => {
+  const other = await run('primes', { ...on, params: { from: 0, to: 10 } });
+  expect(other.text()).toBe('4');
+  const node = { ...on.node, receipt: async () => other.receipt };
+  const params = { from: 0, to: 100 };
+  const { code } = await failureOf((options) => run('primes', { ...options, node, params }));
+  expect(code).toBe('CLIENT_RECEIPT_OTHER');
+});
+
+test('a stream beside a file is counted, and the call leaves no files behind', slow, async () => {
+  async function* stream() {
+    yield bytesOf('one two\n');
+  }
+  const written: string[] = [];
+  const shared = on.executor!.files;
+  const write: typeof shared.write = async (bytes) => {
+    const path = await shared.write(bytes);
+    written.push(path);
+    return path;
+  };
+  const executor = { ...on.executor!, files: { ...shared, write } };
+  const options = {
+    ...on,
+    dataDir: join(folder, 'cold'),
+    input: [stream(), put('b.txt', 'two\n')],
+  };
+  const { text, warnings } = await run('wordcount', { ...options, executor });
+  expect(text()).toBe('{"one":1,"two":2}');
+  expect(warnings).toEqual([expect.stringMatching(/^not tested/)]);
+  expect(written).not.toEqual([]);
+  expect(written.filter(existsSync)).toEqual([]);
+});
+
+test('an abort ends a call whose stream has stalled', slow, async () => {
+  const stop = new AbortController();
+  async function* stalled() {
+    yield bytesOf('one\n');
+    stop.abort(new Error('enough'));
+    await new Promise(() => undefined);
+  }
+  const running = run('wordcount', { ...on, input: stalled(), signal: stop.signal });
+  await expect(running).rejects.toThrow('enough');
+});
+
 const numbers = new Uint8Array(Float64Array.of(1, 2, 3, 4, 5).buffer);
 const sales = { t: bytesOf(salesText) };
 
 test.each<[string, string | RegExp, (options: CallOptions) => Promise<unknown>]>([
   ['a missing file', 'INPUT_NOT_FOUND', (o) => sql("select * from '/no/such.csv'", o)],
   ['an unused table', 'USAGE', (o) => sql('select * from u', { ...o, tables: sales })],
+  [
+    'a path beside tables',
+    'SQL_TABLE',
+    (o) => sql("select * from t, 'b.txt'", { ...o, tables: sales }),
+  ],
   ['a number as a file', 'USAGE', (o) => run('wordcount', { ...o, input: 7 as never })],
   ['an invalid loss', 'USAGE', (o) => run('primes', { ...o, loss: 0.3 })],
   ['no node', 'USAGE', (o) => run('primes', { ...o, node: undefined as never })],
