@@ -1,4 +1,5 @@
 /** `start-once.ts CHECKOUT DIRECTORY NETWORK`: reads a store as a node of a checkout does at its start. */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -15,7 +16,11 @@ const [checkout, directory, network] = process.argv.slice(2) as [string, string,
 const load = (path: string) => import(join(checkout, 'node', path));
 const { tuneHeap } = await load('heap.ts');
 const { installHashes } = await load('runtime/hashes.ts');
-const { createMachineIndex } = await load('runtime/machine-index.ts');
+// Released versions have the second path.
+const indexPath = ['runtime/machines/catalog.ts', 'runtime/machine-index.ts'].find((path) =>
+  existsSync(join(checkout, 'node', path)),
+);
+const { createMachineIndex } = await load(indexPath!);
 const { openLevelStore } = await load('storage/level.ts');
 const { readKept } = await load('storage/recovery.ts');
 tuneHeap();

@@ -8,7 +8,7 @@
  * 4. `follow.ts` finds the record by the tag, or proves that there will be none.
  *
  * `read.ts` audits every row and result that is returned. Lists and status are not verified.
- * `questions.ts` has the requests, `session.ts` the shared state, and `text.ts` the display strings.
+ * `endpoints.ts` has the requests, `session.ts` the shared state, and `text.ts` the display strings.
  *
  * The rules are in spec/protocol/table.md.
  */

@@ -123,6 +123,14 @@ test('a job on an embedded network fails on a fatal node error, but not on a min
   await expect(running).rejects.toMatchObject({ code: 'NODE_FAILED' });
 });
 
+test('a browser bundle of `run`, `sql` and `exec` has the host without files', async () => {
+  const contents = "export { exec, run, sql } from 'anwansi/client';";
+  const stdin = { contents, resolveDir: import.meta.dirname };
+  const { text } = (await bundle({ stdin, format: 'esm' })).outputFiles![0]!;
+  expect(text).toContain('paths, data sets and output folders need Node');
+  expect(text.match(/\b(from|import\(|require\()\s*['"`]node:\w+/g)).toBeNull();
+});
+
 test('a browser bundle has no Node imports or globals', async () => {
   const contents = "export { createClient, runJob } from 'anwansi/client';";
   const free = { process: 'freeProcess', Buffer: 'freeBuffer' };
