@@ -1,6 +1,6 @@
 /** Measure how long accept tables take as seats grow, and what exact arithmetic costs. */
 import { ratio } from '../protocol/ratio.ts';
-import { acceptTable } from '../protocol/sampling/accept.ts';
+import { acceptTable } from '../protocol/sampling/accept-table.ts';
 import { adversarialSeats, drawPlan } from '../protocol/sampling/plan.ts';
 import type { Benchmark, Effort, Row, Spread } from './benchmark.ts';
 import { growthRow, interleave, paired, processor, spread, wall } from './measure.ts';

@@ -3,7 +3,7 @@ import { nativeSha256 } from '../node/crypto.ts';
 import { hash, installSha256 } from '../protocol/crypto/hash.ts';
 import { stream } from '../protocol/crypto/stream.ts';
 import { type Ratio, ratio } from '../protocol/ratio.ts';
-import { tableRisk } from '../protocol/sampling/accept.ts';
+import { tableRisk } from '../protocol/sampling/accept-table.ts';
 import { cutLane, drawSeats } from '../protocol/sampling/draw.ts';
 import { drawBudget, waveTable } from '../protocol/sampling/plan.ts';
 import { claimOf, HiddenScene, truth } from '../test/support/lane/scene.ts';

@@ -88,7 +88,7 @@ export { type Stepped, step } from './replica/replica.ts';
 export type { ReplicaState } from './replica/state.ts';
 export { serveFromMemory } from './replica/sync.ts';
 export { judgeGossip } from './replica/validate-gossip.ts';
-export { acceptTable } from './sampling/accept.ts';
+export { acceptTable } from './sampling/accept-table.ts';
 export { SamplingError } from './sampling/error.ts';
 export { adversarialSeats, type DrawPlan, defaultAdversary, drawPlan } from './sampling/plan.ts';
 export { type Admission, admitProgram } from './wasm/admit.ts';

@@ -3,7 +3,8 @@
  *
  * `createApi` returns an application that handles requests without a socket; `server.ts` listens.
  *
- * 1. The *guard* rejects unknown host names, cross-origin requests, and requests without a needed token.
+ * 1. The *guard* (`authorize.ts`) rejects unknown host names, cross-origin requests, and requests without
+ *    a needed token.
  * 2. A *route* (`route.ts`) joins a declaration from `../api-schema/routes/` with a handler. The handlers
  *    are in `status.ts`, `jobs.ts`, `accounts.ts`, `blobs.ts`, `chain.ts`, `tables.ts` and so on.
  * 3. Every refusal is a problem document with a stable code (`error.ts`, docs/reference/codes.md).
@@ -16,12 +17,12 @@
  * Prometheus metrics are served by a separate server (`metrics.ts`).
  */
 
-import { hash, timingSafeEqual } from 'node:crypto';
 import { OpenAPIHono } from '@hono/zod-openapi';
 import type { Context } from 'hono';
 import { routes as declared } from '../api-schema/routes/routes.ts';
 import { accountRoutes } from './accounts.ts';
 import { addressRoutes } from './addresses.ts';
+import { type GuardOptions, guard } from './authorize.ts';
 import { createBacklog } from './back-pressure.ts';
 import { blobRoutes } from './blobs.ts';
 import { chainRoutes } from './chain.ts';
@@ -176,78 +177,4 @@ export function documentOf(app: App, software: string) {
         'text, times RFC 3339 in UTC. Every refusal is a Problem with a stable code.',
     },
   });
-}
-
-// The guard accepts only known host names, rejects cross-origin requests, and requires the token if one
-// is configured. Without a token, it rejects requests that come through a proxy.
-
-const loopbackHost = /^(localhost|127\.0\.0\.1|\[::1\])(:\d{1,5})?$/;
-
-export type GuardOptions = {
-  readonly token: string | null;
-  readonly allowedHosts: readonly string[];
-  /** Whether anyone who reaches the API may read. Only writes then need the token. */
-  readonly openToRead?: boolean;
-  /** Whether only requests that a proxy has forwarded need the token. */
-  readonly openToLocal?: boolean;
-};
-
-/** Headers that show that a proxy forwarded the request, regardless of its Host header. */
-const proxyHeaders = [
-  'forwarded',
-  'via',
-  'x-forwarded-for',
-  'x-forwarded-host',
-  'x-forwarded-proto',
-  'x-real-ip',
-];
-
-/**
- * Checks each request before anything else. @throws ApiServerError
- *
- * The host check stops DNS rebinding, and the origin checks stop cross-site requests. There are no
- * cookies and no CORS headers, so other sites have no other way in. Static pages (`isPublic`) only need
- * a known host, because other sites may link to them.
- */
-export function guard(
-  { token, allowedHosts, openToRead = false, openToLocal = false }: GuardOptions,
-  isPublic: (request: Request) => boolean,
-): (request: Request) => void {
-  const allowed = new Set(allowedHosts.map((host) => host.toLowerCase()));
-  const secret = token === null ? null : digest(token);
-  const known = (host: string): boolean =>
-    loopbackHost.test(host) || allowed.has(host) || allowed.has(host.replace(/:\d{1,5}$/, ''));
-  return (request) => {
-    const { url, headers } = request;
-    const { host: asked } = new URL(url);
-    const host = (headers.get('host') ?? asked).toLowerCase();
-    // The request line may contain another host; both must be known.
-    if (!known(host) || !known(asked)) throw new ApiServerError({ code: 'API_HOST_REFUSED', host });
-    if (isPublic(request)) return;
-    refuseForeignPages(headers, host);
-    const isForwarded = proxyHeaders.some((name) => headers.has(name));
-    if (!isForwarded && (secret === null || openToLocal)) return;
-    if (secret === null) throw new ApiServerError({ code: 'API_PROXY_REFUSED' });
-    const isRead = request.method === 'GET' || request.method === 'HEAD';
-    // A wrong token is rejected even for reads, so that its owner finds out that it is wrong.
-    if (openToRead && isRead && !headers.has('authorization')) return;
-    const given = /^Bearer ([!-~]{1,512})$/i.exec(headers.get('authorization') ?? '')?.[1] ?? '';
-    if (!timingSafeEqual(digest(given), secret))
-      throw new ApiServerError({ code: 'API_UNAUTHORIZED' });
-  };
-}
-
-function refuseForeignPages(headers: Headers, host: string): void {
-  const origin = headers.get('origin');
-  if (origin !== null && origin !== `http://${host}` && origin !== `https://${host}`)
-    throw new ApiServerError({ code: 'API_ORIGIN_REFUSED', origin });
-  // For images and links, browsers send Sec-Fetch-Site but no Origin.
-  const site = headers.get('sec-fetch-site');
-  if (site !== null && site !== 'same-origin' && site !== 'none')
-    throw new ApiServerError({ code: 'API_ORIGIN_REFUSED', origin: site });
-}
-
-/** Hashes both tokens to equal lengths for a constant-time comparison. */
-function digest(text: string): Buffer {
-  return hash('sha256', text, 'buffer');
 }

@@ -10,9 +10,10 @@ import type { Input } from '../../protocol/replica/input.ts';
 import { type Stepped, step } from '../../protocol/replica/replica.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import type { Clock, Store, StoreChange } from '../interfaces.ts';
+import { mustBeDurable } from '../storage/durability.ts';
 import { handoverChanges } from '../storage/handovers.ts';
 import { appendHashes } from '../storage/history.ts';
-import { mustLast, storeChanges } from '../storage/records.ts';
+import { storeChanges } from '../storage/records.ts';
 
 /**
  * Maximum number of queued gossip messages, in total and per peer. Local events (job results, answers to
@@ -76,7 +77,7 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
     const changes = keeper.changes(effects);
     mark('B1');
     if (changes.length > 0) {
-      writing = store.batch(changes, { durable: effects.some(mustLast) });
+      writing = store.batch(changes, { durable: effects.some(mustBeDurable) });
       await writing;
       writing = null;
     }

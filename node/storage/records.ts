@@ -84,13 +84,6 @@ export function storeChanges(effect: Effect): readonly StoreChange[] {
   }
 }
 
-/** Whether an effect must be durable before later effects are performed. */
-export function mustLast(effect: Effect): boolean {
-  return (
-    effect.kind === 'log-vote' || effect.kind === 'log-statement' || effect.kind === 'log-proposal'
-  );
-}
-
 /** The final block at a height, or null. */
 export async function readBlock(store: Store, height: number): Promise<SealedBlock | null> {
   const bytes = await store.get('block', uint64(height));

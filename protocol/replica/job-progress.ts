@@ -18,7 +18,7 @@ import { hidesClaims, type JobRecord, rulesOfLane } from '../ledger/job-record.t
 import { rulesOfLegacyLane } from '../ledger/legacy/jobs.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { one, type Ratio, ratio } from '../ratio.ts';
-import { jointBound, laneBound } from '../sampling/accept.ts';
+import { jointBound, laneBound } from '../sampling/accept-table.ts';
 
 /** The phase of a lane within its current wave. */
 export type LanePhase = 'committing' | 'revealing' | 'opening' | 'drawing' | 'closed';

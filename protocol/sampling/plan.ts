@@ -8,7 +8,7 @@
  *   a lane has and how many lanes fit.
  * - The *beacon* (`beacon.ts`) is public randomness from VRF outputs in block headers. `draw.ts`
  *   permutes the seats with it and cuts the permutation into lanes.
- * - The *accept table* (`accept.ts`) says how many seats must agree on a result, given how many did
+ * - The *accept table* (`accept-table.ts`) says how many seats must agree on a result, given how many did
  *   not.
  * - A *wave* is one draw for a lane. If a lane reaches no result, a further wave draws more seats.
  *
@@ -20,7 +20,7 @@
 import { assert, mark } from '../assert.ts';
 import { faultyMax } from '../params.ts';
 import { one, type Ratio, ratio } from '../ratio.ts';
-import { type AcceptTable, jointBound, laneBound, laneTable, tableRisk } from './accept.ts';
+import { type AcceptTable, jointBound, laneBound, laneTable, tableRisk } from './accept-table.ts';
 import { SamplingError } from './error.ts';
 
 /** The denominator of the assumed adversarial share; 0 means as many as consensus tolerates. */

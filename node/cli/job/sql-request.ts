@@ -2,12 +2,8 @@
 
 import { utf8 } from '../../../protocol/bytes.ts';
 import type { EngineContext } from '../../client/jobs/engine.ts';
-import {
-  isSameTable,
-  type QueryRequest,
-  queryWork,
-  tableSource,
-} from '../../client/jobs/sql/work.ts';
+import { isSameTable, tableSource } from '../../client/jobs/sql/table-sources.ts';
+import { type QueryRequest, queryWork } from '../../client/jobs/sql/work.ts';
 import { findFiles } from '../../program/find-files.ts';
 import { formatResult, type ResultFormat } from '../../sql/format.ts';
 import type { SqlSource } from '../../sql/job.ts';

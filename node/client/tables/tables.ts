@@ -37,14 +37,8 @@ import {
   outcomeOf,
   type TransitionOptions,
 } from './apply.ts';
-import {
-  batchesOf,
-  checkRows,
-  oneBatch,
-  type Streamed,
-  type TableMessage,
-  type TableRow,
-} from './batch.ts';
+import { batchesOf, oneBatch, type Streamed, type TableMessage, type TableRow } from './batch.ts';
+import { checkRows } from './check-rows.ts';
 import { tableEndpoints } from './endpoints.ts';
 import { quoted, TableError } from './error.ts';
 import type { BatchTicket } from './follow.ts';

@@ -9,10 +9,10 @@ import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
 import { type InputFile, pathsOf } from '../../program/input.ts';
 import type { TableOptions } from '../../sql/input/read-table.ts';
 import { knownOptions, smallTable, sqlInput } from '../../sql/job.ts';
+import { dataFiles, filesNamed, rootOf } from '../../sql/match-files.ts';
 import { parseQuery } from '../../sql/parse.ts';
 import type { SqlQuestion } from '../../sql/question.ts';
 import type { LinkedTable } from '../../sql/table.ts';
-import { dataFiles, filesNamed, rootOf } from '../../sql/table-files.ts';
 import { rowsFile } from '../tables/input.ts';
 import { type CopyComparison, notCompared } from './evidence.ts';
 import {

@@ -12,7 +12,7 @@ import {
 } from '../../ledger/job-record.ts';
 import { faultyMax } from '../../params.ts';
 import { compare, formatRatio, larger, one, type Ratio, ratio, zero } from '../../ratio.ts';
-import { jointBound, laneBound } from '../../sampling/accept.ts';
+import { jointBound, laneBound } from '../../sampling/accept-table.ts';
 import { acceptedRisk, drawBudget } from '../../sampling/plan.ts';
 import { versionAt } from '../../versions.ts';
 import type { HeaderAt, Network, ProvedRecord } from '../finality.ts';

@@ -21,7 +21,7 @@ import {
   laneBound,
   laneTable,
   tableRisk,
-} from '../../../protocol/sampling/accept.ts';
+} from '../../../protocol/sampling/accept-table.ts';
 import { beaconInput, nextBeacon } from '../../../protocol/sampling/beacon.ts';
 import { cutLane, drawId, drawSeats, laneCut } from '../../../protocol/sampling/draw.ts';
 import { SamplingError } from '../../../protocol/sampling/error.ts';

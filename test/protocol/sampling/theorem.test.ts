@@ -12,7 +12,7 @@ import {
   laneTable,
   needed,
   type TableQuestion,
-} from '../../../protocol/sampling/accept.ts';
+} from '../../../protocol/sampling/accept-table.ts';
 
 const power = (exponent: number): Ratio => ratio(1n, 10n ** BigInt(exponent));
 const share = (part: number, all: number): Ratio => ratio(BigInt(part), BigInt(all));

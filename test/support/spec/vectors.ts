@@ -45,7 +45,7 @@ import { parseReceipt } from '../../../protocol/receipt/job/receipt.ts';
 import { devSeat } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { genesisHeader } from '../../../protocol/receipt/trust/genesis-header.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
-import { laneTable, tableRisk } from '../../../protocol/sampling/accept.ts';
+import { laneTable, tableRisk } from '../../../protocol/sampling/accept-table.ts';
 import { beaconInput, nextBeacon } from '../../../protocol/sampling/beacon.ts';
 import { drawId, drawSeats } from '../../../protocol/sampling/draw.ts';
 import { drawPlan } from '../../../protocol/sampling/plan.ts';

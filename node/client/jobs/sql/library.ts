@@ -81,7 +81,7 @@ async function sourcesOf(
   tables: QueryOptions['tables'],
   { host }: EngineContext,
 ): Promise<readonly SqlSource[]> {
-  const { isSameTable, tableSource } = await import('./work.ts');
+  const { isSameTable, tableSource } = await import('./table-sources.ts');
   const given = Object.entries(tables ?? {});
   const unused = given.find(([table]) => !names.some((name) => isSameTable(name, table)));
   if (unused !== undefined)

@@ -3,7 +3,8 @@
 
 import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { batchesOf, checkRows, oneBatch } from '../../../../node/client/tables/batch.ts';
+import { batchesOf, oneBatch } from '../../../../node/client/tables/batch.ts';
+import { checkRows } from '../../../../node/client/tables/check-rows.ts';
 import { messagesIn } from '../../../../node/client/tables/json-file.ts';
 import { type RowFileOptions, rowsIn } from '../../../../node/client/tables/rows-file.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
