@@ -3,7 +3,7 @@
  *
  * `createApi` returns an application that handles requests without a socket; `server.ts` listens.
  *
- * 1. The *guard* (`authorize.ts`) rejects unknown host names, cross-origin requests, and requests without
+ * 1. The *guard* (`request-guard.ts`) rejects unknown host names, cross-origin requests, and requests without
  *    a needed token.
  * 2. A *route* (`route.ts`) joins a declaration from `../api-schema/routes/` with a handler. The handlers
  *    are in `status.ts`, `jobs.ts`, `accounts.ts`, `blobs.ts`, `chain.ts`, `tables.ts` and so on.
@@ -22,7 +22,7 @@ import type { Context } from 'hono';
 import { routes as declared } from '../api-schema/routes/routes.ts';
 import { accountRoutes } from './accounts.ts';
 import { addressRoutes } from './addresses.ts';
-import { type GuardOptions, guard } from './authorize.ts';
+import { type GuardOptions, guard } from './request-guard.ts';
 import { createBacklog } from './back-pressure.ts';
 import { blobRoutes } from './blobs.ts';
 import { chainRoutes } from './chain.ts';

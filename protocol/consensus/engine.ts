@@ -11,7 +11,7 @@
  * host gives it the time, announces blocks, and reports which are valid. It must make a vote durable
  * before the vote leaves the machine.
  *
- * An input goes through `validate.ts` (validation), `tally.ts` (counting) and `advance.ts` (state
+ * An input goes through `validate.ts` (validation), `tally.ts` (counting) and `vote-and-finalize.ts` (state
  * changes). `sign-vote.ts` signs all votes and asserts the safety rules: at most one Notar vote in a
  * view, never both Final and Skip, and no block that skips an open view.
  *
@@ -20,7 +20,7 @@
 import { assert, mark, unreachable } from '../assert.ts';
 import { hex, unhex } from '../bytes.ts';
 import { type Digest, zeroDigest } from '../crypto/hash.ts';
-import { castVote, type EngineDraft, follow, wantBlock } from './advance.ts';
+import { castVote, type EngineDraft, follow, wantBlock } from './vote-and-finalize.ts';
 import { parentOf, supportOf, surveyed } from './chain.ts';
 import { checkLog } from './error.ts';
 import {

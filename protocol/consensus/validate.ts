@@ -1,7 +1,7 @@
 /** Validates incoming votes, certificates and blocks. */
 import { assert } from '../assert.ts';
 import type { Hex } from '../bytes.ts';
-import { countVote, type EngineDraft, follow, takeCertificate } from './advance.ts';
+import { countVote, type EngineDraft, follow, takeCertificate } from './vote-and-finalize.ts';
 import { bearing, follows } from './chain.ts';
 import {
   type BlockRef,

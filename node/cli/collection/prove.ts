@@ -13,7 +13,7 @@ import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { parseLoss, programArgument } from '../frame/options.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
-import { chosenTrust } from '../verify/trust.ts';
+import { chosenTrust } from '../verify/choose-trust.ts';
 import {
   entriesText,
   local,

@@ -13,7 +13,7 @@ import { type Context, defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
-import { trustWord } from '../verify/trust.ts';
+import { trustWord } from '../verify/choose-trust.ts';
 import { everyJob, findJob } from './find-job.ts';
 import { flagOf } from './job-options.ts';
 import type { FailureWords } from './print-fuel.ts';

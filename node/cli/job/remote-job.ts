@@ -17,7 +17,7 @@ import { ownKeys } from '../account/keys.ts';
 import { scratchFolder, toldAway } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
-import { chosenTrust } from '../verify/trust.ts';
+import { chosenTrust } from '../verify/choose-trust.ts';
 import type { JobConnection } from './embedded-network.ts';
 import {
   type Bill,

@@ -9,7 +9,7 @@ import { formatFuel } from '../../program/fuel.ts';
 import type { Context } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
 import { writeTarget } from '../frame/write-files.ts';
-import { trustWord } from '../verify/trust.ts';
+import { trustWord } from '../verify/choose-trust.ts';
 import type { JobConnection } from './embedded-network.ts';
 import type { JobValues } from './job-options.ts';
 import { printState } from './print-events.ts';

@@ -33,7 +33,7 @@ import { usageError } from '../frame/error.ts';
 import { parseFor, parseLoss } from '../frame/options.ts';
 import { checkAbsent, checkTarget, writeTarget } from '../frame/write-files.ts';
 import { proved } from '../state/state.ts';
-import { chosenTrust } from '../verify/trust.ts';
+import { chosenTrust } from '../verify/choose-trust.ts';
 import { adapterOptions, chosenAdapter } from './adapter.ts';
 import { invited, pastedInvitation, shownInvitation } from './invitation.ts';
 

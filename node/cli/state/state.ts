@@ -13,7 +13,7 @@ import { askNode, nodeOptions } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
-import { chosenTrust, trustWord } from '../verify/trust.ts';
+import { chosenTrust, trustWord } from '../verify/choose-trust.ts';
 
 export const stateGet = defineCommand({
   name: 'state get',

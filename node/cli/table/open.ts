@@ -11,7 +11,7 @@ import { dataDirOption } from '../connection/data-directory.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import { catalogued } from '../connection/transaction.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
-import { chosenTrust } from '../verify/trust.ts';
+import { chosenTrust } from '../verify/choose-trust.ts';
 
 export const textOption = (placeholder: string, describe: string) =>
   ({ kind: 'text', placeholder, describe }) as const;

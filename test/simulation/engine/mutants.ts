@@ -25,7 +25,7 @@ export const mutants = {
       { file: 'sign-vote.ts', text: "kind !== 'skip' || own.final === null", by: 'true' },
       { file: 'timer.ts', text: 'skip !== null || final !== null', by: 'skip !== null' },
       {
-        file: 'advance.ts',
+        file: 'vote-and-finalize.ts',
         text: 'self === null || skip !== null || final !== null',
         by: 'self === null || final !== null',
       },
