@@ -23,7 +23,7 @@ test.skipIf(!hasCommit)('small and large collections sync in both directions', a
   execFileSync('tar', ['-x', '-C', folder], { input });
   symlinkSync(join(packageRoot, 'node_modules'), join(folder, 'node_modules'));
   const released: typeof today = createRequire(import.meta.url)(
-    join(folder, 'node/collections/index.ts'),
+    join(folder, 'node/replicate/index.ts'),
   );
   const warnings: unknown[] = [];
   const warn = (problem: unknown): void => void warnings.push(problem);

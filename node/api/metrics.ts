@@ -6,8 +6,8 @@ import { routes } from '../api-schema/routes/routes.ts';
 import type { Peer } from '../api-schema/schemas.ts';
 import type { AnwansiNode, NodeEvent } from '../runtime/node-interface.ts';
 import { type App, guardedApp } from './app.ts';
-import type { GuardOptions } from './request-guard.ts';
 import type { ApiEvent, ApiLog } from './dependencies.ts';
+import type { GuardOptions } from './request-guard.ts';
 import { route } from './route.ts';
 import { statusOf } from './status-view.ts';
 

@@ -20,7 +20,6 @@
 import { assert, mark, unreachable } from '../assert.ts';
 import { hex, unhex } from '../bytes.ts';
 import { type Digest, zeroDigest } from '../crypto/hash.ts';
-import { castVote, type EngineDraft, follow, wantBlock } from './vote-and-finalize.ts';
 import { parentOf, supportOf, surveyed } from './chain.ts';
 import { checkLog } from './error.ts';
 import {
@@ -45,6 +44,7 @@ import {
 import { count, emptyTally, keep, room } from './tally.ts';
 import { nextWake, rebased, skipDueAt } from './timer.ts';
 import { onAnnounced, onCertificate, onProposed, onValidated, onVote } from './validate.ts';
+import { castVote, type EngineDraft, follow, wantBlock } from './vote-and-finalize.ts';
 
 export type {
   EngineEffect,

@@ -1,7 +1,6 @@
 /** Validates incoming votes, certificates and blocks. */
 import { assert } from '../assert.ts';
 import type { Hex } from '../bytes.ts';
-import { countVote, type EngineDraft, follow, takeCertificate } from './vote-and-finalize.ts';
 import { bearing, follows } from './chain.ts';
 import {
   type BlockRef,
@@ -22,6 +21,7 @@ import {
   withRecord,
 } from './state.ts';
 import { counted, room } from './tally.ts';
+import { countVote, type EngineDraft, follow, takeCertificate } from './vote-and-finalize.ts';
 
 export function onVote(draft: EngineDraft, vote: Vote): void {
   const refusal = refuseVote(draft, vote);

@@ -69,8 +69,10 @@ export type VerifiedResult = {
   readonly supplied?: Uint8Array;
   /** The proof of the network's tables that the job read, for the option `table` of `verify`. */
   readonly tableProof?: Uint8Array;
-  /** An upper bound on the probability that the result is wrong; null if `loss` is `none`. */
+  /** An upper bound on the probability that the result is wrong; null if `condition` applies. */
   readonly errorBound: string | null;
+  /** The only case in which the result can be wrong, such as `more than 1 of 4 collude`. */
+  readonly condition: string | null;
   /** The files in the folder or store that `out` names, relative to it. */
   readonly files: readonly string[];
   /** What a command would print as warnings, such as about cells that were skipped. */
@@ -139,6 +141,7 @@ async function runSteps(
       ...verified,
       text: () => new TextDecoder().decode(verified.result),
       errorBound: bound === null ? null : formatRatio(bound),
+      condition: audit.assurance?.condition ?? null,
       files: files.map(({ place }) => place),
       warnings,
     };

@@ -217,7 +217,7 @@ test(
     symlinkSync(join(packageRoot, 'node_modules'), join(folder, 'node_modules'));
     const file = join(folder, 'old.mjs');
     buildSync({
-      entryPoints: [join(folder, 'node/collections/index.ts')],
+      entryPoints: [join(folder, 'node/replicate/index.ts')],
       bundle: true,
       format: 'esm',
       outfile: file,

@@ -77,6 +77,8 @@ test('a query over a path gives typed rows, and a receipt for that file only', s
   );
   expectTypeOf(rows[0]!.total).toEqualTypeOf<number>();
   expect(JSON.stringify(rows)).toBe('[{"city":"Accra","total":17},{"city":"Kumasi","total":5}]');
+  // Two of four seats agree, so chance plays no part.
+  expect(rest).toMatchObject({ errorBound: null, condition: 'more than 1 of 4 collude' });
   expect(rest.format('csv')).toBe('city,total\nAccra,17\nKumasi,5\n');
   expect(kinds).toEqual(expect.arrayContaining(['reading', 'prepared', 'submitting', 'submitted']));
   const verdictFor = async (text: string) =>
