@@ -2,7 +2,8 @@
 import { resolve } from 'node:path';
 import { z } from 'zod';
 import { bareDigits } from '../saved-text.ts';
-import { fileKeys, type KeySource } from './credentials.ts';
+import type { StoreAccess } from './access.ts';
+import { fileKeys } from './credentials.ts';
 import { StoreError } from './error.ts';
 import {
   below,
@@ -14,20 +15,9 @@ import {
   type ObjectName,
   placeableName,
 } from './names.ts';
-import { defaultRetryPolicy, type StoreRetryPolicy, type StoreTarget } from './requests.ts';
+import { defaultRetryPolicy, type StoreTarget } from './requests.ts';
 
-/** A store that seats may read. */
-export type StoreAccess = {
-  readonly prefix: ObjectName;
-  /** The address that requests for the prefix go to, with a trailing slash. */
-  readonly address: string;
-  readonly region: string;
-  readonly keys: KeySource;
-  /** Accounts whose jobs may use the store, in hexadecimal; null for all accounts. */
-  readonly submitters: readonly string[] | null;
-  readonly bytesPerJob: number;
-  readonly retryPolicy: StoreRetryPolicy;
-};
+export type { StoreAccess };
 
 /** A prefix matches whole segments: `s3://lake/logs` does not allow `s3://lake/logs-secret`. */
 function parsePrefix(text: string): ObjectName | null {

@@ -1,20 +1,16 @@
 /** Requests to a store: signed, never redirected, with timeouts, and retried after transient failures. */
+
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { AwsV4Signer } from 'aws4fetch';
 import { backoffMs, jitter, retry, wait } from '../async.ts';
 import { systemCode } from '../system-error.ts';
 import { spanText } from '../text.ts';
+import type { StoreRetryPolicy } from './access.ts';
 import type { KeySource } from './credentials.ts';
 import { StoreError, shownUrl } from './error.ts';
 
-export type StoreRetryPolicy = {
-  /** Milliseconds for which a connection may be silent. */
-  readonly idleMs: number;
-  /** Maximum consecutive attempts without progress, and the first pause, which doubles each time. */
-  readonly attempts: number;
-  readonly pauseMs: number;
-};
+export type { StoreRetryPolicy };
 
 /** Tolerates about 10 s of refused requests, or a minute of silence. */
 export const defaultRetryPolicy: StoreRetryPolicy = { idleMs: 15_000, attempts: 7, pauseMs: 200 };

@@ -1,5 +1,5 @@
 /** What jobs need from the computer. `node/job-host/` implements it in Node; a web page has none of it. */
-import type { StoreAccess } from '../../object-store/client.ts';
+import type { StoreAccess } from '../../object-store/access.ts';
 import type { FileSink } from '../../outputs/files.ts';
 import type { InputFile, ReadInput, ReadItem } from '../../program/input.ts';
 import type { Program } from '../../program/program.ts';
