@@ -87,11 +87,47 @@ export function listOf<T>(given: T | readonly T[] | undefined): readonly T[] {
 type EngineOptions = CallOptions & { readonly out?: string | undefined; readonly data?: unknown };
 type PrepareWork = (context: EngineContext) => Promise<JobWork>;
 
-/** Prepares an engine's work and runs it. @throws an AnwansiError; the signal's reason */
+const sharedOptions = [
+  'node',
+  'executor',
+  'keys',
+  'trust',
+  'signal',
+  'loss',
+  'adversary',
+  'feeMax',
+  'name',
+  'onProgress',
+  'since',
+  'upload',
+  'dataDir',
+  'subtasks',
+  'spare',
+  'expectWorkers',
+  'fuel',
+  'unchecked',
+] as const satisfies readonly (keyof CallOptions)[];
+
+/** A misspelled option would be ignored, and the answer to a different question would be verified. */
+function refuseUnknown(options: object, engineOptions: readonly string[]): void {
+  const known = [...engineOptions, ...sharedOptions];
+  // An embedded network, which can be spread into the options, also has `stop`.
+  const unknown = Object.keys(options).find((name) => name !== 'stop' && !known.includes(name));
+  if (unknown !== undefined)
+    throw invalidOptions(`there is no option ${unknown}`, `The options are ${known.join(', ')}.`);
+}
+
+/**
+ * Prepares an engine's work and runs it.
+ * @param engineOptions - The names of the options that the engine adds.
+ * @throws an AnwansiError; the signal's reason
+ */
 export async function runVerified(
   options: EngineOptions,
+  engineOptions: readonly string[],
   prepare: PrepareWork,
 ): Promise<VerifiedResult> {
+  refuseUnknown(options, engineOptions);
   const { executor = threadExecutor(), signal = new AbortController().signal } = options;
   signal.throwIfAborted();
   // The executor may serve many calls, so each removes what it has written.

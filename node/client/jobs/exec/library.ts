@@ -35,13 +35,28 @@ export type ExecOptions = CallOptions & {
   readonly out?: string | undefined;
 };
 
+const optionNames = [
+  'args',
+  'env',
+  'input',
+  'each',
+  'data',
+  'file',
+  'combine',
+  'cut',
+  'extension',
+  'memoryMiB',
+  'okStatus',
+  'out',
+] as const satisfies readonly (keyof ExecOptions)[];
+
 /**
  * Runs an unchanged WASI command on each item of an input, and verifies the result on this machine.
  * @param module - A module for WASI preview 1, or in Node its path.
  * @throws an AnwansiError, which has a `code`; the signal's reason
  */
 export function exec(module: string | Uint8Array, options: ExecOptions): Promise<VerifiedResult> {
-  return runVerified(options, async (context) => {
+  return runVerified(options, optionNames, async (context) => {
     const { memoryMiB = memoryMiBRange.max, okStatus = [0], args = [], env = {} } = options;
     checkInteger('memoryMiB', memoryMiB, memoryMiBRange.min, memoryMiBRange.max);
     for (const status of okStatus) checkInteger('okStatus', status, 0, 255);

@@ -19,6 +19,15 @@ export type ProgramOptions = CallOptions & {
   readonly out?: string | undefined;
 };
 
+const optionNames = [
+  'params',
+  'input',
+  'each',
+  'data',
+  'table',
+  'out',
+] as const satisfies readonly (keyof ProgramOptions)[];
+
 /**
  * Runs a program as a job, and verifies its result on this machine.
  * @param program - The module, or in Node the name of an example, a project's folder or a .wasm file.
@@ -28,7 +37,7 @@ export function run(
   program: string | Uint8Array,
   options: ProgramOptions,
 ): Promise<VerifiedResult> {
-  return runVerified(options, async (context) => {
+  return runVerified(options, optionNames, async (context) => {
     const { programWork } = await import('./work.ts');
     const request = {
       program,

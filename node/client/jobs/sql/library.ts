@@ -32,6 +32,16 @@ export type QueryResult<Row = QueryRow> = VerifiedResult & {
   readonly format: (format: ResultFormat) => string;
 };
 
+const optionNames = [
+  'tables',
+  'data',
+  'table',
+  'engine',
+  'types',
+  'headerLine',
+  'decimal',
+] as const satisfies readonly (keyof QueryOptions)[];
+
 /**
  * Runs one SELECT statement, in SQLite's dialect, and verifies its result on this machine.
  * @typeParam Row - The type of a row. It is your claim, and is not checked.
@@ -41,7 +51,7 @@ export async function sql<Row = QueryRow>(
   query: string,
   options: QueryOptions,
 ): Promise<QueryResult<Row>> {
-  const verified = await runVerified(options, async (context) => {
+  const verified = await runVerified(options, optionNames, async (context) => {
     // Loaded on demand: most users of this package never parse a query.
     const [{ queryWork }, { knownOptions }] = await Promise.all([
       import('./work.ts'),

@@ -212,6 +212,11 @@ test.each<[string, string | RegExp, (options: CallOptions) => Promise<unknown>]>
     'SQL_TABLE',
     (o) => sql("select * from t, 'b.txt'", { ...o, tables: sales }),
   ],
+  [
+    'a misspelled option',
+    'USAGE',
+    (o) => sql('select * from t', { ...o, tables: sales, headerline: 0 } as never),
+  ],
   ['a number as a file', 'USAGE', (o) => run('wordcount', { ...o, input: 7 as never })],
   ['an invalid loss', 'USAGE', (o) => run('primes', { ...o, loss: 0.3 })],
   ['no node', 'USAGE', (o) => run('primes', { ...o, node: undefined as never })],
