@@ -107,7 +107,11 @@ async function runAsLane(
   const signed = signPrimes({ network: zeros, program: job.program, items: 1, to: 0, anchor });
   const duty: Duty = {
     ...{ key: '', signed: { ...signed, job: { ...signed.job, ...job } }, job: zeros },
-    ...{ lane: 0, lanes: 1, wave: 0, seat: 0, fetchTimeoutMs: 1_000 },
+    lane: 0,
+    lanes: 1,
+    wave: 0,
+    seat: 0,
+    fetchTimeoutMs: 1_000,
     ...{ drawId: zeros, beacon: zeros, saltKey: zeros },
   };
   const nothing = (): void => undefined;

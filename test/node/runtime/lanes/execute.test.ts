@@ -102,7 +102,8 @@ function dutyOf(input: object, subtasks: number, fuel: Partial<typeof limits> = 
   return {
     ...{ key: 'k', job: hash('dev', 'job'), lane: 0, lanes: 1, wave: 0, seat: 0 },
     ...{ beacon: hash('dev', 'beacon'), drawId: hash('dev', 'draw'), saltKey: hash('dev', 'salt') },
-    ...{ fetchTimeoutMs: 60_000, signed: { job } as never },
+    fetchTimeoutMs: 60_000,
+    signed: { job } as never,
   };
 }
 

@@ -134,7 +134,10 @@ function peersOf(kinds: readonly ('honest' | 'hanging' | 'lying' | 'copy')[]) {
   const fetcher = pageFetcher(network, keys);
   const fetch = (holders: readonly number[]) =>
     fetcher({
-      ...{ table, cids: [a.cid, b.cid], fetchTimeoutMs: 0, signal: AbortSignal.timeout(10_000) },
+      table,
+      cids: [a.cid, b.cid],
+      fetchTimeoutMs: 0,
+      signal: AbortSignal.timeout(10_000),
       holders: new Set(holders.map((seat) => hex(keysOf(seat).publicKey))),
     });
   return { asked, keys, fetch };
