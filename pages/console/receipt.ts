@@ -2,6 +2,8 @@
 
 import { routes } from '../../node/api-schema/routes/routes.ts';
 import type { JobView } from '../../node/client/http/http.ts';
+import { JobError } from '../../node/program/job-error.ts';
+import { hex } from '../../protocol/bytes.ts';
 import { reportView } from '../audit/report.ts';
 import { element } from '../elements.ts';
 import { failureText, jobTitle } from './labels.ts';
@@ -36,10 +38,17 @@ export function openReceipt(
     check.ariaDisabled = String(isExpected);
   };
 
-  const audit = async (receipt: Uint8Array): Promise<void> => {
+  const audit = async (receipt: Uint8Array, requested?: string): Promise<void> => {
     const trust = await node.trust();
     const task = { kind: 'audit', access, receipt, trust } as const;
     const { report: verified } = await perform(task, 'audited', { signal });
+    // A valid receipt of any other job, or any other proof, would verify too.
+    const found = verified.kind === 'receipt' && verified.audit.jobId && hex(verified.audit.jobId);
+    if (requested !== undefined && verified.verdict === 'verified' && found !== requested)
+      throw new JobError({
+        code: 'CLIENT_RECEIPT_OTHER',
+        message: 'the node gave a file that is not the receipt of this job',
+      });
     const name = job === null ? 'job' : jobTitle(job).replaceAll(/[^\p{L}\p{N}.-]+/gu, '-');
     save.download = `${name}.receipt`;
     save.href = URL.createObjectURL(new Blob([receipt as BlobPart], { type: bytesType }));
@@ -51,12 +60,13 @@ export function openReceipt(
     reported();
   };
 
-  const expect = async (receipt: Promise<Uint8Array | null>): Promise<void> => {
+  /** @param requested - The job whose receipt was requested from the node. */
+  const expect = async (receipt: Promise<Uint8Array | null>, requested?: string): Promise<void> => {
     isExpected = true;
     showCheck();
     try {
       const bytes = await receipt;
-      if (bytes !== null) await audit(bytes);
+      if (bytes !== null) await audit(bytes, requested);
     } catch (error) {
       if (!signal.aborted) report.replaceChildren(failureText(error));
     }
@@ -66,7 +76,7 @@ export function openReceipt(
 
   check.addEventListener('click', async () => {
     if (isExpected) return;
-    await expect(node.receipt(id, { signal }));
+    await expect(node.receipt(id, { signal }), id);
     (report.firstElementChild as HTMLElement | null)?.focus();
   });
   signal.addEventListener('abort', () => {

@@ -115,10 +115,15 @@ export async function receiptFailure(
 ): Promise<(FailureWords & JobFailure) | null> {
   const trust = parseTrust(await client.trust({ signal }));
   const receipt = await client.receipt(job, { signal });
-  const { failure, job: terms } = await auditSupplied(receipt, trust, {
+  const {
+    failure,
+    job: terms,
+    jobId,
+  } = await auditSupplied(receipt, trust, {
     suite: nativeSuite,
     programOf: (cid) => fetchProgram(client, cid, signal),
   });
+  if (jobId !== null && hex(jobId) !== job) throw otherReceipt(jobId, unhex(job)!);
   if (failure === null || terms === null) return null;
   return { ...failure, ...failureWords(failure, terms, null) };
 }
