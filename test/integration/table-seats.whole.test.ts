@@ -321,10 +321,10 @@ test(
     const heldBy = (seats: number[]) =>
       seats.reduce((all, seat) => all + nodes[seat]!.tables.bytes(table).held, 0);
     const { bytes } = tablesAt(node).head(table).get()!;
-    const share = heldBy([4]);
+    // A seat serves the pages that it computed before it has recorded them as its share.
+    await until('each page is held by three seats', () => heldBy(range(5)) === 3 * bytes);
     // Control: while the seat is still active, the others do not hold its share.
-    expect(share).toBeGreaterThan(0);
-    expect(heldBy(range(4))).toBe(3 * bytes - share);
+    expect(heldBy(range(4))).toBeLessThan(3 * bytes);
 
     const leave = signedTransfer(leaver, leaver.publicKey, node.state().final, {
       ...{ price: 1n, priceMax: 10_000n, actions: [{ kind: 'leave', key: leaver.publicKey }] },
