@@ -14,6 +14,7 @@ const nodeRows = [
   ['executor', 'storage', 'api-schema'],
   ['program', 'linker', 'network', 'browser', 'object-store'],
   ['sql', 'wasi', 'fleet'],
+  ['reader'],
   ['outputs'],
   ['runtime', 'client', 'authoring'],
   ['api', 'simulate'],

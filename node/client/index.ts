@@ -18,7 +18,7 @@ export { InputError } from '../../protocol/input/error.ts';
 export type { FiledExecutor } from '../executor/thread.ts';
 export { JobError } from '../program/job-error.ts';
 export { type Adapter, type Delivery, MachineError } from '../program/machine.ts';
-export { SqlError } from '../sql/error.ts';
+export { SqlError } from '../reader/error.ts';
 export { formatResult } from '../sql/format.ts';
 export type { SqlResult } from '../sql/result.ts';
 export { CommandError } from '../wasi/error.ts';

@@ -1,5 +1,5 @@
 /** Formats the result of a query as a human-readable table, as CSV, or as JSON. */
-import { SqlError } from './error.ts';
+import { SqlError } from '../reader/error.ts';
 import { readSqlResult, type SqlResult } from './result.ts';
 
 export type ResultFormat = 'table' | 'csv' | 'json';

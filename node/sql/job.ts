@@ -19,9 +19,14 @@ import {
   pathsOf,
   type ReadItem,
 } from '../program/input.ts';
-import { SqlError } from './error.ts';
-import { Columns, checkColumn, type SavedColumns } from './input/columns.ts';
-import { type ReadTable, readTable, readTableFile, type TableOptions } from './input/read-table.ts';
+import { SqlError } from '../reader/error.ts';
+import { Columns, checkColumn, type SavedColumns } from './legacy/columns.ts';
+import {
+  type ReadTable,
+  readTable,
+  readTableFile,
+  type TableOptions,
+} from './legacy/read-table.ts';
 import { withTables } from './linked-tables.ts';
 import type { SqlQuery } from './parse.ts';
 import { planQuery, type SqlPlan } from './plan.ts';

@@ -10,7 +10,7 @@ import { programBytesMax } from '../../protocol/params.ts';
 import { memoryPagesMax } from '../../protocol/wasm/limits.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
-import { SqlError } from './error.ts';
+import { SqlError } from '../reader/error.ts';
 import { type LinkedTable, type SqlTable, sqlTypes } from './table.ts';
 
 /** Pages of the engine's memory. With more, the executor would not reuse its instances. */

@@ -19,9 +19,9 @@ import type {
   SelectTable,
   Span,
 } from 'sqlite3-parser';
+import { SqlError } from '../reader/error.ts';
 import { cutText, nearestWord } from '../text.ts';
 import { choosing, computing, functionName, tableFunctionColumns } from './allowed-functions.ts';
-import { SqlError } from './error.ts';
 import {
   argumentsOf,
   bare,

@@ -1,6 +1,7 @@
 /** Parses a query, and refuses what the engine must not run. */
 import { type AstNode, parse, type Select } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../protocol/params.ts';
+import { SqlError } from '../reader/error.ts';
 import { cutText, nearestWord } from '../text.ts';
 import {
   allowedFunctions,
@@ -9,7 +10,6 @@ import {
   mergeableAggregates,
   tableFunctions,
 } from './allowed-functions.ts';
-import { SqlError } from './error.ts';
 import { depthMax, fileName, resolveNames, tooDeep } from './names.ts';
 import { argumentsOf, bare, childrenOf, errorAt, folded, isCall, type SqlCall } from './syntax.ts';
 

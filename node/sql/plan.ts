@@ -20,7 +20,7 @@
  * this one.
  */
 import { parameterBytesMax } from '../../protocol/params.ts';
-import { SqlError } from './error.ts';
+import { SqlError } from '../reader/error.ts';
 import { byName } from './linked-tables.ts';
 import { resolveNames, type SqlColumnUse, type SqlNames } from './names.ts';
 import { type SqlPlannedTable, wholeSteps, writeParameters } from './parameters.ts';

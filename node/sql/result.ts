@@ -1,6 +1,7 @@
 /** Reads the rendered result of the SQL engine: JSON with one row on each line. */
+
+import { SqlError } from '../reader/error.ts';
 import { utf8Text } from '../text.ts';
-import { SqlError } from './error.ts';
 
 /** Integers are `bigint`, reals are `number`. In the JSON, a real has a point or an exponent. */
 export type SqlValue = null | bigint | number | string;
@@ -8,6 +9,11 @@ export type SqlValue = null | bigint | number | string;
 export type SqlResult = {
   readonly columns: readonly string[];
   readonly rows: readonly (readonly SqlValue[])[];
+  /**
+   * All digits of the decimals that `rows` has only as the nearest double, keyed by
+   * `row * columns.length + column`. Absent if there is no such decimal.
+   */
+  readonly decimals?: ReadonlyMap<number, string>;
 };
 
 const scalar = /null|-?(?:0|[1-9]\d{0,18})(\.\d+)?(e[+-]?\d+)?/y;

@@ -1,9 +1,9 @@
 /** Splits a query into what runs on each item, how results merge, and what runs at the end. */
 import type { AstNode, Expr, Select, SelectFrom, SelectTable } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../protocol/params.ts';
+import { SqlError } from '../reader/error.ts';
 import { cutText } from '../text.ts';
 import { functionName, isAggregate, mergeableAggregates } from './allowed-functions.ts';
-import { SqlError } from './error.ts';
 import { scanFilters } from './filters.ts';
 import { fileName, joinBits, joinType, positionOf, type SqlNames } from './names.ts';
 import { noLimit, type SqlShape, type SqlSteps, wholeSteps } from './parameters.ts';

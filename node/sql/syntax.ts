@@ -1,6 +1,6 @@
 /** Walks and prints the syntax tree of a query, and reports positions in its text. */
 import type { AstNode, Expr, FunctionCallExpr, FunctionCallStarExpr, Span } from 'sqlite3-parser';
-import { SqlError } from './error.ts';
+import { SqlError } from '../reader/error.ts';
 
 export type SqlCall = FunctionCallExpr | FunctionCallStarExpr;
 

@@ -8,7 +8,7 @@ import { type VerifyReport, verifyFile } from '../../node/client/verify/verify.t
 import { threadExecutor } from '../../node/executor/thread.ts';
 import { foldWork } from '../../node/program/audit-result.ts';
 import { memoryFile } from '../../node/program/input.ts';
-import { SqlError } from '../../node/sql/error.ts';
+import { SqlError } from '../../node/reader/error.ts';
 import { filesNamed } from '../../node/sql/match-files.ts';
 import { parseQuery } from '../../node/sql/parse.ts';
 import { concatBytes, utf8 } from '../../protocol/bytes.ts';

@@ -25,7 +25,7 @@ export type DeclaredColumns = Readonly<Record<string, 'text' | 'number'>>;
  * `numbered` and `files` are unchanged bytes preceded by a line with the item's index (`numbered.ts`).
  * In `files`, each item is one file, and that line also has its path.
  *
- * `sql` is the form of the SQL engine. Its rows depend on the query and are built by `node/sql/input/`.
+ * `sql` is the form of the SQL engine. Its rows depend on the query and are built by `node/sql/legacy/`.
  *
  * The items that a form produces from a file must never change, because receipts are checked against
  * files.

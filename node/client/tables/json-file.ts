@@ -2,8 +2,8 @@
 import { parseJson } from '../../../protocol/json.ts';
 import { unpacked } from '../../program/decompress.ts';
 import type { InputFile } from '../../program/input.ts';
-import { decoded } from '../../sql/input/decode.ts';
-import { jsonObjects } from '../../sql/input/json.ts';
+import { decoded } from '../../reader/decode.ts';
+import { jsonObjects } from '../../sql/legacy/json.ts';
 import type { TableMessage, TableRow } from './batch.ts';
 import { quoted, TableError } from './error.ts';
 

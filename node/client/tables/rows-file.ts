@@ -3,14 +3,14 @@
 import { cellsOf } from '../../../protocol/input/csv.ts';
 import { peeked } from '../../program/decompress.ts';
 import type { InputFile } from '../../program/input.ts';
-import { jsonTestBytes, startsLikeJson } from '../../sql/input/json.ts';
+import { jsonTestBytes, startsLikeJson } from '../../sql/legacy/json.ts';
 import {
   filledCount,
   type RecordWalk,
   recordBatches,
   tooManyCells,
   withoutByteOrderMark,
-} from '../../sql/input/record-walk.ts';
+} from '../../sql/legacy/record-walk.ts';
 import type { TableRow } from './batch.ts';
 import { quoted } from './error.ts';
 import { keyIn, messagesIn, objectsOf, type ReadingOptions, refuse, textOf } from './json-file.ts';

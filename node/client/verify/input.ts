@@ -9,7 +9,7 @@ import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { ProgramError } from '../../../protocol/wasm/error.ts';
 import { ClientError } from '../../program/error.ts';
 import type { InputOf, JobInput } from '../../program/input.ts';
-import { SqlError } from '../../sql/error.ts';
+import { SqlError } from '../../reader/error.ts';
 import { TableError } from '../tables/error.ts';
 import type { CopyComparison } from './evidence.ts';
 import { counted } from './text.ts';

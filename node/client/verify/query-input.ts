@@ -7,8 +7,8 @@
 import { sameBytes } from '../../../protocol/bytes.ts';
 import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
 import { type InputFile, pathsOf } from '../../program/input.ts';
-import type { TableOptions } from '../../sql/input/read-table.ts';
 import { knownOptions, smallTable, sqlInput } from '../../sql/job.ts';
+import type { TableOptions } from '../../sql/legacy/read-table.ts';
 import { dataFiles, filesNamed, rootOf } from '../../sql/match-files.ts';
 import { parseQuery } from '../../sql/parse.ts';
 import type { SqlQuestion } from '../../sql/question.ts';

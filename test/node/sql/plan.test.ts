@@ -3,8 +3,8 @@
 // Method: lists of queries with their expected outcomes; a pinned hash of the plans of many queries.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { SqlError } from '../../../node/reader/error.ts';
 import { allowedFunctions } from '../../../node/sql/allowed-functions.ts';
-import { SqlError } from '../../../node/sql/error.ts';
 import { parseQuery } from '../../../node/sql/parse.ts';
 import { planQuery, type SqlPlan } from '../../../node/sql/plan.ts';
 import { hex, joinBytes } from '../../../protocol/bytes.ts';

@@ -2,8 +2,8 @@
 
 import { admittedProgram } from '../../../program/admitted.ts';
 import { type InputData, memoryFile } from '../../../program/input.ts';
-import { SqlError } from '../../../sql/error.ts';
-import type { TableOptions } from '../../../sql/input/read-table.ts';
+import { SqlError } from '../../../reader/error.ts';
+import type { TableOptions } from '../../../sql/legacy/read-table.ts';
 import type { SqlResult } from '../../../sql/result.ts';
 import { type JobSettings, jobEvents, type RunEvent, type RunOptions } from '../generator.ts';
 

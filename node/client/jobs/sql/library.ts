@@ -1,9 +1,9 @@
 /** The function `sql` of `anwansi/client`. */
 import { invalidOptions, JobError } from '../../../program/job-error.ts';
-import { SqlError } from '../../../sql/error.ts';
+import { SqlError } from '../../../reader/error.ts';
 import { formatResult, type ResultFormat } from '../../../sql/format.ts';
-import type { TableOptions } from '../../../sql/input/read-table.ts';
 import type { SqlSource } from '../../../sql/job.ts';
+import type { TableOptions } from '../../../sql/legacy/read-table.ts';
 import { readSqlResult, type SqlResult, type SqlValue } from '../../../sql/result.ts';
 import type { EngineContext } from '../engine.ts';
 import { type CallOptions, listOf, runVerified, type VerifiedResult } from '../library.ts';

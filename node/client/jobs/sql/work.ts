@@ -14,8 +14,8 @@
  */
 import { admittedProgram } from '../../../program/admitted.ts';
 import { sqlEngine } from '../../../sql/engine.ts';
-import type { TableOptions } from '../../../sql/input/read-table.ts';
 import { type SqlJob, sqlFuel, sqlJob } from '../../../sql/job.ts';
+import type { TableOptions } from '../../../sql/legacy/read-table.ts';
 import { parseQuery } from '../../../sql/parse.ts';
 import type { EngineContext, Explanation, JobFault, JobWork } from '../engine.ts';
 import { trapOf } from '../explain-failure.ts';

@@ -1,5 +1,5 @@
 /** The columns of a table across all its files: their names, statistics about their cells, and their types. */
-import { SqlError } from '../error.ts';
+import { SqlError } from '../../reader/error.ts';
 import type { SqlColumn, SqlType } from '../table.ts';
 
 /** SQLite's own limit. */

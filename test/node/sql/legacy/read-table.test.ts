@@ -7,12 +7,12 @@ import fc from 'fast-check';
 import { parquetWriteBuffer } from 'hyparquet-writer';
 import Papa from 'papaparse';
 import { describe, expect, test } from 'vitest';
-import { type InputFile, memoryFile } from '../../../node/program/input.ts';
-import { type ColumnUse, checkColumn } from '../../../node/sql/input/columns.ts';
-import { readTable, type TableOptions } from '../../../node/sql/input/read-table.ts';
-import { utf8 } from '../../../protocol/bytes.ts';
-import { itemBytesTarget } from '../../../protocol/params.ts';
-import { cellsOfRows } from '../../support/programs/sql-rows.ts';
+import { type InputFile, memoryFile } from '../../../../node/program/input.ts';
+import { type ColumnUse, checkColumn } from '../../../../node/sql/legacy/columns.ts';
+import { readTable, type TableOptions } from '../../../../node/sql/legacy/read-table.ts';
+import { utf8 } from '../../../../protocol/bytes.ts';
+import { itemBytesTarget } from '../../../../protocol/params.ts';
+import { cellsOfRows } from '../../../support/programs/sql-rows.ts';
 
 type Content = string | Uint8Array;
 

@@ -3,7 +3,7 @@
 import { joinBytes, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { type DecimalSign, readDecimal } from '../../../protocol/input/decimal.ts';
 import { shownCells } from '../../../protocol/input/header-row.ts';
-import { SqlError } from '../error.ts';
+import { SqlError } from '../../reader/error.ts';
 import { type ColumnTally, fits64Bits, missingWord, type NamedCell } from './columns.ts';
 import {
   filledCount,

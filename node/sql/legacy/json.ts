@@ -3,7 +3,7 @@
 import { concatBytes, utf8 } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
-import { SqlError } from '../error.ts';
+import { SqlError } from '../../reader/error.ts';
 import { numberCell, type RowSource, type SourceOptions, valueCell } from './source.ts';
 
 const lineFeed = 0x0a;
