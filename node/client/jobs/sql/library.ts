@@ -1,13 +1,10 @@
 /** The function `sql` of `anwansi/client`. */
 import { invalidOptions, JobError } from '../../../program/job-error.ts';
-import { SqlError } from '../../../reader/error.ts';
 import { formatResult, type ResultFormat } from '../../../sql/format.ts';
-import type { SqlSource } from '../../../sql/job.ts';
 import type { TableOptions } from '../../../sql/legacy/read-table.ts';
 import { readSqlResult, type SqlResult, type SqlValue } from '../../../sql/result.ts';
-import type { EngineContext } from '../engine.ts';
 import { type CallOptions, listOf, runVerified, type VerifiedResult } from '../library.ts';
-import { type JobFile, openFiles } from '../open-files.ts';
+import type { JobFile } from '../open-files.ts';
 
 export type QueryOptions = CallOptions &
   TableOptions & {
@@ -53,9 +50,10 @@ export async function sql<Row = QueryRow>(
 ): Promise<QueryResult<Row>> {
   const verified = await runVerified(options, optionNames, async (context) => {
     // Loaded on demand: most users of this package never parse a query.
-    const [{ queryWork }, { knownOptions }] = await Promise.all([
+    const [{ queryWork }, { knownOptions }, { sourcesOf }] = await Promise.all([
       import('./work.ts'),
       import('../../../sql/job.ts'),
+      import('./library-sources.ts'),
     ]);
     const { types, headerLine, decimal, tables } = options;
     if (options.engine === undefined && globalThis.process?.getBuiltinModule === undefined)
@@ -84,31 +82,6 @@ export async function sql<Row = QueryRow>(
   const { columns, rows } = namedRows(table);
   const format = (kind: ResultFormat): string => formatResult(table, kind);
   return { ...verified, columns, rows: rows as readonly Row[], format };
-}
-
-async function sourcesOf(
-  names: readonly string[],
-  tables: QueryOptions['tables'],
-  { host }: EngineContext,
-): Promise<readonly SqlSource[]> {
-  const { isSameTable, tableSource } = await import('./table-sources.ts');
-  const given = Object.entries(tables ?? {});
-  const unused = given.find(([table]) => !names.some((name) => isSameTable(name, table)));
-  if (unused !== undefined)
-    throw invalidOptions(
-      `tables.${unused[0]}: the query reads no such table`,
-      `It reads ${names.join(', ')}.`,
-    );
-  const sources: SqlSource[] = [];
-  for (const name of names) {
-    const own = given.filter(([table]) => isSameTable(name, table));
-    // With `tables`, a query from an untrusted user cannot name other files of this computer.
-    const files = tables === undefined ? [name] : own.flatMap(([, source]) => listOf(source));
-    if (files.length === 0)
-      throw new SqlError('SQL_TABLE', `the query reads ${name}, for which no file is given`);
-    sources.push(tableSource(name, await openFiles(files, name, host.findFiles)));
-  }
-  return sources;
 }
 
 /** Converts a table to one object for each row. */

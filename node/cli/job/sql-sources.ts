@@ -1,0 +1,66 @@
+/** Finds the files of the tables that the command `sql` reads. */
+
+import { isSameTable, tableSource } from '../../client/jobs/sql/table-sources.ts';
+import { findFiles } from '../../program/find-files.ts';
+import type { SqlSource } from '../../sql/job.ts';
+import type { Context } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { checkApart, readableFiles, standardInput } from '../frame/files.ts';
+import type { JobValues } from './job-options.ts';
+
+export async function sourcesOf(
+  tables: readonly string[],
+  values: JobValues & { readonly table: readonly string[] },
+  context: Context,
+): Promise<SqlSource[]> {
+  const given = pairsOf('--table', values.table, 'NAME=PATH', 'first');
+  const unused = given.find(([name]) => !tables.some((table) => isSameTable(table, name)));
+  if (unused !== undefined)
+    throw usageError(
+      `--table ${unused[0]}: the query reads no such table`,
+      `It reads ${tables.join(', ')}.`,
+    );
+  const sources: SqlSource[] = [];
+  const paths = tables.flatMap((name) => {
+    const own = given.filter(([one]) => isSameTable(one, name)).map(([, path]) => path);
+    return (own.length > 0 ? own : [name]).map((path) => ({
+      name,
+      what: `the table ${name}`,
+      path: pathOf(path, context),
+    }));
+  });
+  const readable = await readableFiles(paths, context);
+  const targets = (['out', 'receipt'] as const).flatMap((name) =>
+    values[name] === undefined ? [] : [{ what: `--${name}`, path: values[name] }],
+  );
+  for (const name of tables) {
+    const found = await findFiles(readable.filter((_, at) => paths[at]!.name === name));
+    const { files } = tableSource(name, found);
+    await checkApart(
+      targets,
+      files.map(({ path }) => ({ what: `the table ${name}`, path })),
+    );
+    sources.push({ name, files });
+  }
+  return sources;
+}
+
+/** Resolves a path and expands `~`, because the shell does not expand it inside a query. */
+function pathOf(path: string, { environment, resolvePath }: Context): string {
+  if (path === standardInput) return path;
+  return resolvePath(path.replace(/^~(?=\/)/, () => environment.HOME ?? '~'));
+}
+
+/** @param sign - Which `=` separates the pair, since column names and paths may contain `=` too. */
+export function pairsOf(
+  option: string,
+  pairs: readonly string[],
+  form: string,
+  sign: 'first' | 'last',
+) {
+  return pairs.map((text) => {
+    const at = sign === 'first' ? text.indexOf('=') : text.lastIndexOf('=');
+    if (at > 0 && at < text.length - 1) return [text.slice(0, at), text.slice(at + 1)] as const;
+    throw usageError(`${option} ${text}: expected ${form}`, 'See: anwansi sql --help');
+  });
+}
