@@ -17,7 +17,7 @@ import { joinBytes } from '../../protocol/bytes.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { itemCountMax } from '../../protocol/params.ts';
 import { isStoreUrl, type ObjectStore, openStore } from '../object-store/client.ts';
-import { diskFile, findFiles, gunzip, isPassedOver } from '../program/find-files.ts';
+import { diskFile, findFiles, isPassedOver } from '../program/find-files.ts';
 import type { InputFile } from '../program/input.ts';
 import { DataError } from './error.ts';
 
@@ -132,7 +132,7 @@ export function inputFiles(
 ): readonly InputFile[] {
   return set.files.map((file) => {
     const { url, name, bytes } = file;
-    const known = { path: url, name, bytes, gunzip, isFound: url !== set.source };
+    const known = { path: url, name, bytes, isFound: url !== set.source };
     if (store !== null)
       return {
         ...known,

@@ -1,56 +1,74 @@
 /** Decompresses a gzip or zstd stream, and passes any other stream through unchanged. */
-import { Decompress } from 'fzstd';
-import { concatBytes } from '../../protocol/bytes.ts';
+import { concatBytes, joinBytes } from '../../protocol/bytes.ts';
+import { gunzip, isGzip } from './compression/gzip.ts';
+import { type Pieces, pieceBytes } from './compression/zlib.ts';
+import { unzstd } from './compression/zstd.ts';
+import { isZstd } from './compression/zstd-frames.ts';
 import { ClientError } from './error.ts';
-
-type Pieces = AsyncGenerator<Uint8Array, void, undefined>;
 
 export type PackedFile = {
   /** The name used in messages. */
   readonly path: string;
-  /** The host's own gzip decompressor, if it has a better one than the web API. */
-  readonly gunzip?: (pieces: Pieces) => AsyncIterable<Uint8Array>;
+  /** Not used. */
+  readonly gunzip?: unknown;
 };
 
-/** Output is merged into chunks of this size: readers have a cost per chunk, and gzip yields 16 KiB. */
-const pieceBytes = 1024 * 1024;
+/**
+ * The limit against decompression bombs: beyond `freeBytes`, the output may be at most `ratioMax` times
+ * the input read so far. That is half of what gzip reaches on a single repeated byte.
+ */
+const freeBytes = 256 * 1024 * 1024;
+const ratioMax = 500;
+/** Input bytes per step, so that input which is only read ahead hardly raises that limit. */
+const stepBytes = 256 * 1024;
 
-/** @throws ClientError INPUT_DAMAGED */
-export async function* unpacked(
-  given: AsyncIterable<Uint8Array>,
-  { path, gunzip = webGunzip }: PackedFile,
-): Pieces {
+/** Recognizes a compressed file by its first four bytes. */
+export function compressionOf(head: Uint8Array): 'gzip' | 'zstd' | null {
+  return isGzip(head) ? 'gzip' : isZstd(head) ? 'zstd' : null;
+}
+
+/** @throws ClientError INPUT_DAMAGED, INPUT_COMPRESSION_RATIO, INPUT_UNREADABLE */
+export async function* unpacked(given: AsyncIterable<Uint8Array>, { path }: PackedFile): Pieces {
   const [head, pieces] = await peeked(given, 4);
-  const begins = (...bytes: number[]): boolean => bytes.every((byte, at) => head[at] === byte);
-  const format = begins(0x1f, 0x8b) ? 'gzip' : begins(0x28, 0xb5, 0x2f, 0xfd) ? 'zstd' : null;
+  const format = compressionOf(head);
   if (format === null) return yield* pieces;
-  let unread: unknown = null;
-  const source = (async function* () {
+  let readError: unknown = null;
+  let inputBytes = 0;
+  async function* steps(): Pieces {
     try {
-      yield* pieces;
+      for await (const piece of pieces)
+        for (let at = 0; at < piece.length; at += stepBytes) {
+          inputBytes += Math.min(stepBytes, piece.length - at);
+          yield piece.subarray(at, at + stepBytes);
+        }
     } catch (error) {
-      unread = error;
+      readError = error;
       throw error;
     }
-  })();
-  let held: Uint8Array[] = [];
-  let heldBytes = 0;
+  }
+  const source = steps();
+  const held: Uint8Array[] = [];
+  let outputBytes = 0;
+  let yieldedBytes = 0;
   try {
-    for await (const piece of format === 'gzip' ? gunzip(source) : unzstd(source)) {
-      held.push(piece);
-      heldBytes += piece.length;
-      if (heldBytes < pieceBytes) continue;
-      yield concatBytes(...held);
-      [held, heldBytes] = [[], 0];
+    for await (const piece of (format === 'gzip' ? gunzip : unzstd)(source, path)) {
+      outputBytes += piece.length;
+      if (outputBytes > Math.max(freeBytes, ratioMax * inputBytes))
+        throw new ClientError({ code: 'INPUT_COMPRESSION_RATIO', path, freeBytes, ratioMax });
+      // A small piece is copied, because it would keep the decoder's whole buffer in memory.
+      if (piece.length > 0) held.push(piece.length < 4_096 ? new Uint8Array(piece) : piece);
+      if (outputBytes - yieldedBytes < pieceBytes) continue;
+      yieldedBytes = outputBytes;
+      yield joinBytes(held.splice(0));
     }
   } catch (cause) {
-    const isJoined = format === 'gzip' && gunzip === webGunzip && /junk/i.test(`${cause}`);
-    const reason =
-      'it is gzip of several members, which only the command reads: decompress it first';
-    if (isJoined) throw new ClientError({ code: 'INPUT_UNREADABLE', path, reason }, { cause });
-    throw unread ?? new ClientError({ code: 'INPUT_DAMAGED', path, format }, { cause });
+    if (readError !== null || cause instanceof ClientError) throw readError ?? cause;
+    throw new ClientError({ code: 'INPUT_DAMAGED', path, format }, { cause });
+  } finally {
+    // Not awaited: a decoder that reads ahead may still be waiting for a slow source.
+    source.return().catch(() => undefined);
   }
-  yield concatBytes(...held);
+  yield joinBytes(held);
 }
 
 /** Returns at least the first `bytes` bytes of a stream, if it has that many, and the whole stream. */
@@ -75,37 +93,4 @@ export async function peeked(
     }
   }
   return [head, all()];
-}
-
-/** The web API rejects multi-member gzip files, such as those that bgzip and `cat` produce. */
-async function* webGunzip(pieces: Pieces): Pieces {
-  const source = new ReadableStream({
-    pull: async (controller) => {
-      const next = await pieces.next();
-      if (next.done === true) controller.close();
-      else controller.enqueue(next.value);
-    },
-    cancel: async () => void (await pieces.return()),
-  });
-  const reader = source.pipeThrough<Uint8Array>(new DecompressionStream('gzip')).getReader();
-  try {
-    for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
-  } finally {
-    await reader.cancel().catch(() => undefined);
-  }
-}
-
-/** Input bytes per push. Four bytes of zstd can expand to 128 KiB, and a push's output is held whole. */
-const zstdStepBytes = 4_096;
-
-async function* unzstd(pieces: Pieces): Pieces {
-  const out: Uint8Array[] = [];
-  const stream = new Decompress((piece) => out.push(piece));
-  for await (const piece of pieces)
-    for (let at = 0; at < piece.length; at += zstdStepBytes) {
-      stream.push(piece.subarray(at, at + zstdStepBytes));
-      yield* out.splice(0);
-    }
-  stream.push(new Uint8Array(0), true);
-  yield* out;
 }

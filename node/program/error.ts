@@ -55,6 +55,7 @@ export type ClientErrorDetail = Readonly<
   | { code: 'INPUT_NOT_FOUND'; path: string }
   | { code: 'INPUT_UNREADABLE'; path: string; reason: string }
   | { code: 'INPUT_DAMAGED'; path: string; format: string }
+  | { code: 'INPUT_COMPRESSION_RATIO'; path: string; freeBytes: number; ratioMax: number }
   | { code: 'INPUT_IS_DIRECTORY'; path: string }
   | { code: 'INPUT_EMPTY'; path: string }
   /** `given` is true if any parameters were passed. */
@@ -120,6 +121,11 @@ function describe(detail: ClientErrorDetail): string {
       return `the input ${detail.path} cannot be read: ${detail.reason}`;
     case 'INPUT_DAMAGED':
       return `the input ${detail.path} begins as ${detail.format} does, but is damaged or cut off`;
+    case 'INPUT_COMPRESSION_RATIO':
+      return (
+        `the input ${detail.path} decompresses to more than ${detail.freeBytes / 2 ** 20} MiB and ` +
+        `more than ${detail.ratioMax} times its size, which is the limit: if you trust it, decompress it first`
+      );
     case 'INPUT_IS_DIRECTORY':
       return `the input ${detail.path} is a directory without files`;
     case 'INPUT_EMPTY':

@@ -279,9 +279,9 @@ test('a quoted header row after a byte-order mark is skipped in concatenated fil
   ]);
 });
 
-test('an in-memory gzip file with several members is rejected with a clear message', async () => {
+test('an in-memory gzip file with several members is read completely', async () => {
   const joined = Buffer.concat([gzipSync('a\n1\n'), gzipSync('2\n')]);
-  await expect(read(joined)).rejects.toThrow('several members');
+  expect((await read(joined)).rows).toEqual([[1n], [2n]]);
 });
 
 test('a Windows-1252 file is decoded correctly', async () => {
