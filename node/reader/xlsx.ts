@@ -1,0 +1,117 @@
+/** Converts one sheet of an Excel workbook to CSV, which is then read like any other CSV file. */
+import { zipSync } from 'fflate';
+import { readSheet } from 'read-excel-file/universal';
+import { utf8 } from '../../protocol/bytes.ts';
+import { SqlError } from './error.ts';
+import type { FileSource, SeekableFile } from './source.ts';
+import { plainXml, rewrittenSheet } from './workbook/cells.ts';
+import { openWorkbook, type Sheet, tooLarge, type Workbook, xmlText } from './workbook/workbook.ts';
+import { damaged } from './workbook/zip.ts';
+
+type Source = Pick<FileSource, 'path' | 'note'>;
+
+/** The XML of the sheet and its shared strings. The library holds both, and all rows, in memory. */
+const xmlBytesMax = 128 * 2 ** 20;
+/** Many cells can refer to one long shared string. */
+const csvLengthMax = 256 * 2 ** 20;
+/** Larger sheets, and the sheets after this many, are assumed to have data. */
+const probedBytesMax = 2 ** 20;
+const probedSheetsMax = 100;
+const namedSheetsMax = 20;
+
+/** @throws SqlError SQL_TABLE, INPUT_TOO_LARGE; ClientError INPUT_DAMAGED */
+export async function* sheetAsCsv(
+  file: SeekableFile,
+  sheet: string | undefined,
+  source: Source,
+): AsyncGenerator<Uint8Array> {
+  const { path } = source;
+  const book = await openWorkbook(file, path);
+  const chosen =
+    sheet === undefined ? await defaultSheet(book, source) : namedSheet(book, sheet, path);
+  const options = { trim: false, parseNumber: (text: string): string => text };
+  const rows = await readSheet(await singleSheet(book, chosen, source), 1, options).catch(
+    (cause: unknown) => {
+      throw damaged(path, cause);
+    },
+  );
+  let text = '';
+  let length = 0;
+  for (const row of rows)
+    for (const [at, cell] of row.entries()) {
+      text += csvCell(`${cell ?? ''}`, at) + (at === row.length - 1 ? '\n' : ',');
+      if (text.length < 65_536) continue;
+      length += text.length;
+      if (length > csvLengthMax)
+        throw tooLarge(path, `${csvLengthMax / 2 ** 20} MiB for the text of a sheet`);
+      yield utf8(text);
+      text = '';
+    }
+  yield utf8(text);
+}
+
+/** A `#` at the start of a line is quoted, so that the row is not taken for a comment. */
+function csvCell(text: string, column: number): string {
+  return /[",\r\n]/.test(text) || (column === 0 && text[0] === '#')
+    ? `"${text.replaceAll('"', '""')}"`
+    : text;
+}
+
+function namesOf(sheets: readonly Sheet[]): string {
+  const names = sheets
+    .slice(0, namedSheetsMax)
+    .map(({ name, isVisible }) => JSON.stringify(name) + (isVisible ? '' : ' (hidden)'));
+  return (
+    names.join(', ') +
+    (sheets.length > names.length ? ` and ${sheets.length - names.length} more` : '')
+  );
+}
+
+function namedSheet({ sheets }: Workbook, name: string, path: string): Sheet {
+  const sheet = sheets.find((one) => one.name.toLowerCase() === name.toLowerCase());
+  if (sheet !== undefined) return sheet;
+  throw new SqlError(
+    'SQL_TABLE',
+    `${path} has no sheet ${JSON.stringify(name)}: set --sheet to one of ${namesOf(sheets)}`,
+  );
+}
+
+async function defaultSheet({ sheets }: Workbook, { path, note }: Source): Promise<Sheet> {
+  const filled: Sheet[] = [];
+  for (const [at, sheet] of sheets.entries()) {
+    const isAssumed = at >= probedSheetsMax || sheet.part.bytes > probedBytesMax;
+    if (isAssumed || /<(\w+:)?(v|is|f)[\s>]/.test(xmlText(await sheet.part.read())))
+      filled.push(sheet);
+  }
+  const chosen = [...filled, ...sheets].find(({ isVisible }) => isVisible) ?? sheets[0];
+  if (chosen === undefined)
+    throw new SqlError('SQL_TABLE', `${path} is a workbook without worksheets`);
+  const others = filled.filter((sheet) => sheet !== chosen);
+  if (others.length > 0)
+    note(
+      `only the sheet ${namesOf([chosen])} is read, not ${namesOf(others)}; choose a sheet with --sheet`,
+    );
+  return chosen;
+}
+
+/** Builds an uncompressed workbook that contains only one checked and rewritten sheet. */
+async function singleSheet(book: Workbook, { part }: Sheet, source: Source): Promise<Uint8Array> {
+  const { sharedStrings } = book;
+  if (part.bytes + (sharedStrings?.bytes ?? 0) > xmlBytesMax)
+    throw tooLarge(
+      source.path,
+      `${xmlBytesMax / 2 ** 20} MiB for the decompressed XML of a sheet and its strings`,
+    );
+  const type = 'http://schemas.openxmlformats.org/officeDocument/2006/relationships/worksheet';
+  const parts = {
+    'xl/workbook.xml': utf8('<sheets><sheet name="1" id="1"/></sheets>'),
+    'xl/_rels/workbook.xml.rels': utf8(
+      `<Relationships><Relationship Id="1" Type="${type}" Target="1.xml"/></Relationships>`,
+    ),
+    'xl/1.xml': rewrittenSheet(plainXml(xmlText(await part.read())), book, source),
+    'xl/sharedStrings.xml': utf8(
+      sharedStrings?.bytes ? plainXml(xmlText(await sharedStrings.read())) : '<sst/>',
+    ),
+  };
+  return zipSync(parts, { level: 0, mtime: '2000-01-01' });
+}
