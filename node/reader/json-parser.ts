@@ -1,5 +1,7 @@
 /**
- * Parses JSON into compact JSON text. Unlike `JSON.parse`, it keeps every digit of a number, reports
+ * Parses JSON into compact JSON text.
+ *
+ * Unlike `JSON.parse`, it keeps every digit of a number, reports
  * repeated keys, limits the nesting depth, and accepts Python's `NaN`, `Infinity` and `-Infinity`.
  */
 import { textEnd } from '../../protocol/json.ts';

@@ -3,12 +3,10 @@ import { zipSync } from 'fflate';
 import { readSheet } from 'read-excel-file/universal';
 import { utf8 } from '../../protocol/bytes.ts';
 import { SqlError } from './error.ts';
-import type { FileSource, SeekableFile } from './source.ts';
-import { plainXml, rewrittenSheet } from './workbook/cells.ts';
+import type { SeekableFile } from './source.ts';
+import { plainXml, rewrittenSheet, type SheetSource } from './workbook/cells.ts';
 import { openWorkbook, type Sheet, tooLarge, type Workbook, xmlText } from './workbook/workbook.ts';
 import { damaged } from './workbook/zip.ts';
-
-type Source = Pick<FileSource, 'path' | 'note'>;
 
 /** The XML of the sheet and its shared strings. The library holds both, and all rows, in memory. */
 const xmlBytesMax = 128 * 2 ** 20;
@@ -23,7 +21,7 @@ const namedSheetsMax = 20;
 export async function* sheetAsCsv(
   file: SeekableFile,
   sheet: string | undefined,
-  source: Source,
+  source: SheetSource,
 ): AsyncGenerator<Uint8Array> {
   const { path } = source;
   const book = await openWorkbook(file, path);
@@ -76,7 +74,7 @@ function namedSheet({ sheets }: Workbook, name: string, path: string): Sheet {
   );
 }
 
-async function defaultSheet({ sheets }: Workbook, { path, note }: Source): Promise<Sheet> {
+async function defaultSheet({ sheets }: Workbook, { path, note }: SheetSource): Promise<Sheet> {
   const filled: Sheet[] = [];
   for (const [at, sheet] of sheets.entries()) {
     const isAssumed = at >= probedSheetsMax || sheet.part.bytes > probedBytesMax;
@@ -95,7 +93,11 @@ async function defaultSheet({ sheets }: Workbook, { path, note }: Source): Promi
 }
 
 /** Builds an uncompressed workbook that contains only one checked and rewritten sheet. */
-async function singleSheet(book: Workbook, { part }: Sheet, source: Source): Promise<Uint8Array> {
+async function singleSheet(
+  book: Workbook,
+  { part }: Sheet,
+  source: SheetSource,
+): Promise<Uint8Array> {
   const { sharedStrings } = book;
   if (part.bytes + (sharedStrings?.bytes ?? 0) > xmlBytesMax)
     throw tooLarge(

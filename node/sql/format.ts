@@ -1,8 +1,15 @@
-/** Formats the result of a query as a human-readable table, as CSV, or as JSON. */
+/** Formats the result of a query as a human-readable table, CSV, TSV, JSON or JSON Lines. */
 import { SqlError } from '../reader/error.ts';
 import { readSqlResult, type SqlResult } from './result.ts';
 
-export type ResultFormat = 'table' | 'csv' | 'json';
+export type ResultFormat = 'table' | 'csv' | 'tsv' | 'json' | 'jsonl';
+
+export type FormatOptions = {
+  /** Turns off the guard that puts `'` before a CSV or TSV cell that looks like a formula. */
+  readonly rawStrings?: boolean | undefined;
+  /** Called with each string that the guard changes. */
+  readonly onGuarded?: ((cell: string) => void) | undefined;
+};
 
 type Cell = SqlResult['rows'][number][number];
 
@@ -16,10 +23,29 @@ export function tableOf(result: Uint8Array): SqlResult | null {
   }
 }
 
-/** The text ends with a line feed. */
-export function formatResult(result: SqlResult, format: ResultFormat): string {
-  const lines = { table: tableLines, csv: csvLines, json: jsonLines }[format](result);
-  return `${lines.join('\n')}\n`;
+/** Every line ends with a line feed. */
+export function formatResult(
+  result: SqlResult,
+  format: ResultFormat,
+  options: FormatOptions = {},
+): string {
+  const lines = {
+    table: () => tableLines(result),
+    csv: () => delimitedLines(result, ',', options),
+    tsv: () => delimitedLines(result, '\t', options),
+    json: () => [`[${jsonLines(result).join(',\n')}]`],
+    jsonl: () => jsonLines(result),
+  }[format]();
+  return lines.length === 0 ? '' : `${lines.join('\n')}\n`;
+}
+
+/** Formats the cells of one row with `textOf`, except for the decimals that a double would round. */
+export function rowTexts(
+  { columns, rows, decimals }: SqlResult,
+  row: number,
+  textOf: (cell: Cell, column: number) => string,
+): string[] {
+  return rows[row]!.map((cell, at) => decimals?.get(row * columns.length + at) ?? textOf(cell, at));
 }
 
 /**
@@ -46,8 +72,9 @@ export function cellText(cell: Cell): string {
 /** Limits padding, so that one long string does not push the other columns off every line. */
 const paddedWidthMax = 80;
 
-export function tableLines({ columns, rows }: SqlResult): string[] {
-  const texts = [columns, ...rows].map((row) => row.map(cellText));
+export function tableLines(result: SqlResult): string[] {
+  const { columns, rows } = result;
+  const texts = [columns.map(cellText), ...rows.map((_, row) => rowTexts(result, row, cellText))];
   const widths = columns.map((_, at) =>
     texts.reduce((most, row) => Math.max(most, Math.min(widthOf(row[at]!), paddedWidthMax)), 0),
   );
@@ -70,31 +97,52 @@ function widthOf(text: string): number {
   return [...text.replace(/\p{Mn}/gu, '').replace(wide, '  ')].length;
 }
 
-function csvLines({ columns, rows }: SqlResult): string[] {
-  return [columns, ...rows].map((row) => row.map(csvCell).join(','));
+function delimitedLines(
+  result: SqlResult,
+  delimiter: string,
+  { rawStrings, onGuarded }: FormatOptions,
+): string[] {
+  const textOf = (cell: Cell, column: number): string => {
+    if (typeof cell !== 'string') return cell === null ? '' : numberText(cell);
+    const text = rawStrings ? cell : guarded(cell);
+    if (text !== cell) onGuarded?.(cell);
+    const needsQuotes =
+      /^(NULL|\\N|)$|[",;\t\r\n]|^ | $/.test(text) ||
+      (column === 0 && text[0] === '#') ||
+      (rawStrings && /^NA$|^['\s]|\s$|\|/.test(text));
+    return needsQuotes ? `"${text.replaceAll('"', '""')}"` : text;
+  };
+  const lines = result.rows.map((cells, row) => {
+    // Readers skip a line that has only empty cells.
+    const marker = rawStrings && cells.every((cell) => cell === null) ? '\\N' : '';
+    return marker + rowTexts(result, row, textOf).join(delimiter);
+  });
+  return [result.columns.map(textOf).join(delimiter), ...lines];
 }
 
-function csvCell(cell: Cell): string {
-  if (typeof cell !== 'string') return cell === null ? '' : numberText(cell);
-  // Prevent formula injection. A spreadsheet runs a formula even in quotes, or after splitting at
-  // another separator.
+/** A spreadsheet runs a formula even in quotes, or after splitting at another separator. */
+function guarded(cell: string): string {
   const isHarmless = /^(-|[+-]?\d+(\.\d+)?)$/.test(cell);
-  const text = isHarmless ? cell : cell.replace(/^\s*[=+\-@＝＋－＠]|^[\t\r]/, "'$&");
-  return /^$|[",;\t\r\n]|^ | $/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+  return isHarmless ? cell : cell.replace(/^\s*[=+\-@＝＋－＠]|^[\t\r]/, "'$&");
 }
 
-function jsonLines({ columns, rows }: SqlResult): string[] {
+/** Gives a repeated column name its position as a suffix. */
+export function distinctNames(columns: readonly string[]): string[] {
   const taken = new Set<string>();
-  const keys = columns.map((title, at) => {
-    let name = title;
+  return columns.map((column, at) => {
+    let name = column;
     while (taken.has(name)) name = `${name}_${at + 1}`;
     taken.add(name);
-    return JSON.stringify(name);
+    return name;
   });
-  const value = (cell: Cell): string =>
+}
+
+function jsonLines(result: SqlResult): string[] {
+  const keys = distinctNames(result.columns).map((name) => JSON.stringify(name));
+  const textOf = (cell: Cell): string =>
     cell === null || typeof cell === 'string' ? JSON.stringify(cell) : numberText(cell);
-  const objects = rows.map(
-    (row) => `{${row.map((cell, at) => `${keys[at]}:${value(cell)}`).join(',')}}`,
-  );
-  return [`[${objects.join(',\n')}]`];
+  return result.rows.map((_, row) => {
+    const members = rowTexts(result, row, textOf).map((text, at) => `${keys[at]}:${text}`);
+    return `{${members.join(',')}}`;
+  });
 }

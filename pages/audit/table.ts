@@ -1,12 +1,13 @@
 /** Shows the result of a query as a table. */
-import { cellText } from '../../node/sql/format.ts';
+import { cellText, rowTexts } from '../../node/sql/format.ts';
 import type { SqlResult } from '../../node/sql/result.ts';
 import { count, element } from '../elements.ts';
 
 /** Cells that are shown at once. */
 const cellCountMax = 2_000;
 
-export function tableView({ columns, rows }: SqlResult): readonly HTMLElement[] {
+export function tableView(result: SqlResult): readonly HTMLElement[] {
+  const { columns, rows } = result;
   const hasStrings = columns.map((_, at) => rows.some((row) => typeof row[at] === 'string'));
   const classOf = (at: number): string => (hasStrings[at] ? '' : 'figure');
   const headers = columns.map((title, at) =>
@@ -16,15 +17,16 @@ export function tableView({ columns, rows }: SqlResult): readonly HTMLElement[] 
   const more = element('button', { type: 'button' }, 'Show more rows');
   const addRows = (): void => {
     const from = body.childElementCount;
-    for (const row of rows.slice(
-      from,
+    const end = Math.min(
       from + Math.ceil(cellCountMax / Math.max(columns.length, 10)),
-    )) {
-      const cells = row.map((cell, at) =>
+      rows.length,
+    );
+    for (let row = from; row < end; row++) {
+      const cells = rowTexts(result, row, cellText).map((text, at) =>
         element(
           'td',
-          { className: cell === null ? `${classOf(at)} hint` : classOf(at), dir: 'auto' },
-          cellText(cell),
+          { className: rows[row]![at] === null ? `${classOf(at)} hint` : classOf(at), dir: 'auto' },
+          text,
         ),
       );
       body.append(element('tr', {}, ...cells));

@@ -2,7 +2,7 @@
 import { parquetMetadata, parquetSchema, type RowGroup, type SchemaTree } from 'hyparquet';
 import { SqlError } from '../error.ts';
 import type { SeekableFile } from '../source.ts';
-import type { Leaf } from './leaf.ts';
+import type { LeafColumn } from './leaf.ts';
 import {
   damaged,
   decoding,
@@ -17,7 +17,7 @@ import { type Converter, converterOf, type Position, safeKey, typeOf } from './v
 export type Field = {
   readonly name: string;
   readonly node: SchemaTree;
-  readonly leaves: readonly Leaf[];
+  readonly leaves: readonly LeafColumn[];
   /** Why the column cannot be read, or null if it can. */
   readonly problem: string | null;
 };
@@ -61,8 +61,8 @@ export async function readFooter(file: SeekableFile, path: string): Promise<Foot
 }
 
 /** Also adjusts the tree, so that the library assembles nested values without losing any. */
-function leavesOf(root: SchemaTree, firstIndex: number, path: string): Leaf[] {
-  const leaves: Leaf[] = [];
+function leavesOf(root: SchemaTree, firstIndex: number, path: string): LeafColumn[] {
+  const leaves: LeafColumn[] = [];
   const column = root.element.name;
   const visit = (node: SchemaTree, parents: readonly SchemaTree[]): void => {
     if (parents.length === schemaDepthMax)
@@ -99,7 +99,7 @@ function leavesOf(root: SchemaTree, firstIndex: number, path: string): Leaf[] {
   return leaves;
 }
 
-function problemOf(leaves: readonly Leaf[], groups: readonly RowGroup[]): string | null {
+function problemOf(leaves: readonly LeafColumn[], groups: readonly RowGroup[]): string | null {
   for (const { node, index } of leaves) {
     const type = typeOf(node.element);
     if (type === 'INTERVAL' || type === 'BSON')

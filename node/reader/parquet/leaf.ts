@@ -15,7 +15,7 @@ import {
 import { isCount, type PageHeader, type Pages, readerOf } from './pages.ts';
 import type { Converter } from './values.ts';
 
-export type Leaf = {
+export type LeafColumn = {
   readonly node: SchemaTree;
   /** The name of the table's column that this leaf belongs to. */
   readonly column: string;
@@ -34,7 +34,7 @@ export type Entries = {
 };
 
 /** The estimated memory of all open pages and dictionaries of a row group. */
-export type Memory = { bytes: number };
+export type PageMemory = { bytes: number };
 
 type Encoding = Parameters<typeof readDataPage>[1]['encoding'];
 
@@ -48,10 +48,10 @@ const viewBytes = 128;
 const batchValueBytes = 96;
 
 export class LeafReader {
-  readonly #leaf: Leaf;
+  readonly #leaf: LeafColumn;
   readonly #pages: Pages;
   readonly #path: string;
-  readonly #memory: Memory;
+  readonly #memory: PageMemory;
   /** The entries in pages that have not been read yet. */
   #unread: number;
   /** The entries that have been decoded but not taken. */
@@ -69,7 +69,7 @@ export class LeafReader {
   /** Whether no row has been taken since the last page was read. */
   #isInsideRow = false;
 
-  constructor(leaf: Leaf, pages: Pages, entries: number, path: string, memory: Memory) {
+  constructor(leaf: LeafColumn, pages: Pages, entries: number, path: string, memory: PageMemory) {
     this.#leaf = leaf;
     this.#pages = pages;
     this.#unread = entries;

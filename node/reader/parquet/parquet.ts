@@ -22,7 +22,7 @@ import { damaged, decoding, mebibytes, rowBytesMax, rowTooLarge, tooLarge } from
 import { Pages } from './pages.ts';
 import { cellOf, parsers } from './values.ts';
 
-type Column = Field & { readonly index: number; readonly cell: (value: never) => string };
+type NeededField = Field & { readonly index: number; readonly cell: (value: never) => string };
 
 /** The cells that are decoded at a time. */
 const batchCells = 8_192;
@@ -35,7 +35,7 @@ const readAheadBytes = 32 * 2 ** 20;
 export async function* parquetRows(file: SeekableFile, source: FileSource): RowChunks {
   const { path } = source;
   const { fields, groups } = await readFooter(file, path);
-  const columns: Column[] = [];
+  const columns: NeededField[] = [];
   for (const [at, writer] of source.writersOf(fields.map(({ name }) => name)).entries()) {
     const field = fields[at]!;
     if (field.problem !== null) writer.unreadable(field.problem);
@@ -65,7 +65,7 @@ export async function* parquetRows(file: SeekableFile, source: FileSource): RowC
 type Batch = { readonly rows: number; readonly values: readonly (readonly unknown[])[] };
 
 function rowWriter(
-  columns: readonly Column[],
+  columns: readonly NeededField[],
   source: FileSource,
 ): (batch: Batch) => Generator<Uint8Array> {
   const tabs = columns.map(({ index }, at) => '\t'.repeat(index - (columns[at - 1]?.index ?? 0)));
@@ -94,7 +94,7 @@ function rowWriter(
 
 async function* batchesOf(
   group: RowGroup,
-  columns: readonly Column[],
+  columns: readonly NeededField[],
   file: SeekableFile,
   path: string,
 ): AsyncGenerator<Batch> {
@@ -115,7 +115,7 @@ async function* batchesOf(
   for (let left = Number(group.num_rows); left > 0; ) {
     let rows = Math.min(left, batchRows);
     for (const reader of readers.values()) rows = await reader.prepare(rows);
-    const valuesOf = (column: Column): readonly unknown[] =>
+    const valuesOf = (column: NeededField): readonly unknown[] =>
       assembled(
         column,
         column.leaves.map((leaf) => readers.get(leaf)!.take(rows)),
@@ -129,7 +129,7 @@ async function* batchesOf(
 }
 
 function assembled(
-  { node, leaves }: Column,
+  { node, leaves }: NeededField,
   entries: readonly Entries[],
   rows: number,
 ): readonly unknown[] {

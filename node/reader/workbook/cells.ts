@@ -18,8 +18,8 @@ const stylePattern = /\ss\s*=\s*["'](\d+)/;
 const valuePattern = /<(?:\w+:)?v(?:[\s/][^<>]*)?>([^<]*)/;
 const formulaPattern = /<(?:\w+:)?f[\s/>]/;
 
-type Source = Pick<FileSource, 'path' | 'note'>;
-type Cell = {
+export type SheetSource = Pick<FileSource, 'path' | 'note'>;
+type SheetCell = {
   readonly row: number;
   readonly column: number;
   readonly tag: string;
@@ -43,7 +43,7 @@ export function plainXml(xml: string): string {
 }
 
 /** Yields the cells that have content. A row or cell without a reference follows the one before it. */
-function* cellsOf(xml: string, path: string): Generator<Cell> {
+function* cellsOf(xml: string, path: string): Generator<SheetCell> {
   const tags = /<(\/?(?:\w+:)?(row|c|sheetData))(?=[\s/>])[^<>]*>/g;
   let [row, column] = [0, 0];
   for (let found = tags.exec(xml); found !== null; found = tags.exec(xml)) {
@@ -71,7 +71,11 @@ function columnName(column: number): string {
 }
 
 /** Numbers, dates, booleans and errors become the strings that the CSV will have. */
-export function rewrittenSheet(xml: string, book: Workbook, { path, note }: Source): Uint8Array {
+export function rewrittenSheet(
+  xml: string,
+  book: Workbook,
+  { path, note }: SheetSource,
+): Uint8Array {
   const pieces: Uint8Array[] = [];
   const errors = { count: 0, first: '' };
   const missing = { count: 0, first: '' };

@@ -69,10 +69,10 @@ export async function* parquetRows(
   }
 }
 
-type CellWriter = (value: unknown, tally: ColumnTally, place: () => string) => string;
+type ValueWriter = (value: unknown, tally: ColumnTally, place: () => string) => string;
 
 /** For a decimal, this removes the field's annotation, because the library would round the value. */
-function cellWriter(field: SchemaElement): CellWriter {
+function cellWriter(field: SchemaElement): ValueWriter {
   const { type, converted_type: converted, logical_type: logical } = field;
   if (converted === 'DECIMAL' || logical?.type === 'DECIMAL') {
     const scale = logical?.type === 'DECIMAL' ? logical.scale : (field.scale ?? 0);
