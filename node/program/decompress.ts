@@ -19,8 +19,8 @@ export type PackedFile = {
  */
 const freeBytes = 256 * 1024 * 1024;
 const ratioMax = 500;
-/** Input bytes per step, so that input which is only read ahead hardly raises that limit. */
-const stepBytes = 256 * 1024;
+/** Input is read in growing steps, so that what a decoder reads ahead hardly raises that limit. */
+const stepBytesMin = 1024;
 
 /** Recognizes a compressed file by its first four bytes. */
 export function compressionOf(head: Uint8Array): 'gzip' | 'zstd' | null {
@@ -37,9 +37,14 @@ export async function* unpacked(given: AsyncIterable<Uint8Array>, { path }: Pack
   async function* steps(): Pieces {
     try {
       for await (const piece of pieces)
-        for (let at = 0; at < piece.length; at += stepBytes) {
-          inputBytes += Math.min(stepBytes, piece.length - at);
-          yield piece.subarray(at, at + stepBytes);
+        for (let at = 0; at < piece.length; ) {
+          const step = piece.subarray(
+            at,
+            at + Math.min(pieceBytes, stepBytesMin + Math.floor(inputBytes / 8)),
+          );
+          at += step.length;
+          inputBytes += step.length;
+          yield step;
         }
     } catch (error) {
       readError = error;
@@ -48,18 +53,22 @@ export async function* unpacked(given: AsyncIterable<Uint8Array>, { path }: Pack
   }
   const source = steps();
   const held: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   let outputBytes = 0;
-  let yieldedBytes = 0;
+  let joinedBytes = 0;
   try {
     for await (const piece of (format === 'gzip' ? gunzip : unzstd)(source, path)) {
       outputBytes += piece.length;
-      if (outputBytes > Math.max(freeBytes, ratioMax * inputBytes))
+      const isSuspect = outputBytes > ratioMax * inputBytes;
+      if (isSuspect && outputBytes > freeBytes)
         throw new ClientError({ code: 'INPUT_COMPRESSION_RATIO', path, freeBytes, ratioMax });
       // A small piece is copied, because it would keep the decoder's whole buffer in memory.
       if (piece.length > 0) held.push(piece.length < 4_096 ? new Uint8Array(piece) : piece);
-      if (outputBytes - yieldedBytes < pieceBytes) continue;
-      yieldedBytes = outputBytes;
-      yield joinBytes(held.splice(0));
+      if (outputBytes - joinedBytes < pieceBytes) continue;
+      joinedBytes = outputBytes;
+      chunks.push(joinBytes(held.splice(0)));
+      // Parsing is much slower than decompressing, so a possible bomb is held back until it is decided.
+      if (!isSuspect) yield* chunks.splice(0);
     }
   } catch (cause) {
     if (readError !== null || cause instanceof ClientError) throw readError ?? cause;
@@ -68,6 +77,7 @@ export async function* unpacked(given: AsyncIterable<Uint8Array>, { path }: Pack
     // Not awaited: a decoder that reads ahead may still be waiting for a slow source.
     source.return().catch(() => undefined);
   }
+  yield* chunks;
   yield joinBytes(held);
 }
 

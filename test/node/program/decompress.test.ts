@@ -56,7 +56,7 @@ describe.each([
 
   test('passes on an error of the source, and closes a source that is not read to its end', async () => {
     prepare();
-    const file = compress(Buffer.alloc(2 ** 21, sample));
+    const file = compress(Buffer.alloc(2 ** 21, [...Array(9_000).keys()].join()));
     const failure = new Error('the disk failed');
     let closed = 0;
     async function* source(count: number): AsyncGenerator<Uint8Array> {

@@ -49,7 +49,9 @@ test.each([gzipSync, zstd])('a bomb is stopped, but not a large file: %#', async
   };
   const lines = Buffer.alloc(16 * mebibyte, '\n');
   await expect(read(lines, 256)).rejects.toMatchObject({ code: 'INPUT_COMPRESSION_RATIO' });
-  expect(bytes).toBeLessThanOrEqual(256 * mebibyte);
+  expect(bytes).toBeLessThanOrEqual(4 * mebibyte);
+  await read(lines, 16);
+  expect(bytes).toBe(256 * mebibyte);
   lines.set(noise(64 * 1024));
   await read(lines, 40);
   expect(bytes).toBe(640 * mebibyte);
