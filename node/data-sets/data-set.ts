@@ -13,13 +13,11 @@
  * A job signs the root of its items, as with any input, so nobody has to trust anything in this folder.
  */
 import { stat } from 'node:fs/promises';
-import { joinBytes } from '../../protocol/bytes.ts';
-import { InputError } from '../../protocol/input/error.ts';
-import { itemCountMax } from '../../protocol/params.ts';
 import { isStoreUrl, type ObjectStore, openStore } from '../object-store/client.ts';
-import { diskFile, findFiles, isPassedOver } from '../program/find-files.ts';
+import { diskFile, findFiles } from '../program/find-files.ts';
 import type { InputFile } from '../program/input.ts';
 import { DataError } from './error.ts';
+import { type ListingUser, listObjects, objectFile } from './stored-files.ts';
 
 /** One version of a file. */
 export type DataFile = {
@@ -69,33 +67,19 @@ export async function openStores(
 export async function listFiles(
   { source, to }: DataSource,
   stores: DataStores,
-  signal: AbortSignal,
+  user: ListingUser,
 ): Promise<readonly DataFile[]> {
+  if (stores.source !== null) return listObjects(stores.source, { source, to }, user);
   const files: DataFile[] = [];
-  if (stores.source === null) {
-    for (const { path, name, bytes } of await findFiles([source], { mayBeEmpty: true })) {
-      if (bytes === null)
-        throw new DataError(
-          'DATA_SET_SOURCE',
-          `${path} can be read only once: it is not a regular file`,
-        );
-      files.push({ url: path, name, bytes, etag: await diskTag(path) });
-    }
-    return files;
+  for (const { path, name, bytes } of await findFiles([source], { mayBeEmpty: true })) {
+    if (bytes === null)
+      throw new DataError(
+        'DATA_SET_SOURCE',
+        `${path} can be read only once: it is not a regular file`,
+      );
+    files.push({ url: path, name, bytes, etag: await diskTag(path) });
   }
-  const folder = source.endsWith('/') ? source : `${source}/`;
-  for (const { url, bytes, etag } of await stores.source.list(source, signal)) {
-    const isBelow = url.startsWith(folder);
-    const name = url.slice(isBelow ? folder.length : url.lastIndexOf('/') + 1).normalize('NFC');
-    const isPacked = to !== null && url.startsWith(to);
-    if (isBelow && (isPacked || name.split('/').some((one) => one === '' || isPassedOver(one))))
-      continue;
-    files.push({ url, name, bytes, etag });
-  }
-  if (files.length === 0) throw new DataError('DATA_SET_SOURCE', `there is no file in ${source}`);
-  if (files.length > itemCountMax)
-    throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
-  return files.sort((a, b) => (a.name < b.name ? -1 : 1));
+  return files;
 }
 
 /** Includes ctime, because tools that copy a file can preserve its mtime but not its ctime. */
@@ -131,17 +115,9 @@ export function inputFiles(
   signal: AbortSignal,
 ): readonly InputFile[] {
   return set.files.map((file) => {
+    if (store !== null) return objectFile(store, file, set.source, signal);
     const { url, name, bytes } = file;
     const known = { path: url, name, bytes, isFound: url !== set.source };
-    if (store !== null)
-      return {
-        ...known,
-        open: (own = signal) => store.read(file, own),
-        slice: (start, end) =>
-          start >= Math.min(end, bytes)
-            ? Promise.resolve(new Uint8Array())
-            : wholeOf(store.read(file, signal, { start, end: Math.min(end, bytes) })),
-      };
     const check = async (): Promise<void> => {
       if ((await diskTag(url)) !== file.etag) throw changedError(set, `${url} has changed`);
     };
@@ -155,10 +131,4 @@ export function inputFiles(
       slice: async (start, end) => (await found()).slice!(start, end).finally(check),
     };
   });
-}
-
-export async function wholeOf(pieces: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const all: Uint8Array[] = [];
-  for await (const piece of pieces) all.push(piece);
-  return joinBytes(all);
 }

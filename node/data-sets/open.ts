@@ -37,10 +37,7 @@ export async function openListed(name: string, user: DataUser): Promise<OpenData
 export async function openData(name: string, user: DataUser): Promise<OpenDataSet> {
   const data = await openListed(name, user);
   const { set, stores } = data;
-  const { added, changed, removed } = changesOf(
-    set.files,
-    await listFiles(set, stores, user.signal),
-  );
+  const { added, changed, removed } = changesOf(set.files, await listFiles(set, stores, user));
   if (changed.length > 0) throw changedError(set, `${someOf(changed, 'has', 'have')} changed`);
   if (removed.length > 0) throw changedError(set, `${someOf(removed, 'was', 'were')} removed`);
   if (added.length > 0)

@@ -10,9 +10,9 @@ import { itemUploads } from '../client/jobs/item-uploads.ts';
 import type { SuppliedInput } from '../client/jobs/upload-input.ts';
 import type { StoredPlace } from '../interfaces.ts';
 import { isPlaceable, type StoredObject, StoreError } from '../object-store/client.ts';
-import { wholeOf } from './data-set.ts';
 import { DataError } from './error.ts';
 import type { CutItem, DataItem, DataItems, ItemSink, OpenDataSet } from './items.ts';
+import { wholeOf } from './stored-files.ts';
 
 /** Number of items that are compressed and written concurrently. */
 const compressedAtOnce = 8;

@@ -3,6 +3,7 @@ import type { Emit } from '../client/jobs/events.ts';
 import type { DataSetInput } from '../client/jobs/host.ts';
 import { reportReading } from '../client/jobs/read-progress.ts';
 import { listItems } from '../data-sets/items.ts';
+import { markManaged } from '../data-sets/managed-tables.ts';
 import { type DataUser, openData } from '../data-sets/open.ts';
 import { openSupply } from '../data-sets/supply.ts';
 import { checkParameters, type ReadItem } from '../program/input.ts';
@@ -13,7 +14,10 @@ export async function dataSetInput(
   user: DataUser & { readonly emit: Emit },
 ): Promise<DataSetInput> {
   const { signal, warn, emit } = user;
-  const data = await openData(name, user);
+  const opened = await openData(name, user);
+  const { source } = opened.stores;
+  const peek = source === null ? undefined : (folder: string) => source.peek(folder, signal);
+  const data = { ...opened, files: await markManaged(opened.files, peek) };
   const list: DataSetInput['listItems'] = async (plan, { gateway, keys }) => {
     const { program, input, upload: uploads = false } = plan;
     const submitter = keys.publicKey;

@@ -37,6 +37,7 @@ export function openHost(options: HostOptions): JobHost {
   return {
     findFiles,
     findLinkedFiles,
+    findTable: async (paths) => (await import('./find-table.ts')).findTable(paths, user),
     loadProgram: async (name) =>
       (await import('../authoring/load-program.ts')).loadProgram(name, resolvePath),
     readCommand: async (path) =>

@@ -1,10 +1,10 @@
 /** The S3 and HTTPS client for commands: lists, reads and writes the objects that the user names. */
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import { z } from 'zod';
 import { prefixAddress, type StoreAccess } from './allowed.ts';
-import { type StoreEnvironment, userSettings } from './credentials.ts';
-import { EmptyPrefixError, StoreError } from './error.ts';
+import type { StoreEnvironment } from './credentials.ts';
+import { EmptyPrefixError, isInaccessible, StoreError } from './error.ts';
+import { listKeys, listPage, pageBytesMax } from './listing.ts';
 import { defaultRegion, escaped, isEndpoint, isRegion, nameOf } from './names.ts';
 import {
   answerText,
@@ -14,6 +14,7 @@ import {
   type StoreRetryPolicy,
   type StoreTarget,
 } from './requests.ts';
+import { userSettings } from './user-settings.ts';
 
 export type { StoreAccess } from './allowed.ts';
 export { StoreError } from './error.ts';
@@ -30,6 +31,10 @@ export type StoredObject = {
 export type ObjectStore = {
   /** Lists one object, or all objects under a prefix in key order. The result is never empty. */
   readonly list: (url: string, signal: AbortSignal) => Promise<StoredObject[]>;
+  /** Lists the objects whose `s3://` names begin with this text, if there are any. */
+  readonly startingWith: (url: string, signal: AbortSignal) => Promise<StoredObject[]>;
+  /** The first names below a prefix; none if it may not be listed. */
+  readonly peek: (url: string, signal: AbortSignal) => Promise<string[]>;
   /** Resumes after a broken connection; throws if the object has changed. The range end is exclusive. */
   readonly read: (
     object: StoredObject,
@@ -49,12 +54,6 @@ export type OpenStoreOptions = {
   readonly retryPolicy?: StoreRetryPolicy;
 };
 
-/** Maximum objects in a listing, which is held in memory, and maximum size of one listing page. */
-const listedCountMax = 4 * 1024 * 1024;
-const pageBytesMax = 16 * 1024 * 1024;
-/** Maximum pages in a listing. A store may send empty pages while it skips deleted objects. */
-const pageCountMax = 65_536;
-
 /**
  * Opens the store for a name, without connecting yet. The user's S3 keys are never sent to a web server.
  * @throws StoreError OBJECT_NAME, OBJECT_CREDENTIALS
@@ -69,32 +68,50 @@ export async function openStore(url: string, options: OpenStoreOptions): Promise
     if (bucket !== null && segments.some((one) => one === '.' || one === '..'))
       throw new StoreError('OBJECT_NAME', url, 'a key with . or .. as a part has no address');
     const address = bucket === null ? url : access.address + segments.map(escaped).join('/');
-    return { url, address, region, keys, retryPolicy };
+    return { url, address, region, keys, retryPolicy, environment: options.environment };
+  };
+  const bucketOf = (url: string): StoreTarget => ({ ...targetOf(url), address: access.address });
+  const keyOf = (url: string): string => nameOf(url).segments.join('/');
+  const startingWith: ObjectStore['startingWith'] = async (start, signal) => {
+    const objects: StoredObject[] = [];
+    for (const entry of await listKeys(bucketOf(start), keyOf(start), signal)) {
+      const url = `${prefix.origin}/${entry.Key}`;
+      // Web consoles create an empty object for each folder.
+      if (url.endsWith('/') && !entry.Size) continue;
+      const bytes = entry.Size ?? (await describe(targetOf(url), signal)).bytes;
+      objects.push({ url, bytes, etag: tagOf(entry.ETag, entry.LastModified) });
+    }
+    return objects;
   };
   return {
     access,
+    startingWith,
+    peek: async (url, signal) => {
+      const key = keyOf(url);
+      const page = await ifAccessible(listPage(bucketOf(url), key, undefined, signal));
+      return page?.Contents.map(({ Key }) => Key.slice(key.length)) ?? [];
+    },
     list: async (url, signal) => {
       const target = targetOf(url);
       if (prefix.bucket === null) return [await describe(target, signal)];
-      const key = nameOf(url).segments.join('/');
-      const under = (folder: string) => listBelow(access, target, folder, signal);
-      if (key === '' || key.endsWith('/')) return under(key);
-      try {
-        return [await describe(target, signal)];
-      } catch (error) {
-        // Without read permission, a missing key is reported as denied.
-        if (!(error instanceof StoreError && /MISSING|DENIED/.test(error.code))) throw error;
-        return under(`${key}/`).catch((second: unknown) => {
-          throw second instanceof StoreError && /MISSING|DENIED/.test(second.code) ? error : second;
-        });
+      if (keyOf(url) === '' || url.endsWith('/')) {
+        const objects = await startingWith(url, signal);
+        if (objects.length === 0) throw new EmptyPrefixError(url);
+        return objects;
       }
+      const described = describe(target, signal);
+      // Some tools mark a folder with an empty object that has the folder's name.
+      const hasContent = ((await ifAccessible(described))?.bytes ?? 0) > 0;
+      const below = hasContent ? null : await ifAccessible(startingWith(`${url}/`, signal));
+      return below?.length ? below : [await described];
     },
     read: (object, signal, { start, end } = { start: 0, end: object.bytes }) => {
       const check = (response: IncomingMessage, bytes: number | null): void => {
         if ((bytes ?? object.bytes) !== object.bytes || !hasTag(response, object.etag))
           throw new StoreError('OBJECT_CHANGED', object.url, 'it has changed since it was listed');
       };
-      return readRange(targetOf(object.url), { start, end, skippedMax: Infinity, check }, signal);
+      const range = { start, end, skippedMax: Infinity, isToEnd: end === object.bytes, check };
+      return readRange(targetOf(object.url), range, signal);
     },
     put: async (url, body, signal) => {
       if (prefix.bucket === null)
@@ -105,6 +122,10 @@ export async function openStore(url: string, options: OpenStoreOptions): Promise
       );
     },
   };
+}
+
+function ifAccessible<T>(request: Promise<T>): Promise<T | null> {
+  return request.catch((error: unknown) => (isInaccessible(error) ? null : Promise.reject(error)));
 }
 
 async function userAccess(url: string, options: OpenStoreOptions): Promise<StoreAccess> {
@@ -151,70 +172,4 @@ function describe(target: StoreTarget, signal: AbortSignal): Promise<StoredObjec
     response.destroy();
     return { url: target.url, bytes, etag: tagOf(etag, modified) };
   });
-}
-
-const listingSchema = z.object({
-  ListBucketResult: z.object({
-    IsTruncated: z.string().optional(),
-    NextContinuationToken: z.string().optional(),
-    Contents: z
-      .array(
-        z.object({
-          Key: z.string(),
-          Size: z.coerce.number().int().min(0).default(0),
-          ETag: z.string().optional(),
-          LastModified: z.string().optional(),
-        }),
-      )
-      .default([]),
-  }),
-});
-
-async function listBelow(
-  { address, prefix }: StoreAccess,
-  target: StoreTarget,
-  folder: string,
-  signal: AbortSignal,
-): Promise<StoredObject[]> {
-  const { XMLParser } = await import('fast-xml-parser');
-  const parser = new XMLParser({
-    parseTagValue: false,
-    trimValues: false,
-    htmlEntities: true,
-    isArray: (name) => name === 'Contents',
-  });
-  const malformed = (reason: string) => new StoreError('OBJECT_ANSWER', target.url, reason);
-  const objects = new Map<string, StoredObject>();
-  const tokens = new Set<string>();
-  for (let more = ''; ; ) {
-    const listing = {
-      ...target,
-      address: `${address}?list-type=2&prefix=${escaped(folder)}${more}`,
-    };
-    const text = await exchange(listing, {}, signal, (answer) => answerText(answer, pageBytesMax));
-    let page: z.infer<typeof listingSchema>['ListBucketResult'];
-    try {
-      page = listingSchema.parse(parser.parse(text ?? '')).ListBucketResult;
-    } catch {
-      throw malformed(`${new URL(address).host} sent no listing of S3: is the endpoint right?`);
-    }
-    for (const { Key: key, Size: bytes, ETag, LastModified } of page.Contents) {
-      // Web consoles create an empty object for each folder.
-      if (!key.startsWith(folder) || (key.endsWith('/') && bytes === 0)) continue;
-      objects.set(key, { url: `${prefix.origin}/${key}`, bytes, etag: tagOf(ETag, LastModified) });
-    }
-    if (objects.size > listedCountMax)
-      throw malformed(`it has more than ${listedCountMax} objects: name a longer prefix`);
-    if (page.IsTruncated?.trim() !== 'true') break;
-    const token = page.NextContinuationToken;
-    if (!token || tokens.has(token) || tokens.size >= pageCountMax)
-      throw malformed('its listing is cut short, and the store does not go on with it');
-    tokens.add(token);
-    more = `&continuation-token=${escaped(token)}`;
-  }
-  if (objects.size === 0) throw new EmptyPrefixError(target.url);
-  return [...objects]
-    .map(([key, object]) => ({ order: Buffer.from(key), object }))
-    .sort((a, b) => a.order.compare(b.order))
-    .map(({ object }) => object);
 }

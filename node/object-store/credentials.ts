@@ -1,6 +1,5 @@
-/** Reads S3 keys from files and from the environment, and never requests them from a server. */
+/** Reads S3 keys from files, and never requests them from a server. */
 import { readFile, stat } from 'node:fs/promises';
-import { join } from 'node:path';
 import { savedText } from '../saved-text.ts';
 import { isMissing, systemReason } from '../system-error.ts';
 import { StoreError } from './error.ts';
@@ -17,13 +16,13 @@ export type KeySource = () => Promise<StoreKeys | null>;
 export type StoreEnvironment = Readonly<Record<string, string | undefined>>;
 
 /** Values by normalized name: lowercase, without an `aws` prefix and without separators. */
-type KeyValues = ReadonlyMap<string, string>;
+export type KeyValues = ReadonlyMap<string, string>;
 
 const fileBytesMax = 1024 * 1024;
 /** Milliseconds for which the keys of a file are used before it is read again. */
 const keptMs = 1_000;
 
-const plainName = (name: string): string => name.toLowerCase().replace(/^aws|[^a-z\d]/g, '');
+export const plainName = (name: string): string => name.toLowerCase().replace(/^aws|[^a-z\d]/g, '');
 
 /**
  * Reads the values of a profile from any format in which Amazon's tools write keys: a credentials or
@@ -41,18 +40,38 @@ export function keyValues(text: string, profile: string): KeyValues {
     const [names = [], row = []] = lines.map((line) => line.replaceAll('"', '').split(/[,;]/));
     return new Map(names.map((name, at) => [plainName(name), row[at] ?? '']));
   }
-  const sections = lines.map((line) => /^\[\s*(?:profile\s+)?(.*?)\s*\]/.exec(line)?.[1]);
-  let isWanted = true;
-  for (const [at, line] of lines.entries()) {
-    if (sections[at] !== undefined) isWanted = sections[at] === profile;
-    const [, name, value] =
-      /^(?:export |set |\$env:)?(\w+)\s*[=:]\s*["']?([^\s"']+)/i.exec(line) ?? [];
-    if (isWanted && name !== undefined) values.set(plainName(name), value!);
-  }
-  return values;
+  return sectionValues(text, profile);
 }
 
-function keysOf(values: KeyValues, origin: string): StoreKeys | null {
+/** A setting that is nested under `s3 =` replaces the general one; other nested settings do not. */
+function sectionValues(text: string, wanted: string): KeyValues {
+  const general = new Map<string, string>();
+  const ofS3 = new Map<string, string>();
+  let isWanted = true;
+  let parent: { readonly name: string; readonly indent: number } | null = null;
+  for (const line of text.split('\n')) {
+    const section = sectionName(line);
+    if (section !== undefined) [isWanted, parent] = [section === wanted, null];
+    const [, name, value] =
+      /^\s*(?:export |set |\$env:)?(\w+)\s*[=:](?:\s+[#;]|\s*["']?([^\s"']*))/i.exec(line) ?? [];
+    if (!isWanted || name === undefined) continue;
+    const indent = line.search(/\S/);
+    if (parent !== null && indent <= parent.indent) parent = null;
+    if (!value) parent ??= { name, indent };
+    else if (parent === null || !/^(endpoint_url|region)$/i.test(name))
+      general.set(plainName(name), value);
+    else if (/^s3(api)?$/i.test(parent.name)) ofS3.set(plainName(name), value);
+    else general.set(`${parent.name}.${name}`, value);
+  }
+  return new Map([...general, ...ofS3]);
+}
+
+function sectionName(line: string): string | undefined {
+  const name = /^\s*\[\s*(?:profile\s+)?(.*?)\s*\]/.exec(line)?.[1];
+  return name?.replace(/["']/g, '').replace(/\s+/g, ' ');
+}
+
+export function keysOf(values: KeyValues, origin: string): StoreKeys | null {
   const accessKeyId = values.get('accesskeyid');
   const secretAccessKey = values.get('secretaccesskey');
   const sessionToken = values.get('sessiontoken');
@@ -65,7 +84,7 @@ function keysOf(values: KeyValues, origin: string): StoreKeys | null {
 }
 
 /** Null if there is no such file. */
-async function fileText(path: string): Promise<string | null> {
+export async function fileText(path: string): Promise<string | null> {
   try {
     const { size } = await stat(path);
     const text = size > fileBytesMax ? null : savedText(await readFile(path));
@@ -82,8 +101,8 @@ export function fileKeys(path: string, profile = 'default'): KeySource {
   const read = async (): Promise<StoreKeys> => {
     const text = await fileText(path);
     if (text === null) throw new StoreError('OBJECT_CREDENTIALS', path, 'there is no such file');
-    const sections = [...text.matchAll(/^\s*\[\s*(?:profile\s+)?(.*?)\s*\]/gm)];
-    const keys = keysOf(keyValues(text, sections.length === 1 ? sections[0]![1]! : profile), path);
+    const sections = text.split('\n').flatMap((line) => sectionName(line) ?? []);
+    const keys = keysOf(keyValues(text, sections.length === 1 ? sections[0]! : profile), path);
     if (keys !== null) return keys;
     const expected = `expected aws_access_key_id and aws_secret_access_key, alone or under [${profile}]`;
     throw new StoreError('OBJECT_CREDENTIALS', path, expected);
@@ -95,56 +114,5 @@ export function fileKeys(path: string, profile = 'default'): KeySource {
     const keys = await read().catch((error: unknown) => last?.keys ?? Promise.reject(error));
     last = { keys, atMs: performance.now() };
     return keys;
-  };
-}
-
-export type UserSettings = {
-  readonly keys: KeySource;
-  readonly endpoint: string | undefined;
-  readonly region: string | undefined;
-};
-
-/**
- * Reads settings from the `AWS_…` variables and the files in `~/.aws`.
- * @throws StoreError OBJECT_CREDENTIALS
- */
-export async function userSettings(
-  environment: StoreEnvironment,
-  credentialsFile: string | undefined,
-): Promise<UserSettings> {
-  const variables = new Map(
-    Object.entries(environment).flatMap(([name, value]) =>
-      name.startsWith('AWS_') && value?.trim() ? [[plainName(name), value.trim()] as const] : [],
-    ),
-  );
-  const profile = variables.get('profile') ?? 'default';
-  const home = environment.HOME ?? environment.USERPROFILE;
-  const readAwsFile = async (variable: string, name: string) => {
-    const path = variables.get(variable) ?? (home && join(home, '.aws', name));
-    const text = path ? await fileText(path) : null;
-    return { path: path ?? name, values: keyValues(text ?? '', profile) };
-  };
-  const config = await readAwsFile('configfile', 'config');
-  const findKeys = async (): Promise<KeySource> => {
-    if (credentialsFile !== undefined) return fileKeys(credentialsFile, profile);
-    const given = keysOf(variables, 'AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY');
-    if (given !== null) return async () => given;
-    const shared = await readAwsFile('sharedcredentialsfile', 'credentials');
-    for (const { path, values } of [shared, config])
-      if (keysOf(values, path) !== null) return fileKeys(path, profile);
-    if (!variables.has('profile')) return async () => null;
-    const remedy = 'set the variables that `aws configure export-credentials --format env` prints';
-    throw new StoreError('OBJECT_CREDENTIALS', shared.path, `[${profile}] has no keys: ${remedy}`);
-  };
-  const keys = await findKeys();
-  await keys();
-  return {
-    keys,
-    endpoint:
-      variables.get('endpointurls3') ??
-      variables.get('endpointurl') ??
-      config.values.get('endpointurl'),
-    region:
-      variables.get('region') ?? variables.get('defaultregion') ?? config.values.get('region'),
   };
 }

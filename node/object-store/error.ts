@@ -28,7 +28,7 @@ export class StoreError extends ProtocolError<StoreErrorDetail> {
 
   constructor(code: StoreErrorCode, url: string, reason: string, cause?: unknown) {
     const shown = shownUrl(url);
-    const line = plainText(reason, 400);
+    const line = plainText(reason, 600);
     super({ code, url: shown }, `${shown}: ${line}`, cause === undefined ? undefined : { cause });
     this.reason = line;
   }
@@ -39,6 +39,11 @@ export class EmptyPrefixError extends StoreError {
   constructor(url: string) {
     super('OBJECT_MISSING', url, 'there is no object with this name or prefix');
   }
+}
+
+/** Whether an object may not exist. Without permission to list, a missing key is reported as denied. */
+export function isInaccessible(error: unknown): boolean {
+  return error instanceof StoreError && ['OBJECT_MISSING', 'OBJECT_DENIED'].includes(error.code);
 }
 
 /**

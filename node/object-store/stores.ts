@@ -12,6 +12,7 @@
  * - `withStores`, in this file, fetches the stored items of subtasks into files that exist only while
  *   the subtasks run. The items are hashed once and never enter the blob store, so no peer can get them.
  * - `client.ts` is for commands, which list, read and write any object that their user names.
+ *   `listing.ts` reads listings, and `user-settings.ts` finds the user's keys, endpoint and region.
  */
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, rm } from 'node:fs/promises';

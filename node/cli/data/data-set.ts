@@ -64,7 +64,7 @@ async function listed(name: string, base: DataSource, given: StoreValues, contex
   const files = await listFiles(
     source,
     await openStores(source, context.environment),
-    context.signal,
+    dataUser(context),
   );
   return { name, ...source, listed: new Date().toISOString(), files };
 }
@@ -150,7 +150,10 @@ export async function check({ name }: Named, context: Context) {
   const { output, signal } = context;
   const data = await openListed(name, dataUser(context));
   const { set } = data;
-  const changes: DataChanges = changesOf(set.files, await listFiles(set, data.stores, signal));
+  const changes: DataChanges = changesOf(
+    set.files,
+    await listFiles(set, data.stores, dataUser(context)),
+  );
   const other = new Set([...changes.changed, ...changes.removed]);
   const files = data.files.filter(({ path }) => !other.has(path));
   await installHashes();

@@ -1,7 +1,7 @@
 /** Finds the files of the tables that the command `sql` reads. */
 
-import { isSameTable, tableSource } from '../../client/jobs/sql/table-sources.ts';
-import { findFiles } from '../../program/find-files.ts';
+import { isSameTable } from '../../client/jobs/sql/table-sources.ts';
+import { findTable, isS3Name } from '../../job-host/find-table.ts';
 import type { SqlSource } from '../../sql/job.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -33,9 +33,10 @@ export async function sourcesOf(
   const targets = (['out', 'receipt'] as const).flatMap((name) =>
     values[name] === undefined ? [] : [{ what: `--${name}`, path: values[name] }],
   );
+  const { environment, signal, output } = context;
   for (const name of tables) {
-    const found = await findFiles(readable.filter((_, at) => paths[at]!.name === name));
-    const { files } = tableSource(name, found);
+    const own = readable.filter((_, at) => paths[at]!.name === name);
+    const files = await findTable(own, { environment, signal, warn: output.warn });
     await checkApart(
       targets,
       files.map(({ path }) => ({ what: `the table ${name}`, path })),
@@ -47,7 +48,7 @@ export async function sourcesOf(
 
 /** Resolves a path and expands `~`, because the shell does not expand it inside a query. */
 function pathOf(path: string, { environment, resolvePath }: Context): string {
-  if (path === standardInput) return path;
+  if (path === standardInput || isS3Name(path)) return path;
   return resolvePath(path.replace(/^~(?=\/)/, () => environment.HOME ?? '~'));
 }
 

@@ -13,6 +13,8 @@ export type JobHost = {
     paths: readonly string[],
     options?: { readonly mayBeEmpty: boolean },
   ) => Promise<readonly InputFile[]>;
+  /** Lists the files of a query's table, which may also be in S3. */
+  readonly findTable: (paths: readonly string[]) => Promise<readonly InputFile[]>;
   /** Lists files that are linked into a command as they are, without decompression. */
   readonly findLinkedFiles: (paths: readonly string[]) => Promise<readonly InputFile[]>;
   /** Loads an example program by its name, a project's folder, or a .wasm file. */

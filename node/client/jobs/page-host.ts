@@ -11,6 +11,7 @@ export function openHost({ emit }: HostOptions): JobHost {
   };
   return {
     findFiles: unavailable,
+    findTable: unavailable,
     findLinkedFiles: unavailable,
     loadProgram: unavailable,
     readCommand: unavailable,

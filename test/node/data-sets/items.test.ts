@@ -38,7 +38,12 @@ function folderOf(name: string, files: Readonly<Record<string, string | Uint8Arr
   for (const [file, content] of Object.entries(files)) writeFileSync(join(source, file), content);
   const open = async () => {
     const where = { source, to: null, endpoint: null, credentialsFile: null };
-    const set = { ...where, name, listed: '', files: await listFiles(where, stores, signal) };
+    const set = {
+      ...where,
+      name,
+      listed: '',
+      files: await listFiles(where, stores, { signal, warn: expect.fail }),
+    };
     return { set, stores, folder, files: inputFiles(set, stores, signal) };
   };
   /**

@@ -6,7 +6,7 @@ import type { SqlSource } from '../../../sql/job.ts';
 import type { EngineContext } from '../engine.ts';
 import { listOf } from '../library.ts';
 import { type JobFile, openFiles } from '../open-files.ts';
-import { isSameTable, tableSource } from './table-sources.ts';
+import { isSameTable } from './table-sources.ts';
 
 export async function sourcesOf(
   names: readonly string[],
@@ -27,7 +27,7 @@ export async function sourcesOf(
     const files = tables === undefined ? [name] : own.flatMap(([, source]) => listOf(source));
     if (files.length === 0)
       throw new SqlError('SQL_TABLE', `the query reads ${name}, for which no file is given`);
-    sources.push(tableSource(name, await openFiles(files, name, host.findFiles)));
+    sources.push({ name, files: await openFiles(files, name, host.findTable) });
   }
   return sources;
 }

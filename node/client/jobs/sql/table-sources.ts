@@ -2,7 +2,6 @@
 
 import { invalidOptions } from '../../../program/job-error.ts';
 import type { SqlSource } from '../../../sql/job.ts';
-import { dataFiles } from '../../../sql/match-files.ts';
 import { oneLine } from '../../../text.ts';
 import { rowsFile } from '../../tables/input.ts';
 import type { EngineContext } from '../engine.ts';
@@ -46,12 +45,6 @@ export async function tableSources(
   return { sources, proof: network.proof };
 }
 
-/** The files of a table, without those that other tools put next to the data. */
-export function tableSource(name: string, found: SqlSource['files']): SqlSource {
-  const files = dataFiles(found);
-  return { name, files: files.length > 0 ? files : found };
-}
-
 async function dataSources(
   tables: readonly string[],
   names: readonly string[],
@@ -66,7 +59,7 @@ async function dataSources(
   const sources = [];
   for (const name of tables.filter((table) => names.some((one) => isSameTable(table, one)))) {
     const data = await host.openDataSet(name);
-    sources.push({ ...tableSource(name, data.files), data });
+    sources.push({ name, files: data.files, data });
   }
   return sources;
 }
