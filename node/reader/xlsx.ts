@@ -4,14 +4,14 @@ import { readSheet } from 'read-excel-file/universal';
 import { utf8 } from '../../protocol/bytes.ts';
 import { SqlError } from './error.ts';
 import type { SeekableFile } from './source.ts';
-import { plainXml, rewrittenSheet, type SheetSource } from './workbook/cells.ts';
+import { rewrittenRows, type SheetSource, sharedStringsOf } from './workbook/cells.ts';
 import { openWorkbook, type Sheet, tooLarge, type Workbook, xmlText } from './workbook/workbook.ts';
 import { damaged } from './workbook/zip.ts';
 
-/** The XML of the sheet and its shared strings. The library holds both, and all rows, in memory. */
+/** The XML of the sheet and its shared strings, which are held in memory. */
 const xmlBytesMax = 128 * 2 ** 20;
-/** Many cells can refer to one long shared string. */
-const csvLengthMax = 256 * 2 ** 20;
+/** The CSV is held in memory until the width of the sheet is known. */
+const csvLengthMax = 128 * 2 ** 20;
 /** Larger sheets, and the sheets after this many, are assumed to have data. */
 const probedBytesMax = 2 ** 20;
 const probedSheetsMax = 100;
@@ -27,25 +27,38 @@ export async function* sheetAsCsv(
   const book = await openWorkbook(file, path);
   const chosen =
     sheet === undefined ? await defaultSheet(book, source) : namedSheet(book, sheet, path);
-  const options = { trim: false, parseNumber: (text: string): string => text };
-  const rows = await readSheet(await singleSheet(book, chosen, source), 1, options).catch(
-    (cause: unknown) => {
-      throw damaged(path, cause);
-    },
-  );
-  let text = '';
-  let length = 0;
-  for (const row of rows)
-    for (const [at, cell] of row.entries()) {
-      text += csvCell(`${cell ?? ''}`, at) + (at === row.length - 1 ? '\n' : ',');
-      if (text.length < 65_536) continue;
+  const { sharedStrings: shared } = book;
+  if (chosen.part.bytes + (shared?.bytes ?? 0) > xmlBytesMax)
+    throw tooLarge(
+      path,
+      `${xmlBytesMax / 2 ** 20} MiB for the decompressed XML of a sheet and its strings`,
+    );
+  const strings = shared?.bytes ? sharedStringsOf(xmlText(await shared.read()), path) : [];
+  const lines: { readonly text: string; readonly cells: number }[] = [];
+  let [width, length] = [0, 0];
+  for (const { xml, rowsBefore } of rewrittenRows(
+    xmlText(await chosen.part.read()),
+    strings,
+    book,
+    source,
+  ))
+    for (const row of await rowsOf(xml, path)) {
+      while (lines.length < rowsBefore) lines.push({ text: '', cells: 1 });
+      const text = row.map((cell, at) => csvCell(`${cell ?? ''}`, at)).join(',');
+      lines.push({ text, cells: row.length });
+      width = Math.max(width, row.length);
       length += text.length;
       if (length > csvLengthMax)
         throw tooLarge(path, `${csvLengthMax / 2 ** 20} MiB for the text of a sheet`);
-      yield utf8(text);
-      text = '';
     }
-  yield utf8(text);
+  let chunk = '';
+  for (const { text, cells } of lines) {
+    chunk += `${text}${','.repeat(width - cells)}\n`;
+    if (chunk.length < 65_536) continue;
+    yield utf8(chunk);
+    chunk = '';
+  }
+  yield utf8(chunk);
 }
 
 /** A `#` at the start of a line is quoted, so that the row is not taken for a comment. */
@@ -92,28 +105,20 @@ async function defaultSheet({ sheets }: Workbook, { path, note }: SheetSource): 
   return chosen;
 }
 
-/** Builds an uncompressed workbook that contains only one checked and rewritten sheet. */
-async function singleSheet(
-  book: Workbook,
-  { part }: Sheet,
-  source: SheetSource,
-): Promise<Uint8Array> {
-  const { sharedStrings } = book;
-  if (part.bytes + (sharedStrings?.bytes ?? 0) > xmlBytesMax)
-    throw tooLarge(
-      source.path,
-      `${xmlBytesMax / 2 ** 20} MiB for the decompressed XML of a sheet and its strings`,
-    );
+/** Reads checked and rewritten rows, by passing them to the library as a workbook of their own. */
+function rowsOf(xml: string, path: string): Promise<readonly (readonly unknown[])[]> {
   const type = 'http://schemas.openxmlformats.org/officeDocument/2006/relationships/worksheet';
   const parts = {
     'xl/workbook.xml': utf8('<sheets><sheet name="1" id="1"/></sheets>'),
     'xl/_rels/workbook.xml.rels': utf8(
       `<Relationships><Relationship Id="1" Type="${type}" Target="1.xml"/></Relationships>`,
     ),
-    'xl/1.xml': rewrittenSheet(plainXml(xmlText(await part.read())), book, source),
-    'xl/sharedStrings.xml': utf8(
-      sharedStrings?.bytes ? plainXml(xmlText(await sharedStrings.read())) : '<sst/>',
-    ),
+    'xl/1.xml': utf8(xml),
   };
-  return zipSync(parts, { level: 0, mtime: '2000-01-01' });
+  const options = { trim: false, parseNumber: (text: string): string => text };
+  return readSheet(zipSync(parts, { level: 0, mtime: '2000-01-01' }), 1, options).catch(
+    (cause: unknown) => {
+      throw damaged(path, cause);
+    },
+  );
 }

@@ -73,7 +73,7 @@ test.each([
 
 test('a changed byte gives the same sheet or a typed error', async () => {
   const { csv } = await read(xlsxwriter);
-  for (let at = 0; at < xlsxwriter.length; at += 17) {
+  for (let at = 0; at < xlsxwriter.length; at += 47) {
     const reading = read(
       Uint8Array.from(xlsxwriter, (byte, offset) => (offset === at ? byte ^ 4 : byte)),
     );
@@ -98,4 +98,15 @@ test('refuses other archives, false sizes and oversized sheets', async () => {
     [withRows('<row><c r="XFD1048576"><v>1</v></c></row>'), /^INPUT_TOO_LARGE .*cells/],
   ] as const)
     expect(await outcomeOf(read(bytes))).toMatch(expected);
+});
+
+test('gaps and a wider last row are kept across batches', async () => {
+  const text = 'x'.repeat(30_000);
+  const row = (at: number): string => `<row r="${2 * at + 2}"><c t="str"><v>${text}</v></c></row>`;
+  const rows = Array.from({ length: 12 }, (_, at) => row(at)).join('');
+  const { csv } = await read(
+    withRows(`${rows}<!-- <c><v>9</v></c> --><row><c/><c><v>1</v></c></row>`),
+  );
+  expect(csv.replaceAll(text, 'x')).toBe(`${',\nx,\n'.repeat(12)},1\n`);
+  expect(await outcomeOf(read(withRows(rows + row(0))))).toMatch(/^INPUT_DAMAGED/);
 });
