@@ -1,6 +1,6 @@
 /** Decodes a text file to UTF-8, interpreting bytes that are not valid UTF-8 as Windows-1252. */
 import { utf8 } from '../../protocol/bytes.ts';
-import { TextReader } from '../../protocol/input/text.ts';
+import { type TextOptions, TextReader } from '../../protocol/input/text.ts';
 
 /** The Windows-1252 characters 0x80 to 0x9f. All others are the same as in Latin-1. */
 const windows = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ';
@@ -11,8 +11,9 @@ const beyondAscii =
 export async function* decoded(
   pieces: AsyncIterable<Uint8Array>,
   note: (text: string) => void,
+  options?: TextOptions,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const reader = new TextReader();
+  const reader = new TextReader(options);
   const asUtf8 = (text: Uint8Array): Uint8Array =>
     reader.oddLine() === null ? text : fromWindows(text);
   for await (const piece of pieces) yield asUtf8(reader.push(piece));

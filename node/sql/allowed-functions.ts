@@ -11,6 +11,10 @@ export const mergeableAggregates: ReadonlyMap<string, string> = new Map([
   ['total', 't'],
   ['min', 'l'],
   ['max', 'g'],
+  // Only the planner writes these.
+  ['decimal_sum', 'd'],
+  ['decimal_avg', 'e'],
+  ['decimal_total', 'f'],
 ]);
 
 const percentiles = words('median percentile percentile_cont percentile_disc');
@@ -34,7 +38,7 @@ const choices = words('coalesce if ifnull iif nullif');
 export const dateFunctions = words('date datetime julianday strftime time timediff unixepoch');
 
 export const allowedFunctions: readonly string[] = [
-  ...[...mergeableAggregates.keys(), ...wholeAggregates, ...windowFunctions],
+  ...[...words('count sum avg total min max'), ...wholeAggregates, ...windowFunctions],
   ...[...mathFunctions, ...textFunctions, ...jsonFunctions, ...dateFunctions, ...choices],
 ];
 

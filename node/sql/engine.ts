@@ -2,24 +2,33 @@
 import { packForm } from '../../protocol/input/form.ts';
 import { packProgram } from '../../protocol/wasm/manifest.ts';
 import { linkEngine } from './link-engine.ts';
+import { currentSqlVersion, legacySqlVersion, type SqlVersion } from './table.ts';
 
-let made: Promise<Uint8Array> | undefined;
+const made = new Map<SqlVersion, Promise<Uint8Array>>();
 
-/** Builds the engine, once per process. The bytes are the same on every machine. Requires Node. */
-export function sqlEngine(): Promise<Uint8Array> {
-  return (made ??= makeEngine());
+/** Builds an engine, once per process. The bytes are the same on every machine. Requires Node. */
+export function sqlEngine(version = currentSqlVersion): Promise<Uint8Array> {
+  if (!made.has(version)) made.set(version, makeEngine(version));
+  return made.get(version)!;
 }
 
-async function makeEngine(): Promise<Uint8Array> {
+async function makeEngine(version: SqlVersion): Promise<Uint8Array> {
   // Avoid `import`, so that browser bundlers skip these modules.
   const { readFile } = process.getBuiltinModule('node:fs/promises');
   const { createRequire } = process.getBuiltinModule('node:module');
   const { resolve } = createRequire(import.meta.url);
   const [sqlite, side] = await Promise.all([
     readFile(resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm')),
-    readFile(resolve('../../programs/sql/side.wasm')),
+    readFile(
+      resolve(`../../programs/sql/${version === legacySqlVersion ? 'side-1' : 'side'}.wasm`),
+    ),
   ]);
   const linked = linkEngine(new Uint8Array(sqlite), new Uint8Array(side));
-  const manifest = { abi: 1, name: 'sql', version: '1.0.0', cut: { kind: 'lines' } } as const;
+  const manifest = {
+    abi: 1,
+    name: 'sql',
+    version: `${version}.0.0`,
+    cut: { kind: 'lines' },
+  } as const;
   return packForm(packProgram(linked, manifest), { kind: 'sql' });
 }

@@ -3,6 +3,7 @@ import type { Expr } from 'sqlite3-parser';
 import type { SqlOrigin } from './names.ts';
 import type { SqlFilter } from './parameters.ts';
 import { bare, numberText } from './syntax.ts';
+import { storageType } from './types/typed.ts';
 
 const below = 1;
 const equal = 2;
@@ -82,8 +83,8 @@ function filtersOf(expr: Expr, columnOf: ColumnOf): (SqlFilter | null)[] {
 }
 
 /** Accepts only a constant of the column's type, because SQLite would convert any other. */
-function constantFor({ type }: SqlOrigin, expr: Expr): string | null {
-  if (type === 'text') return expr.type === 'StringLiteral' ? expr.value : null;
+function constantFor(column: SqlOrigin, expr: Expr): string | null {
+  if (storageType(column) === 'text') return expr.type === 'StringLiteral' ? expr.value : null;
   const text = numberText(expr);
   return text !== null && /^-?[\d.]{1,18}(e[+-]?\d+)?$/i.test(text) ? text : null;
 }

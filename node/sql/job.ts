@@ -19,31 +19,34 @@ import {
   pathsOf,
   type ReadItem,
 } from '../program/input.ts';
+import { nameKey } from '../reader/column-names.ts';
 import { SqlError } from '../reader/error.ts';
-import { Columns, checkColumn, type SavedColumns } from './legacy/columns.ts';
-import {
-  type ReadTable,
-  readTable,
-  readTableFile,
-  type TableOptions,
-} from './legacy/read-table.ts';
 import { withTables } from './linked-tables.ts';
 import type { SqlQuery } from './parse.ts';
-import { planQuery, type SqlPlan } from './plan.ts';
-import { type LinkedTable, sqlTypes } from './table.ts';
+import { checkNames, planQuery, type SqlPlan } from './plan.ts';
+import { currentSqlVersion, type LinkedTable, legacySqlVersion, type SqlTable } from './table.ts';
+import type { KeepRows, QueryReading, QueryTableReader } from './table-reader.ts';
+import { knownEngine, openReader, type VersionedQuery } from './versions.ts';
 
-/** A table of a query, with its files. */
-export type SqlSource = { readonly name: string; readonly files: readonly InputFile[] };
+/** A table of a query, with all files that were found for it. */
+export type SqlSource = {
+  readonly name: string;
+  readonly files: readonly InputFile[];
+};
 
 export type SqlJob = {
   readonly program: Uint8Array;
   /** Reading the input also produces the job's parameters. */
   readonly input: JobInput;
+  /** The name of the table that is the input. */
+  readonly inputName: string;
   /** Describes how the query runs. It is available once the input has been read. */
   readonly explanation: () => readonly string[];
 };
 
-type SmallTable = LinkedTable & Partial<{ readonly read: ReadTable }>;
+type ReadTable = { readonly reader: QueryTableReader; readonly notes: readonly string[] };
+/** A verifier has the small tables from the program, and does not read them. */
+type SmallTable = LinkedTable & { readonly read?: ReadTable };
 
 /**
  * Measuring a few items says little about the number of groups in all of them. The engine's merge always
@@ -56,13 +59,14 @@ const noRows = utf8('\\z\n');
 
 /**
  * The largest table becomes the input. The others are read immediately, and linked into the program.
+ * @param sources - Those with `data` are data sets.
  * @throws SqlError, InputError, ClientError
  */
 export async function sqlJob(
   engine: Uint8Array,
   query: SqlQuery,
-  sources: readonly SqlSource[],
-  options: TableOptions,
+  sources: readonly (SqlSource & { readonly data?: unknown })[],
+  given: QueryReading,
   signal?: AbortSignal,
 ): Promise<SqlJob> {
   if (sources.length === 0)
@@ -70,17 +74,28 @@ export async function sqlJob(
       'SQL_TABLE',
       "the query reads no table: name a file, as in FROM 'sales.csv'",
     );
-  const large = sources.reduce((most, one) =>
-    bytesOf(one.files) > bytesOf(most.files) ? one : most,
-  );
+  const version = knownEngine(engine)?.version ?? currentSqlVersion;
+  const { select } = openReader({ query, version, options: given });
+  const sizes = sources.map(({ files }) => bytesOf(select(files).files));
+  const large = sources[sizes.indexOf(Math.max(...sizes))]!;
+  const options: QueryReading =
+    large.data !== undefined && version !== legacySqlVersion
+      ? { ...given, allColumns: true }
+      : given;
+  const request = { query, version, options };
   const linked: SmallTable[] = [];
-  for (const { name, files } of sources.filter((one) => one !== large))
-    linked.push(await smallTable({ name, files }, options, signal));
+  for (const source of sources.filter((one) => one !== large))
+    linked.push(await smallTable(request, source, signal));
   let plan: SqlPlan | null = null;
-  const input = sqlInput(query, large, linked, options, (made) => {
+  const input = sqlInput(request, large, linked, (made) => {
     plan = made;
   });
-  return { program: withTables(engine, linked), input, explanation: () => plan?.explanation ?? [] };
+  return {
+    program: withTables(engine, linked),
+    input,
+    inputName: large.name,
+    explanation: () => plan?.explanation ?? [],
+  };
 }
 
 /** A stream counts as the largest. */
@@ -88,39 +103,62 @@ function bytesOf(files: readonly InputFile[]): number {
   return files.reduce((sum, { bytes }) => sum + (bytes ?? Number.POSITIVE_INFINITY), 0);
 }
 
+async function readTable(
+  request: VersionedQuery,
+  found: readonly InputFile[],
+  job: Pick<InputOf, 'signal' | 'onRead'>,
+  keep: KeepRows,
+): Promise<ReadTable> {
+  const reader = openReader(request);
+  const selected = reader.select(found);
+  const notes = [...selected.notes];
+  for (const file of selected.files) {
+    const summary = await reader.cut(file, job, keep);
+    reader.add(summary.columns);
+    notes.push(...summary.notes);
+  }
+  return { reader, notes };
+}
+
 export async function smallTable(
+  request: VersionedQuery,
   { name, files }: SqlSource,
-  options: TableOptions,
   signal: AbortSignal | undefined,
 ): Promise<SmallTable> {
   const items: Uint8Array[] = [];
   let bytes = 0;
-  const read = await readTable(files, options, { signal }, async (item) => {
+  const read = await readTable(request, files, { signal }, async (item) => {
     bytes += item.length;
     if (bytes <= programBytesMax) return items.push(item);
     const reason = `a query can read one large table, and others of about 3 MB in all; ${pathsOf(files)} is a second large one`;
     throw new SqlError('SQL_TOO_LARGE', reason);
   });
-  return { name, columns: read.columns.typed(), rows: joinBytes(items), read };
+  return { name, ...read.reader.table(), rows: joinBytes(items), read };
 }
 
 export function sqlInput(
-  query: SqlQuery,
-  { name, files }: SqlSource,
+  request: VersionedQuery,
+  { name, files: found }: SqlSource,
   linked: readonly SmallTable[],
-  options: TableOptions,
   planned: (plan: SqlPlan) => void = () => {},
 ): JobInput {
-  const planFor = (columns: Columns): SqlPlan =>
-    planQuery(query, { input: { name, columns: columns.typed() }, linked, options });
-  const checkSplit = (whyWhole: string | null): void => {
-    if (whyWhole === null) return;
-    const reason = `the query cannot be split (${whyWhole}), and ${pathsOf(files)} has more than the ${itemBytesMax / 2 ** 20} MiB of rows that can run whole`;
+  const { query, options } = request;
+  const { files, notes: skipped } = openReader(request).select(found);
+  const planFor = ({ table }: QueryTableReader): SqlPlan =>
+    planQuery(query, { ...request, input: { name, ...table() }, linked });
+  const whyWhole = (names: readonly string[]): string | null =>
+    checkNames(query, [
+      { name, columns: names.map((one) => ({ name: one, type: 'text' })) },
+      ...linked,
+    ]);
+  const checkSplit = (why: string | null): void => {
+    if (why === null) return;
+    const reason = `the query cannot be split (${why}), and ${pathsOf(files)} has more than the ${itemBytesMax / 2 ** 20} MiB of rows that can run whole`;
     throw new SqlError('SQL_TOO_LARGE', reason);
   };
-  const whyWholeSoFar = (columns: Columns): string | null => {
+  const whyWholeSoFar = (names: readonly string[]): string | null => {
     try {
-      return planFor(columns).whyWhole;
+      return whyWhole(names);
     } catch (error) {
       // Later rows may add the missing column, so only the final plan decides.
       if (error instanceof SqlError) return null;
@@ -128,9 +166,11 @@ export function sqlInput(
     }
   };
   const concluded = (plan: SqlPlan, table: ReadTable, rows: number) => {
-    const notes = checkTables(plan, [{ name, read: table }, ...linked], options);
+    const input = { name, ...table.reader.table(), read: table };
+    const notes = checkTables(plan, [input, ...linked], options);
     planned(plan);
-    const reading = `${name}: ${rows} ${rows === 1 ? 'row' : 'rows'}${usedColumns(plan, name, table.columns)}`;
+    const rest = table.reader.isPartial?.() ? '; other columns are not read' : '';
+    const reading = `${name}: ${rows} ${rows === 1 ? 'row' : 'rows'}${usedColumns(plan, input)}${rest}`;
     return { parameters: plan.parameters, notes, reading, isReformed: true };
   };
   const read: JobInput['read'] = async (job, keep) => {
@@ -149,22 +189,21 @@ export function sqlInput(
     let start = 0;
     let rows = 0;
     let isSplit = false;
-    const table = await readTable(files, options, job, async (bytes, columns) => {
+    const table = await readTable(request, found, job, async (bytes, names, mayGrow) => {
       // Plan early, so that a misspelled column is reported before gigabytes are read.
-      if (count === 0 && files.length === 1 && !columns.mayGrow)
-        isSplit = planFor(columns).whyWhole === null;
+      if (count === 0 && files.length === 1 && !mayGrow) isSplit = whyWhole(names) === null;
       if (++count > itemCountMax)
         throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
       held.push({ bytes, line: rows + 1, start });
       start += bytes.length;
       rows += lineEnds(bytes);
       if (!isSplit && start > itemBytesMax) {
-        checkSplit(whyWholeSoFar(columns));
+        checkSplit(whyWholeSoFar(names));
         isSplit = true;
       }
       if (isSplit) await release();
     });
-    const plan = planFor(table.columns);
+    const plan = planFor(table.reader);
     if (isSplit) checkSplit(plan.whyWhole);
     const summary = concluded(plan, table, rows);
     if (count === 0) await keep({ bytes: noRows, line: 1, start: 0 });
@@ -173,34 +212,32 @@ export function sqlInput(
     return { ...summary, bytes: start };
   };
   const cutter = (job: InputOf): FileCutter<TableSummary> => {
-    const columns = new Columns(options.types ?? {});
-    const notes: string[] = [];
+    const reader = openReader(request);
+    const notes = [...skipped];
     let rows = 0;
     return {
-      form: ['sql', options],
+      form: reader.form,
       isNumbered: false,
-      context: () => JSON.stringify(columns.layout()),
+      context: reader.context,
       cut: async (file, keep) => {
-        const own = new Columns(options.types ?? {});
-        own.add(columns.layout());
         let count = 0;
-        const fileNotes = await readTableFile(file, own, options, job, async (bytes) => {
+        const summary = await reader.cut(file, job, async (bytes, names, mayGrow) => {
           // As above, report a misspelled column early.
-          if (count === 0 && files.length === 1 && !own.mayGrow) planFor(own);
+          if (count === 0 && files.length === 1 && !mayGrow) whyWhole(names);
           await keep(bytes, count + 1);
           count += lineEnds(bytes);
         });
-        return { columns: own.saved(), notes: fileNotes, rows: count };
+        return { ...summary, rows: count };
       },
       take: (_, summary) => {
-        columns.add(summary.columns);
+        reader.add(summary.columns);
         notes.push(...summary.notes);
         rows += summary.rows;
       },
       finish: () => {
-        const plan = planFor(columns);
+        const plan = planFor(reader);
         if (rows === 0 || plan.whyWhole !== null) return null;
-        return concluded(plan, { columns, notes: fewNotes(notes) }, rows);
+        return concluded(plan, { reader, notes }, rows);
       },
     };
   };
@@ -208,7 +245,7 @@ export function sqlInput(
 }
 
 type TableSummary = {
-  readonly columns: SavedColumns;
+  readonly columns: unknown;
   readonly notes: readonly string[];
   readonly rows: number;
 };
@@ -216,8 +253,8 @@ type TableSummary = {
 /** Maximum number of columns that a note lists. */
 const namedCountMax = 12;
 
-function usedColumns({ uses }: SqlPlan, table: string, columns: Columns): string {
-  const used = columns.all.filter(({ name }) =>
+function usedColumns({ uses }: SqlPlan, { name: table, columns }: SqlTable): string {
+  const used = columns.filter(({ name }) =>
     uses.some((one) => one.table === table && one.column === name),
   );
   const named = used.slice(0, namedCountMax).map(({ name, type }) => `${name} ${type}`);
@@ -229,37 +266,24 @@ function usedColumns({ uses }: SqlPlan, table: string, columns: Columns): string
 /** @returns The warnings about the tables. @throws SqlError */
 function checkTables(
   { uses }: SqlPlan,
-  tables: readonly Pick<SmallTable, 'name' | 'read'>[],
-  { types = {} }: TableOptions,
+  tables: readonly Omit<SmallTable, 'rows'>[],
+  { types = {}, dateFormat = {} }: QueryReading,
 ): readonly string[] {
-  const unknown = Object.keys(types).find((name) =>
-    tables.every(({ read }) => read?.columns.has(name) === false),
+  const known = new Set(tables.flatMap(({ columns }) => columns.map(({ name }) => nameKey(name))));
+  const formats = typeof dateFormat === 'string' ? {} : dateFormat;
+  for (const [what, byColumn] of [
+    ['type', types],
+    ['date format', formats],
+  ] as const) {
+    const unknown = Object.keys(byColumn).find((name) => !known.has(nameKey(name)));
+    if (unknown !== undefined)
+      throw new SqlError(
+        'SQL_TABLE',
+        `a ${what} is given for ${JSON.stringify(unknown)}, but no table has that column`,
+      );
+  }
+  const warnings = tables.flatMap(
+    ({ name, read }) => read?.reader.check(uses.filter(({ table }) => table === name)) ?? [],
   );
-  if (unknown !== undefined)
-    throw new SqlError(
-      'SQL_TABLE',
-      `a type is given for ${JSON.stringify(unknown)}, but no table has that column`,
-    );
-  const warnings = uses.flatMap(({ table, column, use }) => {
-    const tally = tables
-      .find(({ name }) => name === table)
-      ?.read?.columns.all.find(({ name }) => name === column);
-    return (tally && checkColumn(tally, use)) ?? [];
-  });
-  return [...tables.flatMap(({ read }) => read?.notes ?? []), ...warnings];
-}
-
-/**
- * Validates the options in untrusted parameters. Returns null unless a user could have specified them.
- */
-export function knownOptions(given: unknown): TableOptions | null {
-  if (typeof given !== 'object' || given === null) return null;
-  const { types = {}, headerLine = 0, decimal = '.', ...rest } = given as TableOptions;
-  const isKnown =
-    Object.keys(rest).length === 0 &&
-    Object.values(types ?? [null]).every((type) => sqlTypes.includes(type!)) &&
-    Number.isSafeInteger(headerLine) &&
-    headerLine >= 0 &&
-    ['.', ','].includes(decimal);
-  return isKnown ? given : null;
+  return [...tables.flatMap(({ read }) => fewNotes(read?.notes ?? [])), ...warnings];
 }

@@ -11,6 +11,7 @@ import { memoryPagesMax } from '../../protocol/wasm/limits.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { SqlError } from '../reader/error.ts';
+import { columnCode, columnOfCode } from './planned-table.ts';
 import { type LinkedTable, type SqlTable, sqlTypes } from './table.ts';
 
 /** Pages of the engine's memory. With more, the executor would not reuse its instances. */
@@ -30,11 +31,18 @@ function word(value: number): Uint8Array {
   return Uint8Array.of(value, value >> 8, value >> 16, value >> 24);
 }
 
+/** A table's name and columns, as its program has them. */
+export function describeTable({ name, columns, nulls }: SqlTable): string {
+  const pairs = columns.map((column) => [column.name, nulls ? columnCode(column) : column.type]);
+  return JSON.stringify(nulls ? [name, pairs, nulls] : [name, pairs]);
+}
+
 /** @throws SqlError SQL_TOO_LARGE */
 export function withTables(engine: Uint8Array, tables: readonly LinkedTable[]): Uint8Array {
   if (tables.length === 0) return engine;
-  const parts = byName(tables).flatMap(({ name, columns, rows }) => {
-    const head = utf8(JSON.stringify([name, columns.map((column) => [column.name, column.type])]));
+  const parts = byName(tables).flatMap((table) => {
+    const { rows } = table;
+    const head = utf8(describeTable(table));
     return [word(head.length), head, word(rows.length), rows];
   });
   const length = parts.reduce((sum, part) => sum + part.length, 4);
@@ -84,13 +92,24 @@ function readTables(block: Uint8Array): LinkedTable[] {
   };
   const tables: LinkedTable[] = [];
   while (at < block.length) {
-    const [name, pairs]: [unknown, unknown[][]] = JSON.parse(new TextDecoder().decode(next()));
+    const [name, pairs, nulls]: [unknown, unknown[][], unknown[]?] = JSON.parse(
+      new TextDecoder().decode(next()),
+    );
     // A value of the wrong type is changed by this coercion, so the comparison of the programs fails.
-    const columns = pairs.map(([columnName, type]) => ({
-      name: String(columnName),
-      type: sqlTypes.find((known) => known === type) ?? 'text',
-    }));
-    tables.push({ name: String(name), columns, rows: next() });
+    const columns = pairs.map(([columnName, type]) =>
+      nulls
+        ? columnOfCode(String(columnName), String(type))
+        : {
+            name: String(columnName),
+            type: sqlTypes.find((known) => known === type) ?? 'text',
+          },
+    );
+    tables.push({
+      name: String(name),
+      columns,
+      rows: next(),
+      ...(nulls && { nulls: nulls.map(String) }),
+    });
   }
   return tables;
 }

@@ -19,6 +19,7 @@ import type {
   SelectTable,
   Span,
 } from 'sqlite3-parser';
+import type { TypedColumn } from '../reader/column-type.ts';
 import { SqlError } from '../reader/error.ts';
 import { cutText, nearestWord } from '../text.ts';
 import { choosing, computing, functionName, tableFunctionColumns } from './allowed-functions.ts';
@@ -38,14 +39,14 @@ import {
   type SqlEdit,
   textOf,
 } from './syntax.ts';
-import type { SqlColumn, SqlTable } from './table.ts';
+import type { SqlTable } from './table.ts';
 
 /** From the weakest to the strongest. */
 const columnUses = ['plain', 'order', 'arithmetic'] as const;
 export type SqlColumnUse = (typeof columnUses)[number];
 
 /** A column of a file, with the index of its table in the plan and its own index in that table. */
-export type SqlOrigin = SqlColumn & { readonly table: number; readonly index: number };
+export type SqlOrigin = TypedColumn & { readonly table: number; readonly index: number };
 
 /** A column of a FROM source or of a result. */
 export type SqlField = {
@@ -54,6 +55,10 @@ export type SqlField = {
   readonly origins: readonly SqlOrigin[];
   /** Set if the field is itself a column of a file. */
   readonly column?: SqlOrigin;
+  /** Set if it is a column of a subquery. */
+  readonly source?: { readonly select: Select; readonly index: number };
+  /** Set if it is a column of USING in a full join, which has the value of either side. */
+  readonly sides?: readonly SqlField[];
 };
 
 /** A column of a result: an expression, or a field that `*` stands for. */
@@ -78,6 +83,10 @@ export type SqlNames = {
   /** Edits that adapt the query text to the engine, whose tables are named `t0`, `t1` and so on. */
   readonly edits: SqlEdit[];
   readonly uses: Map<SqlOrigin, SqlColumnUse>;
+  /** The columns of each part of each SELECT, and of each table after IN. */
+  readonly results: Map<AstNode, readonly SqlOutput[]>;
+  /** The columns that USING and NATURAL compare. */
+  readonly joinedFields: (readonly [SqlField, SqlField])[];
   outputs: SqlFields<SqlOutput>;
 };
 
@@ -136,7 +145,7 @@ export function resolveNames(
   tables: readonly SqlTable[] | null,
 ): SqlNames {
   const origins = (tables ?? []).map(({ columns }, table) =>
-    columns.map(({ name, type }, index) => ({ name, type, table, index })),
+    columns.map((column, index) => ({ ...column, table, index })),
   );
   const names: Resolver = {
     text,
@@ -151,6 +160,8 @@ export function resolveNames(
     aliases: new Map(),
     edits: [],
     uses: new Map(),
+    results: new Map(),
+    joinedFields: [],
     outputs: { all: [], isOpen: false },
   };
   names.outputs = resolveSelect(names, select, {});
@@ -271,22 +282,23 @@ function checkPosition({ all, isOpen }: SqlFields, term: Expr, clause: string): 
   throw errorAt('SQL_UNKNOWN_NAME', term.span, isOpen ? reason : `${reason} to ${all.length}`);
 }
 
-function withColumnNames({ columns }: CommonTableExpr, fields: SqlFields): SqlFields {
-  if (columns === undefined) return derived(fields);
+function withColumnNames({ columns, select }: CommonTableExpr, fields: SqlFields): SqlFields {
+  if (columns === undefined) return derived(select, fields);
   const all = columns.map(({ colName }, at) => ({
     name: colName.text,
+    source: { select, index: at },
     origins: fields.all[at]?.origins ?? [],
   }));
   return { all, isOpen: false };
 }
 
 /** The result of a subquery as a table. SQLite adds a number to duplicate names. */
-function derived({ all, isOpen }: SqlFields): SqlFields {
+function derived(select: Select, { all, isOpen }: SqlFields): SqlFields {
   const seen = new Map<string, number>();
-  const fields = all.map(({ name, origins }) => {
+  const fields = all.map(({ name, origins }, index) => {
     const count = seen.get(folded(name)) ?? 0;
     seen.set(folded(name), count + 1);
-    return { name: count === 0 ? name : `${name}:${count}`, origins };
+    return { name: count === 0 ? name : `${name}:${count}`, origins, source: { select, index } };
   });
   return { all: fields, isOpen };
 }
@@ -306,12 +318,14 @@ function resolveCore(names: Resolver, core: OneSelect, outer: NameScope): Resolv
   if (core.type === 'SelectValues') {
     resolveBelow(names, core, outer);
     const all = core.values[0]!.values.map((_, at) => ({ name: `column${at + 1}`, origins: [] }));
+    names.results.set(core, all);
     return { outputs: { all, isOpen: false }, scope: outer };
   }
   const sources: FromSource[] = [];
   const conditions: Expr[] = [];
   if (core.from !== undefined) resolveFrom(names, core.from, { outer, sources, conditions });
   const outputs = resolveOutputs(names, core, { outer, sources });
+  names.results.set(core, outputs.all);
   const aliases = new Map<string, SqlOutput>();
   for (const output of outputs.all.toReversed())
     if (output.alias !== undefined) aliases.set(folded(output.alias), output);
@@ -415,7 +429,9 @@ function mergeColumn(
   if (source === undefined || left === undefined || right === undefined) return;
   const origins = union(names, [left.origins, right.origins]);
   use(names, origins, 'plain');
-  const preserved = type & joinBits.left ? { name: left.name, origins } : right;
+  names.joinedFields.push([left, right]);
+  const preserved =
+    type & joinBits.left ? { name: left.name, origins, sides: [left, right] } : right;
   source.merged.set(name, type & joinBits.right ? preserved : left);
 }
 
@@ -442,7 +458,13 @@ function resolveTable(names: Resolver, table: SelectTable, draft: FromDraft): vo
     resolveFrom(names, table.from, draft);
   } else if (table.type === 'SelectSelectTable') {
     const { select } = table;
-    add(derived(deeper(names, select.span, () => resolveSelect(names, select, draft.outer))), []);
+    add(
+      derived(
+        select,
+        deeper(names, select.span, () => resolveSelect(names, select, draft.outer)),
+      ),
+      [],
+    );
   } else if (table.type === 'TableCallSelectTable') {
     draft.conditions.push(...(table.args ?? []));
     const all = tableFunctionColumns.map((name) => ({ name, origins: [] }));
@@ -637,6 +659,7 @@ function resolveExpr(names: Resolver, expr: Expr, scope: NameScope): SqlOrigin[]
     case 'InTableExpr': {
       const { fields, engineName } = findTable(names, expr.rhs, scope);
       spend(names, fields.all.length);
+      names.results.set(expr, fields.all);
       for (const { origins } of fields.all) use(names, origins, 'plain');
       if (engineName) names.edits.push({ span: expr.rhs.span, text: ` ${engineName} ` });
       return [];

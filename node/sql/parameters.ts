@@ -1,8 +1,7 @@
 /** The parameters of an SQL job: JSON with a fixed field order, read by programs/sql/source/plan.c. */
 import { utf8 } from '../../protocol/bytes.ts';
-
-/** The planner's output for a query must never change within a version. */
-export const planVersion = 1;
+import type { SqlPlannedTable } from './planned-table.ts';
+import type { SqlVersion } from './table.ts';
 
 /** Means no limit, because a 16 MiB result cannot have this many rows. */
 export const noLimit = 2 ** 30;
@@ -43,14 +42,9 @@ export type SqlSteps = {
   readonly final: string;
 };
 
-/** `types` has I, R or T for each column, in lower case if the query does not read it. */
-export type SqlPlannedTable = {
-  readonly name: string;
-  readonly types: string;
-  readonly columns: readonly string[];
-};
-
 export type SqlParameters = SqlSteps & {
+  /** The planner's output for a query must never change within a released version. */
+  readonly version: SqlVersion;
   /** The input, followed by the linked tables sorted by name. */
   readonly tables: readonly SqlPlannedTable[];
   readonly query: string;
@@ -69,5 +63,5 @@ export function writeParameters(given: SqlParameters): Uint8Array {
   const { mode, keys, states, width, shown, sort, distinct, offset, limit } = given.shape;
   const shape = { mode, keys, states, width, shown, sort, distinct, offset, limit };
   const steps = { filters, sources, bound, partial, shape, final };
-  return utf8(JSON.stringify({ version: planVersion, tables, ...steps, query, options }));
+  return utf8(JSON.stringify({ version: given.version, tables, ...steps, query, options }));
 }

@@ -29,6 +29,13 @@ export function parseQuery(text: string): SqlQuery {
     throw new SqlError('SQL_TOO_LARGE', `the query has more than ${parameterBytesMax} characters`);
   if (text.includes('\0') || !text.isWellFormed())
     throw new SqlError('SQL_SYNTAX', 'the query has a NUL character or half a surrogate pair');
+  const select = parseSelect(text);
+  checkTree(select);
+  return { text, tables: [...new Set(resolveNames(text, select, null).references)], select };
+}
+
+/** Parses a statement without checking what it uses. @throws SqlError SQL_SYNTAX, SQL_UNSUPPORTED */
+export function parseSelect(text: string): Select {
   const parsed = parse(text);
   if (parsed.status !== 'ok') {
     const { message, span, hints } = parsed.errors[0]!;
@@ -40,9 +47,7 @@ export function parseQuery(text: string): SqlQuery {
   if (statement === undefined) throw new SqlError('SQL_SYNTAX', 'the query is empty');
   if (statement.type !== 'SelectStmt' || second !== undefined)
     throw errorAt('SQL_UNSUPPORTED', (second ?? statement).span, 'a query is one SELECT statement');
-  const select = statement.body;
-  checkTree(select);
-  return { text, tables: [...new Set(resolveNames(text, select, null).references)], select };
+  return statement.body;
 }
 
 /** Replaces the parser's own hints where they would suggest statements that modify tables. */

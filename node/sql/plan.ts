@@ -3,9 +3,10 @@
  *
  * The *engine* is one program for all queries: SQLite, linked to programs/sql/ (`engine.ts`). The
  * *input* is the table whose rows are the items of the job. Other tables are small, and are *linked*
- * into the program (`linked-tables.ts`). `table.ts` defines the row format.
+ * into the program (`linked-tables.ts`). `node/reader/` reads their files.
  *
- * `parse.ts` parses the text, `names.ts` resolves its names, and `split.ts` chooses one of three modes:
+ * `parse.ts` parses the text, `names.ts` resolves its names, `types/` adds the types that SQLite lacks,
+ * and `split.ts` chooses one of three modes:
  *
  * - *rows*: each item produces its sorted rows, up to the limit. Values merge like sorted lists.
  * - *groups*: each item produces its groups, with counts, exact sums, extremes and sets. At the end, a
@@ -20,14 +21,20 @@
  * this one.
  */
 import { parameterBytesMax } from '../../protocol/params.ts';
+import { missingWord } from '../reader/cells/words.ts';
 import { SqlError } from '../reader/error.ts';
+import { escapeCell } from '../reader/rows.ts';
 import { byName } from './linked-tables.ts';
-import { resolveNames, type SqlColumnUse, type SqlNames } from './names.ts';
-import { type SqlPlannedTable, wholeSteps, writeParameters } from './parameters.ts';
-import type { SqlQuery } from './parse.ts';
+import { resolveNames, type SqlNames, type SqlOrigin } from './names.ts';
+import { wholeSteps, writeParameters } from './parameters.ts';
+import { parseSelect, type SqlQuery } from './parse.ts';
+import { plannedTable } from './planned-table.ts';
 import { type SqlSplit, splitQuery } from './split.ts';
-import { folded, textOf } from './syntax.ts';
-import type { SqlTable } from './table.ts';
+import { textOf } from './syntax.ts';
+import { currentSqlVersion, legacySqlVersion, type SqlTable, type SqlVersion } from './table.ts';
+import type { QueryReading, UsedColumn } from './table-reader.ts';
+import { rewriteTypes } from './types/rewrite.ts';
+import { columnType } from './types/typed.ts';
 
 export type SqlPlan = {
   readonly parameters: Uint8Array;
@@ -35,36 +42,49 @@ export type SqlPlan = {
   readonly whyWhole: string | null;
   /** A human-readable description of the steps. */
   readonly explanation: readonly string[];
-  /** Each column that the query reads, with its strongest use. */
-  readonly uses: readonly {
-    readonly table: string;
-    readonly column: string;
-    readonly use: SqlColumnUse;
-  }[];
+  /** Each column that the query reads. */
+  readonly uses: readonly UsedColumn[];
 };
 
 export type SqlPlanSettings = {
   readonly input: SqlTable;
   readonly linked: readonly SqlTable[];
-  /** A JSON value that is copied into the parameters without being interpreted. */
+  /** How the files were read. It is copied into the parameters. */
   readonly options: unknown;
+  readonly version?: SqlVersion;
 };
 
-/** @throws SqlError SQL_UNKNOWN_NAME, SQL_UNSUPPORTED, SQL_TOO_LARGE */
-export function planQuery(query: SqlQuery, { input, linked, options }: SqlPlanSettings): SqlPlan {
+/** @throws SqlError SQL_UNKNOWN_NAME, SQL_UNSUPPORTED, SQL_TOO_LARGE, SQL_CELL */
+export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
+  const { input, linked, options, version = currentSqlVersion } = settings;
   const tables = [input, ...byName(linked)];
-  const names = resolveNames(query.text, query.select, tables);
-  const split = splitQuery(query.text, query.select, names, input.name);
+  const written = resolveNames(query.text, query.select, tables);
+  const typed = version === legacySqlVersion ? undefined : rewriteTypes(query, written);
+  const { text } = typed ?? query;
+  const select = text === query.text ? query.select : parseSelect(text);
+  const names = text === query.text ? written : resolveNames(text, select, tables);
+  const split = splitQuery(text, select, names, input.name);
   const whyWhole = typeof split === 'string' ? split : null;
-  const { steps, explanation } = typeof split === 'string' ? unsplit(query, names, split) : split;
-  const read = [...names.uses].sort(([a], [b]) => a.table - b.table || a.index - b.index);
-  const places = tables.map(() => new Set<number>());
-  for (const [{ table, index }] of read) places[table]!.add(index);
+  const { steps, explanation } = typeof split === 'string' ? unsplit(text, names, split) : split;
+  const read = tables.map(() => new Map<number, readonly string[]>());
+  const uses = [...written.uses]
+    .sort(([a], [b]) => a.table - b.table || a.index - b.index)
+    .map(([origin, use]): UsedColumn => {
+      const { demands = [], literals = [] } = typed?.usages.get(origin) ?? {};
+      read[origin.table]!.set(origin.index, keptMarkers(origin, [...literals], options));
+      return {
+        table: tables[origin.table]!.name,
+        column: origin.name,
+        use,
+        demands: [...demands],
+        literals: [...literals],
+      };
+    });
   const write = (hasAllNames: boolean): Uint8Array => {
     const planned = tables.map((one, at) =>
-      plannedTable(one, places[at]!, hasAllNames && at === 0),
+      plannedTable(one, { version, read: read[at]!, hasAllNames: hasAllNames && at === 0 }),
     );
-    return writeParameters({ ...steps, tables: planned, query: query.text, options });
+    return writeParameters({ ...steps, version, tables: planned, query: query.text, options });
   };
   let parameters = write(true);
   if (parameters.length > parameterBytesMax) parameters = write(false);
@@ -73,39 +93,36 @@ export function planQuery(query: SqlQuery, { input, linked, options }: SqlPlanSe
     const reason = `the query and the names of its columns take ${size}; select fewer columns`;
     throw new SqlError('SQL_TOO_LARGE', `${reason}, or shorten the query`);
   }
-  const uses = read.map(([{ table, name }, use]) => ({
-    table: tables[table]!.name,
-    column: name,
-    use,
-  }));
   const legend = tables.map(({ name }, at) => `t${at} is ${name}${at > 0 ? ', linked' : ''}`);
   const told =
     steps.partial === '' ? explanation : [...explanation, `tables: ${legend.join('; ')}`];
   return { parameters, whyWhole, explanation: told, uses };
 }
 
-function unsplit({ text }: SqlQuery, names: SqlNames, reason: string): SqlSplit {
+function unsplit(text: string, names: SqlNames, reason: string): SqlSplit {
   const statement = textOf(text, { offset: 0, length: text.length }, names.edits);
   const explanation = [`the query runs whole, since ${reason}`, `one item: ${statement}`];
   return { steps: wholeSteps(statement), explanation };
 }
 
-/** The names of columns that the query does not read may be left empty, so that wide tables fit. */
-function plannedTable(
-  { name, columns }: SqlTable,
-  read: ReadonlySet<number>,
-  hasAllNames: boolean,
-): SqlPlannedTable {
-  const seen = new Set<string>();
-  for (const at of read) {
-    const title = columns[at]!.name;
-    if (seen.has(folded(title)) || title.includes('\0') || !title.isWellFormed()) {
-      const reason = `${name} has a second column ${JSON.stringify(title)}, or the name is not a string`;
-      throw new SqlError('SQL_UNSUPPORTED', reason);
-    }
-    seen.add(folded(title));
-  }
-  const letters = columns.map(({ type }, at) => (read.has(at) ? type[0]!.toUpperCase() : type[0]));
-  const columnNames = columns.map((column, at) => (hasAllNames || read.has(at) ? column.name : ''));
-  return { name, types: letters.join(''), columns: columnNames };
+/** A query that tests a column for 'NULL' or 'NA' means the string, unless the user has named markers. */
+function keptMarkers(
+  column: SqlOrigin,
+  literals: readonly string[],
+  options: unknown,
+): readonly string[] {
+  const { nulls } = (options ?? {}) as QueryReading;
+  if (!['text', 'flag', 'boolean', 'moment'].includes(columnType(column).kind)) return [];
+  return literals
+    .filter((one) => one === '' || (missingWord.test(one) && !nulls?.includes(one)))
+    .map(escapeCell);
+}
+
+/**
+ * Checks the names in a query before the types of its columns are known.
+ * @returns Why the query cannot be split, or null. @throws SqlError
+ */
+export function checkNames({ text, select }: SqlQuery, tables: readonly SqlTable[]): string | null {
+  const split = splitQuery(text, select, resolveNames(text, select, tables), tables[0]!.name);
+  return typeof split === 'string' ? split : null;
 }

@@ -1,22 +1,27 @@
 /** Determines which query a job of the SQL engine answers, without trusting the submitter. */
 import { hex, sameBytes } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
-import { blobCid } from '../../protocol/merkle/blob.ts';
-import { formatCid } from '../../protocol/merkle/cid.ts';
 import { parameterBytesMax, programBytesMax } from '../../protocol/params.ts';
+import { markersOf, writersMarkers } from '../reader/columns.ts';
 import { withoutTables } from './linked-tables.ts';
 import type { SqlParameters } from './parameters.ts';
 import { parseQuery } from './parse.ts';
 import { planQuery } from './plan.ts';
-import { type LinkedTable, type SqlTable, sqlTypes } from './table.ts';
-
-/** The released engines by their content ids. Entries are only ever added. */
-export const knownEngines: ReadonlyMap<string, string> = new Map([
-  ['bafyreihee6amn7vsaoqmow7zlbn2wxknqriuopuzbeeleldy27auhdnhiq', 'SQLite 3.55.0'],
-]);
+import { tableOfPlan } from './planned-table.ts';
+import {
+  type LinkedTable,
+  legacySqlVersion,
+  type SqlTable,
+  type SqlType,
+  type SqlVersion,
+  sqlTypes,
+} from './table.ts';
+import { knownEngine, knownOptions } from './versions.ts';
 
 export type SqlQuestion = {
   readonly engine: string;
+  /** The version of the reader, the planner and the engine. */
+  readonly version: SqlVersion;
   /** Null unless replanning the query gives exactly the job's parameters. */
   readonly query: string | null;
   /** The statements that the engine runs. If `query` is null, this is the full parameters as text. */
@@ -31,7 +36,7 @@ export type SqlQuestion = {
 /** Null unless the program is a known engine, with or without linked tables. Never throws. */
 export function sqlQuestionOf(program: Uint8Array, parameters: Uint8Array): SqlQuestion | null {
   const parts = program.length <= programBytesMax ? withoutTables(program) : null;
-  const engine = parts && knownEngines.get(formatCid(blobCid(parts.engine)));
+  const engine = parts && knownEngine(parts.engine);
   if (!parts || !engine) return null;
   const linked = parts.tables.map((table) => ({ ...table, sha256: hex(sha256(table.rows)) }));
   const text = new TextDecoder().decode(parameters.subarray(0, parameterBytesMax));
@@ -41,22 +46,25 @@ export function sqlQuestionOf(program: Uint8Array, parameters: Uint8Array): SqlQ
     input: { name: '', columns: [] },
     options: null,
   };
-  return { engine, linked, ...(replanned(text, parameters, linked) ?? unknown) };
+  const { name, version } = engine;
+  return {
+    engine: name,
+    version,
+    linked,
+    ...(replanned(text, parameters, linked, version) ?? unknown),
+  };
 }
 
 function replanned(
   text: string,
   parameters: Uint8Array,
   linked: readonly SqlTable[],
-): Omit<SqlQuestion, 'engine' | 'linked'> | null {
+  version: SqlVersion,
+): Omit<SqlQuestion, 'engine' | 'version' | 'linked'> | null {
   try {
     const { tables, query, options, partial, final }: SqlParameters = JSON.parse(text);
-    const { name, types, columns: columnNames } = tables[0]!;
-    const columns = columnNames.map((title, at) => ({
-      name: String(title),
-      type: sqlTypes.find((type) => type[0] === types[at]!.toLowerCase()) ?? 'text',
-    }));
-    const input = { name: String(name), columns };
+    const input = tableOfPlan(tables[0]!);
+    if (![input, ...linked].every((table) => isOfReader(table, options, version))) return null;
     const parsed = parseQuery(String(query));
     // Reject a table that is listed but never read, or shadowed by one with the same name. It would
     // mislead.
@@ -64,11 +72,22 @@ function replanned(
     const isRead = (table: string): boolean => parsed.tables.includes(table);
     if (parsed.tables.length > 0 && (given.length !== parsed.tables.length || !given.every(isRead)))
       return null;
-    if (!sameBytes(planQuery(parsed, { input, linked, options }).parameters, parameters))
+    if (!sameBytes(planQuery(parsed, { input, linked, options, version }).parameters, parameters))
       return null;
     return { query, statements: [partial, final].filter((one) => one !== ''), input, options };
   } catch {
     // The parameters can be anything, and only parameters that the planner writes are accepted.
     return null;
   }
+}
+
+/** Whether the reader can describe a table so. A marker that no option shows would hide cells. */
+function isOfReader({ columns, nulls }: SqlTable, options: unknown, version: SqlVersion): boolean {
+  if (version === legacySqlVersion)
+    return nulls === undefined && columns.every(({ type }) => sqlTypes.includes(type as SqlType));
+  const possible = [
+    ...markersOf(knownOptions(options, version) ?? {}),
+    ...Object.values(writersMarkers),
+  ];
+  return (nulls ?? []).every((marker) => possible.includes(marker));
 }

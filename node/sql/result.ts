@@ -16,7 +16,7 @@ export type SqlResult = {
   readonly decimals?: ReadonlyMap<number, string>;
 };
 
-const scalar = /null|-?(?:0|[1-9]\d{0,18})(\.\d+)?(e[+-]?\d+)?/y;
+const scalar = /null|-?(?:0|[1-9]\d{0,300}(?=\.)|[1-9]\d{0,18})(\.\d+)?(e[+-]?\d+)?/y;
 
 function malformed(): never {
   throw new SqlError('SQL_RESULT', 'the result is not a table of the SQL engine');
@@ -40,12 +40,18 @@ export function readSqlResult(bytes: Uint8Array): SqlResult {
       return malformed();
     }
   };
+  const decimals = new Map<number, string>();
+  let index = -1;
   const value = (): SqlValue => {
+    index++;
     if (text[at] === '"') return string();
     scalar.lastIndex = at;
     const [found, fraction, exponent] = scalar.exec(text) ?? malformed();
     at += found.length;
     if (found === 'null') return null;
+    // The engine marks a decimal that a double may not preserve.
+    if (exponent === 'e0' && found !== `${Number(found)}e0`)
+      decimals.set(index, found.slice(0, -2));
     return fraction === undefined && exponent === undefined ? BigInt(found) : Number(found);
   };
   const list = (before: string): SqlValue[] => {
@@ -57,9 +63,12 @@ export function readSqlResult(bytes: Uint8Array): SqlResult {
   const columns = list('{"columns":[');
   if (!columns.every((name) => typeof name === 'string') || !takes(',"rows":[')) malformed();
   const rows: SqlValue[][] = [];
+  index = -1;
   while (!takes('\n]}\n')) {
     rows.push(list(rows.length === 0 ? '\n[' : ',\n['));
     if (rows.at(-1)!.length !== columns.length) malformed();
   }
-  return at === text.length ? { columns, rows } : malformed();
+  return at === text.length
+    ? { columns, rows, ...(decimals.size > 0 && { decimals }) }
+    : malformed();
 }

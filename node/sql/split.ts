@@ -22,6 +22,7 @@ import {
   type SqlRange,
   textOf,
 } from './syntax.ts';
+import { columnType, isTagged, storageType, typedCollation } from './types/typed.ts';
 
 export type SqlSplit = { readonly steps: SqlSteps; readonly explanation: readonly string[] };
 
@@ -89,7 +90,7 @@ function checkClauses(select: Select, names: SqlNames): SelectFrom {
     refuse('it has a subquery outside of WHERE and ON');
   if (has((node) => node.type === 'FunctionTail' && node.overClause !== undefined))
     refuse('it has a window function (OVER)');
-  if (has(({ type }) => type === 'CollateExpr'))
+  if (has((node) => node.type === 'CollateExpr' && node.collation !== typedCollation))
     refuse('it has COLLATE outside of WHERE and ON; lower() does the work of NOCASE');
   if (names.usesOuterAlias) refuse('a subquery uses the name of a column of the result');
   return core;
@@ -312,7 +313,10 @@ function readOrComputed(splitter: Splitter, expr: Expr, isComputed = false) {
 function keyParameter({ names, meaning, text }: Splitter, key: Expr, place: number): string {
   const expr = meaning(key);
   const cast = expr.type === 'CastExpr' && expr.typeName && textOf(text, expr.typeName.span);
-  const type = cast || names.fields.get(expr)?.column?.type;
+  const { column } = names.fields.get(expr) ?? {};
+  if (expr.type === 'CollateExpr' || (column && isTagged(columnType(column).kind)))
+    return `(?${place} collate ${typedCollation})`;
+  const type = cast || (column && storageType(column));
   return type === undefined ? `(?${place})` : `(cast(?${place} as ${type}))`;
 }
 

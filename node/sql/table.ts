@@ -1,23 +1,27 @@
 /**
- * The table format that the SQL engine receives, whatever the format of the source file.
+ * The tables of a query.
  *
- * A *row* is a line of UTF-8 that ends with a line feed, with tabs between its cells. In a cell, `\t`,
- * `\n` and `\\` stand for a tab, a line feed and a backslash. An empty cell is NULL, and so are the
- * cells that a short row lacks. The cell `\e` is the empty string. An empty line is a row of NULLs. A
- * job needs at least one item, so a table without rows is the single line `\z`, which is not a row.
- *
- * In a numeric column, a cell without a digit (`NA`, `-`) is NULL. Any other cell is a plain number,
- * `-?digits[.digits][e[+-]digits]` with `e` in either case. In an `integer` column it is `-?digits`
- * within 64 bits.
+ * Their rows have the format of `node/reader/rows.ts`. A job needs at least one
+ * item, so a table without rows is the single line `\z`, which is not a row.
  */
+import type { TypedColumn } from '../reader/column-type.ts';
 
+/** The version of the reader, the planner and the engine, which change together. */
+export type SqlVersion = 1 | 2;
+export const legacySqlVersion: SqlVersion = 1;
+export const currentSqlVersion: SqlVersion = 2;
+
+/** The types that SQLite has. They are the only ones in version 1. */
 export const sqlTypes = ['integer', 'real', 'text'] as const;
 export type SqlType = (typeof sqlTypes)[number];
 
-export type SqlColumn = { readonly name: string; readonly type: SqlType };
-
-/** `name` is the name in the query, such as `'flights.csv'` without its quotes. */
-export type SqlTable = { readonly name: string; readonly columns: readonly SqlColumn[] };
+export type SqlTable = {
+  /** The name in the query, such as `'flights.csv'` without its quotes. */
+  readonly name: string;
+  readonly columns: readonly TypedColumn[];
+  /** The escaped cells that are NULL. Absent in version 1. */
+  readonly nulls?: readonly string[] | undefined;
+};
 
 /** A small table that is linked into the program, with all its rows. */
 export type LinkedTable = SqlTable & { readonly rows: Uint8Array };

@@ -526,7 +526,7 @@ function bytesEqual(word: number, byte: number): number {
  * Turns separators into tabs, four bytes at a time.
  * @returns The number of line feeds; -1 if there is a quote, or a byte that must be escaped.
  */
-function withTabs(words: Int32Array, separator: number): number {
+export function withTabs(words: Int32Array, separator: number): number {
   let lines = 0;
   for (let at = 0; at < words.length; at++) {
     const word = words[at]!;

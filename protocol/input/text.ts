@@ -25,6 +25,13 @@ const signatures: readonly (readonly [start: readonly (number | null)[], name: s
 
 type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
+export type TextOptions = {
+  /** Leaves carriage returns to the caller, for which they may be data. */
+  readonly keepsReturns?: boolean;
+  /** Accepts any number of control characters, because one of them may be a delimiter. */
+  readonly allowsControls?: boolean;
+};
+
 /**
  * Reads text in chunks of any size. The output does not depend on the chunk boundaries.
  * @see spec/protocol/execution.md X102 to X106
@@ -43,6 +50,11 @@ export class TextReader {
   /** The first line with bytes that are invalid in the encoding. */
   #oddLine: number | null = null;
   #isLast = false;
+  readonly #options: TextOptions;
+
+  constructor(options: TextOptions = {}) {
+    this.#options = options;
+  }
 
   /** @throws {@link InputError} INPUT_NOT_TEXT */
   push(chunk: Uint8Array): Uint8Array {
@@ -85,7 +97,11 @@ export class TextReader {
       throw new InputError({ code: 'INPUT_NOT_TEXT', line: 1, found: found[1] });
     }
     const [encoding, markBytes] = encodingOf(head);
-    if (encoding === 'utf-8' && 20 * controls(head) > head.length) {
+    if (
+      encoding === 'utf-8' &&
+      !this.#options.allowsControls &&
+      20 * controls(head) > head.length
+    ) {
       mark('X104');
       const kind = 'not a text: it is full of control characters';
       throw new InputError({ code: 'INPUT_NOT_TEXT', line: 1, found: kind });
@@ -121,7 +137,7 @@ export class TextReader {
 
   /** Converts all line endings (CR LF, CR, LF) to line feeds. */
   #withLineFeeds(text: Uint8Array): Uint8Array {
-    if (text.length === 0) return text;
+    if (text.length === 0 || this.#options.keepsReturns) return text;
     const skipped = this.#afterReturn && text[0] === lineFeed ? 1 : 0;
     this.#afterReturn = text[text.length - 1] === carriageReturn;
     let from = text.indexOf(carriageReturn);

@@ -1,6 +1,8 @@
 /** The command `sql`: runs a query over files as a job, and saves its receipt. */
 import { defineCommand } from '../frame/command.ts';
+import { readOptions } from '../frame/read-options.ts';
 import { defaultNetworks, type JobNetworks, jobOptions } from './job-options.ts';
+import { outputOptions } from './sql-output.ts';
 
 // The SQL engine ships with Anwansi, so there are no laws to check.
 const { unchecked, ...options } = jobOptions;
@@ -12,7 +14,7 @@ export function sqlOn(networks: JobNetworks) {
     examples: [
       [
         `anwansi sql "select origin, count(*), avg(delay) from 'flights.parquet' group by 1"`,
-        'CSV, JSON and Parquet files; also packed ones, folders and patterns.',
+        'CSV, JSON, Parquet and Excel files; also compressed ones, folders and patterns.',
       ],
       [
         `anwansi sql "select c.name, sum(s.total) from 'sales/*.csv' s join 'cities.csv' c using (zip) group by 1"`,
@@ -31,13 +33,7 @@ export function sqlOn(networks: JobNetworks) {
       query: { kind: 'text', describe: 'One SELECT, as SQLite takes it; FROM names files.' },
     },
     options: {
-      format: {
-        kind: 'text',
-        placeholder: 'FORMAT',
-        describe:
-          'Of the result. Default: a table on a terminal, JSON for --out FILE.json, else CSV.',
-        choices: ['table', 'csv', 'json'],
-      },
+      ...outputOptions,
       explain: {
         kind: 'flag',
         describe: 'Read the files, show how the query is split, and run nothing.',
@@ -48,25 +44,7 @@ export function sqlOn(networks: JobNetworks) {
         describe:
           'The file, folder or pattern of a table; `-` is standard input. TABLE or TABLE@VERSION alone is a table of the network.',
       },
-      type: {
-        kind: 'repeated',
-        placeholder: 'COLUMN=TYPE',
-        describe:
-          'The type of a column: integer, real or text. Default: inferred from all its cells.',
-      },
-      headerLine: {
-        kind: 'integer',
-        placeholder: 'N',
-        describe: 'The line of the header row; 0 for none. Default: found in the file.',
-        min: 0,
-        max: 10_000,
-      },
-      decimal: {
-        kind: 'text',
-        placeholder: 'SIGN',
-        describe: 'The decimal sign of the files. Default: found in each.',
-        choices: ['point', 'comma'],
-      },
+      ...readOptions,
       ...options,
       data: { ...options.data, describe: 'A data set, as the table of that name.' },
       unchecked: { ...unchecked, describe: 'Submit the job even if test items fail.' },

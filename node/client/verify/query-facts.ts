@@ -1,6 +1,6 @@
 /** The rows of a report that say what a query was, and which tables and columns it read. */
 import type { SqlQuestion } from '../../sql/question.ts';
-import type { SqlTable } from '../../sql/table.ts';
+import { legacySqlVersion, type SqlTable } from '../../sql/table.ts';
 import { oneLine } from '../../text.ts';
 import { type CopyComparison, type Dependency, type Fact, notCompared } from './evidence.ts';
 import type { CopyRole } from './kinds.ts';
@@ -8,6 +8,9 @@ import type { CopyRole } from './kinds.ts';
 /** The rows that take the place of the program and its parameters. */
 export function queryRows({
   engine,
+  version,
+  input,
+  linked,
   query,
   statements,
   options,
@@ -16,8 +19,21 @@ export function queryRows({
   return [
     { role: 'engine', description: `${engine}, as Anwansi released it`, status: 'released' },
     query === null ? statementsRow(statements) : queryRow(query),
+    ...(version === legacySqlVersion ? [] : [readerRow(version, [input, ...linked])]),
     ...(reading === '{}' ? [] : [{ name: 'read with', text: oneLine(reading) }]),
   ];
+}
+
+/** The notation of a column changes the meaning of its cells, so the report shows it. */
+function readerRow(version: number, tables: readonly SqlTable[]): Fact {
+  const notations = tables
+    .flatMap(({ columns }) => columns)
+    .filter(({ type, notation }) => notation !== undefined && type !== 'boolean')
+    .map(
+      ({ name, notation }) =>
+        `${name} ${notation === ',' ? 'with a decimal comma' : `as ${notation}`}`,
+    );
+  return { name: 'reader', text: oneLine([`version ${version}`, ...notations].join('; ')) };
 }
 
 /** On one line, the text after a `--` comment would look like a part of the comment. */

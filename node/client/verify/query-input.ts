@@ -7,12 +7,13 @@
 import { sameBytes } from '../../../protocol/bytes.ts';
 import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
 import { type InputFile, pathsOf } from '../../program/input.ts';
-import { knownOptions, smallTable, sqlInput } from '../../sql/job.ts';
-import type { TableOptions } from '../../sql/legacy/read-table.ts';
-import { dataFiles, filesNamed, rootOf } from '../../sql/match-files.ts';
+import { smallTable, sqlInput } from '../../sql/job.ts';
+import { describeTable } from '../../sql/linked-tables.ts';
+import { filesNamed, rootOf } from '../../sql/match-files.ts';
 import { parseQuery } from '../../sql/parse.ts';
 import type { SqlQuestion } from '../../sql/question.ts';
 import type { LinkedTable } from '../../sql/table.ts';
+import { knownOptions, openReader, type VersionedQuery } from '../../sql/versions.ts';
 import { rowsFile } from '../tables/input.ts';
 import { type CopyComparison, notCompared } from './evidence.ts';
 import {
@@ -50,12 +51,13 @@ export async function compareQuery(
   copies: QueryCopies,
   work: ClaimedWork,
 ): Promise<ComparedQuery> {
-  const options = knownOptions(question.options);
+  const options = knownOptions(question.options, question.version);
   if (question.query === null || options === null) {
     const refusal = 'the job is not one that this version makes of a query';
     return { input: notCompared, columns: notCompared, linked: [], copy: { refusal } };
   }
-  const given = dataFiles(copies.files);
+  const request = { query: parseQuery(question.query), version: question.version, options };
+  const given = dataAmong(copies.files, request);
   const named = [question.input, ...question.linked].map(({ name }): NamedCopy => {
     const table = copies.tables.find((one) => one.name.toLowerCase() === name.toLowerCase());
     if (table === undefined) return { files: filesNamed(name, given), label: null };
@@ -70,7 +72,7 @@ export async function compareQuery(
   for (const [at, table] of question.linked.entries()) {
     const own = named[at + 1]!;
     const isShared = named.some((other) => other !== own && other.files.includes(own.files[0]!));
-    const found = await compareLinked(table, { ...own, isShared, rest }, options, work.signal);
+    const found = await compareLinked(table, { ...own, isShared, rest }, request, work.signal);
     rest = rest.filter((file) => !found.files.includes(file));
     linked.push(found.comparison);
     notes.push(`the table ${table.name} is ${pathsOf(found.files)}`);
@@ -79,7 +81,7 @@ export async function compareQuery(
   const main = named[0]!;
   const readAs = (files: readonly InputFile[]): Promise<ComparedInput> => {
     const table = { name: question.input.name, files };
-    const source = sqlInput(parseQuery(question.query!), table, question.linked, options);
+    const source = sqlInput(request, table, question.linked);
     const paths = namedPaths(files);
     const name = main.label ?? (files.length === given.length ? copies.name : paths.join(', '));
     // One file of a pattern or folder may be right, and only lack the others.
@@ -111,6 +113,28 @@ export async function compareQuery(
   // The first note describes the input table.
   const matches = notes.filter((_, at) => linked[at]!.status === 'same');
   return { ...tables, copy: { ...copy, notes: (copy.notes ?? []).toSpliced(1, 0, ...matches) } };
+}
+
+/** Leaves out what the reader skips in each folder. A folder that it refuses is reported when it is read. */
+function dataAmong(files: readonly InputFile[], request: VersionedQuery): readonly InputFile[] {
+  const { select } = openReader(request);
+  const kept = new Set(
+    foldersOf(files).flatMap((folder) => {
+      try {
+        return select(folder).files;
+      } catch (error) {
+        if (isUnreadable(error)) return folder;
+        throw error;
+      }
+    }),
+  );
+  return files.filter((file) => kept.has(file));
+}
+
+function foldersOf(files: readonly InputFile[]): InputFile[][] {
+  return [...new Set(files.map(rootOf))].map((root) =>
+    files.filter((file) => rootOf(file) === root),
+  );
 }
 
 function needed(table: string): CopyComparison {
@@ -153,7 +177,7 @@ type LinkedCandidates = NamedCopy & {
 async function compareLinked(
   table: LinkedTable,
   { files: named, label, isShared, rest }: LinkedCandidates,
-  options: TableOptions,
+  request: VersionedQuery,
   signal: AbortSignal | undefined,
 ): Promise<{ readonly comparison: CopyComparison; readonly files: readonly InputFile[] }> {
   const isNamed = named.length > 0 && !isShared;
@@ -163,8 +187,8 @@ async function compareLinked(
   const nameOf = (files: readonly InputFile[]): string => label ?? namedPaths(files).join(', ');
   for (const files of candidates)
     try {
-      const own = await smallTable({ name: table.name, files }, options, signal);
-      const hasColumns = JSON.stringify(own.columns) === JSON.stringify(table.columns);
+      const own = await smallTable(request, { name: table.name, files }, signal);
+      const hasColumns = describeTable(own) === describeTable(table);
       if (hasColumns && sameBytes(own.rows, table.rows))
         return { comparison: { status: 'same', copy: nameOf(files) }, files };
     } catch (error) {
@@ -182,8 +206,8 @@ async function compareLinked(
 
 /** Files that were named singly, and whole folders: a table never takes one file out of a folder. */
 function groupsOf(files: readonly InputFile[]): (readonly InputFile[])[] {
-  const folders = [...new Set(files.map(rootOf))].map((root) =>
-    files.filter((file) => rootOf(file) === root),
-  );
-  return [...files.filter(({ isFound }) => isFound !== true).map((file) => [file]), ...folders];
+  return [
+    ...files.filter(({ isFound }) => isFound !== true).map((file) => [file]),
+    ...foldersOf(files),
+  ];
 }

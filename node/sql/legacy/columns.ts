@@ -1,9 +1,7 @@
 /** The columns of a table across all its files: their names, statistics about their cells, and their types. */
+import { ColumnNames, nameKey } from '../../reader/column-names.ts';
 import { SqlError } from '../../reader/error.ts';
-import type { SqlColumn, SqlType } from '../table.ts';
-
-/** SQLite's own limit. */
-const columnCountMax = 2_000;
+import type { SqlType } from '../table.ts';
 
 /** A cell for a message: `place` is its file and line. */
 export type NamedCell = { readonly place: string; readonly text: string };
@@ -38,9 +36,6 @@ export class ColumnTally {
   }
 }
 
-/** SQL names are case-insensitive. */
-const keyOf = (name: string): string => name.normalize('NFC').toLowerCase();
-
 /** Columns as plain JSON. */
 export type SavedColumns = {
   readonly all: readonly Omit<ColumnTally, 'type' | 'given'>[];
@@ -59,12 +54,11 @@ export class Columns {
    */
   doubtful: NamedCell | null = null;
   hasCommas = false;
-  readonly #spelt = new Map<string, number>();
-  readonly #places = new Map<string, number>();
+  readonly #names = new ColumnNames();
   readonly #given: ReadonlyMap<string, SqlType>;
 
   constructor(types: Readonly<Record<string, SqlType>>) {
-    this.#given = new Map(Object.entries(types).map(([name, type]) => [keyOf(name), type]));
+    this.#given = new Map(Object.entries(types).map(([name, type]) => [nameKey(name), type]));
   }
 
   /**
@@ -72,45 +66,31 @@ export class Columns {
    * suffix.
    */
   placesOf(names: readonly string[]): number[] {
-    const taken = new Set<number | undefined>();
-    const free = (index: number | undefined): number | undefined => {
-      if (taken.has(index)) return undefined;
-      taken.add(index);
-      return index;
-    };
-    // Match exact spellings first, so that `t` and `T` keep their indexes in whatever order they
-    // reappear.
-    const known = names.map((rawName) => free(this.#spelt.get(rawName)));
-    return names.map((rawName, at) => {
-      let name = rawName.trim().normalize('NFC') || `column${at + 1}`;
-      let index = known[at] ?? free(this.#place(name));
-      while (index === undefined) {
-        name = `${name}_${at + 1}`;
-        index = free(this.#place(name));
-      }
-      if (rawName.trim() !== '' && !this.#spelt.has(rawName)) this.#spelt.set(rawName, index);
-      return index;
-    });
+    const places = this.#names.indexesOf(names);
+    for (const name of this.#names.all.slice(this.all.length)) this.#place(name);
+    return places;
   }
 
   #place(name: string): number {
-    const known = this.#places.get(keyOf(name));
-    if (known !== undefined) return known;
-    if (this.all.length === columnCountMax)
-      throw new SqlError('SQL_TABLE', `the table has more than ${columnCountMax} columns`);
-    this.#places.set(keyOf(name), this.all.length);
-    return this.all.push(new ColumnTally(name, this.#given.get(keyOf(name)))) - 1;
+    const place = this.#names.add(name);
+    this.all[place] ??= new ColumnTally(name, this.#given.get(nameKey(name)));
+    return place;
   }
 
   saved(): SavedColumns {
     const { all, doubtful, hasCommas } = this;
-    return { all: all.map((one) => ({ ...one })), spelt: [...this.#spelt], doubtful, hasCommas };
+    return {
+      all: all.map((one) => ({ ...one })),
+      spelt: [...this.#names.spellings],
+      doubtful,
+      hasCommas,
+    };
   }
 
   /** Only the state that determines where the next file's cells go, without counts or sample cells. */
   layout(): SavedColumns {
     const all = this.all.map(({ name }) => ({ ...new ColumnTally(name, undefined) }));
-    return { all, spelt: [...this.#spelt], doubtful: null, hasCommas: false };
+    return { all, spelt: [...this.#names.spellings], doubtful: null, hasCommas: false };
   }
 
   /** Adds the columns of another file, which was read with this layout. @throws SqlError */
@@ -121,7 +101,7 @@ export class Columns {
       for (const cell of ['text', 'real', 'code', 'huge', 'rewritten'] as const)
         own[cell] ??= other[cell];
     }
-    for (const [title, place] of spelt) this.#spelt.set(title, place);
+    for (const [title, place] of spelt) this.#names.spellings.set(title, place);
     this.noteSigns(doubtful, hasCommas);
   }
 
@@ -140,10 +120,10 @@ export class Columns {
   }
 
   has(name: string): boolean {
-    return this.#places.has(keyOf(name));
+    return this.#names.has(name);
   }
 
-  typed(): readonly SqlColumn[] {
+  typed(): readonly { readonly name: string; readonly type: SqlType }[] {
     return this.all.map(({ name, type }) => ({ name, type }));
   }
 }

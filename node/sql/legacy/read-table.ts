@@ -1,9 +1,8 @@
 /**
- * Reads the files of one table into the rows of `../table.ts`, and infers the types of its columns.
+ * Version 1 of the reader, kept for its receipts and for `--since` files that were begun with it.
  *
  * The format is detected from the content. A gzip or zstd file is decompressed first, and is then read
  * as Parquet (`parquet.ts`), JSON (`json.ts`), or delimited text such as CSV (`delimited.ts`).
- * The rows of a new table are read with the same walk over delimited text (`record-walk.ts`).
  *
  * - Reading takes one pass. Rows do not depend on the types, which are known only at the end.
  * - Columns are matched by name across files (`columns.ts`). A column that a file lacks is NULL there.
@@ -13,13 +12,14 @@
  * copy of the file.
  */
 import { joinBytes } from '../../../protocol/bytes.ts';
-import { InputError } from '../../../protocol/input/error.ts';
-import { itemBytesMax, itemBytesTarget } from '../../../protocol/params.ts';
 import { peeked, unpacked } from '../../program/decompress.ts';
-import { counted, fewNotes, type InputFile, type InputOf, naming } from '../../program/input.ts';
+import { counted, type InputFile, type InputOf, naming } from '../../program/input.ts';
 import { decoded } from '../../reader/decode.ts';
+import { cutItems } from '../../reader/rows.ts';
+import { dataFiles } from '../match-files.ts';
 import type { SqlType } from '../table.ts';
-import { Columns } from './columns.ts';
+import type { QueryTableReader } from '../table-reader.ts';
+import { Columns, checkColumn, type SavedColumns } from './columns.ts';
 import { delimitedRows } from './delimited.ts';
 import { jsonRows, jsonTestBytes, startsLikeJson } from './json.ts';
 import type { RowSource, SourceOptions } from './source.ts';
@@ -29,40 +29,53 @@ export type TableOptions = Pick<SourceOptions, 'headerLine' | 'decimal'> & {
   readonly types?: Readonly<Record<string, SqlType>> | undefined;
 };
 
-export type ReadTable = { readonly columns: Columns; readonly notes: readonly string[] };
-
-/**
- * @param keep - Receives each item, and the columns so far.
- * @throws SqlError, InputError, ClientError INPUT_DAMAGED
- */
-export async function readTable(
-  files: readonly InputFile[],
-  options: TableOptions,
-  job: Pick<InputOf, 'signal' | 'onRead'>,
-  keep: (item: Uint8Array, columns: Columns) => Promise<unknown>,
-): Promise<ReadTable> {
+export function firstReader(options: TableOptions): QueryTableReader<SavedColumns> {
   const columns = new Columns(options.types ?? {});
-  const notes: string[] = [];
-  for (const file of files) notes.push(...(await readTableFile(file, columns, options, job, keep)));
-  return { columns, notes: fewNotes(notes) };
+  return {
+    form: ['sql', options],
+    context: () => JSON.stringify(columns.layout()),
+    select: (found) => {
+      const files = dataFiles(found);
+      return { files: files.length > 0 ? files : found, notes: [] };
+    },
+    cut: async (file, job, keep) => {
+      const own = new Columns(options.types ?? {});
+      own.add(columns.layout());
+      const notes = await readTableFile(file, own, options, job, (item) =>
+        keep(
+          item,
+          own.all.map(({ name }) => name),
+          own.mayGrow,
+        ),
+      );
+      return { columns: own.saved(), notes };
+    },
+    add: (found) => columns.add(found),
+    table: () => ({ columns: columns.typed() }),
+    check: (uses) =>
+      uses.flatMap(
+        ({ column, use }) =>
+          checkColumn(columns.all.find(({ name }) => name === column)!, use) ?? [],
+      ),
+  };
 }
 
 /** Reads the next file of a table. Returns its notes. */
-export async function readTableFile(
+async function readTableFile(
   file: InputFile,
   columns: Columns,
   options: TableOptions,
   job: Pick<InputOf, 'signal' | 'onRead'>,
-  keep: (item: Uint8Array, columns: Columns) => Promise<unknown>,
+  keep: (item: Uint8Array) => Promise<unknown>,
 ): Promise<readonly string[]> {
   const { path } = file;
   const notes: string[] = [];
   const note = (text: string): void => void notes.push(`${path}: ${text}`);
   const known = columns.all.length;
   await naming(path, async () => {
-    for await (const item of items(rowsOf(file, { ...options, path, columns, note }, job))) {
+    for await (const item of cutItems(rowsOf(file, { ...options, path, columns, note }, job))) {
       job.signal?.throwIfAborted();
-      await keep(item, columns);
+      await keep(item);
     }
   });
   if (known > 0 && columns.all.length > known)
@@ -102,27 +115,4 @@ async function* rowsOf(
   }
   const [start, texts] = await peeked(decoded(pieces, options.note), jsonTestBytes);
   yield* (startsLikeJson(start) ? jsonRows : delimitedRows)(texts, options);
-}
-
-/**
- * Each item ends with the first row that reaches the target size, regardless of how the rows are
- * chunked.
- */
-async function* items(rows: RowSource): RowSource {
-  let held: Uint8Array[] = [];
-  let heldBytes = 0;
-  let offset = 0;
-  for await (let piece of rows) {
-    while (heldBytes + piece.length >= itemBytesTarget) {
-      const end = piece.indexOf(0x0a, itemBytesTarget - heldBytes - 1) + 1;
-      if (heldBytes + end > itemBytesMax)
-        throw new InputError({ code: 'INPUT_UNSPLITTABLE', offset, itemBytesMax });
-      yield joinBytes([...held, piece.subarray(0, end)]);
-      offset += heldBytes + end;
-      [held, heldBytes, piece] = [[], 0, piece.subarray(end)];
-    }
-    held.push(piece);
-    heldBytes += piece.length;
-  }
-  if (heldBytes > 0) yield joinBytes(held);
 }

@@ -74,5 +74,7 @@ INLINE u64 takeCount(const u8 **from) {
   return count;
 }
 
+INLINE bool isDigit(u8 byte) { return (u8)(byte - '0') < 10; }
+
 INLINE u64 bitsOf(double real) { return (union { double real; u64 bits; }){real}.bits; }
 INLINE double realOf(u64 bits) { return (union { u64 bits; double real; }){bits}.real; }

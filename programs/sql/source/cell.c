@@ -27,8 +27,8 @@ u64 rankOf(const Cell *cell) {
 void putCell(Bytes *out, const Cell *cell) {
   putByte(out, cell->type);
   if (cell->type >= TEXT) {
-    putCount(out, cell->length);
-    put(out, cell->bytes, cell->length);
+    putCount(out, bytesOf(cell));
+    put(out, cell->bytes, bytesOf(cell));
   } else if (cell->type == INTEGER) putCount(out, (u64)cell->integer << 1 ^ cell->integer >> 63);
   else if (cell->type == REAL) {
     // -0.0 equals 0.0, so it must not matter which of them came first.
@@ -40,8 +40,8 @@ void putCell(Bytes *out, const Cell *cell) {
 Cell keptCell(const Cell *cell) {
   Cell kept = *cell;
   if (cell->type < TEXT) return kept;
-  u8 *bytes = lasting(cell->length + 1);
-  for (u32 at = 0; at < cell->length; at += 8)
+  u8 *bytes = lasting(bytesOf(cell) + 1);
+  for (u32 at = 0; at < bytesOf(cell); at += 8)
     *(Eight *)(bytes + at) = *(const Eight *)(cell->bytes + at);
   kept.bytes = bytes;
   return kept;
@@ -55,7 +55,47 @@ Cell cellOf(sqlite3_value *value) {
   const u8 *bytes = sqlite3_value_blob(value);
   u32 length = sqlite3_value_bytes(value);
   if (!bytes && length > 0) failForMemory();
-  return (Cell){type == SQLITE_TEXT ? TEXT : BLOB, length, .bytes = bytes ? bytes : (u8 *)""};
+  if (!bytes) bytes = (const u8 *)"";
+  return type == SQLITE_TEXT ? textCell(bytes, length) : (Cell){BLOB, length, .bytes = bytes};
+}
+
+INLINE bool isSpace(u8 byte) { return byte == ' ' || (byte >= '\t' && byte <= '\r'); }
+INLINE bool isNoBreakSpace(const u8 *at) { return at[0] == 0xc2 && at[1] == 0xa0; }
+
+Cell trimmed(Cell text) {
+  const u8 *at = text.bytes, *end = at + text.length;
+  while (at < end)
+    if (isSpace(*at)) at++;
+    else if (isSpace(end[-1])) end--;
+    else if (end - at >= 2 && isNoBreakSpace(at)) at += 2;
+    else if (end - at >= 2 && isNoBreakSpace(end - 2)) end -= 2;
+    else break;
+  return (Cell){TEXT, end - at, .bytes = at};
+}
+
+int indexOfWord(const Cell *text, const char *words) {
+  for (int index = 0; *words; index++) {
+    u32 at = 0;
+    while (at < text->length && *words != ' ' && *words == (text->bytes[at] | 32)) at++, words++;
+    if (at == text->length && *words == ' ') return index;
+    while (*words++ != ' ') {}
+  }
+  return -1;
+}
+
+int infiniteSign(const Cell *text) {
+  Cell word = trimmed(*text);
+  int index = indexOfWord(&word, "-inf -infinity inf infinity +inf +infinity ");
+  return index < 0 ? 0 : index < 2 ? -1 : 1;
+}
+
+void failAt(const Cell *text, const char *why) {
+  Bytes message = {0};
+  putText(&message, "the cell \"");
+  put(&message, text->bytes, text->length < 40 ? text->length : 40);
+  putText(&message, "\" ");
+  put(&message, why, lengthOf(why) + 1);
+  fail((char *)message.at);
 }
 
 typedef int (*Compare)(const void *, const void *);

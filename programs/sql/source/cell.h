@@ -5,11 +5,45 @@
 /* In SQLite's order, where integers and reals are ordered together. */
 enum { NONE, INTEGER, REAL, TEXT, BLOB };
 
-/* A real is never NaN. */
+/* A real is never NaN.
+ *
+ * A value of a type that SQLite lacks is a *tagged* text: a key of `length` bytes, by which it is
+ * compared, and then a tail. The tail is its spelling, TAIL_MARK, the length of the spelling, and
+ * a tag. Marks and tags do not occur in UTF-8.
+ * A decimal has no spelling. Any other text or blob has a `tail` of 0. */
 typedef struct {
   u32 type, length;
-  union { i64 integer; double real; const u8 *bytes; };
+  union { i64 integer; double real; struct { const u8 *bytes; u32 tail; }; };
 } Cell;
+
+enum { TAIL_MARK = 0xc0, INTEGER_TAG = 0xfd, DECIMAL_TAG, SPELLED_TAG };
+
+INLINE u32 bytesOf(const Cell *cell) { return cell->length + cell->tail; }
+INLINE u8 tagOf(const Cell *cell) {
+  return cell->type == TEXT && cell->tail ? cell->bytes[bytesOf(cell) - 1] : 0;
+}
+INLINE bool isDecimal(const Cell *cell) { return tagOf(cell) && tagOf(cell) != SPELLED_TAG; }
+
+/* A text that may be tagged. */
+INLINE Cell textCell(const u8 *bytes, u32 length) {
+  bool isTagged = length > 3 && bytes[length - 1] >= INTEGER_TAG && bytes[length - 3] == TAIL_MARK &&
+                  bytes[length - 2] < length - 3;
+  u32 tail = RARE(isTagged) ? bytes[length - 2] + 3 : 0;
+  return (Cell){TEXT, length - tail, .bytes = bytes, .tail = tail};
+}
+
+INLINE Cell spellingOf(Cell cell) {
+  return tagOf(&cell) ? (Cell){TEXT, cell.tail - 3, .bytes = cell.bytes + cell.length} : cell;
+}
+
+/* A text without the ASCII and no-break spaces around it. */
+Cell trimmed(Cell text);
+/* The index of a text, in any letter case, among words that each end with a space; or -1. */
+int indexOfWord(const Cell *text, const char *words);
+/* 1 or -1 for a text such as `-Infinity`, otherwise 0. */
+int infiniteSign(const Cell *text);
+/* Fails with a message that quotes a text. */
+_Noreturn void failAt(const Cell *text, const char *why);
 
 INLINE Cell integerCell(i64 integer) { return (Cell){INTEGER, .integer = integer}; }
 INLINE Cell realCell(double real) { return (Cell){REAL, .real = real}; }
@@ -37,6 +71,14 @@ INLINE int compareCells(const Cell *a, const Cell *b) {
   if (a->type >= TEXT) return compareBytes(a, b);
   if (a->type == INTEGER) return (a->integer > b->integer) - (a->integer < b->integer);
   return a->type == NONE ? 0 : (a->real > b->real) - (a->real < b->real);
+}
+
+/* Orders cells that compare as equal. The first stands for all, whichever came first. */
+INLINE int compareForms(const Cell *a, const Cell *b) {
+  if (a->type != TEXT || b->type != TEXT) return a->type - b->type;
+  if (!(a->tail | b->tail)) return 0;
+  return compareBytes(&(Cell){TEXT, a->tail, .bytes = a->bytes + a->length},
+                      &(Cell){TEXT, b->tail, .bytes = b->bytes + b->length});
 }
 
 INLINE u64 mix(u64 hash, u64 word) {
@@ -67,9 +109,9 @@ void putCell(Bytes *out, const Cell *cell);
 INLINE void takeCell(const u8 **from, Cell *cell) {
   cell->type = *(*from)++;
   if (cell->type >= TEXT) {
-    cell->length = takeCount(from);
-    cell->bytes = *from;
-    *from += cell->length;
+    u32 length = takeCount(from);
+    *cell = cell->type == TEXT ? textCell(*from, length) : (Cell){BLOB, length, .bytes = *from};
+    *from += length;
   } else if (cell->type == INTEGER) {
     u64 count = takeCount(from);
     cell->integer = count >> 1 ^ -(count & 1);

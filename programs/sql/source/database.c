@@ -54,8 +54,16 @@ void bindCell(sqlite3_stmt *statement, int place, const Cell *cell) {
   else if (cell->type == INTEGER) sqlite3_bind_int64(statement, place, cell->integer);
   else if (cell->type == REAL) sqlite3_bind_double(statement, place, cell->real);
   else if (cell->type == TEXT)
-    sqlite3_bind_text(statement, place, cell->bytes, cell->length, SQLITE_STATIC);
+    sqlite3_bind_text(statement, place, cell->bytes, bytesOf(cell), SQLITE_STATIC);
   else sqlite3_bind_blob(statement, place, cell->bytes, cell->length, SQLITE_STATIC);
+}
+
+void returnCell(sqlite3_context *context, const Cell *cell) {
+  if (cell->type == NONE) sqlite3_result_null(context);
+  else if (cell->type == INTEGER) sqlite3_result_int64(context, cell->integer);
+  else if (cell->type == REAL) sqlite3_result_double(context, cell->real);
+  else if (cell->type == TEXT) sqlite3_result_text(context, cell->bytes, bytesOf(cell), SQLITE_TRANSIENT);
+  else sqlite3_result_blob(context, cell->bytes, cell->length, SQLITE_TRANSIENT);
 }
 
 sqlite3_value *valueOf(const Cell *cell) {

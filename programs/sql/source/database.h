@@ -11,3 +11,5 @@ bool step(sqlite3_stmt *statement);
 void bindCell(sqlite3_stmt *statement, int place, const Cell *cell);
 /* The cell as a value that SQLite can convert, until the next call. */
 sqlite3_value *valueOf(const Cell *cell);
+/* Makes a copy of the cell the result of a function. */
+void returnCell(sqlite3_context *context, const Cell *cell);

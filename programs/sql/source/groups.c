@@ -1,7 +1,7 @@
 /* Gathers, stores, merges and finishes groups.
  *
  * A stored state is a count, a sum, a cell, or a set: sorted cells that are not NULL, then a NULL.
- * Where an integer and a real are equal, the integer is kept, whichever came first. */
+ * Of equal cells, such as 1 and 1.0, `compareForms` chooses the one that is kept. */
 #include "groups.h"
 #include "database.h"
 #include "sum.h"
@@ -56,10 +56,10 @@ INLINE Cell *findGroup(u32 hash, u32 keyCount) {
     if (slot->hash != hash) continue;
     u32 at = 0, isMixed = false;
     for (; at < keyCount && !compareCells(group + at, keys + at); at++)
-      isMixed |= group[at].type != keys[at].type;
+      isMixed |= compareForms(keys + at, group + at) < 0;
     if (at < keyCount) continue;
     for (at = 0; RARE(isMixed) && at < keyCount; at++)
-      if (keys[at].type == INTEGER) group[at] = keys[at];
+      if (compareForms(keys + at, group + at) < 0) group[at] = keptCell(keys + at);
     return group;
   }
 }
@@ -91,7 +91,7 @@ static void addMember(Member **set, const Cell *cell) {
       return;
     }
     if (slot->hash != hash || member->set != set || compareCells(&member->cell, cell)) continue;
-    if (cell->type == INTEGER) member->cell = *cell;
+    if (compareForms(cell, &member->cell) < 0) member->cell = keptCell(cell);
     return;
   }
 }
@@ -99,14 +99,14 @@ static void addMember(Member **set, const Cell *cell) {
 INLINE bool replaces(char kind, const Cell *cell, const Cell *best) {
   if (best->type == NONE || cell->type == NONE) return best->type == NONE;
   int order = compareCells(cell, best);
-  return order == 0 ? cell->type < best->type : (order < 0) == (kind == LEAST);
+  return order == 0 ? compareForms(cell, best) < 0 : (order < 0) == (kind == LEAST);
 }
 
 static void setExtreme(Extreme *extreme, const Cell *cell) {
   extreme->cell = *cell;
   if (cell->type < TEXT) return;
   extreme->text.length = 0;
-  put(&extreme->text, cell->bytes, cell->length);
+  put(&extreme->text, cell->bytes, bytesOf(cell));
   extreme->cell.bytes = extreme->text.at;
 }
 
@@ -133,6 +133,7 @@ INLINE void gatherRow(Scan *scan, sqlite3_value **values, bool hasValues) {
                                            : cellOf(*values++);
     if (cell.type == NONE) continue;
     if (isSum) addNumber(state, &cell, 1);
+    else if (isDecimalSum(kind)) addDecimal(state, &cell, 1);
     else if (kind == COUNT) ++*(i64 *)state;
     else if (isSet(kind)) addMember(state, &cell);
     else if (replaces(kind, &cell, state)) setExtreme(state, &cell);
@@ -203,7 +204,7 @@ void putGroups(Bytes *out) {
       if (isSet(kind)) putSet(out, *(Member **)state);
       else if (isCount(kind)) putCount(out, *(i64 *)state);
       else if (isExtreme(kind)) putCell(out, state);
-      else putSum(out, state);
+      else putSum(out, state, kind);
     }
   }
 }
@@ -214,7 +215,7 @@ static void mergeSets(Bytes *out, const u8 **fromA, const u8 **fromB) {
   takeCell(fromB, &b);
   while (a.type != NONE || b.type != NONE) {
     int order = a.type == NONE ? 1 : b.type == NONE ? -1 : compareCells(&a, &b);
-    putCell(out, order < 0 || (order == 0 && a.type <= b.type) ? &a : &b);
+    putCell(out, order < 0 || (order == 0 && compareForms(&a, &b) <= 0) ? &a : &b);
     if (order <= 0) takeCell(fromA, &a);
     if (order >= 0) takeCell(fromB, &b);
   }
@@ -265,7 +266,7 @@ void mergeGroups(Bytes *out, const u8 *a, const u8 *aEnd, const u8 *b, const u8 
       put(out, b, bNext - b);
     } else {
       for (u32 at = 0; at < shape.keyCount; at++)
-        putCell(out, aKeys[at].type <= bKeys[at].type ? aKeys + at : bKeys + at);
+        putCell(out, compareForms(aKeys + at, bKeys + at) <= 0 ? aKeys + at : bKeys + at);
       mergeStates(out, &aNext, &bNext);
     }
     if (order <= 0) aNext = takeKeys(a = aNext, aEnd, aKeys);
@@ -275,30 +276,34 @@ void mergeGroups(Bytes *out, const u8 *a, const u8 *aEnd, const u8 *b, const u8 
   if (b < bEnd) put(out, b, bEnd - b);
 }
 
-static Cell finishSet(const u8 **from, char kind) {
+static Cell finishSet(const u8 **from, char kind, Bytes *buffer) {
   static Bytes stored;
   i64 digits[SUM_DIGITS];
   Sum sum = {.digits = digits, .width = SUM_DIGITS - 2};
   if (kind != COUNT) memset(digits, 0, sizeof digits);
   for (Cell cell; takeCell(from, &cell), cell.type != NONE;)
     if (kind == COUNT) sum.count++;
+    else if (isDecimalSum(kind)) addDecimal(&sum, &cell, 1);
     else {
       if (cell.type >= TEXT) cell = numberOf(valueOf(&cell));
       addNumber(&sum, &cell, 1);
     }
   if (kind == COUNT) return integerCell(sum.count);
   stored.length = 0;
-  putSum(&stored, &sum);
+  putSum(&stored, &sum, kind);
   const u8 *at = stored.at;
-  return finishSum(&at, kind);
+  return finishSum(&at, kind, buffer);
 }
 
 void finishGroup(const u8 **from, Cell *cells) {
+  static Bytes *buffers;
+  if (!buffers) buffers = lasting(shape.stateCount * sizeof(Bytes));
   for (u32 at = 0; at < shape.keyCount; at++) takeCell(from, cells++);
   for (const char *kind = shape.states; *kind; kind++, cells++) {
-    if (isSet(*kind)) *cells = finishSet(from, *kind + ('a' - 'A'));
+    Bytes *buffer = buffers + (kind - shape.states);
+    if (isSet(*kind)) *cells = finishSet(from, *kind + ('a' - 'A'), buffer);
     else if (isCount(*kind)) *cells = integerCell(takeCount(from));
     else if (isExtreme(*kind)) takeCell(from, cells);
-    else *cells = finishSum(from, *kind);
+    else *cells = finishSum(from, *kind, buffer);
   }
 }

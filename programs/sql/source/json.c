@@ -1,6 +1,7 @@
 /* Writes cells and tables as JSON, one row on each line. */
 #include "json.h"
 #include "database.h"
+#include "decimal.h"
 #include "number.h"
 
 /* Bytes of the well-formed UTF-8 character at `at`, which is not ASCII; 0 if there is none. */
@@ -40,7 +41,15 @@ static void putReal(Bytes *out, const Cell *cell) {
   putText(out, text);
 }
 
-static void putValue(Bytes *out, const Cell *cell) {
+/* The exponent `e0`, which SQLite never writes, marks a decimal with more digits than a real has. */
+static void putValue(Bytes *out, const Cell *given) {
+  Cell shown = spellingOf(*given), *cell = &shown;
+  if (isDecimal(given)) {
+    Decimal number;
+    readDecimal(&number, given);
+    if (isWide(&number)) return putDigits(out, &number), putText(out, "e0");
+    shown = nearestCell(&number);
+  }
   if (cell->type == NONE) putText(out, "null");
   else if (cell->type == INTEGER) putDecimal(out, cell->integer);
   else if (cell->type == REAL) putReal(out, cell);

@@ -78,8 +78,6 @@ static double corrected(u64 whole, int places) {
   return realOf(bits);
 }
 
-INLINE bool isDigit(u8 byte) { return (u8)(byte - '0') < 10; }
-
 Cell parseNumber(const u8 *at, const u8 *end) {
   bool isNegative = at < end && *at == '-';
   at += at < end && (*at == '-' || *at == '+');

@@ -63,13 +63,44 @@ static void *list(const char *before, u32 *count, u32 size, void (*read)(void *)
 
 static void readName(void *to) { *(const char **)to = text(""); }
 
+static void readConstant(void *to) {
+  const char *constant = text("");
+  *(Cell *)to = (Cell){TEXT, lengthOf(constant), .bytes = (const u8 *)constant};
+}
+
+static void readKept(void *to) {
+  KeptMarker *kept = to;
+  kept->column = integer("[");
+  expect(",");
+  readConstant(&kept->cell);
+  expect("]");
+}
+
+static void chooseStorage(Table *table) {
+  table->storage = lasting(table->columnCount);
+  table->shortcuts = lasting(table->columnCount);
+  for (u32 column = 0; column < table->columnCount; column++) {
+    char type = table->types[column], notation = table->notations[column];
+    char storage = type == 'I' || notation == '1' ? 'I' : type == 'R' || type == 'N' ? 'R' : 'T';
+    bool isPlain = storage == 'T' ? type == 'T' || notation == 'l' : notation != ',';
+    table->storage[column] = storage;
+    table->shortcuts[column] = isPlain ? storage : 0;
+  }
+}
+
 static void readTable(void *to) {
   Table *table = to;
   text("{\"name\":");
   table->types = text(",\"types\":");
   table->names = list(",\"columns\":", &table->columnCount, sizeof(char *), readName);
+  table->notations = text(",\"notations\":");
+  table->nulls = list(",\"nulls\":", &table->nullCount, sizeof(Cell), readConstant);
+  table->kept = list(",\"kept\":", &table->keptCount, sizeof(KeptMarker), readKept);
   expect("}");
-  require(lengthOf(table->types) == table->columnCount);
+  require(lengthOf(table->types) == table->columnCount && lengthOf(table->notations) == table->columnCount);
+  chooseStorage(table);
+  table->startsNull = lasting(256);
+  for (u32 index = 0; index < table->nullCount; index++) table->startsNull[*table->nulls[index].bytes] = true;
   table->read = lasting(table->columnCount * sizeof(u32));
   for (u32 column = 0; column < table->columnCount; column++)
     if (table->types[column] < 'a') table->read[table->readCount++] = column;
@@ -85,11 +116,6 @@ static int inputColumn(const char *before) {
 
 static void readSource(void *to) { *(int *)to = inputColumn(""); }
 
-static void readConstant(void *to) {
-  const char *constant = text("");
-  *(Cell *)to = (Cell){TEXT, lengthOf(constant), .bytes = (const u8 *)constant};
-}
-
 static void readFilter(void *to) {
   Filter *filter = to;
   filter->column = inputColumn("[");
@@ -97,7 +123,7 @@ static void readFilter(void *to) {
   filter->accepted = integer(",");
   filter->constants = list(",", &filter->count, sizeof(Cell), readConstant);
   expect("]");
-  char type = plan.tables->types[filter->column];
+  char type = plan.tables->storage[filter->column];
   for (Cell *one = filter->constants; type != 'T' && one < filter->constants + filter->count; one++)
     *one = parseNumber(one->bytes, one->bytes + one->length);
 }
@@ -131,7 +157,7 @@ static void shapeFields(void) {
 void readPlan(const u8 *parameters, u32 length) {
   at = parameters;
   end = at + length;
-  plan.tables = list("{\"version\":1,\"tables\":", &plan.tableCount, sizeof(Table), readTable);
+  plan.tables = list("{\"version\":2,\"tables\":", &plan.tableCount, sizeof(Table), readTable);
   require(plan.tableCount > 0);
   Table *input = plan.tables;
   input->filters = list(",\"filters\":", &input->filterCount, sizeof(Filter), readFilter);

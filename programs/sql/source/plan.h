@@ -22,10 +22,21 @@ typedef struct {
 enum { BELOW = 1, EQUAL = 2, ABOVE = 4, MISSING = 8 };
 typedef struct { u32 column, accepted, count; Cell *constants; } Filter;
 
+/* A marker that is a string in one column, because the query compares the column with it. */
+typedef struct { u32 column; Cell cell; } KeptMarker;
+
 typedef struct Index Index;
 typedef struct {
-  /* I, R or T for each column; in lower case if the query does not read it. */
-  const char *types;
+  /* A letter for the type of each column, in lower case if the query does not read it, and one for
+   * its notation. See node/sql/planned-table.ts. */
+  const char *types, *notations;
+  /* What SQLite sees of each column: I, R or T. `shortcuts` has 0 instead if cells need converting. */
+  char *storage, *shortcuts;
+  /* The cells that are NULL, and for each byte whether one of them begins with it. */
+  Cell *nulls;
+  bool *startsNull;
+  KeptMarker *kept;
+  u32 nullCount, keptCount;
   const char **names;
   u32 columnCount;
   /* The columns that are read, which are those that SQLite knows. */

@@ -1,6 +1,6 @@
 /* Sorts rows, and keeps the first `offset + limit` of them.
  *
- * The order is total: by the keys of ORDER BY, then by all cells, then integers before equal reals.
+ * The order is total: by the keys of ORDER BY, then by all cells, then by the forms of equal cells.
  * So the rows that are kept do not depend on the order in which they came. */
 #include "rows.h"
 #include "scan.h"
@@ -16,7 +16,7 @@ static int compareValues(const Cell *a, const Cell *b) {
 static int compareRows(const void *first, const void *second) {
   const Cell *a = first, *b = second;
   int order = compareValues(a, b);
-  for (u32 at = 0; !order && at < shape.width; at++) order = a[at].type - b[at].type;
+  for (u32 at = 0; !order && at < shape.width; at++) order = compareForms(a + at, b + at);
   return order;
 }
 
@@ -37,7 +37,7 @@ static u64 leastBytes;
 
 static u32 textBytes(const Cell *row) {
   u32 bytes = 0;
-  for (u32 at = 0; at < shape.width; at++) bytes += row[at].type >= TEXT ? row[at].length : 0;
+  for (u32 at = 0; at < shape.width; at++) bytes += row[at].type >= TEXT ? bytesOf(row + at) : 0;
   return bytes;
 }
 
@@ -71,8 +71,8 @@ void collectRow(const Cell *row) {
   for (u32 at = 0; at < shape.width; at++) {
     copy[at] = row[at];
     if (row[at].type < TEXT) continue;
-    copy[at].bytes = memcpy(text, row[at].bytes, row[at].length);
-    text += row[at].length;
+    copy[at].bytes = memcpy(text, row[at].bytes, bytesOf(row + at));
+    text += bytesOf(row + at);
   }
   *(Ranked *)roomFor(&collected, sizeof(Ranked)) = (Ranked){rankOfRow(copy), copy};
   collected.length += sizeof(Ranked);

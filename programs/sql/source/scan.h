@@ -1,4 +1,4 @@
-/* Walks over rows in the format of node/sql/table.ts, and reads their cells on demand. */
+/* Walks over rows in the format of node/reader/rows.ts, and reads their cells on demand. */
 #pragma once
 #include "number.h"
 #include "plan.h"
@@ -8,7 +8,7 @@ typedef struct {
   const u8 *row, *next;
   /* Cell `i` lies between `edges[i]` and `edges[i + 1]`, which are outside of it. */
   const u8 **edges, **edgesEnd;
-  /* For each column, its text without escapes. */
+  /* For each column, its text without escapes, and then its tagged value. */
   Bytes *texts;
 } Scan;
 
@@ -19,8 +19,8 @@ void setRows(Table *table, const u8 *rows, u32 length);
 void openScan(Scan *scan, const Table *table);
 void closeScan(Scan *scan);
 Cell unescapedCell(Scan *scan, u32 column);
-/* NULL for a cell without a digit; any other does not belong into a column of numbers. */
-Cell oddNumber(const Scan *scan, u32 column);
+/* Reads any cell that is not empty, by the type and notation of its column. */
+Cell convertedCell(Scan *scan, u32 column);
 
 /* A bit for each of 32 bytes that equals `byte`. */
 INLINE u32 placesOf(const u8 *at, u8 byte) {
@@ -48,14 +48,15 @@ INLINE void splitRow(Scan *scan) {
 INLINE Cell readCell(Scan *scan, u32 column) {
   const u8 *at = scan->edges[column] + 1, *end = scan->edges[column + 1];
   if (RARE(at >= end)) return (Cell){0};
-  char type = scan->table->types[column];
+  char type = scan->table->shortcuts[column];
+  if (RARE(!type || scan->table->startsNull[*at])) return convertedCell(scan, column);
   if (type == 'T') {
     if (RARE(scan->table->hasEscapes)) return unescapedCell(scan, column);
     return (Cell){TEXT, end - at, .bytes = at};
   }
   Cell number = readNumber(at, end);
   if (number.type == INTEGER) return type == 'I' ? number : realCell(number.integer);
-  return number.type == REAL && type == 'R' ? number : oddNumber(scan, column);
+  return number.type == REAL && type == 'R' ? number : convertedCell(scan, column);
 }
 
 INLINE bool passes(Scan *scan, const Filter *filter) {

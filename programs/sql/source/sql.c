@@ -3,6 +3,7 @@
  *
  * A value is the text of its shape, then stored rows (rows.c) or groups (groups.c). */
 #include "database.h"
+#include "functions.h"
 #include "groups.h"
 #include "json.h"
 #include "rows.h"
@@ -18,6 +19,7 @@ static const u8 *heapMark;
 EXPORT(set_up) const u8 *setUp(const u8 *tablesAt) {
   openDatabase();
   installSums(db);
+  installFunctions(db);
   linkedAt = tablesAt;
   return heapMark = allocate(4096);
 }

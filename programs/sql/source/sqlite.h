@@ -12,7 +12,7 @@ typedef void (*Finish)(sqlite3_context *);
 
 enum { SQLITE_INTEGER = 1, SQLITE_FLOAT, SQLITE_TEXT, SQLITE_BLOB, SQLITE_NULL };
 enum { SQLITE_NOMEM = 7, SQLITE_CANTOPEN = 14, SQLITE_ROW = 100, SQLITE_DONE };
-enum { SQLITE_UTF8 = 1, SQLITE_INDEX_CONSTRAINT_EQ = 2 };
+enum { SQLITE_UTF8 = 1, SQLITE_DETERMINISTIC = 2048, SQLITE_INDEX_CONSTRAINT_EQ = 2 };
 #define SQLITE_STATIC ((Release)0)
 #define SQLITE_TRANSIENT ((Release)-1)
 
@@ -56,6 +56,9 @@ int sqlite3_declare_vtab(sqlite3 *, const char *);
 const char *sqlite3_vtab_collation(sqlite3_index_info *, int);
 int sqlite3_create_window_function(sqlite3 *, const char *, int, int, void *, Step, Finish, Finish,
                                    Step, Release);
+int sqlite3_create_function(sqlite3 *, const char *, int, int, void *, Step, Step, Finish);
+int sqlite3_create_collation(sqlite3 *, const char *, int, void *,
+                             int (*)(void *, int, const void *, int, const void *));
 int sqlite3_prepare_v2(sqlite3 *, const char *, int, sqlite3_stmt **, const char **);
 int sqlite3_step(sqlite3_stmt *), sqlite3_reset(sqlite3_stmt *);
 int sqlite3_bind_null(sqlite3_stmt *, int);
@@ -76,4 +79,5 @@ void *sqlite3_aggregate_context(sqlite3_context *, int), *sqlite3_user_data(sqli
 void sqlite3_result_null(sqlite3_context *);
 void sqlite3_result_int64(sqlite3_context *, long long);
 void sqlite3_result_double(sqlite3_context *, double);
+void sqlite3_result_blob(sqlite3_context *, const void *, int, Release);
 void sqlite3_result_text(sqlite3_context *, const void *, int, Release);

@@ -3,9 +3,10 @@
  * A stored sum is its count, a byte of flags, the place of its lowest digit, the number of its
  * digits, and the digits of its magnitude, of which the first and the last are not zero. */
 #include "sum.h"
+#include "database.h"
 #include "number.h"
 
-enum { HAS_REAL = 1, HAS_INFINITY = 2, HAS_NEGATIVE_INFINITY = 4, IS_NEGATIVE = 8 };
+enum { HAS_REAL = 1, HAS_INFINITY = 2, HAS_NEGATIVE_INFINITY = 4, IS_NEGATIVE = 8, IS_DECIMAL = 16 };
 
 void widenSum(Sum *sum, int low, int high) {
   if (sum->width == 0) sum->low = low;
@@ -18,6 +19,17 @@ void widenSum(Sum *sum, int low, int high) {
   sum->width = high - low;
 }
 
+void addAnyDecimal(Sum *sum, const Cell *cell, int times) {
+  Decimal number;
+  readDecimal(&number, cell);
+  sum->count += times;
+  sum->reals += times * !number.isInteger;
+  int low = UNITS + number.low, high = low + number.count;
+  if (low < sum->low || high > sum->low + sum->width) widenSum(sum, low, high);
+  i64 sign = number.isNegative ? -times : times;
+  for (int at = 0; at < number.count; at++) sum->digits[low - sum->low + at] += sign * number.limbs[at];
+}
+
 Cell numberOf(sqlite3_value *value) {
   int type = sqlite3_value_numeric_type(value);
   if (type == SQLITE_NULL) return (Cell){0};
@@ -28,8 +40,22 @@ Cell numberOf(sqlite3_value *value) {
 /* Where sums are added up; all zero between two uses. */
 static i64 scratch[SUM_DIGITS + 1];
 
+/* Carries from `low` into the digit `high`, and leaves the magnitude. Returns whether it was negative. */
+static bool carryDecimal(int low, int high) {
+  for (int at = low; at < high; at++) {
+    i64 carry = scratch[at] / BILLION - (scratch[at] % BILLION < 0);
+    scratch[at] -= carry * BILLION;
+    scratch[at + 1] += carry;
+  }
+  if (scratch[high] >= 0) return false;
+  for (int at = low; at <= high; at++) scratch[at] = -scratch[at];
+  carryDecimal(low, high);
+  return true;
+}
+
 /* Stores the digits of `scratch` from `low` to below `high`, after carrying. */
 static void putScratch(Bytes *out, u64 count, u32 flags, int low, int high) {
+  if (flags & IS_DECIMAL && carryDecimal(low, high++)) flags |= IS_NEGATIVE;
   putCount(out, count);
   u8 *head = roomFor(out, 3 + 4 * SUM_DIGITS);
   Four *digits = (Four *)(head + 3);
@@ -54,7 +80,7 @@ static void putScratch(Bytes *out, u64 count, u32 flags, int low, int high) {
   out->length += 3 + 4 * width;
 }
 
-void putSum(Bytes *out, const Sum *sum) {
+void putSum(Bytes *out, const Sum *sum, int kind) {
   int low = sum->width ? sum->low : UNITS, high = low + sum->width;
   for (int at = 0; at < sum->width; at++) scratch[low + at] = sum->digits[at];
   if (sum->lower | sum->upper) {
@@ -64,7 +90,7 @@ void putSum(Bytes *out, const Sum *sum) {
     if (high < UNITS + 2) high = UNITS + 2;
   }
   u32 flags = (sum->reals ? HAS_REAL : 0) | (sum->infinities[0] ? HAS_INFINITY : 0) |
-              (sum->infinities[1] ? HAS_NEGATIVE_INFINITY : 0);
+              (sum->infinities[1] ? HAS_NEGATIVE_INFINITY : 0) | (isDecimalSum(kind) ? IS_DECIMAL : 0);
   putScratch(out, sum->count, flags, low, high);
 }
 
@@ -106,8 +132,19 @@ static Cell wholeSum(const Stored *sum) {
   return integerCell(isNegative ? -magnitude : magnitude);
 }
 
-Cell finishSum(const u8 **from, int kind) {
+static Cell decimalSum(const Stored *sum, int kind, Bytes *buffer) {
+  if (sum->count == 0 && kind != DECIMAL_TOTAL) return (Cell){0};
+  bool isInteger = kind == DECIMAL_SUM && !(sum->flags & HAS_REAL);
+  Decimal number = {sum->flags & IS_NEGATIVE, isInteger, sum->low - UNITS, sum->width};
+  for (int at = 0; at < sum->width; at++) number.limbs[at] = sum->digits[at];
+  trimDecimal(&number);
+  if (kind == DECIMAL_AVERAGE) return realCell(nearestCell(&number).real / sum->count);
+  return decimalCell(buffer, &number);
+}
+
+Cell finishSum(const u8 **from, int kind, Bytes *buffer) {
   Stored sum = takeSum(from);
+  if (isDecimalSum(kind)) return decimalSum(&sum, kind, buffer);
   if (sum.count == 0) return kind == TOTAL ? realCell(0) : (Cell){0};
   if (kind == SUM && !(sum.flags & HAS_REAL)) return wholeSum(&sum);
   if (sum.flags & HAS_INFINITY)
@@ -132,8 +169,11 @@ static Sum *runningSum(sqlite3_context *context) {
 }
 
 static void change(sqlite3_context *context, sqlite3_value *value, int times) {
-  Cell number = numberOf(value);
-  if (number.type != NONE) addNumber(runningSum(context), &number, times);
+  bool isDecimal = isDecimalSum((int)sqlite3_user_data(context));
+  Cell number = isDecimal ? cellOf(value) : numberOf(value);
+  if (number.type == NONE) return;
+  if (isDecimal) addDecimal(runningSum(context), &number, times);
+  else addNumber(runningSum(context), &number, times);
 }
 
 static void enter(sqlite3_context *context, int count, sqlite3_value **values) {
@@ -145,14 +185,13 @@ static void leave(sqlite3_context *context, int count, sqlite3_value **values) {
 }
 
 static void report(sqlite3_context *context) {
-  static Bytes stored;
+  static Bytes stored, buffer;
+  int kind = (int)sqlite3_user_data(context);
   stored.length = 0;
-  putSum(&stored, runningSum(context));
+  putSum(&stored, runningSum(context), kind);
   const u8 *from = stored.at;
-  Cell result = finishSum(&from, (int)sqlite3_user_data(context));
-  if (result.type == INTEGER) sqlite3_result_int64(context, result.integer);
-  else if (result.type == REAL) sqlite3_result_double(context, result.real);
-  else sqlite3_result_null(context);
+  Cell result = finishSum(&from, kind, &buffer);
+  returnCell(context, &result);
 }
 
 static void install(sqlite3 *db, const char *name, int kind) {
@@ -165,4 +204,7 @@ void installSums(sqlite3 *db) {
   install(db, "sum", SUM);
   install(db, "avg", AVERAGE);
   install(db, "total", TOTAL);
+  install(db, "decimal_sum", DECIMAL_SUM);
+  install(db, "decimal_avg", DECIMAL_AVERAGE);
+  install(db, "decimal_total", DECIMAL_TOTAL);
 }

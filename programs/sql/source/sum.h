@@ -1,10 +1,10 @@
 /* Exact sums. They are rounded once, at the end, so the order of the rows does not matter. */
 #pragma once
-#include "cell.h"
+#include "decimal.h"
 
 /* A fixed-point number with digits of 32 bits, of which digit `UNITS` is worth 1: that covers all
  * doubles. Digits are kept in 64 bits, so that adding needs no carry; the fuel of a call ends before
- * they can overflow. */
+ * they can overflow. In a sum of decimals, the digits are the limbs of a `Decimal` instead. */
 enum { UNITS = 34, SUM_DIGITS = 72 };
 
 typedef struct {
@@ -45,16 +45,34 @@ INLINE void addNumber(Sum *sum, const Cell *number, int times) {
   digits[2] += sign * (i64)(rest >> 32);
 }
 
+void addAnyDecimal(Sum *sum, const Cell *number, int times);
+
+/* Like `addNumber`, for a sum of decimals. Most amounts take the short way. */
+INLINE void addDecimal(Sum *sum, const Cell *number, int times) {
+  double billionths = __builtin_rint(number->real * 1e9);
+  if (RARE(number->type != REAL || __builtin_fabs(billionths) >= 1e15 || billionths / 1e9 != number->real))
+    return addAnyDecimal(sum, &(Cell){number->type, number->length, .integer = number->integer}, times);
+  if (RARE(sum->low >= UNITS || sum->low + sum->width <= UNITS)) widenSum(sum, UNITS - 1, UNITS + 1);
+  i64 *units = sum->digits + (UNITS - sum->low), whole = number->real;
+  units[0] += times * whole;
+  units[-1] += times * ((i64)billionths - whole * BILLION);
+  sum->count += times;
+  sum->reals += times;
+}
+
 /* What SQLite's sums take a value for: a text counts as the number that it begins with. */
 Cell numberOf(sqlite3_value *value);
 
 /* Equal sums have equal bytes. */
-void putSum(Bytes *out, const Sum *sum);
+void putSum(Bytes *out, const Sum *sum, int kind);
 void skipSum(const u8 **from);
 void mergeSums(Bytes *out, const u8 **a, const u8 **b);
 
 enum { SUM = 's', AVERAGE = 'a', TOTAL = 't' };
-Cell finishSum(const u8 **from, int kind);
+enum { DECIMAL_SUM = 'd', DECIMAL_AVERAGE, DECIMAL_TOTAL };
+INLINE bool isDecimalSum(int kind) { return kind >= DECIMAL_SUM && kind <= DECIMAL_TOTAL; }
+/* The bytes of a decimal result are in `buffer`. */
+Cell finishSum(const u8 **from, int kind, Bytes *buffer);
 
-/* Replaces SQLite's `sum`, `avg` and `total`, also as window functions. */
+/* Replaces SQLite's `sum`, `avg` and `total`, and adds those for decimals, also as window functions. */
 void installSums(sqlite3 *db);

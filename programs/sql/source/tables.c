@@ -43,8 +43,9 @@ static int connect(sqlite3 *db, void *data, int count, const char *const *words,
       if (*name == '"') putByte(&sql, '"');
       putByte(&sql, *name);
     }
-    char type = table->types[table->read[at]];
+    char type = table->storage[table->read[at]];
     putText(&sql, type == 'I' ? "\" integer" : type == 'R' ? "\" real" : "\" text");
+    if (type == 'T' && !table->shortcuts[table->read[at]]) putText(&sql, " collate typed");
   }
   put(&sql, ")", 2);
   Connected *connected = lasting(sizeof(Connected));
@@ -61,8 +62,10 @@ static int bestIndex(sqlite3_vtab *base, sqlite3_index_info *info) {
   Keys keys = {0};
   for (int at = 0; at < info->constraintCount && keys.count < KEYS_MAX; at++) {
     u32 column = info->constraints[at].column;
+    const char *collation = sqlite3_vtab_collation(info, at);
     if (!info->constraints[at].usable || info->constraints[at].op != SQLITE_INDEX_CONSTRAINT_EQ ||
-        column >= table->readCount || sqlite3_stricmp(sqlite3_vtab_collation(info, at), "binary"))
+        column >= table->readCount ||
+        (sqlite3_stricmp(collation, "binary") && sqlite3_stricmp(collation, "typed")))
       continue;
     keys.columns[keys.count++] = table->read[column];
     info->usage[at].argument = keys.count;
@@ -88,13 +91,9 @@ static int closeCursor(sqlite3_vtab_cursor *base) {
   return 0;
 }
 
-static bool isSpace(u8 byte) { return byte == ' ' || (byte >= '\t' && byte <= '\r'); }
-
 static Cell asNumber(Cell text) {
-  const u8 *at = text.bytes, *end = at + text.length;
-  while (at < end && isSpace(*at)) at++;
-  while (at < end && isSpace(end[-1])) end--;
-  return parseNumber(at, end);
+  text = trimmed(text);
+  return parseNumber(text.bytes, text.bytes + text.length);
 }
 
 static void buildIndex(Index *index, Scan *scan) {
@@ -165,7 +164,7 @@ static int startSearch(sqlite3_vtab_cursor *base, int number, const char *text, 
   u32 numeric = 0;
   for (int at = 0; at < count; at++) {
     Cell cell = cellOf(values[at]);
-    bool isText = table->types[keys->columns[at]] == 'T';
+    bool isText = table->storage[keys->columns[at]] == 'T';
     if (!isText && cell.type == TEXT) cell = asNumber(cell);
     if ((cursor->isOver = cell.type == NONE)) return 0;
     numeric |= (isText && cell.type < TEXT) << at;
@@ -188,7 +187,7 @@ static int column(sqlite3_vtab_cursor *base, sqlite3_context *context, int at) {
   else if (cell.type == REAL) sqlite3_result_double(context, cell.real);
   else if (cell.type == TEXT) {
     bool isInRow = cell.bytes >= scan->row && cell.bytes < scan->next;
-    sqlite3_result_text(context, cell.bytes, cell.length, isInRow ? SQLITE_STATIC : SQLITE_TRANSIENT);
+    sqlite3_result_text(context, cell.bytes, bytesOf(&cell), isInRow ? SQLITE_STATIC : SQLITE_TRANSIENT);
   }
   return 0;
 }

@@ -149,7 +149,8 @@ test('one manifest serves all queries, with the columns and types of all files',
   });
   const query = (text: string): Form => ({
     program: new Uint8Array(),
-    input: (files) => sqlInput(parseQuery(text), { name: 't', files }, [], {}),
+    input: (files) =>
+      sqlInput({ query: parseQuery(text), version: 2, options: {} }, { name: 't', files }, []),
   });
   const sums = query('select zip, sum(x), max(extra) from t group by 1');
   expect((await compare(sums)).all.reading).toBe('t: 6 rows; x integer, zip integer, extra text');

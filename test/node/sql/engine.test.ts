@@ -8,6 +8,7 @@ import { wholeSteps, writeParameters } from '../../../node/sql/parameters.ts';
 import { parseQuery } from '../../../node/sql/parse.ts';
 import { planQuery } from '../../../node/sql/plan.ts';
 import { readSqlResult } from '../../../node/sql/result.ts';
+import { knownEngine } from '../../../node/sql/versions.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
@@ -33,8 +34,9 @@ function runText(text: string, columns: string, ...items: string[]): Run {
   return runItems(program, parameters, items.map(utf8));
 }
 
-test('the engine is the released one', async () => {
-  expect(formatCid(blobCid(await sqlEngine()))).toBe(
+test('the engines are the known ones', async () => {
+  expect(knownEngine(await sqlEngine())?.version).toBe(2);
+  expect(formatCid(blobCid(await sqlEngine(1)))).toBe(
     'bafyreihee6amn7vsaoqmow7zlbn2wxknqriuopuzbeeleldy27auhdnhiq',
   );
 });
@@ -181,9 +183,10 @@ test('the deepest queries run, and a deeper statement cannot overflow the stack'
   };
   expect(rowsOf(chain(195))).toEqual([[1n]]);
   expect(rowsOf(`select ${Array(490).fill('n').join('+')} from t`)).toEqual([[490n]]);
-  const tables = [{ name: 't', types: '', columns: [] }];
+  const tables = [{ name: 't', types: '', columns: [], notations: '', nulls: [], kept: [] }];
   const parameters = writeParameters({
     ...wholeSteps(chain(5_000)),
+    version: 2,
     tables,
     query: '',
     options: null,

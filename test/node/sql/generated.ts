@@ -303,8 +303,19 @@ export function tryQuery(
 ): Trial {
   const draw = drawing(seed);
   const input = inputTable(draw);
-  const generated = queryOf(draw);
   const plan = (text: string) => planQuery(parseQuery(text), { input, linked, options: null });
+  // Some queries compare strings with numbers, which the planner refuses.
+  const generated = Array.from({ length: 30 })
+    .values()
+    .map(() => queryOf(draw))
+    .find(({ text }) => {
+      try {
+        return plan(text);
+      } catch (error) {
+        if ((error as { code?: string }).code === 'SQL_CELL') return false;
+        throw error;
+      }
+    })!;
   const isWhole = plan(generated.text).whyWhole !== null;
   const text = isWhole ? generated.ordered : generated.text;
   const expected = sqliteAnswer([input, ...linked], generated.ordered, !hasFloatSums);
@@ -341,5 +352,6 @@ export function tryQuery(
 export function generatedPlan(linked: readonly Table[], seed: number): Uint8Array {
   const draw = drawing(seed);
   const input = inputTable(draw);
-  return planQuery(parseQuery(queryOf(draw).text), { input, linked, options: null }).parameters;
+  return planQuery(parseQuery(queryOf(draw).text), { input, linked, options: null, version: 1 })
+    .parameters;
 }

@@ -60,7 +60,11 @@ async function itemCount(text: string, ...contents: string[]): Promise<number> {
   );
   const job = { program: new Uint8Array(), parameters: new Uint8Array() };
   let count = 0;
-  await sqlInput(parseQuery(text), { name: 't', files }, [], {}).read(job, async () => ++count);
+  await sqlInput(
+    { query: parseQuery(text), version: 2, options: {} },
+    { name: 't', files },
+    [],
+  ).read(job, async () => ++count);
   return count;
 }
 

@@ -14,8 +14,8 @@ import { table } from './run-query.ts';
 
 const input = table('t', 'g text, n integer, delay real, s text', []);
 const linked = [table('u', 'g text, w real', [])];
-const plan = (text: string): SqlPlan =>
-  planQuery(parseQuery(text), { input, linked, options: null });
+const plan = (text: string, version: 1 | 2 = 2): SqlPlan =>
+  planQuery(parseQuery(text), { input, linked, options: null, version });
 
 test('the files of a query are found as its tables, at any depth', () => {
   const text = `with w as (select * from 'a/b.csv') select (select 1 from flights.csv)
@@ -129,6 +129,7 @@ test('the reference lists the allowed functions', () => {
 test('plans of version 1 are frozen', () => {
   const { parameters } = plan(
     'select g, avg(delay) from t where n > 5 group by 1 order by 2 desc limit 3',
+    1,
   );
   expect(new TextDecoder().decode(parameters)).toMatchInlineSnapshot(
     `"{"version":1,"tables":[{"name":"t","types":"TIRt","columns":["g","n","delay","s"]},{"name":"u","types":"tr","columns":["",""]}],"filters":[[1,4,["5"]]],"sources":[0,2],"bound":-1,"partial":"","shape":{"mode":"groups","keys":1,"states":"a","width":2,"shown":2,"sort":[[1,1,1]],"distinct":0,"offset":0,"limit":3},"final":"select (cast(?1 as text)) as \\"g\\", (?2) as \\"avg(delay)\\"","query":"select g, avg(delay) from t where n > 5 group by 1 order by 2 desc limit 3","options":null}"`,

@@ -30,7 +30,14 @@ test('an honest job shows its query and its tables', () => {
     sha256: createHash('sha256').update(one.rows).digest('hex'),
   }));
   expect(sqlQuestionOf(program, parameters)).toEqual({
-    ...{ engine: 'SQLite 3.55.0', query, input, linked, options: { a: [1] } },
+    ...{
+      engine: 'SQLite 3.55.0',
+      version: 2,
+      query,
+      input: { ...input, nulls: [] },
+      linked,
+      options: { a: [1] },
+    },
     statements: [expect.stringContaining('gather(name)'), expect.stringContaining('"sum(x)"')],
   });
   expect(withTables(engine, [])).toBe(engine);
@@ -41,7 +48,7 @@ test.for([
   ['x > 5', 'x > 6'],
   ['gather(name)', 'gather(1)'],
   ['"states":"s"', '"states":"a"'],
-  ['"version":1', '"version":2'],
+  ['"version":2', '"version":1'],
   ['"options"', ' "options"'],
   ['"query":', '"query":"select 1","query":'],
 ] as const)('no query is shown with %s changed to %s', ([before, after]) => {

@@ -1,11 +1,11 @@
 /** Parses the values of rows in the format of node/sql/table.ts. */
-import type { SqlColumn } from '../../../node/sql/table.ts';
+import type { TypedColumn } from '../../../node/reader/column-type.ts';
 
 type Value = null | bigint | number | string;
 
 const escaped: Readonly<Record<string, string>> = { t: '\t', n: '\n', e: '', '\\': '\\' };
 
-export function cellsOfRows(rows: Uint8Array, columns: readonly SqlColumn[]): Value[][] {
+export function cellsOfRows(rows: Uint8Array, columns: readonly TypedColumn[]): Value[][] {
   const lines = new TextDecoder('utf-8', { fatal: true }).decode(rows).split('\n').slice(0, -1);
   return lines.map((line) => {
     const cells = line.split('\t');

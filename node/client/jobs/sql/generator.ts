@@ -3,12 +3,12 @@
 import { admittedProgram } from '../../../program/admitted.ts';
 import { type InputData, memoryFile } from '../../../program/input.ts';
 import { SqlError } from '../../../reader/error.ts';
-import type { TableOptions } from '../../../sql/legacy/read-table.ts';
+import { pickReadOptions, type ReadOptions } from '../../../reader/options.ts';
 import type { SqlResult } from '../../../sql/result.ts';
 import { type JobSettings, jobEvents, type RunEvent, type RunOptions } from '../generator.ts';
 
 export type SqlRequest = JobSettings &
-  TableOptions & {
+  ReadOptions & {
     /** One SELECT statement, in SQLite's dialect. */
     readonly query: string;
     /** The content of the file, or of the files, of each table that the query names. */
@@ -36,12 +36,12 @@ export async function* runSql(
   options: RunOptions,
 ): AsyncGenerator<SqlEvent, void, undefined> {
   // Loaded on demand: most users of this package never parse a query.
-  const [{ knownOptions, sqlFuel, sqlJob }, { parseQuery }, { readSqlResult }] = await Promise.all([
+  const [{ sqlFuel, sqlJob }, { parseQuery }, { readSqlResult }] = await Promise.all([
     import('../../../sql/job.ts'),
     import('../../../sql/parse.ts'),
     import('../../../sql/result.ts'),
   ]);
-  const { tables, types, headerLine, decimal } = request;
+  const { tables } = request;
   const query = parseQuery(request.query);
   const sources = query.tables.map((name) => {
     const files = Object.hasOwn(tables, name) ? [tables[name]!].flat() : [];
@@ -55,11 +55,9 @@ export async function* runSql(
       ),
     };
   });
-  const reading = knownOptions(JSON.parse(JSON.stringify({ types, headerLine, decimal })));
-  if (reading === null)
-    throw new RangeError(
-      "expected types of integer, real or text, a headerLine from 0, and a decimal of '.' or ','",
-    );
+  const reading = pickReadOptions(request, (name, expected) => {
+    throw new RangeError(`${name}: expected ${expected}`);
+  });
   const engine = request.engine ?? (await sqlEngine());
   const { program, input } = await sqlJob(engine, query, sources, reading, options.signal);
   const work = {

@@ -1,13 +1,13 @@
 /** The function `sql` of `anwansi/client`. */
 import { invalidOptions, JobError } from '../../../program/job-error.ts';
+import { pickReadOptions, type ReadOptions, readOptionNames } from '../../../reader/options.ts';
 import { formatResult, type ResultFormat } from '../../../sql/format.ts';
-import type { TableOptions } from '../../../sql/legacy/read-table.ts';
 import { readSqlResult, type SqlResult, type SqlValue } from '../../../sql/result.ts';
 import { type CallOptions, listOf, runVerified, type VerifiedResult } from '../library.ts';
 import type { JobFile } from '../open-files.ts';
 
 export type QueryOptions = CallOptions &
-  TableOptions & {
+  ReadOptions & {
     /** The files of each table. Without it, names in the query are paths, as in `FROM 'a.csv'`. */
     readonly tables?: Readonly<Record<string, JobFile | readonly JobFile[]>> | undefined;
     /** In Node: data sets, each as the table of its name. */
@@ -34,9 +34,7 @@ const optionNames = [
   'data',
   'table',
   'engine',
-  'types',
-  'headerLine',
-  'decimal',
+  ...readOptionNames,
 ] as const satisfies readonly (keyof QueryOptions)[];
 
 /**
@@ -50,27 +48,23 @@ export async function sql<Row = QueryRow>(
 ): Promise<QueryResult<Row>> {
   const verified = await runVerified(options, optionNames, async (context) => {
     // Loaded on demand: most users of this package never parse a query.
-    const [{ queryWork }, { knownOptions }, { sourcesOf }] = await Promise.all([
+    const [{ queryWork }, { sourcesOf }] = await Promise.all([
       import('./work.ts'),
-      import('../../../sql/job.ts'),
       import('./library-sources.ts'),
     ]);
-    const { types, headerLine, decimal, tables } = options;
+    const { tables, since } = options;
     if (options.engine === undefined && globalThis.process?.getBuiltinModule === undefined)
       throw invalidOptions(
         'engine is needed outside Node',
         'Pass what sqlEngine() returns in Node.',
       );
-    const reading = knownOptions(JSON.parse(JSON.stringify({ types, headerLine, decimal })));
-    if (reading === null)
-      throw new JobError({
-        code: 'USAGE',
-        message:
-          "expected types of integer, real or text, a headerLine from 0, and a decimal of '.' or ','",
-      });
+    const reading = pickReadOptions(options, (name, expected) => {
+      throw new JobError({ code: 'USAGE', message: `${name}: expected ${expected}` });
+    });
     const request = {
       query,
       reading,
+      since,
       data: listOf(options.data),
       networkTables: listOf(options.table),
       filesOf: (names: readonly string[]) => sourcesOf(names, tables, context),

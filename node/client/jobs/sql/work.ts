@@ -12,18 +12,25 @@
  *
  * The program is Anwansi's own, so a failure is reported as a failure of the query, with SQLite's message.
  */
+
+import { bundleBytesMax, claimedJob } from '../../../../protocol/receipt/job/bundle.ts';
 import { admittedProgram } from '../../../program/admitted.ts';
+import type { ReadOptions } from '../../../reader/options.ts';
 import { sqlEngine } from '../../../sql/engine.ts';
 import { type SqlJob, sqlFuel, sqlJob } from '../../../sql/job.ts';
-import type { TableOptions } from '../../../sql/legacy/read-table.ts';
+import { withoutTables } from '../../../sql/linked-tables.ts';
 import { parseQuery } from '../../../sql/parse.ts';
+import { currentSqlVersion, type SqlVersion } from '../../../sql/table.ts';
+import { knownEngine } from '../../../sql/versions.ts';
 import type { EngineContext, Explanation, JobFault, JobWork } from '../engine.ts';
 import { trapOf } from '../explain-failure.ts';
 import { type SourceRequest, tableSources } from './table-sources.ts';
 
 export type QueryRequest = SourceRequest & {
   readonly query: string;
-  readonly reading: TableOptions;
+  readonly reading: ReadOptions;
+  /** The file of earlier receipts that this run continues. */
+  readonly since?: string | undefined;
   /** SQLite as a program. Default: it is linked from its package, which needs Node. */
   readonly engine?: Uint8Array | undefined;
 };
@@ -34,7 +41,7 @@ export type QueryWork = JobWork & Pick<SqlJob, 'input' | 'explanation'>;
 export async function queryWork(request: QueryRequest, context: EngineContext): Promise<QueryWork> {
   const query = parseQuery(request.query);
   const { sources, proof } = await tableSources(query.tables, request, context);
-  const engine = request.engine ?? (await sqlEngine());
+  const engine = request.engine ?? (await sqlEngine(await versionFor(request.since, context)));
   const job = await sqlJob(engine, query, sources, request.reading, context.signal);
   return {
     ...job,
@@ -42,10 +49,29 @@ export async function queryWork(request: QueryRequest, context: EngineContext): 
     parameters: '',
     isLawful: true,
     freeFuel: sqlFuel,
-    data: sources.find(({ files }) => files === job.input.files)?.data,
+    data: sources.find(({ name }) => name === job.inputName)?.data,
     tables: proof,
     explain,
   };
+}
+
+/** A file of receipts continues with the reader and engine that began it. */
+async function versionFor(
+  since: string | undefined,
+  { host, emit }: EngineContext,
+): Promise<SqlVersion> {
+  const read = (path: string) => host.readFile(path, bundleBytesMax);
+  const earlier =
+    since === undefined ? null : ((await read(since)) ?? (await read(`${since}.part`)));
+  const program = earlier instanceof Uint8Array ? claimedJob(earlier, [])?.program : undefined;
+  const parts = program && withoutTables(program);
+  const version = (parts && knownEngine(parts.engine)?.version) ?? currentSqlVersion;
+  if (version !== currentSqlVersion)
+    emit({
+      kind: 'warning',
+      text: `${since} continues with reader version ${version}, which compares dates and booleans as strings and adds decimals in floating point; start a new file to use the current reader`,
+    });
+  return version;
 }
 
 function explain({ code, isPaid, said }: JobFault): Explanation {

@@ -8,8 +8,8 @@ import { parquetWriteBuffer } from 'hyparquet-writer';
 import Papa from 'papaparse';
 import { describe, expect, test } from 'vitest';
 import { type InputFile, memoryFile } from '../../../../node/program/input.ts';
-import { type ColumnUse, checkColumn } from '../../../../node/sql/legacy/columns.ts';
-import { readTable, type TableOptions } from '../../../../node/sql/legacy/read-table.ts';
+import { Columns, type ColumnUse, checkColumn } from '../../../../node/sql/legacy/columns.ts';
+import { firstReader, type TableOptions } from '../../../../node/sql/legacy/read-table.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { itemBytesTarget } from '../../../../protocol/params.ts';
 import { cellsOfRows } from '../../../support/programs/sql-rows.ts';
@@ -27,7 +27,15 @@ function inPieces(name: string, content: Content, size: number): InputFile {
 async function read(contents: Content | Content[], options: TableOptions = {}, size = 0) {
   const files = [contents].flat().map((one, at) => inPieces(`f${at + 1}`, one, size));
   const items: Uint8Array[] = [];
-  const { columns, notes } = await readTable(files, options, {}, async (item) => items.push(item));
+  const reader = firstReader(options);
+  const columns = new Columns(options.types ?? {});
+  const notes: string[] = [];
+  for (const file of files) {
+    const found = await reader.cut(file, {}, async (item) => items.push(item));
+    reader.add(found.columns);
+    columns.add(found.columns);
+    notes.push(...found.notes);
+  }
   const check = (use: ColumnUse) => columns.all.flatMap((one) => checkColumn(one, use) ?? []);
   const types = columns.typed().map(({ name, type }) => `${name} ${type}`);
   return { types, rows: cellsOfRows(Buffer.concat(items), columns.typed()), items, notes, check };

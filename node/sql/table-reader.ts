@@ -1,0 +1,119 @@
+/** Reads the files of one table of a query, behind an interface that both versions of the reader have. */
+import { type InputFile, type InputOf, naming } from '../program/input.ts';
+import { type ColumnDemand, checkColumn } from '../reader/check-column.ts';
+import { nameKey } from '../reader/column-names.ts';
+import { type ColumnsOfFile, TableColumns } from '../reader/columns.ts';
+import type { ReadOptions } from '../reader/options.ts';
+import { pathColumns } from '../reader/path-columns.ts';
+import { readFile } from '../reader/read-file.ts';
+import { cutItems } from '../reader/rows.ts';
+import { tableFiles } from '../reader/table-files.ts';
+import { joinBits, joinType, type SqlColumnUse } from './names.ts';
+import type { SqlQuery } from './parse.ts';
+import { findNode } from './syntax.ts';
+import type { SqlTable } from './table.ts';
+
+/** The options of reading, as the parameters of a job record them. */
+export type QueryReading = ReadOptions & {
+  /** Reads every column of a Parquet file, so that the items of a data set serve all queries. */
+  readonly allColumns?: true | undefined;
+};
+
+/** How a query uses a column. Version 1 has only `use`. */
+export type UsedColumn = {
+  readonly table: string;
+  readonly column: string;
+  readonly use: SqlColumnUse;
+  readonly demands: readonly ColumnDemand[];
+  readonly literals: readonly string[];
+};
+
+/** Receives an item, the names of the columns so far, and whether the file may still add to them. */
+export type KeepRows = (
+  item: Uint8Array,
+  names: readonly string[],
+  mayGrow: boolean,
+) => Promise<unknown>;
+
+/** @typeParam Found - What a file adds to the columns, as plain JSON. */
+export type QueryTableReader<Found = unknown> = {
+  /** Everything that decides the items of all files, and what decides those of one more file. */
+  readonly form: readonly [name: string, ...settings: unknown[]];
+  readonly context: (file: InputFile) => string;
+  /** Selects the data among the files of a folder. */
+  readonly select: (files: readonly InputFile[]) => {
+    readonly files: readonly InputFile[];
+    readonly notes: readonly string[];
+  };
+  /** Reads the file that will be added next. */
+  cut(
+    file: InputFile,
+    job: Pick<InputOf, 'signal' | 'onRead'>,
+    keep: KeepRows,
+  ): Promise<{ readonly columns: Found; readonly notes: readonly string[] }>;
+  add(columns: Found): void;
+  readonly table: () => Omit<SqlTable, 'name'>;
+  /** Whether the rows lack columns that the query does not name. */
+  readonly isPartial?: () => boolean;
+  /** Returns the warnings about these columns. @throws SqlError if one could give a wrong answer */
+  readonly check: (uses: readonly UsedColumn[]) => readonly string[];
+};
+
+export function tableReader(
+  query: SqlQuery,
+  options: QueryReading,
+): QueryTableReader<ColumnsOfFile> {
+  const table = new TableColumns(options);
+  const { named, readsAll } = namesIn(query);
+  const isProjected = !readsAll && options.allColumns !== true;
+  let isPartial = false;
+  return {
+    isPartial: () => isPartial,
+    form: ['sql-2', options, isProjected ? [...named] : null],
+    context: (file) => JSON.stringify([table.layout(), pathColumns(file, named)]),
+    select: tableFiles,
+    cut: async (file, job, keep) => {
+      const { rows, columns, notes } = readFile(file, table.layout(), {
+        ...job,
+        options,
+        named,
+        isProjected,
+        receiver: 'query',
+      });
+      await naming(file.path, async () => {
+        for await (const item of cutItems(rows))
+          await keep(item, columns.names.all, columns.mayGrow);
+      });
+      isPartial ||= columns.isPartial;
+      return { columns: columns.evidence(), notes };
+    },
+    add: (file) => table.add(file),
+    table: () => ({ columns: table.decided(), nulls: [...table.nulls].sort() }),
+    check: (uses) => {
+      const columns = new Map(table.decided().map((column) => [column.name, column]));
+      return uses.flatMap(({ column, demands, literals }) =>
+        checkColumn(columns.get(column)!, demands, [...literals, ...(options.nulls ?? [])]),
+      );
+    },
+  };
+}
+
+/** Every name in a query that may be a column, and whether it reads columns without naming them. */
+function namesIn({ select }: SqlQuery): {
+  readonly named: ReadonlySet<string>;
+  readonly readsAll: boolean;
+} {
+  const named = new Set<string>();
+  let readsAll = false;
+  findNode(select, (node) => {
+    if (node.type === 'Id') named.add(nameKey(node.name));
+    if (node.type === 'QualifiedExpr') named.add(nameKey(node.column.text));
+    if (node.type === 'UsingJoinConstraint')
+      for (const { text } of node.columns) named.add(nameKey(text));
+    readsAll ||=
+      /StarResultColumn|InTableExpr/.test(node.type) ||
+      (node.type === 'JoinedSelectTable' && (joinType(node) & joinBits.natural) !== 0);
+    return false;
+  });
+  return { named, readsAll };
+}

@@ -1,0 +1,168 @@
+/** The types of function calls and casts, and what they need of their arguments. */
+import type { CastExpr, Span } from 'sqlite3-parser';
+import { computing, dateFunctions } from '../allowed-functions.ts';
+import { folded, integerOf } from '../syntax.ts';
+import { comparable } from './compare.ts';
+import {
+  asCondition,
+  asDecimal,
+  asPlain,
+  asString,
+  commonType,
+  computed,
+  converted,
+  isDecimal,
+  isNumber,
+  isTagged,
+  numberOperand,
+  type TypeContext,
+  type TypedExpr,
+  type ValueKind,
+  withTruth,
+} from './typed.ts';
+
+export type CallSite = TypeContext & {
+  readonly span: Span;
+  /** Prints the call with other arguments, and optionally another name. */
+  readonly print: (args: readonly string[], name?: string) => string;
+};
+
+const integerFunctions =
+  /^(count|row_number|(dense_)?rank|ntile|instr|(octet_|json_array_)?length|unicode|sign|like|glob|json_valid)$/;
+const stringFunctions =
+  /^(char|concat(_ws)?|format|printf|hex|lower|upper|[lr]?trim|replace|substr(ing)?|group_concat|string_agg|typeof|quote)$/;
+
+export function typeCall(name: string, args: readonly TypedExpr[], site: CallSite): TypedExpr {
+  const [first, second] = args;
+  if (name === 'count') return computed('integer', site.print(args.map(({ text }) => text)));
+  if (name === 'nullif' && first && second && args.length === 2) return nullIf(first, second, site);
+  if (name === 'min' || name === 'max') for (const value of args) site.demand(value, 'order');
+  if (/^(min|max|coalesce|ifnull)$/.test(name)) return choice(args, () => null, site);
+  if (/^(lag|lead|\w+_value)$/.test(name))
+    return choice(args, (value, at) => (at === 1 ? asPlain(value) : null), site);
+  if (/^i?if$/.test(name))
+    return choice(
+      args,
+      (value, at) => (at % 2 === 0 && at + 1 < args.length ? asCondition(value, site) : null),
+      site,
+    );
+  if (computing.includes(name))
+    return mathCall(
+      name,
+      args.map((value) => numberOperand(value, site.span, site)),
+      site,
+    );
+  if (dateFunctions.includes(name)) return dateCall(name, args, site);
+  if (/^[lr]?trim$/.test(name) && first && args.length === 1 && !isNumber(first)) {
+    const text = site.print([asPlain(first)]);
+    if (first.kind === 'moment')
+      return computed('moment', `to_moment(${text}, '${first.order?.[0] ?? '-'}')`, first);
+    return computed(first.kind === 'boolean' ? 'flag' : first.kind, text, {
+      origins: first.origins,
+      isCleaned: true,
+    });
+  }
+  const takesStrings = stringFunctions.test(name) && !/typeof|quote/.test(name);
+  const kind = integerFunctions.test(name)
+    ? 'integer'
+    : stringFunctions.test(name)
+      ? 'text'
+      : 'unknown';
+  return computed(kind, site.print(args.map(takesStrings ? asString : asPlain)));
+}
+
+/** @param other - Rewrites an argument that is not one of the possible results; null for the others. */
+function choice(
+  args: readonly TypedExpr[],
+  other: (value: TypedExpr, at: number) => string | null,
+  site: CallSite,
+): TypedExpr {
+  const others = args.map(other);
+  const type = commonType(args.filter((_, at) => others[at] === null));
+  return computed(
+    type.kind,
+    site.print(args.map((value, at) => others[at] ?? converted(value, type))),
+    type,
+  );
+}
+
+function nullIf(first: TypedExpr, second: TypedExpr, site: CallSite): TypedExpr {
+  const [left, right] = comparable([first, second], { ...site, isOrdered: false });
+  const text =
+    left === first.text
+      ? site.print([left, right!])
+      : `iif((${left}) = (${right}), null, ${first.text})`;
+  return computed(first.kind, text, { ...commonType([first]), isCleaned: true });
+}
+
+function mathCall(name: string, args: readonly TypedExpr[], site: CallSite): TypedExpr {
+  const [first, second] = args;
+  if (first && isDecimal(first)) {
+    if (/^(sum|avg|total|abs)$/.test(name) && second === undefined)
+      return computed(
+        name === 'avg' ? 'real' : 'exact',
+        site.print([first.text], `decimal_${name}`),
+      );
+    if (name === 'round' && args.length <= 2)
+      return computed('exact', `decimal_round(${first.text}, ${second ? asPlain(second) : 0})`);
+  }
+  const isInteger = name === 'sign' || (first?.kind === 'integer' && /^(sum|abs)$/.test(name));
+  return computed(isInteger ? 'integer' : 'real', site.print(args.map(asPlain)));
+}
+
+function dateCall(name: string, args: readonly TypedExpr[], site: CallSite): TypedExpr {
+  const takesNumbers = args.some(({ literal = '' }) =>
+    /^(unixepoch|julianday|auto)$/i.test(literal),
+  );
+  const texts = args.map((value, at) => {
+    if (name !== 'timediff' && at !== (name === 'strftime' ? 1 : 0)) return asPlain(value);
+    if (!takesNumbers) site.demand(value, 'date');
+    return ['moment', 'text', 'unknown'].includes(value.kind)
+      ? `to_iso(${value.text})`
+      : asPlain(value);
+  });
+  if (name === 'julianday' || name === 'unixepoch') return computed('real', site.print(texts));
+  if (name === 'strftime' || name === 'timediff') return computed('text', site.print(texts));
+  return computed('iso', site.print(texts), { isTime: name === 'time', order: args[0]?.order });
+}
+
+/** More places than any decimal has. */
+const allPlaces = 999;
+
+/** SQLite would take every type that it does not know as a number. */
+export function typeCast({ typeName }: CastExpr, value: TypedExpr, site: CallSite): TypedExpr {
+  const name = folded(typeName?.name ?? '');
+  if (/^(date|time)/.test(name)) {
+    const target =
+      name === 'date' ? name : /^(datetime|timestamp)/.test(name) ? 'timestamp' : 'time';
+    site.demand(value, 'date');
+    const text = `cast_${target}(${value.kind === 'moment' ? value.text : asPlain(value)})`;
+    return computed('iso', text, { isTime: target === 'time', order: value.order });
+  }
+  if (/^bool/.test(name)) return computed('integer', `cast_boolean(${asCondition(value, site)})`);
+  if (/^(string|uuid|jsonb?)$/.test(name))
+    return computed('unknown', `cast(${asString(value)} as text)`);
+  if (/char|clob|text|blob|^$/.test(name))
+    return computed('unknown', site.print([asString(value)]));
+  site.demand(value, 'cast');
+  const number = withTruth(value);
+  const { size } = typeName!;
+  if (
+    /^(decimal|dec|number|money)$/.test(name) ||
+    (name === 'numeric' && (size || number.kind === 'exact'))
+  ) {
+    const places =
+      size === undefined ? allPlaces : size.type === 'TypeSizeTypeSize' ? integerOf(size.size2) : 0;
+    const digits =
+      isTagged(number.kind) && number.kind !== 'exact' ? asPlain(number) : asDecimal(number);
+    return computed('exact', `decimal_round(${digits}, ${places ?? 0})`);
+  }
+  const kind: ValueKind = name.includes('int')
+    ? 'integer'
+    : name === 'numeric' && isDecimal(number)
+      ? 'decimal'
+      : 'real';
+  return computed(kind, site.print([kind === 'integer' ? asString(number) : asPlain(number)]), {
+    isColumn: number.isColumn,
+  });
+}

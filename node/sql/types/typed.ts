@@ -1,0 +1,187 @@
+/** An expression with its static type, and the conversions between the representations of types. */
+import type { Span } from 'sqlite3-parser';
+import { readBoolean } from '../../reader/cells/words.ts';
+import type { ColumnDemand } from '../../reader/check-column.ts';
+import type { TypedColumn } from '../../reader/column-type.ts';
+import { type DateOrder, dateOrders } from '../../reader/options.ts';
+import type { SqlOrigin } from '../names.ts';
+import { errorAt } from '../syntax.ts';
+import type { SqlType } from '../table.ts';
+
+/**
+ * A type together with its representation in SQLite. Booleans of SQLite are `integer`.
+ *
+ * | type    | tagged    | as an ordinary value of SQLite                                        |
+ * |---------|-----------|-----------------------------------------------------------------------|
+ * | decimal | `exact`   | `decimal`: a real of at most 15 digits. `constant`: made of literals |
+ * | moment  | `moment`  | `iso`: a string from a date function                                  |
+ * | boolean | `boolean` | `flag`: a string such as Y or N                                       |
+ */
+export type ValueKind =
+  | ('null' | 'unknown' | 'text' | 'integer' | 'real')
+  | ('exact' | 'decimal' | 'constant')
+  | ('moment' | 'iso')
+  | ('boolean' | 'flag');
+
+export type TypedExpr = {
+  readonly kind: ValueKind;
+  /** The expression as the engine reads it. */
+  readonly text: string;
+  /** The file columns whose cells it may pass on. */
+  readonly origins: readonly SqlOrigin[];
+  /** The value of a string literal. */
+  readonly literal?: string | undefined;
+  /** For a constant: the same in decimal arithmetic. */
+  readonly exactText?: string | undefined;
+  /** Whether it is a column, with which SQLite converts strings to numbers in a comparison. */
+  readonly isColumn?: boolean | undefined;
+  /** Whether the query has cleaned the cells of `origins`, as with `nullif`. */
+  readonly isCleaned?: boolean | undefined;
+  /** For a moment: whether it is a time without a date, and how its file writes dates. */
+  readonly isTime?: boolean | undefined;
+  readonly order?: DateOrder | undefined;
+};
+
+/** Collects what the query asks of the columns of its files. */
+export type TypeContext = {
+  readonly demand: (value: TypedExpr, demand: ColumnDemand) => void;
+  /** Notes that a value is tested for equality with a string. */
+  readonly mention: (value: TypedExpr, literal: string) => void;
+};
+
+/** The collation that compares tagged values by their keys, and other strings by their bytes. */
+export const typedCollation = 'typed';
+
+export function isTagged(kind: ValueKind): boolean {
+  return kind === 'exact' || kind === 'moment' || kind === 'boolean';
+}
+
+export function isDecimal({ kind }: TypedExpr): boolean {
+  return kind === 'exact' || kind === 'decimal';
+}
+
+/** Whether a value can take part in decimal arithmetic. */
+export function isExactNumber(value: TypedExpr): boolean {
+  return isDecimal(value) || value.kind === 'integer' || value.kind === 'constant';
+}
+
+export function isNumber(value: TypedExpr): boolean {
+  return isExactNumber(value) || value.kind === 'real';
+}
+
+export function columnType({
+  type,
+  notation,
+  isWide,
+}: TypedColumn): Pick<TypedExpr, 'kind' | 'isTime' | 'order'> {
+  if (type === 'decimal') return { kind: isWide ? 'exact' : 'decimal' };
+  if (type === 'boolean')
+    return { kind: notation === 'digits' ? 'integer' : notation === 'letters' ? 'flag' : type };
+  if (type === 'integer' || type === 'real' || type === 'text') return { kind: type };
+  return {
+    kind: 'moment',
+    isTime: type === 'time',
+    order: dateOrders.find((one) => one === notation),
+  };
+}
+
+/** The type that the engine declares to SQLite for a column. */
+export function storageType(column: TypedColumn): SqlType {
+  const { kind } = columnType(column);
+  return kind === 'integer' || kind === 'real' ? kind : kind === 'decimal' ? 'real' : 'text';
+}
+
+/** The result of an operation. Only columns have a collation, so a tagged result needs it spelled out. */
+export function computed(kind: ValueKind, text: string, rest: Partial<TypedExpr> = {}): TypedExpr {
+  return {
+    origins: [],
+    ...rest,
+    kind,
+    text: isTagged(kind) ? `(${text} collate ${typedCollation})` : text,
+  };
+}
+
+export function stringLiteral(value: string): string {
+  return `'${value.replaceAll("'", "''")}'`;
+}
+
+export function typeError(span: Span, reason: string): never {
+  throw errorAt('SQL_CELL', span, reason);
+}
+
+/** For SQLite's own functions: a date or boolean as the file spells it, a decimal as a real. */
+export function asPlain({ kind, text }: TypedExpr): string {
+  return isTagged(kind) ? `to_plain(${text})` : text;
+}
+
+/** Like `asPlain`, where a string is expected, so that a decimal keeps all its digits. */
+export function asString(value: TypedExpr): string {
+  return value.kind === 'exact' ? `to_digits(${value.text})` : asPlain(value);
+}
+
+/** As an argument of the engine's decimal functions. */
+export function asDecimal({ text, exactText }: TypedExpr): string {
+  return exactText ?? text;
+}
+
+/** Converts a boolean of a file to 1 or 0, and leaves other values as they are. */
+export function withTruth(value: TypedExpr): TypedExpr {
+  return value.kind === 'boolean' || value.kind === 'flag'
+    ? computed('integer', `to_truth(${value.text})`)
+    : value;
+}
+
+export function asCondition(value: TypedExpr, context: TypeContext): string {
+  context.demand(value, 'boolean');
+  return asPlain(withTruth(value));
+}
+
+/** An operand of arithmetic. @throws SqlError SQL_CELL for a date */
+export function numberOperand(value: TypedExpr, span: Span, context: TypeContext): TypedExpr {
+  if (value.kind === 'moment' || value.kind === 'iso')
+    typeError(
+      span,
+      "a date or time is used as a number: write date(day, '+1 day') to add days, or julianday(b) - julianday(a) for the days between two dates",
+    );
+  context.demand(value, value.isCleaned ? 'cast' : 'arithmetic');
+  return withTruth(value);
+}
+
+/** The type of an expression that gives one of several values, as CASE and UNION do. */
+export function commonType(values: readonly TypedExpr[]): TypedExpr {
+  const { isTime, order } = values.find(({ kind }) => kind === 'moment' || kind === 'iso') ?? {};
+  return {
+    kind: commonKind(values.filter(({ kind }) => kind !== 'null')),
+    text: '',
+    origins: [...new Set(values.flatMap(({ origins }) => origins))],
+    isCleaned: values.every(({ isCleaned, origins }) => isCleaned || origins.length === 0),
+    isTime,
+    order,
+  };
+}
+
+function commonKind(values: readonly TypedExpr[]): ValueKind {
+  const has = (kind: ValueKind): boolean => values.some((one) => one.kind === kind);
+  const [{ kind } = { kind: 'null' as const }] = values;
+  if (values.every((one) => one.kind === kind)) return kind;
+  if (values.every(isNumber)) return (['real', 'exact', 'decimal', 'constant'] as const).find(has)!;
+  if (has('moment') && !values.some(isDecimal)) return 'moment';
+  const isWord = (one: TypedExpr): boolean => one.kind === 'boolean' || one.kind === 'flag';
+  if (values.every((one) => isWord(one) || one.kind === 'integer'))
+    return has('integer') ? 'integer' : 'flag';
+  if (values.every((one) => isWord(one) || readBoolean(one.literal ?? '') !== null)) return 'flag';
+  return values.some((one) => isNumber(one) || one.kind === 'unknown') ? 'unknown' : 'text';
+}
+
+/** Gives a value the representation of another type, without changing how it is shown. */
+export function converted(
+  value: TypedExpr,
+  { kind, order }: Pick<TypedExpr, 'kind' | 'order'>,
+): string {
+  if (value.kind === kind) return value.text;
+  if (value.kind === 'null') return computed(kind, value.text).text;
+  if (kind === 'exact') return computed(kind, `to_decimal(${asDecimal(value)})`).text;
+  if (kind !== 'moment') return asPlain(kind === 'integer' ? withTruth(value) : value);
+  const letter = (value.literal !== undefined && order?.[0]) || '-';
+  return computed(kind, `to_moment(${asPlain(value)}, '${letter}')`).text;
+}

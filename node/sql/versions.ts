@@ -1,0 +1,66 @@
+/** The released engines, and the reader and the options that go with each. */
+import { blobCid } from '../../protocol/merkle/blob.ts';
+import { formatCid } from '../../protocol/merkle/cid.ts';
+import { SqlError } from '../reader/error.ts';
+import { pickReadOptions } from '../reader/options.ts';
+import { firstReader, type TableOptions } from './legacy/read-table.ts';
+import type { SqlQuery } from './parse.ts';
+import { legacySqlVersion, type SqlType, type SqlVersion, sqlTypes } from './table.ts';
+import { type QueryReading, type QueryTableReader, tableReader } from './table-reader.ts';
+
+export type KnownEngine = { readonly name: string; readonly version: SqlVersion };
+
+/** By content id. Released entries are never changed or removed. */
+export const knownEngines: ReadonlyMap<string, KnownEngine> = new Map([
+  [
+    'bafyreihee6amn7vsaoqmow7zlbn2wxknqriuopuzbeeleldy27auhdnhiq',
+    { name: 'SQLite 3.55.0', version: 1 },
+  ],
+  [
+    'bafyreih73dzvfl4hoqscxqvffgylvx7gokj7e5thmmiia4vsj4k3gs7dnq',
+    { name: 'SQLite 3.55.0', version: 2 },
+  ],
+]);
+
+export function knownEngine(engine: Uint8Array): KnownEngine | undefined {
+  return knownEngines.get(formatCid(blobCid(engine)));
+}
+
+/** A query, and how its files are read. */
+export type VersionedQuery = {
+  readonly query: SqlQuery;
+  readonly version: SqlVersion;
+  readonly options: QueryReading;
+};
+
+/** @throws SqlError SQL_UNSUPPORTED for options that the version does not have */
+export function openReader({ query, version, options }: VersionedQuery): QueryTableReader {
+  if (version !== legacySqlVersion) return tableReader(query, options);
+  if (knownOptions(options, 1) !== null) return firstReader(options as TableOptions);
+  throw new SqlError(
+    'SQL_UNSUPPORTED',
+    'this run uses the engine of version 0.2, whose reader has only --header-line, --decimal and three types: start a new --since file, or pass the current engine',
+  );
+}
+
+/** Validates the options in untrusted parameters. Returns null unless a user could have given them. */
+export function knownOptions(given: unknown, version: SqlVersion): QueryReading | null {
+  if (typeof given !== 'object' || given === null) return null;
+  try {
+    const { types = {}, ...picked } = pickReadOptions(given, (name) => {
+      throw new RangeError(name);
+    });
+    const others =
+      version === legacySqlVersion
+        ? ['headerLine', 'decimal']
+        : [...Object.keys(picked), 'allColumns'];
+    const hasTypes =
+      version !== legacySqlVersion ||
+      Object.values(types).every((type) => sqlTypes.includes(type as SqlType));
+    return hasTypes && Object.keys(given).every((name) => name === 'types' || others.includes(name))
+      ? given
+      : null;
+  } catch {
+    return null;
+  }
+}
