@@ -35,7 +35,8 @@ export async function* sheetAsCsv(
     );
   const strings = shared?.bytes ? sharedStringsOf(xmlText(await shared.read()), path) : [];
   const lines: { readonly text: string; readonly cells: number }[] = [];
-  let [width, length] = [0, 0];
+  let width = 0;
+  let length = 0;
   for (const { xml, rowsBefore } of rewrittenRows(
     xmlText(await chosen.part.read()),
     strings,

@@ -64,10 +64,12 @@ function* elementsOf(
     `<(?:!--|!\\[CDATA\\[|/?(?:\\w+:)?(${inner}|row|${outer})(?=[\\s/>])[^<>]*>)`,
     'g',
   );
-  let [opening, start] = ['', 0];
+  let opening = '';
+  let start = 0;
   for (let found = tags.exec(xml); found !== null; found = tags.exec(xml)) {
     const [tag, name] = found;
-    const [isEnd, isEmpty] = [tag[1] === '/', tag.endsWith('/>')];
+    const isEnd = tag[1] === '/';
+    const isEmpty = tag.endsWith('/>');
     if (name === undefined) {
       tags.lastIndex =
         xml.indexOf(tag === '<!--' ? '-->' : ']]>', tags.lastIndex) + 1 || xml.length;
@@ -103,7 +105,8 @@ export function sharedStringsOf(xml: string, path: string): readonly string[] {
 /** Yields the cells that have content. A row or cell without a reference follows the one before it. */
 function* cellsOf(xml: string, path: string): Generator<SheetCell> {
   checkCount(xml, /<\/(?:\w+:)?c\s*>/g, path);
-  let [row, column] = [0, 0];
+  let row = 0;
+  let column = 0;
   for (const { name, tag, content } of elementsOf(xml, 'sheetData', 'c', path)) {
     const reference = referencePattern.exec(tag);
     if (reference !== null) {
@@ -131,7 +134,10 @@ export function* rewrittenRows(
   const missing = { count: 0, first: '' };
   const formulas = { count: 0, zeros: 0 };
   let text = '';
-  let [lastRow, rowsBefore, width, length] = [1, 0, 0, 0];
+  let lastRow = 1;
+  let rowsBefore = 0;
+  let width = 0;
+  let length = 0;
   const batch = (): SheetBatch => ({
     xml: `<sheetData><row r="1">${text}</row></sheetData>`,
     rowsBefore,

@@ -44,7 +44,8 @@ export async function zipEntries(
   const tail = await rangeOf(file, path, file.bytes - tailBytes, tailBytes);
   let end = tailBytes - 22;
   while (tail.integer(end, 4) !== 0x0605_4b50) end--;
-  let [length, start] = [tail.integer(end + 12, 4), tail.integer(end + 16, 4)];
+  let length = tail.integer(end + 12, 4);
+  let start = tail.integer(end + 16, 4);
   if (length === inZip64 || start === inZip64) {
     const { integer } = await rangeOf(file, path, tail.integer(end - 12, 8), 56);
     [length, start] = [integer(40, 8), integer(48, 8)];

@@ -1,4 +1,4 @@
-// Goal: Parquet from DuckDB is read exactly or refused at a limit, and DuckDB reads what sql writes.
+// Goal: Parquet and large JSON are read exactly or refused at a limit, and DuckDB reads what sql writes.
 // Method: files are exchanged with DuckDB in both directions.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { afterAll, expect, test } from 'vitest';
 import { presenter } from '../../../node/cli/job/sql-output.ts';
 import { parquetOf } from '../../../node/cli/job/sql-parquet.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
-import { outcomeOf, readParquet } from '../../support/formats/read.ts';
+import { outcomeOf, readJson, readParquet } from '../../support/formats/read.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'formats-'));
 const instance = await DuckDBInstance.create(':memory:', { autoinstall_known_extensions: 'false' });
@@ -130,4 +130,13 @@ test('Parquet output rounds nothing, and warns when it has to write strings', as
   expect(
     await readByDuck('e.parquet', parquetOf({ columns, rows: [] }, expect.unreachable)),
   ).toEqual([]);
+});
+
+test('reads deep and large JSON values up to a limit that the error names', async () => {
+  const deep = (levels: number) =>
+    outcomeOf(readJson(`{"a":${'['.repeat(levels)}${']'.repeat(levels)}}`));
+  const long = (bytes: number) => outcomeOf(readJson(`{"a":"${'x'.repeat(bytes)}","b":1.0}`));
+  expect([await deep(1_000), await long(12e6)]).toEqual(['read', 'read']);
+  expect(await deep(100_000)).toMatch(/^INPUT_TOO_LARGE .*line 1 .*1000 levels/);
+  expect(await long(2 ** 24)).toMatch(/^INPUT_TOO_LARGE line 1 .*16777216 bytes/);
 });

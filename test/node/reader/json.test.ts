@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { JsonParser } from '../../../node/reader/json-parser.ts';
 import { parseJson } from '../../../protocol/json.ts';
-import { outcomeOf, readJson } from '../../support/formats/read.ts';
+import { readJson } from '../../support/formats/read.ts';
 
 test('a nested value is compact JSON, whatever the indentation and the chunks', async () => {
   await fc.assert(
@@ -20,7 +20,7 @@ test('a nested value is compact JSON, whatever the indentation and the chunks', 
   );
 });
 
-test('accepts and rejects the same mutated texts as JSON.parse', () => {
+test('accepts and rejects the same mutated documents as JSON.parse', () => {
   const attempt = (parse: () => string): string => {
     try {
       return parse();
@@ -66,13 +66,4 @@ test.each([
   ['{"a":[{"a":1}]}\n{"a":[]}', /^$/],
 ])('the warnings for %s match %s', async (text, expected) => {
   expect((await readJson(text)).notes.join()).toMatch(expected);
-});
-
-test('reads deep and large values up to a limit that the error names', async () => {
-  const deep = (levels: number) =>
-    outcomeOf(readJson(`{"a":${'['.repeat(levels)}${']'.repeat(levels)}}`));
-  const long = (bytes: number) => outcomeOf(readJson(`{"a":"${'x'.repeat(bytes)}","b":1.0}`));
-  expect([await deep(1_000), await long(12e6)]).toEqual(['read', 'read']);
-  expect(await deep(100_000)).toMatch(/^INPUT_TOO_LARGE .*line 1 .*1000 levels/);
-  expect(await long(2 ** 24)).toMatch(/^INPUT_TOO_LARGE line 1 .*16777216 bytes/);
 });
