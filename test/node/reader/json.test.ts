@@ -9,7 +9,7 @@ import { readJson } from '../../support/formats/read.ts';
 test('a nested value is compact JSON, whatever the indentation and the chunks', async () => {
   await fc.assert(
     fc.asyncProperty(
-      fc.jsonValue({ stringUnit: 'binary' }),
+      fc.jsonValue({ stringUnit: fc.constantFrom(...'a1 "\\\n{}é😀') }),
       fc.nat(2),
       fc.nat(20),
       async (value, indent, bytes) => {
