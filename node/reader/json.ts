@@ -3,7 +3,7 @@ import { joinBytes, utf8 } from '../../protocol/bytes.ts';
 import { itemBytesMax } from '../../protocol/params.ts';
 import { SqlError } from './error.ts';
 import { JsonParser, jsonCell, jsonDepthMax, keysOf } from './json-parser.ts';
-import type { CellWriter, FileSource, RowChunks } from './source.ts';
+import type { CellWriter, FormatContext, RowChunks } from './source.ts';
 
 const lineFeed = 0x0a;
 const blank = 0x20;
@@ -26,7 +26,10 @@ export function startsLikeJson(start: Uint8Array): boolean {
 }
 
 /** @throws SqlError SQL_TABLE, INPUT_TOO_LARGE */
-export async function* jsonRows(texts: AsyncIterable<Uint8Array>, source: FileSource): RowChunks {
+export async function* jsonRows(
+  texts: AsyncIterable<Uint8Array>,
+  source: FormatContext,
+): RowChunks {
   const refusal =
     (code: string) =>
     (line: number, what: string): never => {

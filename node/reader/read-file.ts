@@ -25,7 +25,7 @@ import { SqlError } from './error.ts';
 import { jsonRows, jsonTestBytes, startsLikeJson } from './json.ts';
 import type { ReadOptions } from './options.ts';
 import { pathColumns, withCells } from './path-columns.ts';
-import type { FileSource, RowChunks, SeekableFile } from './source.ts';
+import type { FormatContext, RowChunks, SeekableFile } from './source.ts';
 
 /** Parquet and Excel files have their index at the end, so a stream of one is held in memory. */
 const bufferedBytesMax = 384 * 1024 * 1024;
@@ -60,7 +60,7 @@ export function readFile(file: InputFile, layout: ColumnLayout, request: FileReq
   const columns = new FileColumns(path, layout, options, pathColumns(file, named));
   const notes: string[] = [];
   const note = (text: string): void => void notes.push(`${path}: ${text}`);
-  const source: FileSource = {
+  const source: FormatContext = {
     path,
     note,
     writersOf: (names) => columns.indexesOf(names).map((index) => columns.writer(index)),
@@ -111,7 +111,7 @@ export function readFile(file: InputFile, layout: ColumnLayout, request: FileReq
 async function* formatRows(
   file: InputFile,
   request: FileRequest,
-  source: FileSource,
+  source: FormatContext,
   csv: CsvRequest,
 ): AsyncGenerator<Uint8Array, string | null, undefined> {
   const { options } = request;

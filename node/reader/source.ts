@@ -24,7 +24,7 @@ export type CellWriter = {
 };
 
 /** What a format receives to read one file. */
-export type FileSource = {
+export type FormatContext = {
   readonly path: string;
   /** Finds or adds the columns with these names. A repeated name gets a suffix. */
   readonly writersOf: (names: readonly string[]) => readonly CellWriter[];

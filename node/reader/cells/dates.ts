@@ -4,6 +4,11 @@
  * A *moment* is any of the three. Its *key* is `YYYY-MM-DD HH:MM:SS.fff` in UTC, without trailing zeros
  * in the fraction, and without the time at midnight. So keys sort as strings, and a date equals its
  * midnight. The key of a time has no date.
+ *
+ * A cell such as 03/04/2024 has a key for each order of day and month. The column decides between them
+ * (`../column-type.ts`), as it does for the decimal sign of a number (`numbers.ts`).
+ *
+ * The engine is more lenient than this file, and must agree with it on everything that it accepts.
  */
 import { type DateOrder, dateOrders } from '../options.ts';
 

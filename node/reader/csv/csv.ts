@@ -46,6 +46,9 @@ export async function* csvRows(
   const scanner = new RecordScanner(header, sample.skipped.areComments, request);
   const dataLine = header.layout.lines[header.layout.dataFrom] ?? 0;
   const splitter = new RecordSplitter(sample.dialect, sample.skipped.lines + 1, (fault) => {
+    // A file that quotes other cells properly has real quotes.
+    if (fault.kind === 'spanning' && (options.quote !== undefined || sample.counts.needed > 0))
+      return;
     if (fault.line >= dataLine) reportQuotes(fault, scanner.indexes[fault.column], request);
   });
   const small: Uint8Array[] = [];
@@ -105,7 +108,7 @@ function applyDialect(
 function reportQuotes(
   { kind, line, text }: QuoteFault,
   index: number | undefined,
-  { path, columns, options }: CsvRequest,
+  { path, columns }: CsvRequest,
 ): void {
   const place = `line ${line} of ${path}`;
   if (kind === 'local') {
@@ -113,7 +116,6 @@ function reportQuotes(
       columns.tally(index).evidence.examples.irregularQuotes ??= { place, text };
     return;
   }
-  if (kind === 'spanning' && options.quote !== undefined) return;
   const problem =
     kind === 'broken'
       ? 'is not closed at the end of a cell: correct it, add --escape with the character that precedes a quote inside a cell'

@@ -51,8 +51,8 @@ const dumpEscapes: Readonly<Record<string, number>> = {
 };
 
 export class RecordSplitter {
-  /** Quoted cells; other cells; quotes inside the latter. Only the general path counts them. */
-  readonly counts = { quoted: 0, unquoted: 0, strayQuotes: 0 };
+  /** Quoted cells; those that clearly need quotes; other cells; quotes inside the latter. Only the general path counts them. */
+  readonly counts = { quoted: 0, needed: 0, unquoted: 0, strayQuotes: 0 };
   readonly #dialect: CsvDialect;
   readonly #onFault: (fault: QuoteFault) => void;
   readonly #delimiter: Uint8Array;
@@ -60,6 +60,7 @@ export class RecordSplitter {
   readonly #quote: number;
   readonly #escape: number;
   readonly #hasFastPaths: boolean;
+  readonly #isSample: boolean;
   #held: Uint8Array = new Uint8Array(0);
   #out: Uint8Array = new Uint8Array(0);
   #end = 0;
@@ -72,6 +73,7 @@ export class RecordSplitter {
     this.#dialect = dialect;
     this.#onFault = onFault;
     this.#line = line ?? 1;
+    this.#isSample = line === null;
     this.#delimiter = utf8(dialect.delimiter);
     this.#comment = utf8(dialect.comment);
     this.#quote = dialect.quote.codePointAt(0) ?? -1;
@@ -155,19 +157,21 @@ export class RecordSplitter {
     return record;
   }
 
-  /** Puts `\e` before a quoted cell that would otherwise be NULL or a comment. Returns its new end. */
+  /** Puts `\e` before a quoted cell that would otherwise be NULL, blank or a comment. Returns its new end. */
   #protect(start: number, end: number): number {
     const out = this.#out;
     const first = out[start];
+    const { quotesMarkers } = this.#dialect;
+    const mayMatter =
+      first === hash ||
+      first === space ||
+      ((first === capitalN || first === backslash) && end - start < 5);
     const isNeeded =
       start === end ||
-      (first === hash &&
-        out[start - 1] !== tab &&
-        (end === start + 1 || out[start + 1]! <= hash || this.#dialect.quotesMarkers)) ||
-      ((first === capitalN || first === backslash) &&
-        end - start < 5 &&
-        this.#dialect.quotesMarkers &&
-        /^(NULL|NA|\\\\N)$/.test(String.fromCharCode(...out.subarray(start, end))));
+      (mayMatter &&
+        (quotesMarkers ? /^(NULL|NA|\\\\N| +)$|^#/ : /^#([ #]|$)/).test(
+          decodeText(out.subarray(start, end)),
+        ));
     if (!isNeeded) return end;
     if (start < end) out.copyWithin(start + 2, start, end);
     out[start] = backslash;
@@ -253,6 +257,8 @@ export class RecordSplitter {
     if (this.#endsCell(text, at)) {
       if (hasLines && this.#mayBeRows(text, start, at))
         this.#fault('spanning', text, start, column);
+      else if (this.#isSample && needsQuotes(text.subarray(start + 1, at - 1), this.#dialect))
+        this.counts.needed++;
       this.counts.quoted++;
       this.#end = this.#protect(written, this.#end);
       return at;
@@ -293,6 +299,13 @@ export class RecordSplitter {
     if (byte === tab || byte === lineFeed || byte === backslash) this.#out[this.#end++] = backslash;
     this.#out[this.#end++] = byte === tab ? 0x74 : byte === lineFeed ? 0x6e : byte;
   }
+}
+
+function needsQuotes(content: Uint8Array, { delimiter, quote }: CsvDialect): boolean {
+  const cell = decodeText(content);
+  return (
+    cell === '' || [delimiter, quote, '\n'].some((sign) => cell !== sign && cell.includes(sign))
+  );
 }
 
 export function startsWith(text: Uint8Array, start: number, prefix: Uint8Array): boolean {

@@ -15,7 +15,7 @@ import type { RowGroup } from 'hyparquet';
 import { assembleColumn } from 'hyparquet/src/assemble.js';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
-import type { FileSource, RowChunks, SeekableFile } from '../source.ts';
+import type { FormatContext, RowChunks, SeekableFile } from '../source.ts';
 import { type Field, readFooter } from './footer.ts';
 import { type Entries, LeafReader } from './leaf.ts';
 import { damaged, decoding, mebibytes, rowBytesMax, rowTooLarge, tooLarge } from './limits.ts';
@@ -32,7 +32,7 @@ const chunkLength = 64 * 1_024;
 const readAheadBytes = 32 * 2 ** 20;
 
 /** @throws SqlError SQL_TABLE, INPUT_TOO_LARGE; ClientError INPUT_DAMAGED */
-export async function* parquetRows(file: SeekableFile, source: FileSource): RowChunks {
+export async function* parquetRows(file: SeekableFile, source: FormatContext): RowChunks {
   const { path } = source;
   const { fields, groups } = await readFooter(file, path);
   const columns: NeededField[] = [];
@@ -66,7 +66,7 @@ type Batch = { readonly rows: number; readonly values: readonly (readonly unknow
 
 function rowWriter(
   columns: readonly NeededField[],
-  source: FileSource,
+  source: FormatContext,
 ): (batch: Batch) => Generator<Uint8Array> {
   const tabs = columns.map(({ index }, at) => '\t'.repeat(index - (columns[at - 1]?.index ?? 0)));
   const cells = columns.map(({ cell }) => cell);

@@ -1,5 +1,5 @@
 /** Rewrites the XML of a sheet, so that read-excel-file returns every cell with its exact value. */
-import type { FileSource } from '../source.ts';
+import type { FormatContext } from '../source.ts';
 import { numberText } from './numbers.ts';
 import { tooLarge, type Workbook } from './workbook.ts';
 import { damaged } from './zip.ts';
@@ -24,7 +24,7 @@ const stylePattern = /\ss\s*=\s*["'](\d+)/;
 const valuePattern = /<(?:\w+:)?v(?:[\s/][^<>]*)?>([^<]*)/;
 const formulaPattern = /<(?:\w+:)?f[\s/>]/;
 
-export type SheetSource = Pick<FileSource, 'path' | 'note'>;
+export type SheetSource = Pick<FormatContext, 'path' | 'note'>;
 type SheetCell = {
   readonly row: number;
   readonly column: number;

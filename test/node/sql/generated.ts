@@ -305,17 +305,15 @@ export function tryQuery(
   const input = inputTable(draw);
   const plan = (text: string) => planQuery(parseQuery(text), { input, linked, options: null });
   // Some queries compare strings with numbers, which the planner refuses.
-  const generated = Array.from({ length: 30 })
-    .values()
-    .map(() => queryOf(draw))
-    .find(({ text }) => {
-      try {
-        return plan(text);
-      } catch (error) {
-        if ((error as { code?: string }).code === 'SQL_CELL') return false;
-        throw error;
-      }
-    })!;
+  let generated = queryOf(draw);
+  for (let tries = 0; tries < 30; tries++)
+    try {
+      plan(generated.text);
+      break;
+    } catch (error) {
+      if ((error as { code?: string }).code !== 'SQL_CELL') throw error;
+      generated = queryOf(draw);
+    }
   const isWhole = plan(generated.text).whyWhole !== null;
   const text = isWhole ? generated.ordered : generated.text;
   const expected = sqliteAnswer([input, ...linked], generated.ordered, !hasFloatSums);

@@ -3,7 +3,7 @@ import { jsonRows } from '../../../node/reader/json.ts';
 import { parquetRows } from '../../../node/reader/parquet/parquet.ts';
 import type {
   CellWriter,
-  FileSource,
+  FormatContext,
   RowChunks,
   SeekableFile,
 } from '../../../node/reader/source.ts';
@@ -21,7 +21,7 @@ export function seekable(bytes: Uint8Array): SeekableFile {
 }
 
 async function recorded(
-  read: (source: FileSource) => RowChunks,
+  read: (source: FormatContext) => RowChunks,
   needed?: readonly string[],
 ): Promise<Recorded> {
   const { names, rows, notes }: Recorded = { names: [], rows: [], notes: [] };
