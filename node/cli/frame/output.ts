@@ -1,7 +1,7 @@
 /** The output of a command: its result on standard output, everything else on standard error. */
 import { styleText } from 'node:util';
 import type { Blame } from '../../program/machine-error.ts';
-import { spanText } from '../../text.ts';
+import { spanText, withoutControls } from '../../text.ts';
 import { asCalled } from './command-name.ts';
 
 /** An output stream: `process.stdout`, or a stand-in for tests. */
@@ -18,7 +18,7 @@ export type Output = {
   /**
    * Prints the result; call it once. `shown` goes to standard output. A string gets a trailing
    * newline, and bytes get one only on a terminal. With `--json`, `data` goes into the JSON document
-   * instead.
+   * instead. Control characters are escaped on a terminal; pipes and files get the exact bytes.
    * @param isVerbatim - The text contains user data, so commands in it must not be rewritten.
    */
   readonly result: (data: unknown, shown: string | Uint8Array, isVerbatim?: boolean) => void;
@@ -100,6 +100,9 @@ export function openOutput(options: OutputOptions): OutputFrame {
     display?.clear();
     stderr.write(`${asCalled(named(text), calledAs)}\n`);
   };
+  const print = (text: string): void => {
+    stdout.write(`${stdout.isTTY === true ? escapeControls(text) : text}\n`);
+  };
   return {
     json,
     style,
@@ -111,17 +114,15 @@ export function openOutput(options: OutputOptions): OutputFrame {
       display?.clear();
       if (json) data = value;
       else if (typeof shown === 'string')
-        stdout.write(`${isVerbatim ? shown : asCalled(named(shown), calledAs)}\n`);
-      else {
-        stdout.write(shown);
-        if (stdout.isTTY === true) stdout.write('\n');
-      }
+        print(isVerbatim ? shown : asCalled(named(shown), calledAs));
+      else if (stdout.isTTY === true) print(new TextDecoder().decode(shown));
+      else stdout.write(shown);
     },
     event: (value, shown, onTerminal = shown) => {
       display?.clear();
       streams = true;
       const text = stdout.isTTY === true ? onTerminal : shown;
-      stdout.write(`${json ? JSON.stringify(value, exactly) : text}\n`);
+      print(json ? JSON.stringify(value, exactly) : text);
     },
     note: (text) => {
       if (!quiet) line(harmless(text));
@@ -142,7 +143,7 @@ export function openOutput(options: OutputOptions): OutputFrame {
       display?.end();
       if (error !== null) {
         line(`${style('red', `error ${error.code}`)} ${harmless(error.message)}`);
-        if (error.program) line(`program     ${error.program}`);
+        if (error.program) line(`program     ${harmless(error.program)}`);
         if (error.links !== undefined && error.links.length > 0) {
           const makers = error.links.map(({ maker }) => maker.slice(0, 12));
           line(`capability  made by ${makers.join(', passed on by ')}`);
@@ -154,10 +155,15 @@ export function openOutput(options: OutputOptions): OutputFrame {
         const document = { schema_version: documentVersion, success, data, warnings, errors };
         const replacer = (key: string, value: unknown): unknown =>
           typeof value === 'string' ? named(value) : exactly(key, value);
-        stdout.write(`${JSON.stringify(document, replacer, streams ? 0 : 2)}\n`);
+        print(JSON.stringify(document, replacer, streams ? 0 : 2));
       }
     },
   };
+}
+
+/** Keeps tabs and line endings. The escapes are those of JSON, so a JSON document keeps its value. */
+function escapeControls(text: string): string {
+  return text.replace(/(?![\t\n]|\r\n)[\p{Cc}\p{Bidi_Control}]/gu, withoutControls);
 }
 
 /** Replaces control characters, which may come from file names or untrusted sources. */
