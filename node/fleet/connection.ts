@@ -9,6 +9,7 @@ import {
 import { wait } from '../async.ts';
 import { plainText } from '../text.ts';
 import { FleetError } from './error.ts';
+import { messageBytesMax } from './messages.ts';
 
 export type FleetLogin = {
   /** `tls://HOST:PORT`. */
@@ -68,6 +69,16 @@ export async function dial({ url, user, password, ca }: FleetLogin): Promise<Nat
     const reason = plainText((cause as Error).message, 200);
     throw new FleetError('FLEET_UNREACHABLE', `cannot connect to ${url}: ${reason}`, { cause });
   }
+}
+
+/** @throws FleetError `FLEET_SERVER` if the server would reject the largest message of a fleet */
+export function checkPayload({ info }: NatsConnection): void {
+  if (info === undefined || info.max_payload >= messageBytesMax) return;
+  throw new FleetError(
+    'FLEET_SERVER',
+    `the NATS server has a max_payload of ${info.max_payload} bytes, and a fleet needs ` +
+      `${messageBytesMax}: set max_payload to 1MB in its configuration`,
+  );
 }
 
 /**

@@ -6,6 +6,7 @@ export type FleetErrorCode =
   | 'FLEET_IN_USE'
   | 'FLEET_NONE'
   | 'FLEET_OPENSSL'
+  | 'FLEET_SERVER'
   | 'FLEET_UNREACHABLE'
   | 'FLEET_VERSION'
   | 'FLEET_WORKER_IGNORED';

@@ -7,7 +7,7 @@
  *
  * 1. `openFleet` gives each lane an executor of its own, which decides where a task runs, and when
  *    it runs again: after a failure, when the lane's time runs short, or to check a worker.
- * 2. `task.ts` serializes the task. `queue.ts` puts it into a JetStream work queue.
+ * 2. `task.ts` serializes the task. `queue.ts` puts it into a JetStream work queue (`stream.ts`).
  * 3. A worker (`worker.ts`) pulls it, renews its *lease* while it works, asks the seat for the
  *    program and for uploaded items, and answers. If a lease expires, another worker gets the task.
  * 4. `messages.ts` validates the answer. `roster.ts` tracks the workers, including ignored ones.
@@ -17,6 +17,7 @@
  * | `task.ID`, `cancel.ID` | seat | a task, and its withdrawal |
  * | `reset` | seat | the queue is new: drop all tasks |
  * | `hello.NAME.PROCESS` | worker | cores and versions, four times per lease |
+ * | `hello.NAME.PROCESS.ID` | worker | takes a task, or hands it back |
  * | `blob.NAME.ID.CID.BLOCK` | worker | asks for a block of a blob of an open task |
  * | `done.NAME.PROCESS.ID.DELIVERY.BLOCK.BLOCKS` | worker | a block of an answer |
  *
@@ -165,9 +166,16 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
     signal: AbortSignal,
   ): Promise<Ran> => {
     const failed: string[] = [];
+    const mayRedeliver = (lost: WorkerId): boolean => {
+      // The last attempt is counted below, like any other failure.
+      if (failed.length + 1 >= parts.attempts) return false;
+      failed.push(lost);
+      roster.answered(lost, `killed: ${noAnswer}`);
+      return true;
+    };
     for (;;) {
       const avoid = roster.hasBeside([...never, ...failed]) ? [...never, ...failed] : never;
-      const ran = await onWorkers(task, avoid, signal);
+      const ran = await onWorkers(task, avoid, mayRedeliver, signal);
       if (ran.worker === null) return ran;
       const fault = faultOf(ran);
       roster.answered(ran.worker, fault && `${fault.class}: ${fault.reason}`);
@@ -253,7 +261,12 @@ function workerDispatch(parts: FleetParts, { begunMs, windowMs, onSeat, hasFreeC
   let remoteCount = 0;
   let averageMs = 0;
 
-  return (task: PackedTask, avoid: readonly string[], signal: AbortSignal) =>
+  return (
+    task: PackedTask,
+    avoid: readonly string[],
+    mayRedeliver: (lost: WorkerId) => boolean,
+    signal: AbortSignal,
+  ) =>
     new Promise<Ran>((resolve, reject) => {
       if (signal.aborted) return resolve(failure('cancelled'));
       const firstMs = performance.now();
@@ -269,14 +282,15 @@ function workerDispatch(parts: FleetParts, { begunMs, windowMs, onSeat, hasFreeC
         resolve(ran);
       };
       const cancel = (): void => end(failure('cancelled'));
-      const ask = (): void => {
-        const withdraw = queue.ask(task, avoid, (answer) => {
-          const tookMs = performance.now() - firstMs;
-          averageMs = averageMs === 0 ? tookMs : (7 * averageMs + tookMs) / 8;
-          end(answer);
-        });
-        withdrawals.push(withdraw);
+      const answered = (answer: Ran): void => {
+        const tookMs = performance.now() - firstMs;
+        averageMs = averageMs === 0 ? tookMs : (7 * averageMs + tookMs) / 8;
+        end(answer);
       };
+      const lost = (worker: WorkerId): void => {
+        if (!mayRedeliver(worker)) end({ ...failure(noAnswer), worker });
+      };
+      const ask = (): void => void withdrawals.push(queue.ask(task, avoid, answered, lost));
       const stepIn = (): void => {
         const stop = new AbortController();
         isOnSeat = true;
@@ -312,6 +326,7 @@ function workerDispatch(parts: FleetParts, { begunMs, windowMs, onSeat, hasFreeC
     });
 }
 
+const noAnswer = 'the worker took a task and never answered';
 const noWorker = `no worker has taken tasks for ${timeoutLeaseCount} leases`;
 
 function failure(reason: string): Ran {

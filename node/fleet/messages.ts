@@ -151,6 +151,9 @@ export type FleetItem = FleetTask['runs'][number]['items'][number];
 /** Maximum number of workers that a ticket can exclude. */
 export const avoidedCountMax = 64;
 
+/** The largest message is a ticket with a full block and a full list of excluded workers. */
+export const messageBytesMax = blockBytes + 256 * avoidedCountMax;
+
 /** A queue entry: a task (or the content id of a large one), and the workers that must not run it. */
 export const ticketCodec = codec(
   'fleet ticket',

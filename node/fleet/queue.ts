@@ -1,24 +1,16 @@
 /** The seat's end of the queue: sends tasks, serves their blobs, and receives answers. */
 import { randomUUID } from 'node:crypto';
-import {
-  AckPolicy,
-  type JetStreamManager,
-  jetstreamManager,
-  RetentionPolicy,
-  StorageType,
-} from '@nats-io/jetstream';
-import { type Msg, type NatsConnection, nanos } from '@nats-io/transport-node';
+import type { JetStreamManager } from '@nats-io/jetstream';
+import type { Msg, NatsConnection } from '@nats-io/transport-node';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { formatCid } from '../../protocol/merkle/cid.ts';
 import { abortable, wait } from '../async.ts';
 import type { SubtaskOutcome } from '../interfaces.ts';
 import { plainText } from '../text.ts';
 import {
-  consumerName,
   type FleetLog,
   type FleetLogin,
   listen,
-  requestMs,
   send,
   stayConnected,
   streamName,
@@ -36,12 +28,11 @@ import {
   versionDifference,
 } from './messages.ts';
 import { isAmong, type Roster, type WorkerId } from './roster.ts';
+import { createStream } from './stream.ts';
 import { type PackedTask, readSource } from './task.ts';
 
 /** Maximum bytes of large answers being received at once; other workers are told to wait. */
 const arrivingBytesMax = 128 * 1024 * 1024;
-/** Maximum number of cores that may wait for a task. The server's default is 512. */
-const waitingCountMax = 1_048_576;
 
 export type TaskAnswer = {
   readonly worker: WorkerId;
@@ -50,14 +41,16 @@ export type TaskAnswer = {
 
 export type TaskQueue = {
   /**
-   * Runs a task on a worker, retrying however often workers or the server are lost.
+   * Runs a task on a worker, and sends it again if the worker or the server is lost.
    * @param avoid - Worker names and processes that must not run the task.
+   * @param lost - Called for each worker that took the task and never answered. It may withdraw the task.
    * @returns A function that withdraws the task, and stops it if it is running.
    */
   readonly ask: (
     task: PackedTask,
     avoid: readonly string[],
     answered: (answer: TaskAnswer) => void,
+    lost: (worker: WorkerId) => void,
   ) => () => void;
   /** Why there is no connection; null if there is one. */
   readonly problem: () => string | null;
@@ -81,6 +74,9 @@ type OpenTask = {
   /** The content id of its body, if the body is too large for the ticket. */
   readonly bodyCid: string | null;
   readonly answered: (answer: TaskAnswer) => void;
+  readonly lost: (worker: WorkerId) => void;
+  /** The worker that last took the task, unless it handed the task back. */
+  holder: WorkerId | null;
   readonly askedMs: number;
   /** Number of stream checks that have not found the task since it was sent. */
   missed: number;
@@ -104,6 +100,7 @@ export function openQueue(parts: QueueParts): TaskQueue {
 
   const publish = (id: string, entry: OpenTask): void => {
     entry.missed = 0;
+    entry.holder = null;
     if (link !== null) send(link.nats, `task.${id}`, entry.ticket);
   };
   const repeat = (id: string, entry: OpenTask): void => {
@@ -131,7 +128,11 @@ export function openQueue(parts: QueueParts): TaskQueue {
     if (state.consumer_count === 0) throw new Error('the consumer of the queue has been deleted');
     const queued = new Set(Object.keys(state.subjects ?? {}).map((subject) => subject.slice(5)));
     // A task that is missing only once may still be in transit.
-    for (const [id, entry] of open) if (!queued.has(id) && ++entry.missed > 1) repeat(id, entry);
+    for (const [id, entry] of open) {
+      if (queued.has(id) || ++entry.missed < 2) continue;
+      if (entry.holder !== null) entry.lost(entry.holder);
+      if (open.has(id)) repeat(id, entry);
+    }
     // Only cancel strays seen twice: most have just been answered and are about to leave the stream.
     for (const id of strays) if (queued.has(id)) cancel(id);
     strays = [...queued].filter((id) => !open.has(id));
@@ -142,7 +143,12 @@ export function openQueue(parts: QueueParts): TaskQueue {
     void nats.closed().then(() => lost.abort());
     const ended = AbortSignal.any([lost.signal, closing.signal]);
     try {
-      const api = await abortable(createStream(nats, leaseMs), ended);
+      if ((await abortable(askStatus(nats, leaseMs), ended)) !== null)
+        throw new FleetError(
+          'FLEET_IN_USE',
+          'another node uses this server: a fleet serves one seat',
+        );
+      const api = await abortable(createStream(nats, parts), ended);
       link = { nats, api };
       listenOn(nats);
       send(nats, 'reset', '.');
@@ -169,23 +175,9 @@ export function openQueue(parts: QueueParts): TaskQueue {
   const connected = stayConnected(login, serve, failed, closing.signal);
 
   return {
-    ask: (task, avoid, answered) => {
+    ask: (task, avoid, answered, lost) => {
       const id = randomUUID();
-      const cid = task.body.length > blockBytes ? blobCid(task.body) : null;
-      const ticket = ticketCodec.encode({
-        avoid,
-        task: cid === null ? { kind: 'inline', bytes: task.body } : { kind: 'blob', cid },
-      });
-      const bodyCid = cid && formatCid(cid);
-      const entry = {
-        task,
-        avoid,
-        ticket,
-        bodyCid,
-        answered,
-        askedMs: performance.now(),
-        missed: 0,
-      };
+      const entry = openTask({ task, avoid, answered, lost });
       open.set(id, entry);
       publish(id, entry);
       return () => {
@@ -201,7 +193,18 @@ export function openQueue(parts: QueueParts): TaskQueue {
   };
 }
 
-/** Handles what workers send: greetings, requests for blobs, and answers. */
+function openTask(asked: Pick<OpenTask, 'task' | 'avoid' | 'answered' | 'lost'>): OpenTask {
+  const { task, avoid } = asked;
+  const cid = task.body.length > blockBytes ? blobCid(task.body) : null;
+  const ticket = ticketCodec.encode({
+    avoid,
+    task: cid === null ? { kind: 'inline', bytes: task.body } : { kind: 'blob', cid },
+  });
+  const bodyCid = cid && formatCid(cid);
+  return { ...asked, ticket, bodyCid, holder: null, askedMs: performance.now(), missed: 0 };
+}
+
+/** Handles what workers send: greetings, claims of tasks, requests for blobs, and answers. */
 function workerMessages(
   parts: QueueParts,
   open: Map<string, OpenTask>,
@@ -228,6 +231,19 @@ function workerMessages(
     if (versionDifference(hello.versions) === null) roster.heard(worker, hello.cores);
     const welcome = { versions: fleetVersions, leaseMs, isIgnored: roster.isIgnored(worker) };
     reply(message, name!, JSON.stringify(welcome));
+  };
+  /** The server's delivery count cannot show lost workers, because it includes declined deliveries. */
+  const hearClaim = (message: Msg, [name, instance, id]: readonly string[]): void => {
+    const worker = `${name}.${instance}`;
+    const entry = open.get(id!);
+    if (entry !== undefined && isInstance(instance) && !roster.isIgnored(worker)) {
+      const { holder } = entry;
+      if (message.string() === 'take') {
+        entry.holder = worker;
+        if (holder !== null) entry.lost(holder);
+      } else if (holder === worker) entry.holder = null;
+    }
+    reply(message, name!, open.has(id!) ? 'next' : 'stop');
   };
   /** An empty reply means the end of a blob, or a refusal. */
   const serveBlob = async (message: Msg, [name, id, cid, block]: readonly string[]) => {
@@ -285,6 +301,7 @@ function workerMessages(
   const listenOn = (nats: NatsConnection): void => {
     arrivals.clear();
     listen(nats, 'hello.*.*', hearHello);
+    listen(nats, 'hello.*.*.*', hearClaim);
     listen(nats, 'blob.*.*.*.*', (message, tokens) => void serveBlob(message, tokens));
     listen(nats, 'done.*.*.*.*.*.*', (message, tokens) => {
       reply(message, tokens[0]!, hearAnswer(message.data, tokens));
@@ -297,28 +314,6 @@ function workerMessages(
 }
 
 const isInstance = (text: string | undefined): boolean => /^[\w-]{1,63}$/.test(text ?? '');
-
-/** Creates an empty stream and its consumer, replacing those of an earlier connection. */
-async function createStream(nats: NatsConnection, leaseMs: number): Promise<JetStreamManager> {
-  if ((await askStatus(nats, leaseMs)) !== null)
-    throw new FleetError('FLEET_IN_USE', 'another node uses this server: a fleet serves one seat');
-  const api = await jetstreamManager(nats, { timeout: requestMs });
-  await api.streams.delete(streamName).catch(() => false);
-  await api.streams.add({
-    name: streamName,
-    subjects: ['task.*'],
-    retention: RetentionPolicy.Workqueue,
-    storage: StorageType.Memory,
-  });
-  await api.consumers.add(streamName, {
-    durable_name: consumerName,
-    ack_policy: AckPolicy.Explicit,
-    ack_wait: nanos(leaseMs),
-    max_ack_pending: -1,
-    max_waiting: waitingCountMax,
-  });
-  return api;
-}
 
 /** Avoids purging by subject, which makes version 2.9 servers skip all other waiting tasks. */
 async function removeTask({ streams }: JetStreamManager, id: string): Promise<void> {

@@ -8,6 +8,7 @@ import { abortable, fired, turns, wait, withTimeout } from '../async.ts';
 import type { Executor, SubtaskOutcome } from '../interfaces.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import {
+  checkPayload,
   type FleetLog,
   type FleetLogin,
   listen,
@@ -54,7 +55,7 @@ export type WorkerParts = {
 
 /**
  * Works until the signal fires. Then it finishes its tasks, or hands them back after `drainMs`.
- * @throws FleetError `FLEET_VERSION`, `FLEET_WORKER_IGNORED`; `FLEET_DENIED` for a wrong password
+ * @throws FleetError `FLEET_SERVER`, `FLEET_VERSION`, `FLEET_WORKER_IGNORED`; `FLEET_DENIED` for a wrong password
  */
 export async function runWorker(parts: WorkerParts, signal: AbortSignal): Promise<void> {
   const { login, log } = parts;
@@ -62,6 +63,7 @@ export async function runWorker(parts: WorkerParts, signal: AbortSignal): Promis
   const id = `${login.user}.${host.slice(0, 48)}-${randomBytes(3).toString('hex')}`;
   let lastWarning = '';
   const serve = async (nats: NatsConnection): Promise<void> => {
+    checkPayload(nats);
     lastWarning = '';
     let reset = new AbortController();
     listen(nats, 'reset', () => reset.abort());
@@ -209,17 +211,28 @@ async function workTask(shift: Shift, message: Msg): Promise<'done' | 'failed' |
   const { signal } = stop;
   running.set(message, stop);
   const task = message.subject.slice('task.'.length);
+  // Newer servers have two more subject tokens before the delivery count.
+  const tokens = message.reply!.split('.');
+  const delivery = tokens[tokens.length === 9 ? 4 : 6];
+  const claim = `hello.${shift.id}.${task}`;
+  if (delivery === '1') send(nats, claim, 'take');
+  else {
+    // The task may have killed other workers, so the seat decides whether it gets another attempt.
+    const asked = nats.request(claim, 'take', { timeout: shift.leaseMs });
+    const response = await abortable(asked, signal).catch(() => null);
+    if (response?.string() === 'stop') stop.abort();
+  }
   const outcomes = await runTask(shift, task, ticket.task, signal).catch(
     ({ message: reason }: Error): SubtaskOutcome[] => [{ kind: 'local', class: 'killed', reason }],
   );
-  // Newer servers have two more subject tokens before the delivery count.
-  const tokens = message.reply!.split('.');
-  const subject = `done.${shift.id}.${task}.${tokens[tokens.length === 9 ? 4 : 6]}`;
+  const subject = `done.${shift.id}.${task}.${delivery}`;
   // If the answer is lost, the seat notices that the task is missing and sends it again.
   if (!signal.aborted)
     await answer(nats, subject, encodeAnswer(outcomes), signal).catch(() => undefined);
   running.delete(message);
-  acknowledge(signal.aborted && over.aborted ? '-NAK' : '+ACK');
+  const isHandedBack = signal.aborted && over.aborted;
+  if (isHandedBack) send(nats, claim, 'back');
+  acknowledge(isHandedBack ? '-NAK' : '+ACK');
   const [first] = outcomes;
   if (signal.aborted || first?.kind !== 'local') return 'done';
   log.warn({ task, class: first.class, reason: first.reason }, 'a task has failed');
@@ -233,6 +246,7 @@ async function runTask(
   body: ReturnType<typeof ticketCodec.decode>['task'],
   signal: AbortSignal,
 ): Promise<readonly SubtaskOutcome[]> {
+  signal.throwIfAborted();
   const download = async (cid: Uint8Array): Promise<Uint8Array> => {
     const subject = `blob.${login.user}.${id}.${formatCid(cid as Cid)}`;
     const blocks: Uint8Array[] = [];

@@ -9,6 +9,7 @@ import { FleetError } from '../fleet/error.ts';
 import { openFleet } from '../fleet/fleet.ts';
 import { type FleetStatus, fleetStatusSchema, readJson } from '../fleet/messages.ts';
 import { askStatus } from '../fleet/queue.ts';
+import { checkServer } from '../fleet/stream.ts';
 import type { Executor } from '../interfaces.ts';
 import { fleetLanes } from '../runtime/lanes/fleet.ts';
 import type { FleetLanes, Parts } from '../runtime/resources.ts';
@@ -103,7 +104,14 @@ export function certificateFault(text: string): string | null {
 export async function askFleet(place: FleetPlace): Promise<FleetStatus> {
   const login = await seatLogin(place);
   const nats = await dial(login);
-  const bytes = await askStatus(nats, requestMs).finally(() => nats.close());
+  let bytes: Uint8Array | null;
+  try {
+    bytes = await askStatus(nats, requestMs);
+    // A node does not stay connected to an unsuitable server, so it cannot report the reason itself.
+    if (bytes === null) await checkServer(nats);
+  } finally {
+    await nats.close();
+  }
   if (bytes === null)
     throw new FleetError('FLEET_UNREACHABLE', `${login.url} answers, but no node uses it`);
   const status = readJson(fleetStatusSchema, bytes);

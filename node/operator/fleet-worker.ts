@@ -1,4 +1,5 @@
 /** Runs a worker as a process: reads its settings, and opens its cache, its stores and its sandbox. */
+import { lstat, readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { createExecutor } from '../executor/pool.ts';
@@ -18,6 +19,7 @@ import { fleetUrl, knownValues, readToml } from './config.ts';
 import { OperatorError } from './error.ts';
 import { workerNameFault } from './fleet-files.ts';
 import { certificateFault } from './fleet-seat.ts';
+import { lockFile } from './key-lock.ts';
 import { checkPrivate } from './keys.ts';
 
 const textWithout = (fault: (text: string) => string | null) =>
@@ -71,7 +73,9 @@ export async function startWorker(
 ): Promise<void> {
   await installHashes();
   const folder = temporaryFolder('worker');
+  const lock = await lockFile(join(folder, 'lock')).catch(() => null);
   try {
+    await removeAbandoned(dirname(folder));
     const directory = join(folder, 'blobs');
     const scratch = join(folder, 'scratch');
     await makeFolder(scratch);
@@ -83,6 +87,29 @@ export async function startWorker(
       await cache.close();
     });
   } finally {
+    await lock?.release();
     await removeTemporaryFolder(folder);
+  }
+}
+
+/**
+ * Removes the folders of this user's killed workers. A running worker holds a file lock, which unlike
+ * a process id is also valid across containers that share the folder.
+ */
+async function removeAbandoned(parent: string): Promise<void> {
+  for (const name of await readdir(parent).catch(() => [])) {
+    if (!/^anwansi-worker-\w{6}$/.test(name)) continue;
+    const folder = join(parent, name);
+    try {
+      const found = await lstat(folder);
+      if (!found.isDirectory() || found.uid !== (process.getuid?.() ?? found.uid)) continue;
+      // A worker that is starting creates `scratch` only after it has taken its lock.
+      const entries = await readdir(folder);
+      if (!entries.includes('lock') || !entries.includes('scratch')) continue;
+      await (await lockFile(join(folder, 'lock'))).release();
+      await removeTemporaryFolder(folder);
+    } catch {
+      // The folder is in use, or another worker has just removed it.
+    }
   }
 }

@@ -83,7 +83,7 @@ const sqliteBusy = 5;
  * the file, across containers, and ends with its process. The file remains, always empty, and has
  * no meaning by itself.
  */
-async function lockFile(path: string): Promise<Hold> {
+export async function lockFile(path: string): Promise<Hold> {
   const file = new (sqlite().DatabaseSync)(path, { timeout: 0 });
   try {
     // The write is never committed. Without it, locking a read-only file would have no effect.

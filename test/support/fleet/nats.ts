@@ -101,7 +101,7 @@ export async function startNats(names: readonly string[], lines = ''): Promise<T
   };
 }
 
-function startProcess(command: string, words: readonly string[], cwd: string): TestProcess {
+export function startProcess(command: string, words: readonly string[], cwd: string): TestProcess {
   // Anything that a killed worker leaves behind is removed with the folder.
   const env = { ...process.env, TMPDIR: cwd };
   const child = spawn(command, words, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
