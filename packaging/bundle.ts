@@ -46,7 +46,8 @@ export function verifierText(): string {
       ),
       workerSource: quoted(workerText()),
       keeperText: quoted(readFileSync(`${root}/programs/outputs/keeper-1.wasm`, 'base64')),
-      shimText: quoted(readFileSync(`${root}/programs/wasi/shim-1.wasm`, 'base64')),
+      shim1Text: quoted(readFileSync(`${root}/programs/wasi/shim-1.wasm`, 'base64')),
+      shim2Text: quoted(readFileSync(`${root}/programs/wasi/shim-2.wasm`, 'base64')),
     },
   });
 }

@@ -3,7 +3,9 @@ import { hex, utf8 } from '../../protocol/bytes.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { itemBytesMax, itemCountMax } from '../../protocol/params.ts';
+import { headBytesMax } from '../object-store/places.ts';
 import type { FileCutter, InputFile, InputOf, JobInput, ReadInput } from '../program/input.ts';
+import { utf8Text } from '../text.ts';
 import { changedError, type DataSet, type DataStores } from './data-set.ts';
 import {
   appendEntry,
@@ -126,12 +128,12 @@ async function cutFile(
 ): Promise<Pick<ManifestEntry, 'items' | 'summary'>> {
   const items: ManifestItem[] = [];
   const { watched, startOf } = rangeFinder(file);
-  const summary = await cutter.cut(watched, async (bytes, line) => {
-    const headBytes = cutter.isNumbered ? bytes.indexOf(0x0a) + 1 : 0;
+  const summary = await cutter.cut(watched, async (bytes, line, layout) => {
+    const headBytes = layout?.addedBytes ?? (cutter.isNumbered ? bytes.indexOf(0x0a) + 1 : 0);
+    if (layout !== undefined && layout.omitted.length > 0) startOf(layout.omitted);
     const start = startOf(bytes.subarray(headBytes));
-    const head =
-      headBytes === 0 ? {} : { head: Buffer.from(bytes.subarray(0, headBytes)).toString() };
-    const range = start === null ? {} : { start, ...head };
+    const head = headBytes > headBytesMax ? null : utf8Text(bytes.subarray(0, headBytes));
+    const range = start === null || head === null ? {} : { start, ...(head !== '' && { head }) };
     const item = { cid: hex(blobCid(bytes)), bytes: bytes.length, line, ...range };
     await sink({ ...item, file, place: items.push(item) - 1 }, bytes);
   });

@@ -23,7 +23,7 @@ export const pagePlaceCount = 1_024;
 export const urlBytesMax = 2_048;
 /** Maximum bytes of a range. Incompressible data grows slightly when it is compressed. */
 export const rangeBytesMax = itemBytesMax + itemBytesMax / 64;
-const headBytesMax = 4_096;
+export const headBytesMax = 4_096;
 /** Maximum bytes of one place in a page, including its name. */
 export const placeBytesMax = urlBytesMax + headBytesMax + 64;
 

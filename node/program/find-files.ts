@@ -3,8 +3,6 @@
 import { constants, createReadStream, type Stats } from 'node:fs';
 import { access, open, readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join, relative, sep } from 'node:path';
-import { pipeline } from 'node:stream';
-import { createGunzip } from 'node:zlib';
 import { InputError } from '../../protocol/input/error.ts';
 import { itemCountMax } from '../../protocol/params.ts';
 import { isMissing, systemReason } from '../system-error.ts';
@@ -12,6 +10,8 @@ import { ClientError } from './error.ts';
 import { type InputFile, pathsOf } from './input.ts';
 
 const pieceBytes = 1024 * 1024;
+/** Node substitutes this character for the bytes of a name that are not UTF-8. */
+const replacement = '\ufffd';
 const patternSigns = /[*?[{]/;
 
 /**
@@ -55,6 +55,13 @@ async function matches(pattern: string): Promise<InputFile[]> {
     const reason = 'patterns need Node 22: name the folder of the files';
     throw new ClientError({ code: 'INPUT_UNREADABLE', path: pattern, reason });
   }
+  // `glob` silently skips a folder that it cannot open because its name is not UTF-8.
+  for (let above = dirname(relative(root, pattern)); above !== '.'; above = dirname(above))
+    for await (const entry of glob(above, { cwd: root, withFileTypes: true })) {
+      const path = join(entry.parentPath, entry.name);
+      if (entry.isDirectory() && entry.name.includes(replacement))
+        await stat(path).catch((cause: unknown) => refuse(path, cause));
+    }
   const files: InputFile[] = [];
   for await (const name of glob(relative(root, pattern), { cwd: root })) {
     const path = join(root, name);
@@ -104,7 +111,7 @@ export async function diskFile(path: string, name: string, found: Stats): Promis
   const highWaterMark = found.isFile() ? Math.min(pieceBytes, found.size + 4096) : pieceBytes;
   const stream: InputFile['open'] = (signal) =>
     createReadStream(path, { highWaterMark, ...(signal && { signal }) });
-  if (!found.isFile()) return { path, name, bytes: null, open: stream, gunzip };
+  if (!found.isFile()) return { path, name, bytes: null, open: stream };
   const slice = async (start: number, end: number): Promise<Uint8Array> => {
     const file = await open(path);
     const bytes = new Uint8Array(Math.max(0, Math.min(end, found.size) - start));
@@ -113,15 +120,14 @@ export async function diskFile(path: string, name: string, found: Stats): Promis
       .finally(() => file.close());
     return bytes.subarray(0, bytesRead);
   };
-  return { path, name, bytes: found.size, open: stream, slice, gunzip };
-}
-
-/** Decompresses gzip. An error in either stream ends the iteration over the returned stream. */
-export function gunzip(pieces: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
-  return pipeline(pieces, createGunzip({ chunkSize: pieceBytes }), () => undefined);
+  return { path, name, bytes: found.size, open: stream, slice };
 }
 
 function refuse(path: string, cause: unknown): never {
+  if (isMissing(cause) && path.includes(replacement)) {
+    const reason = 'its name is not UTF-8: rename it, for example with `convmv -f latin1 -t utf8`';
+    throw new ClientError({ code: 'INPUT_UNREADABLE', path, reason }, { cause });
+  }
   throw isMissing(cause)
     ? new ClientError({ code: 'INPUT_NOT_FOUND', path }, { cause })
     : new ClientError({ code: 'INPUT_UNREADABLE', path, reason: systemReason(cause) }, { cause });

@@ -1,6 +1,7 @@
 /** The input of a job: files that are read in sequence and split into items for its program. */
-import { concatBytes, hex, unhex } from '../../protocol/bytes.ts';
-import { Cutter } from '../../protocol/input/cut.ts';
+
+import { assert } from '../../protocol/assert.ts';
+import { hex, unhex } from '../../protocol/bytes.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import {
   isColumnForm,
@@ -9,12 +10,12 @@ import {
   programForm,
 } from '../../protocol/input/form.ts';
 import { InputReader, linesOfFile } from '../../protocol/input/input.ts';
-import { numberedItem } from '../../protocol/input/numbered.ts';
-import { lineEnds } from '../../protocol/input/text.ts';
+import { decompressedPath } from '../../protocol/input/numbered.ts';
 import { itemBytesMax, itemCountMax, parameterBytesMax } from '../../protocol/params.ts';
 import { programManifest } from '../../protocol/wasm/manifest.ts';
 import { type PackedFile, unpacked } from './decompress.ts';
 import { ClientError } from './error.ts';
+import { cutLines, cutRows, type ItemLayout, type NumberedSummary } from './numbered-items.ts';
 
 /** A file on disk, in a web page or in memory. It may be larger than the available memory. */
 export type InputFile = PackedFile & {
@@ -76,7 +77,7 @@ export type JobInput = {
 };
 
 /** Receives an item and its line number. Return false to stop reading early. */
-export type KeepItem = (bytes: Uint8Array, line: number) => Promise<unknown>;
+export type KeepItem = (bytes: Uint8Array, line: number, layout?: ItemLayout) => Promise<unknown>;
 
 /**
  * Splits an input file by file, so that the items of a file can be cached for the next job.
@@ -98,8 +99,16 @@ export type FileCutter<Summary = unknown> = {
 
 /** Reads files in the form that the program declares. Each file is split separately. */
 export function filesInput(files: readonly InputFile[]): JobInput {
-  const cutter = (job: InputOf) =>
-    isNumberedForm(programForm(job.program)) ? numberedCutter(files, job) : formCutter(files, job);
+  return cutterInput(files, (job) =>
+    isNumberedForm(programForm(job.program)) ? numberedCutter(files, job) : formCutter(files, job),
+  );
+}
+
+/** Reads files one after another with the given cutter. */
+export function cutterInput(
+  files: readonly InputFile[],
+  cutter: (job: InputOf) => FileCutter,
+): JobInput {
   const read: JobInput['read'] = async (job, keep) => {
     let count = 0;
     let start = 0;
@@ -184,42 +193,43 @@ function formCutter(files: readonly InputFile[], job: InputOf): FileCutter<FormS
   };
 }
 
-/** Passes the bytes on unchanged, not even decompressed: the command itself may decompress them. */
-function numberedCutter(files: readonly InputFile[], job: InputOf): FileCutter<null> {
-  const { kind } = programForm(job.program);
+/** Decompresses only if the form says so, because the command itself may expect compressed bytes. */
+export function numberedCutter(
+  files: readonly InputFile[],
+  job: InputOf,
+): FileCutter<NumberedSummary> {
+  const form = programForm(job.program);
+  assert(isNumberedForm(form), 'the items are numbered');
   const { cut } = programManifest(job.program);
-  const hasPaths = kind === 'files';
-  const isWhole = hasPaths || cut.kind === 'whole';
   let count = 0;
-  async function* partsOf(one: InputFile): AsyncGenerator<Uint8Array, void, undefined> {
-    const cutter = new Cutter(isWhole ? { kind: 'whole' } : cut, true);
-    for await (const piece of counted(one.open(job.signal), (length) => job.onRead?.(length)))
-      yield* cutter.push(piece);
-    const last = cutter.finish();
-    yield* hasPaths ? [concatBytes(...last)] : last;
-  }
+  let filesLeft = files.length;
+  let header: string | null = null;
   return {
-    form: [kind, cut],
+    form: form.header || form.decompress ? [form.kind, cut, form] : [form.kind, cut],
     isNumbered: true,
-    context: ({ name }) => `${count} ${name}`,
+    context: ({ name }) =>
+      form.header ? `${count} ${filesLeft === 1} ${header}` : `${count} ${name}`,
     cut: async (file, keep) => {
-      let index = count;
-      let line = isWhole ? 0 : 1;
+      const raw = counted(file.open(job.signal), (length) => job.onRead?.(length));
+      const pieces = form.decompress ? unpacked(raw, file) : raw;
+      const place = { cut, index: count, isLast: filesLeft === 1 };
+      const isWhole = form.kind === 'files' || cut.kind === 'whole';
       try {
-        for await (const part of partsOf(file)) {
-          const item = numberedItem(index++, part, hasPaths ? file.name : undefined);
-          if ((await keep(item, line)) === false) break;
-          if (!isWhole) line += lineEnds(part);
-        }
+        if (form.header)
+          return await naming(file.path, () => cutRows(pieces, { ...place, header }, keep));
+        const path = form.decompress ? decompressedPath(file.name) : file.name;
+        await cutLines(pieces, { ...place, path: form.kind === 'files' ? path : undefined }, keep);
+        return null;
       } catch (error) {
         if (error instanceof InputError && error.code === 'INPUT_UNSPLITTABLE')
           error.message = `${isWhole ? '' : 'a line of '}${file.path} does not fit into an item of ${itemBytesMax / 2 ** 20} MiB`;
         throw error;
       }
-      return null;
     },
-    take: (_, __, items) => {
+    take: (_, summary, items) => {
       count += items;
+      filesLeft -= 1;
+      header ??= summary?.header ?? null;
     },
     finish: () => {
       if (count === 0) throw new ClientError({ code: 'INPUT_EMPTY', path: pathsOf(files) });

@@ -1,8 +1,13 @@
 /** Reads the modules of this package that are linked into programs, in Node and in bundled web pages. */
 
-/** The implementation of WASI that `exec` links into a command. */
-export function readShim(): Promise<Uint8Array> {
-  return readPackaged(new URL('../../programs/wasi/shim-1.wasm', import.meta.url));
+/** The implementation of WASI that `exec` links into a command, for each version of the linker. */
+export type Shims = Readonly<Record<1 | 2, Uint8Array>>;
+
+export async function readShims(): Promise<Shims> {
+  return {
+    1: await readPackaged(new URL('../../programs/wasi/shim-1.wasm', import.meta.url)),
+    2: await readPackaged(new URL('../../programs/wasi/shim-2.wasm', import.meta.url)),
+  };
 }
 
 /** The module that hashes the output files of a program. */

@@ -53,7 +53,7 @@ export function hasFiles(program: Uint8Array): boolean {
 
 /** Whether each item is a file, even an empty one. Safe to call with arbitrary bytes. */
 export function takesFiles(program: Uint8Array): boolean {
-  return sectionText(program, formSection) === 'files';
+  return ['files', 'files decompress'].includes(sectionText(program, formSection) ?? '');
 }
 
 /** A file in a result. Its path is untrusted. */

@@ -69,10 +69,10 @@ function firstLines(item: Uint8Array): Uint8Array {
 /**
  * Returns the rendered result, the reason why an item failed, or null if there is nothing to compare.
  */
-async function resultOf(
+export async function resultOf(
   { executor, files, programPath, parameters, signal }: SandboxedProgram,
   parts: readonly Uint8Array[],
-  { limits }: Measured,
+  { limits }: Pick<Measured, 'limits'>,
 ): Promise<Uint8Array | string | null> {
   const paths = await Promise.all(parts.map((part) => files.write(part)));
   const items = paths.map((path) => ({ kind: 'file', path }) as const);

@@ -2,7 +2,7 @@
 import { largeProgramBytesMax } from '../../protocol/params.ts';
 import { ProgramError, type ProgramErrorDetail } from '../../protocol/wasm/error.ts';
 import { admittedParts } from '../program/admitted.ts';
-import { readShim } from '../program/linked-modules.ts';
+import { readShims } from '../program/linked-modules.ts';
 import type { Program } from '../program/program.ts';
 import { type CommandError, notWasi, tooLarge } from './error.ts';
 import { linkCommand } from './link.ts';
@@ -20,10 +20,10 @@ export async function commandProgram(
   setting: CommandSetting,
   files: readonly SideFile[],
 ): Promise<Program> {
-  const shim = await readShim();
+  const shims = await readShims();
   let bytes: Uint8Array;
   try {
-    bytes = linkCommand({ module, shim, setting, files });
+    bytes = linkCommand({ module, shims, setting, files });
   } catch (error) {
     throw error instanceof ProgramError ? refused(error.detail) : error;
   }

@@ -13,8 +13,10 @@
  * - `rows.ts` formats that record for the reader of a receipt.
  *
  * The linked bytes tie receipts to modules, so the output of this folder, the shim and `../linker/` must
- * never change. Different bytes need a new `linkerVersion`, alongside this one.
+ * never change. Different bytes need a new `LinkerVersion`. Version 2 adds header rows, decompression
+ * and commands without input, and creates no file for an input for which the command writes nothing.
  */
+import { assert } from '../../protocol/assert.ts';
 import { sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { packForm } from '../../protocol/input/form.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
@@ -24,6 +26,7 @@ import { packProgram } from '../../protocol/wasm/manifest.ts';
 import { moduleMagic } from '../../protocol/wasm/sections.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { sectionOf } from '../linker/tree.ts';
+import type { Shims } from '../program/linked-modules.ts';
 import { packOutput } from '../program/output.ts';
 import { CommandError, notWasi, tooLarge } from './error.ts';
 import { type Guest, guestBodies, openGuest } from './guest.ts';
@@ -39,7 +42,7 @@ import {
   type CommandOrigin,
   type CommandSetting,
   combiners,
-  linkerVersion,
+  isLinkerVersion,
   packOrigin,
   programOrigin,
   type SideFile,
@@ -62,7 +65,7 @@ const end = 0x0b;
 
 export type CommandParts = {
   readonly module: Uint8Array;
-  readonly shim: Uint8Array;
+  readonly shims: Shims;
   readonly setting: CommandSetting;
   readonly files: readonly SideFile[];
 };
@@ -71,17 +74,27 @@ export type CommandParts = {
  * The result may still exceed a program limit, or be invalid if the module is. Admission checks that.
  * @throws CommandError, ProgramError
  */
-export function linkCommand({ module, shim, setting, files }: CommandParts): Uint8Array {
+export function linkCommand({ module, shims, setting, files }: CommandParts): Uint8Array {
   const guest = openGuest(module);
   const hiding = files.find((file) => hidesDevice(file.name));
   if (hiding !== undefined) throw notWasi(`no file of a command can be called ${hiding.name}`);
-  const { name, cut, combine, memoryMiB } = setting;
+  const { name, cut, combine, memoryMiB, linker = 1, header, decompress } = setting;
+  assert(isLinkerVersion(linker), 'the version of the linker is known');
   if (guest.pages > memoryMiB * 16)
     throw tooLarge(`it begins with ${Math.ceil(guest.pages / 16)} MiB of memory: raise --memory`);
-  const linked = assemble(guest, openModule(shim), settingBytes(guest, setting, files));
+  const linked = assemble(
+    guest,
+    openModule(shims[linker]),
+    settingBytes(guest, setting, files),
+    setting,
+  );
   const rule = { kind: cut === 'lines' ? cut : 'whole' } as const;
   const named = packProgram(linked, { abi: 1, name, version: '', cut: rule });
-  const formed = packForm(named, { kind: cut === 'each' ? 'files' : 'numbered' });
+  const formed = packForm(named, {
+    kind: cut === 'each' ? 'files' : 'numbered',
+    header,
+    decompress,
+  });
   const program =
     combine === 'sum' || combine === 'json'
       ? formed
@@ -94,14 +107,14 @@ export function linkCommand({ module, shim, setting, files }: CommandParts): Uin
  * can be compared. Returns the module unchanged if there is no claim or linking fails.
  * @throws CommandError if the comparison could not confirm or refute the claim
  */
-export function linkedAgain(module: Uint8Array, ran: Uint8Array, shim: Uint8Array): Uint8Array {
+export function linkedAgain(module: Uint8Array, ran: Uint8Array, shims: Shims): Uint8Array {
   const origin = programOrigin(ran);
   if (origin === null) return module;
-  if (origin.linker !== linkerVersion)
+  if (!isLinkerVersion(origin.linker))
     throw notWasi(`the job has version ${origin.linker} of the linker: update Anwansi to compare`);
   if (sameBytes(module, ran)) throw notWasi('it is already linked: give the original module');
   try {
-    return linkCommand({ module, shim, setting: origin, files: linkedFiles(ran, origin) });
+    return linkCommand({ module, shims, setting: origin, files: linkedFiles(ran, origin) });
   } catch (error) {
     if (error instanceof CommandError || error instanceof ProgramError) return module;
     throw error;
@@ -165,7 +178,12 @@ function importStubs(guest: Guest, shim: OpenedModule, shift: Instructions): Uin
   });
 }
 
-function assemble(guest: Guest, shim: OpenedModule, setting: Uint8Array): Uint8Array {
+function assemble(
+  guest: Guest,
+  shim: OpenedModule,
+  setting: Uint8Array,
+  { cut, header }: CommandSetting,
+): Uint8Array {
   const data = shimData(shim);
   const dataAt = (guest.pages + sparePages.guest) * pageBytes;
   const settingOffset = (data.length + shimStackBytes + 15) & ~15;
@@ -181,6 +199,7 @@ function assemble(guest: Guest, shim: OpenedModule, setting: Uint8Array): Uint8A
   const started = guest.start === null ? [] : [...call(guest.start), ...leaveIfLeft];
   const links: Readonly<Record<string, Instructions>> = {
     setting: constant(shimBase + settingOffset),
+    has_header: constant(header ? 1 : 0),
     shift: getShift,
     set_shift: [0x20, 0, 0x24, ...unsigned(shift)],
     // Returning from `_start` means exit status 0.
@@ -228,7 +247,9 @@ function assemble(guest: Guest, shim: OpenedModule, setting: Uint8Array): Uint8A
     for (const value of [shimBase + settingOffset, 0, dataAt - shimBase])
       to.op(i32, 1, ...constant(value), end);
   });
-  const abi = [...shim.exported.keys()].filter((name) => /^(anw_|explain_trap$)/.test(name));
+  const abi = [...shim.exported.keys()]
+    .filter((name) => /^(anw_|explain_trap$)/.test(name))
+    .filter((name) => cut === 'none' || !/^anw_(count|item)$/.test(name));
   section(7, false, abi.length + 1, (to) => {
     to.sized(utf8('memory'));
     to.op(2, 0);

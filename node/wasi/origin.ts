@@ -5,8 +5,8 @@ import { sectionText, withSection } from '../program/output.ts';
 
 /** In the order of their numbers in the shim. */
 export const combiners = ['concat', 'sum', 'json', 'files'] as const;
-/** `each` makes an item of each file, with its path; `whole` does so without the path. */
-export const commandCuts = ['lines', 'whole', 'each'] as const;
+/** `each` makes an item of each file, with its path; `whole` does so without the path. `none` has no input. */
+export const commandCuts = ['lines', 'whole', 'each', 'none'] as const;
 
 /** Everything that is linked into a command, besides files. */
 export type CommandSetting = {
@@ -18,6 +18,12 @@ export type CommandSetting = {
   readonly okStatuses: readonly number[];
   /** Extension for files that hold standard output, without the dot; empty to keep that of the input. */
   readonly extension: string;
+  /** The version of the linker. Default: 1. The fields below and the cut `none` need version 2. */
+  readonly linker?: number;
+  /** Whether each item begins with the header row of the input. */
+  readonly header?: boolean;
+  /** Whether gzip and zstd inputs are decompressed. */
+  readonly decompress?: boolean;
 };
 
 /** A file that the command finds in its folder. */
@@ -33,17 +39,24 @@ export type CommandOrigin = CommandSetting & {
 /** Range of a command's memory limit. Together with its files, it stays within a program's limit. */
 export const memoryMiBRange = { min: 1, max: 256 } as const;
 
-export const linkerVersion = 1;
+export type LinkerVersion = 1 | 2;
+
+export function isLinkerVersion(linker: number): linker is LinkerVersion {
+  return linker === 1 || linker === 2;
+}
+
 const originSection = 'anwansi.origin';
 
 export function packOrigin(
   program: Uint8Array,
   module: Uint8Array,
-  { name, combine, cut, memoryMiB, okStatuses, extension }: CommandSetting,
+  setting: CommandSetting,
   files: readonly SideFile[],
 ): Uint8Array {
+  const { name, combine, cut, memoryMiB, okStatuses, extension } = setting;
+  const { linker = 1, header = false, decompress = false } = setting;
   const origin: CommandOrigin = {
-    linker: linkerVersion,
+    linker,
     module: hex(sha256(module)),
     name,
     combine,
@@ -51,6 +64,7 @@ export function packOrigin(
     memoryMiB,
     okStatuses,
     extension,
+    ...(linker > 1 && { header, decompress }),
     files: files.map((file) => ({
       name: file.name,
       bytes: file.bytes.length,
@@ -86,6 +100,11 @@ export function programOrigin(program: Uint8Array): CommandOrigin | null {
     [origin.name, origin.extension].every((text) => isText(text) && text.length <= 64) &&
     combiners.includes(origin.combine) &&
     commandCuts.includes(origin.cut) &&
+    [origin.header, origin.decompress].every(
+      (flag) => flag === undefined || (origin.linker > 1 && typeof flag === 'boolean'),
+    ) &&
+    (origin.cut !== 'none' || origin.linker > 1) &&
+    (!origin.header || origin.cut === 'lines' || origin.cut === 'whole') &&
     isWhole(origin.memoryMiB, memoryMiBRange.min, memoryMiBRange.max) &&
     isListOf(origin.okStatuses, (status) => isWhole(status, 0, 255)) &&
     isListOf<CommandOrigin['files'][number] | null>(

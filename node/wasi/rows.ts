@@ -13,14 +13,18 @@ const itemWords = {
   lines: 'once for each part of the input, cut at line ends',
   whole: 'once for each file of the input',
   each: 'once for each file of the input, with its path',
+  none: 'once, without input',
 } as const;
 
 const shown = (word: string): string => oneLine(shellWord(word));
 
-function optionWords({ combine, okStatuses, extension, memoryMiB }: CommandOrigin): string {
+function optionWords(origin: CommandOrigin): string {
+  const { combine, okStatuses, extension, memoryMiB, header, decompress } = origin;
   return [
     `--combine ${combine} --ok-status ${okStatuses.join()} --memory ${memoryMiB}M`,
     ...(extension === '' ? [] : [`--extension ${shown(extension)}`]),
+    ...(header ? ['--header'] : []),
+    ...(decompress ? ['--decompress'] : []),
   ].join(' ');
 }
 

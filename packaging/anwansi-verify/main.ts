@@ -26,7 +26,8 @@ import { ProtocolError } from '../../protocol/errors.ts';
 
 /** Put here by the bundler. */
 declare const keeperText: string;
-declare const shimText: string;
+declare const shim1Text: string;
+declare const shim2Text: string;
 declare const exitCodeTable: Readonly<Record<string, ExitCode>>;
 declare const version: string;
 declare const workerSource: string;
@@ -114,7 +115,7 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
   };
   const supplied = copies.program && (await savedPrograms([{ name: file, bytes }]));
   const modules = {
-    shim: Buffer.from(shimText, 'base64'),
+    shims: { 1: Buffer.from(shim1Text, 'base64'), 2: Buffer.from(shim2Text, 'base64') },
     keeper: Buffer.from(keeperText, 'base64'),
   };
   const host = {

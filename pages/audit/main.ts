@@ -14,7 +14,8 @@ import { fileKindOf } from '../../node/client/verify/kinds.ts';
 import { type VerifyReport, verifyFile } from '../../node/client/verify/verify.ts';
 import { savedText } from '../../node/saved-text.ts';
 import keeper from '../../programs/outputs/keeper-1.wasm';
-import shim from '../../programs/wasi/shim-1.wasm';
+import shim1 from '../../programs/wasi/shim-1.wasm';
+import shim2 from '../../programs/wasi/shim-2.wasm';
 import { hex, utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { TrustError } from '../../protocol/receipt/error.ts';
@@ -177,7 +178,7 @@ async function reportOf(
   given: readonly PageCopy[],
 ): Promise<VerifyReport> {
   if (!computesRight()) throw new Error('this browser computes a wrong SHA-256; try another one');
-  const host = workerHost({ workerSource }, { shim, keeper });
+  const host = workerHost({ workerSource }, { shims: { 1: shim1, 2: shim2 }, keeper });
   try {
     return await verifyFile(bytes, {
       name,

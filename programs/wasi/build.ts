@@ -1,22 +1,27 @@
-/** Builds the shim of WASI commands from its source: `node programs/wasi/build.ts`. */
+/** Builds the latest shim of WASI commands from its source: `node programs/wasi/build.ts`. */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/temporary.ts';
+import type { LinkerVersion } from '../../node/wasi/origin.ts';
 
-const source = fileURLToPath(new URL('source/', import.meta.url));
+/** The source folders of each version. A file in a later folder replaces one of the same name. */
+const sourceFolders = { 1: ['source'], 2: ['source', 'source-2'] } as const;
 
 /**
- * With clang and lld 14 this gives the bytes of shim-1.wasm. The code is position independent, since
+ * With clang and lld 14 this gives the bytes of shim-N.wasm. The code is position independent, since
  * its address depends on the size of the memory; clang 14 makes such code for one target only.
  */
-export async function buildShim(): Promise<Uint8Array> {
+export async function buildShim(version: LinkerVersion = 1): Promise<Uint8Array> {
   const folder = temporaryFolder('shim');
   try {
-    const names = readdirSync(source).filter((name) => name.endsWith('.c'));
+    const paths = new Map<string, string>();
+    for (const source of sourceFolders[version].map((name) => join(import.meta.dirname, name)))
+      for (const name of readdirSync(source)) paths.set(name, join(source, name));
+    const names = [...paths.keys()].filter((name) => name.endsWith('.c'));
     const flags = '-Os -Wall -Werror -fPIC -fvisibility=hidden -ffreestanding -mbulk-memory';
-    const sources = names.sort().map((name) => join(source, name));
+    const sources = names.sort().map((name) => paths.get(name)!);
     const run = (tool: string, words: readonly string[]) =>
       execFileSync(`/usr/bin/${tool}`, words, { cwd: folder });
     const target = ['--target=wasm32-unknown-emscripten', '-nostdinc', '-fno-strict-aliasing'];
@@ -31,4 +36,4 @@ export async function buildShim(): Promise<Uint8Array> {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url))
-  writeFileSync(new URL('shim-1.wasm', import.meta.url), await buildShim());
+  writeFileSync(new URL('shim-2.wasm', import.meta.url), await buildShim(2));

@@ -32,9 +32,17 @@ export type DeclaredColumns = Readonly<Record<string, 'text' | 'number'>>;
  */
 export type InputForm =
   | { readonly kind: 'bytes' | 'text' | 'lines' | 'table' | 'numbers' | 'sql' }
-  | { readonly kind: 'numbered' | 'files' }
+  | NumberedForm
   | { readonly kind: 'rows'; readonly columns?: DeclaredColumns | undefined }
   | ColumnForm;
+
+export type NumberedForm = {
+  readonly kind: 'numbered' | 'files';
+  /** For `numbered`: whether each item begins with the header row (`row-cutter.ts`). */
+  readonly header?: boolean | undefined;
+  /** Whether the client decompresses gzip and zstd files first. */
+  readonly decompress?: boolean | undefined;
+};
 
 export type ColumnForm = {
   readonly kind: 'column' | 'series';
@@ -51,8 +59,8 @@ export function isTableForm({ kind }: InputForm): boolean {
 }
 
 /** Whether items begin with a line that has their index. */
-export function isNumberedForm({ kind }: InputForm): boolean {
-  return kind === 'numbered' || kind === 'files';
+export function isNumberedForm(form: InputForm): form is NumberedForm {
+  return form.kind === 'numbered' || form.kind === 'files';
 }
 
 /** Whether a parameter of the job selects a column. */
@@ -76,6 +84,8 @@ const plainKinds = [
 const columnPattern = /^(column|series) ([A-Za-z]\w{0,31}) ([A-Za-z]\w{0,31}) (\d|1\d)$/;
 
 function formText(form: InputForm): string {
+  if (isNumberedForm(form))
+    return `${form.kind}${form.header ? ' header' : ''}${form.decompress ? ' decompress' : ''}`;
   if (isColumnForm(form)) return `${form.kind} ${form.column} ${form.digits} ${form.digitsMax}`;
   if (form.kind !== 'rows' || Object.keys(form.columns ?? {}).length === 0) return form.kind;
   return `rows ${JSON.stringify(form.columns)}`;
@@ -84,6 +94,12 @@ function formText(form: InputForm): string {
 function parseForm(text: string): InputForm | null {
   const plain = plainKinds.find((kind) => kind === text);
   if (plain !== undefined) return { kind: plain };
+  if (/^(files|numbered( header)?)( decompress)?$/.test(text))
+    return {
+      kind: text.startsWith('files') ? 'files' : 'numbered',
+      header: text.includes(' header'),
+      decompress: text.endsWith(' decompress'),
+    };
   if (text.startsWith('rows {')) return parseRows(text);
   const [, kind, column, digits, digitsMax] = columnPattern.exec(text) ?? [];
   if (column === undefined || digits === undefined || column === digits) return null;

@@ -46,6 +46,7 @@ import {
   titledColumn,
 } from './header-row.ts';
 import { RecordFilter } from './records.ts';
+import { RowScanner } from './row-cutter.ts';
 import { type RowHeader, rowHeader } from './rows.ts';
 import { lineEnds, TextReader } from './text.ts';
 
@@ -367,9 +368,11 @@ function withMember(parameters: string, name: string, value: number): string {
   return `${open}${open.endsWith('{') ? '' : ','}"${name}":${value}}`;
 }
 
-/** Length of the header row or index line at the start of an item. Any part of the item needs it too. */
+/** Length of the header row and index line at the start of an item. Any part of the item needs it too. */
 export function titleBytes(item: Uint8Array, form: InputForm): number {
-  return form.kind === 'rows' || isNumberedForm(form) ? item.indexOf(0x0a) + 1 : 0;
+  const line = form.kind === 'rows' || isNumberedForm(form) ? item.indexOf(0x0a) + 1 : 0;
+  if (!isNumberedForm(form) || !form.header) return line;
+  return new RowScanner().rowEnd(item, line) ?? item.length;
 }
 
 /** Number of lines in the file for an item or its beginning; a newline in a cell is written as `\n`. */

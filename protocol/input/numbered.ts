@@ -4,6 +4,12 @@ import { concatBytes, utf8 } from '../bytes.ts';
 import { itemBytesMax } from '../params.ts';
 import { InputError } from './error.ts';
 
+/** The path of a file in the form `files decompress`. */
+export function decompressedPath(path: string): string {
+  mark('X130');
+  return path.replace(/(?<=[^/.])\.(gz|zst)$/, '');
+}
+
 /**
  * Builds an item that carries its own index, because a program is not passed the index of the item that
  * it maps.

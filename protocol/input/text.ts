@@ -88,24 +88,7 @@ export class TextReader {
 
   #begin(all: Uint8Array): Uint8Array {
     this.#head = null;
-    const head = all.subarray(0, headBytes);
-    const found = signatures.find(([start]) =>
-      start.every((byte, at) => byte === null || head[at] === byte),
-    );
-    if (found !== undefined) {
-      mark('X102');
-      throw new InputError({ code: 'INPUT_NOT_TEXT', line: 1, found: found[1] });
-    }
-    const [encoding, markBytes] = encodingOf(head);
-    if (
-      encoding === 'utf-8' &&
-      !this.#options.allowsControls &&
-      20 * controls(head) > head.length
-    ) {
-      mark('X104');
-      const kind = 'not a text: it is full of control characters';
-      throw new InputError({ code: 'INPUT_NOT_TEXT', line: 1, found: kind });
-    }
+    const [encoding, markBytes] = textEncoding(all.subarray(0, headBytes), this.#options);
     this.#encoding = encoding;
     return this.#read(all.subarray(markBytes));
   }
@@ -153,6 +136,30 @@ export class TextReader {
     }
     return lines.subarray(skipped, to);
   }
+}
+
+/**
+ * The encoding of a file that starts with `head`, and the length of its byte-order mark.
+ * @throws {@link InputError} INPUT_NOT_TEXT
+ */
+export function textEncoding(
+  head: Uint8Array,
+  options: TextOptions = {},
+): readonly [Encoding, number] {
+  const found = signatures.find(([start]) =>
+    start.every((byte, at) => byte === null || head[at] === byte),
+  );
+  if (found !== undefined) {
+    mark('X102');
+    throw new InputError({ code: 'INPUT_NOT_TEXT', line: 1, found: found[1] });
+  }
+  const [encoding, markBytes] = encodingOf(head);
+  if (encoding === 'utf-8' && !options.allowsControls && 20 * controls(head) > head.length) {
+    mark('X104');
+    const kind = 'not a text: it is full of control characters';
+    throw new InputError({ code: 'INPUT_NOT_TEXT', line: 1, found: kind });
+  }
+  return [encoding, markBytes];
 }
 
 /** Counts the control characters that are rare in text. */

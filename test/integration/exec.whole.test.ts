@@ -106,7 +106,8 @@ test('output that will not fit is refused before payment', { timeout: msMax }, a
 
 test.each([
   ['run cat.wasm --input cat.wasm', 'run a command with `anwansi exec`'],
-  ['exec cat.wasm', 'the command has no input'],
+  ['exec cat.wasm --header', 'the command has no input'],
+  ['exec cat.wasm --each cat.wasm --header', 'their own header rows'],
   ['exec cat.wasm --input cat.wasm cat.wasm --each cat.wasm', 'exclude each other'],
   ['exec cat.wasm --each cat.wasm cat.wasm --out o', 'are both called cat.wasm'],
   ['exec cat.wasm --input cat.wasm --env A', '--env A has no value'],
@@ -171,7 +172,9 @@ test.runIf(hasWasiC() && clang.includes('version 14.0.6'))(
   'the committed shim matches a build from its source',
   { timeout: msMax },
   async () => {
-    const kept = readFileSync(join(packageRoot, 'programs/wasi/shim-1.wasm'));
-    expect(kept.equals(await buildShim())).toBe(true);
+    for (const version of [1, 2] as const) {
+      const kept = readFileSync(join(packageRoot, `programs/wasi/shim-${version}.wasm`));
+      expect(kept.equals(await buildShim(version))).toBe(true);
+    }
   },
 );

@@ -30,6 +30,11 @@ export const execOptions = {
     describe: `Parts of --input or --data: about ${itemBytesTarget / 2 ** 20} MiB of lines (default), whole files, or each as with --each.`,
     choices: ['lines', 'whole', 'each'],
   },
+  header: {
+    kind: 'flag',
+    describe: 'Give each part the header row of a CSV input, and keep one header in the output.',
+  },
+  decompress: { kind: 'flag', describe: 'Decompress gzip and zstd inputs first.' },
   extension: {
     kind: 'text',
     placeholder: 'EXT',

@@ -12,7 +12,7 @@ import type { JobOptions } from './prepare.ts';
 /** What an engine has prepared: a program, its input, and how to explain its failures. */
 export type JobWork = Pick<
   JobOptions,
-  'program' | 'parameters' | 'input' | 'isLawful' | 'freeFuel' | 'defaultSubtasks'
+  'program' | 'parameters' | 'input' | 'isLawful' | 'freeFuel' | 'defaultSubtasks' | 'preflight'
 > & {
   /** The data set that `input` reads. */
   readonly data?: DataSetInput | undefined;
@@ -20,6 +20,8 @@ export type JobWork = Pick<
   readonly tables?: Uint8Array | undefined;
   /** The folder or object store prefix that receives the files of the result. */
   readonly outputs?: string | undefined;
+  /** A note for the user about the verified result; null if there is nothing to say. */
+  readonly resultNote?: (result: Uint8Array) => string | null;
   /** Describes a failure in the engine's terms. Absent if the user wrote the program. */
   readonly explain?: (fault: JobFault) => Explanation;
 };

@@ -57,12 +57,19 @@ export async function runPipeline(plan: JobPlan, session: JobSession): Promise<P
     const explanation = await explainFailure(plan, job, items && { items, indexes }, session);
     return { kind: 'ended', job, explanation };
   };
+  const noteOn = (result: Uint8Array | null | undefined): void => {
+    const text = result && plan.resultNote?.(result);
+    if (text != null) session.emit({ kind: 'note', text });
+  };
   if (plan.since !== undefined) {
     const end = await runSince(plan, plan.since, items, session);
+    if (end.kind === 'bundle') noteOn(end.bundle.result);
     return end.kind === 'bundle' ? end : ended(end.job, end.indexes);
   }
   const indexes = items?.all.map((_, index) => index) ?? [];
   const submitted = await submitJob({ ...plan, supplied: await items?.inputOf(indexes) }, session);
   if (plan.detach) return { kind: 'detached', prepared: submitted.prepared };
-  return ended(await finishJob(submitted, session), indexes);
+  const job = await finishJob(submitted, session);
+  noteOn(job.audited?.conclusion.result);
+  return ended(job, indexes);
 }

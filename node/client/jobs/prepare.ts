@@ -30,9 +30,15 @@ import { type FuelLimits, limitsOf } from '../../program/fuel.ts';
 import { chooseLimits } from '../../program/fuel-limits.ts';
 import { checkParameters, type JobInput } from '../../program/input.ts';
 import { keptSubtasks } from '../../program/kept-outputs.ts';
-import { countItems, type Measured, measureJob, slowItemMs } from '../../program/measure.ts';
+import {
+  countItems,
+  type JobItems,
+  type Measured,
+  measureJob,
+  slowItemMs,
+} from '../../program/measure.ts';
 import { type MeasuredJob, paidFields, paidTerms } from '../../program/paid-combines.ts';
-import type { Program } from '../../program/program.ts';
+import type { Program, SandboxedProgram } from '../../program/program.ts';
 import { trySmallerCut } from '../../program/smaller-cut.ts';
 import { fetcherCount, underLoad, withOpening } from './deadlines.ts';
 import { anchored, feeMaxOf, feeNotes } from './fee.ts';
@@ -70,6 +76,15 @@ export type JobOptions = {
   readonly unchecked?: boolean;
   /** Anwansi generated the program's `combine`, and the cut is part of the query, so neither is tested. */
   readonly isLawful?: boolean;
+  /**
+   * An engine's own preflight check, which returns a warning or null.
+   * @param isPart - Whether other jobs run further items of the input.
+   */
+  readonly preflight?: (
+    sandboxed: SandboxedProgram,
+    job: { readonly items: JobItems; readonly measured: Measured },
+    isPart: boolean,
+  ) => Promise<string | null>;
   /** Asks whether the network stores outputs that do not fit into the result. Default: it does not. */
   readonly keepsOutputs?: () => Promise<boolean>;
 };
@@ -141,7 +156,13 @@ export async function prepareJob(
     // The example programs have their own tests that show that they do not depend on the cut.
     const isTried = read !== null && !(program.bundled || options.unchecked || options.isLawful);
     const cutFault = isTried ? await trySmallerCut(sandboxed, items, measured) : null;
-    return { parameters, items, measured, cutFault };
+    const preflight = options.unchecked ? undefined : options.preflight;
+    const warning = await preflight?.(
+      sandboxed,
+      { items, measured },
+      options.supplied?.isPart ?? false,
+    );
+    return { parameters, items, measured, cutFault, warnings: warning == null ? [] : [warning] };
   };
   let measuring: ReturnType<typeof measure> | undefined;
   const list =
@@ -154,7 +175,7 @@ export async function prepareJob(
           gateway,
           (read) => (measuring = measure(read)),
         )));
-  const { parameters, items, measured, cutFault } = await (measuring ?? measure(list));
+  const { parameters, items, measured, cutFault, warnings } = await (measuring ?? measure(list));
   const anchor = await gateway.anchor(signal);
   const fees = { fee: options.fee, feeMax: feeMaxOf(options, gateway) };
   const limits = chooseLimits(requested, measured);
@@ -198,7 +219,7 @@ export async function prepareJob(
     : unpaid;
   const named = signJob(underLoad(withOpening(job, gateway), anchor, gateway), gateway, keys);
   const inputBytes = list?.bytes ?? 0;
-  const notes = [...(list?.notes ?? []), ...feeNotes(job.fee, options.fee)];
+  const notes = [...(list?.notes ?? []), ...warnings, ...feeNotes(job.fee, options.fee)];
   const remarks = { notes, reading: list?.reading ?? null, cutFault };
   const rest = {
     ...remarks,

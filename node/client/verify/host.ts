@@ -4,7 +4,7 @@ import { foldAndRender } from '../../browser/executor.ts';
 import { type PageSandbox, workerSteps } from '../../browser/worker-call.ts';
 import type { FiledExecutor } from '../../executor/thread.ts';
 import { foldWork } from '../../program/audit-result.ts';
-import { readKeeper, readShim } from '../../program/linked-modules.ts';
+import { readKeeper, readShims } from '../../program/linked-modules.ts';
 import type { LinkedModules, VerifyHost } from './request.ts';
 
 /** @param executor - Called only if a program has to run. */
@@ -26,7 +26,7 @@ export function executorHost(
 }
 
 async function linkedModules(): Promise<LinkedModules> {
-  return { shim: await readShim(), keeper: await readKeeper() };
+  return { shims: await readShims(), keeper: await readKeeper() };
 }
 
 export type WorkerHost = VerifyHost & { readonly close: () => void };

@@ -70,8 +70,8 @@ async function built(
 ): Promise<FileContent> {
   if (programOrigin(ran) === null && programOutput(ran) !== 'kept')
     return source.build(ran, (module) => module);
-  const { shim, keeper } = await host.linkedModules();
-  return source.build(ran, (module) => keptLike(ran, linkedAgain(module, ran, shim), keeper));
+  const { shims, keeper } = await host.linkedModules();
+  return source.build(ran, (module) => keptLike(ran, linkedAgain(module, ran, shims), keeper));
 }
 
 export function compareProgramCopy(ran: Uint8Array, copy: FileContent | undefined): CopyComparison {

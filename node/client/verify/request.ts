@@ -1,4 +1,5 @@
 /** What a front end gives the verifier: the reader's trust and copies, and the means of the host. */
+
 import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import type { CheckOutcome } from '../../../protocol/receipt/finding.ts';
@@ -7,6 +8,7 @@ import type { ReexecutedSubtask } from '../../../protocol/receipt/job/reexecutio
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { OutputCopy } from '../../outputs/compare.ts';
 import type { InputFile } from '../../program/input.ts';
+import type { Shims } from '../../program/linked-modules.ts';
 import type { StepExecutor } from '../../program/machine.ts';
 import type { SavedVersion } from '../tables/input.ts';
 
@@ -66,7 +68,7 @@ export type ReaderCopies = {
 };
 
 /** The modules that `exec` and output files link into a program. */
-export type LinkedModules = { readonly shim: Uint8Array; readonly keeper: Uint8Array };
+export type LinkedModules = { readonly shims: Shims; readonly keeper: Uint8Array };
 
 /** What differs between Node, a web page and the standalone verifier. */
 export type VerifyHost = {

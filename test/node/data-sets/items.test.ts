@@ -127,6 +127,28 @@ test.each(['lines', 'each'] as const)(
   },
 );
 
+test('items with a header row are byte ranges unless their bytes are changed', async () => {
+  const { source, compare } = folderOf('header', {
+    a: `é,n\n${lines(30_000)}`,
+    b: '\ufeffé,n\r\n1,2\r\n',
+    c: gzipSync('é,n\n3,4\n'),
+    d: 'é,n\n5,6',
+  });
+  const setting = { ...defaultSetting, linker: 2, header: true, decompress: true };
+  const form = { program: (await commandProgram(catGuest, setting, [])).bytes };
+  const { all } = await compare(form);
+  expect(all.items.map(({ start }) => start)).toEqual([
+    0,
+    5,
+    all.items[1]!.bytes - 2,
+    9,
+    undefined,
+    5,
+  ]);
+  writeFileSync(join(source, 'e'), 'é,n\n7,8\n');
+  expect((await compare(form)).cut).toEqual(['d', 'e']);
+});
+
 test('the decimal places of a column are determined across all files', async () => {
   const { source, compare } = folderOf('series', {
     a: 'day;mm\r\n1;0,5\r\n2;1,5\r\n',

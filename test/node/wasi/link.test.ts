@@ -5,7 +5,7 @@
 import { hash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { readShim } from '../../../node/program/linked-modules.ts';
+import { readShims } from '../../../node/program/linked-modules.ts';
 import { listedFiles } from '../../../node/program/output.ts';
 import { commandProgram } from '../../../node/wasi/command.ts';
 import { linkedAgain } from '../../../node/wasi/link.ts';
@@ -227,7 +227,7 @@ describe('what a verifier can check', async () => {
   const files = ['one', ''].map((text, at) => ({ name: `f/${at}`, bytes: utf8(text) }));
   const { bytes: ran } = await commandProgram(windingGuest, defaultSetting, files);
   const again = async (module: Uint8Array, program = ran) =>
-    hash('sha256', linkedAgain(module, program, await readShim()));
+    hash('sha256', linkedAgain(module, program, await readShims()));
   const replaced = (from: string, to: string) =>
     Buffer.from(Buffer.from(ran).toString('latin1').replace(from, to), 'latin1');
 
@@ -237,13 +237,25 @@ describe('what a verifier can check', async () => {
     );
   });
 
+  test('version 2 of the linker always produces the same bytes, and its claims are checked', async () => {
+    const setting = { ...defaultSetting, linker: 2, header: true };
+    const { bytes } = await commandProgram(windingGuest, setting, files);
+    expect(hash('sha256', bytes)).toBe(
+      '6ce84f60d0a244de23d863c82797f6df904e33e11cca6d177869ce30f03aac7b',
+    );
+    expect(await again(windingGuest, bytes)).toBe(hash('sha256', bytes));
+    const lie = Buffer.from(bytes);
+    lie.write('"header":false,"decompress":true', lie.indexOf('"header":true'));
+    expect(await again(windingGuest, lie)).not.toBe(hash('sha256', lie));
+  });
+
   test('relinking reproduces the program only from the original module and a true claim', async () => {
     expect(await again(windingGuest)).toBe(hash('sha256', ran));
     expect(await again(catGuest)).not.toBe(hash('sha256', ran));
     for (const lie of [replaced('"okStatuses":[0]', '"okStatuses":[1]'), replaced('one', 'two')])
       expect(await again(windingGuest, lie)).not.toBe(hash('sha256', lie));
     await expect(again(ran)).rejects.toThrow('give the original module');
-    await expect(again(windingGuest, replaced('"linker":1', '"linker":2'))).rejects.toThrow(
+    await expect(again(windingGuest, replaced('"linker":1', '"linker":3'))).rejects.toThrow(
       'update',
     );
   });

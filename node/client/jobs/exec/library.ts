@@ -1,5 +1,5 @@
 /** The function `exec` of `anwansi/client`. */
-import { JobError } from '../../../program/job-error.ts';
+import { invalidOptions, JobError } from '../../../program/job-error.ts';
 import { type CommandSetting, combiners, memoryMiBRange } from '../../../wasi/origin.ts';
 import {
   type CallOptions,
@@ -24,7 +24,11 @@ export type ExecOptions = CallOptions & {
   readonly file?: JobFile | readonly JobFile[] | undefined;
   /** How outputs become one result (default: `files` with `each` and `out`, otherwise `concat`). */
   readonly combine?: CommandSetting['combine'] | undefined;
-  readonly cut?: CommandSetting['cut'] | undefined;
+  readonly cut?: Exclude<CommandSetting['cut'], 'none'> | undefined;
+  /** Gives each item the header row of a CSV input, and keeps one header in the joined output. */
+  readonly header?: boolean | undefined;
+  /** Decompresses gzip and zstd inputs before the command reads them. */
+  readonly decompress?: boolean | undefined;
   /** With `each`, the extension of the files that hold the standard output. */
   readonly extension?: string | undefined;
   /** The most memory that the command may take (default: the maximum). */
@@ -44,6 +48,8 @@ const optionNames = [
   'file',
   'combine',
   'cut',
+  'header',
+  'decompress',
   'extension',
   'memoryMiB',
   'okStatus',
@@ -62,6 +68,8 @@ export function exec(module: string | Uint8Array, options: ExecOptions): Promise
     for (const status of okStatus) checkInteger('okStatus', status, 0, 255);
     checkChoice('combine', options.combine, combiners);
     checkChoice('cut', options.cut, ['lines', 'whole', 'each']);
+    checkChoice('header', options.header, [true, false]);
+    checkChoice('decompress', options.decompress, [true, false]);
     const { commandWork } = await import('./work.ts');
     const request = {
       module,
@@ -73,17 +81,26 @@ export function exec(module: string | Uint8Array, options: ExecOptions): Promise
       file: listOf(options.file),
       combine: options.combine,
       cut: options.cut,
+      header: options.header,
+      decompress: options.decompress,
       extension: options.extension,
       memoryMiB,
       okStatuses: okStatus,
       out: options.out,
       since: options.since,
     };
+    // An empty list is more likely a search that found nothing than a request to run without input.
+    const isEmpty = request.input.length + request.each.length + request.data.length === 0;
+    if (isEmpty && (options.input ?? options.each) !== undefined)
+      throw invalidOptions(
+        'the command has no input',
+        'To run it without input, leave out input and each.',
+      );
     return commandWork(request, context);
   });
 }
 
-function checkChoice(name: string, value: string | undefined, choices: readonly string[]): void {
+function checkChoice<T>(name: string, value: T | undefined, choices: readonly T[]): void {
   if (value === undefined || choices.includes(value)) return;
   const message = `${name}: expected one of ${choices.join(', ')}, not ${value}`;
   throw new JobError({ code: 'USAGE', message });

@@ -8,22 +8,34 @@
  * - The *setting* (how to cut and combine, memory, accepted exit statuses) and the *side files* are
  *   linked into the program by `node/wasi/`.
  * - Arguments and environment variables are the job's parameters.
+ * - `input.ts` and `cut-check.ts` warn if the result may differ from one run over the whole input.
  *
  * A failure is reported with the place of its item in the input, and with the command's exit status.
  */
-import { joinBytes, utf8 } from '../../../../protocol/bytes.ts';
+import { joinBytes, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
+import { decompressedPath } from '../../../../protocol/input/numbered.ts';
 import { largeProgramBytesMax, parameterBytesMax } from '../../../../protocol/params.ts';
+import { bundleBytesMax, claimedJob } from '../../../../protocol/receipt/job/bundle.ts';
 import { programNameMax } from '../../../../protocol/wasm/manifest.ts';
-import { filesInput, type InputFile } from '../../../program/input.ts';
+import type { InputFile } from '../../../program/input.ts';
 import { invalidOptions } from '../../../program/job-error.ts';
+import type { Program } from '../../../program/program.ts';
 import { commandProgram } from '../../../wasi/command.ts';
 import { tooLarge } from '../../../wasi/error.ts';
 import { hidesDevice } from '../../../wasi/link.ts';
-import { type CommandSetting, commandParameters, type SideFile } from '../../../wasi/origin.ts';
+import {
+  type CommandSetting,
+  commandParameters,
+  type LinkerVersion,
+  type SideFile,
+} from '../../../wasi/origin.ts';
 import type { EngineContext, Explanation, JobFault, JobWork } from '../engine.ts';
 import { type InputRequest, openInput } from '../job-input.ts';
 import { type JobFile, openFiles } from '../open-files.ts';
 import { type OutputRequest, withOutputs } from '../outputs.ts';
+import { checkCut } from './cut-check.ts';
+import { commandInput } from './input.ts';
+import { unwrittenNote } from './unwritten.ts';
 
 export type CommandRequest = InputRequest &
   OutputRequest &
@@ -36,7 +48,9 @@ export type CommandRequest = InputRequest &
     /** Files that the command finds in its own folder. */
     readonly file: readonly JobFile[];
     readonly combine?: CommandSetting['combine'] | undefined;
-    readonly cut?: CommandSetting['cut'] | undefined;
+    readonly cut?: Exclude<CommandSetting['cut'], 'none'> | undefined;
+    readonly header?: boolean | undefined;
+    readonly decompress?: boolean | undefined;
     readonly extension?: string | undefined;
   };
 
@@ -52,32 +66,103 @@ export async function commandWork(
     typeof request.module === 'string'
       ? await host.readCommand(request.module)
       : new Uint8Array(request.module);
-  const program = await commandProgram(module, setting, await sideFiles(request.file, context));
-  const isEach = setting.cut === 'each';
-  const { files, data } = await openInput(request, isEach, context);
-  if (isEach && setting.combine === 'files') checkNamesDiffer(files, option('each'));
+  const program = await programOf(module, setting, request, context);
+  const { name, cut } = setting;
+  const { files, data } = await openInput(request, cut === 'each', context);
+  const convertsFiles = cut === 'each' && setting.combine === 'files';
+  const named = files.map((file) =>
+    setting.decompress ? { ...file, name: decompressedPath(file.name) } : file,
+  );
+  if (convertsFiles) checkNamesDiffer(named, option('each'));
   const work = await withOutputs(program, request, context);
-  emit({
-    kind: 'note',
+  const runs = {
+    lines:
+      'once per item of about 1 MiB of whole lines, and sees no other, as under `parallel --pipe`',
+    whole: 'once per file, and sees no other',
+    each: 'once per file, and sees no other',
+    none: `once, with an empty standard input, because no ${option('input')} is given`,
+  };
+  emit({ kind: 'note', text: `${name} runs ${runs[cut]}` });
+  // An incremental run has several jobs, and one warning is enough.
+  let hasWarned = false;
+  const preflight: JobWork['preflight'] = async (sandboxed, { items, measured }, isPart) => {
+    const isCut = isPart || items.count > (setting.header ? 2 : 1);
+    if (cut !== 'lines' || !isCut || hasWarned) return null;
+    const warning = await checkCut(setting, sandboxed, items, measured);
+    hasWarned = warning !== null;
+    return warning;
+  };
+  const paths = named.map((file) => file.name);
+  const mayOmitFiles = convertsFiles && setting.extension === '';
+  return {
+    ...work,
+    parameters,
+    input: cut === 'none' ? null : commandInput(files, setting),
+    data,
+    isLawful: true,
+    preflight,
+    resultNote: (result) => (mayOmitFiles ? unwrittenNote(name, paths, result) : null),
+    explain,
+  };
+}
+
+/**
+ * Links with version 1 wherever both versions behave alike, so that older verifiers can compare the
+ * module. A receipts file of version 1 continues with that version.
+ */
+async function programOf(
+  module: Uint8Array,
+  setting: CommandSetting,
+  { file, since }: CommandRequest,
+  context: EngineContext,
+): Promise<Program> {
+  const { cut, combine, extension, header, decompress } = setting;
+  const files = await sideFiles(file, context);
+  const link = (linker: LinkerVersion): Promise<Program> =>
+    commandProgram(module, { ...setting, linker }, files);
+  if (header || decompress || cut === 'none') return link(2);
+  if (cut !== 'each' || combine !== 'files' || extension !== '') return link(1);
+  const read = (path: string) => context.host.readFile(path, bundleBytesMax);
+  const earlier =
+    since === undefined ? null : ((await read(since)) ?? (await read(`${since}.part`)));
+  if (earlier === null || earlier === 'too-long') return link(2);
+  const first = await link(1);
+  const ran = claimedJob(earlier, [first.bytes])?.program;
+  if (ran === undefined || !sameBytes(ran, first.bytes)) return link(2);
+  context.emit({
+    kind: 'warning',
     text:
-      setting.cut === 'lines'
-        ? `${setting.name} runs once per item of about 1 MiB of whole lines, and sees no other, as under \`parallel --pipe\``
-        : `${setting.name} runs once per file, and sees no other`,
+      `${since} was started by an earlier release, so an input for which the command writes ` +
+      'nothing still gives an empty file. Start a new receipts file to change that',
   });
-  return { ...work, parameters, input: filesInput(files), data, isLawful: true, explain };
+  return first;
 }
 
 function settingOf(request: CommandRequest, { option }: EngineContext): CommandSetting {
-  const { module, input, each, out, cut, extension = '' } = request;
+  const {
+    module,
+    input,
+    each,
+    out,
+    cut,
+    extension = '',
+    header = false,
+    decompress = false,
+  } = request;
   const inputOption = option('input');
   const eachOption = option('each');
   const isEach = each.length > 0 || cut === 'each';
-  if (request.data.length === 0 && each.length > 0 === input.length > 0)
+  const hasInput = request.data.length + each.length + input.length > 0;
+  const needsInput = cut !== undefined || header || decompress;
+  if (hasInput ? each.length > 0 && input.length > 0 : needsInput)
     throw invalidOptions(
-      each.length > 0
-        ? `${inputOption} and ${eachOption} exclude each other`
-        : 'the command has no input',
+      hasInput ? `${inputOption} and ${eachOption} exclude each other` : 'the command has no input',
       `Give ${inputOption} PATH to run it on parts of files, or ${eachOption} PATH to run it on each file.`,
+    );
+  if (isEach && header)
+    throw invalidOptions(
+      `${eachOption} takes whole files, which have their own header rows`,
+      `Leave out ${option('header')}, or use ${inputOption}.`,
     );
   if (isEach && cut === 'lines')
     throw invalidOptions(
@@ -98,7 +183,9 @@ function settingOf(request: CommandRequest, { option }: EngineContext): CommandS
   return {
     name: typeof module === 'string' ? nameOf(module) : 'command',
     combine,
-    cut: isEach ? 'each' : (cut ?? 'lines'),
+    cut: isEach ? 'each' : (cut ?? (hasInput ? 'lines' : 'none')),
+    header,
+    decompress,
     memoryMiB: request.memoryMiB,
     okStatuses: [...new Set(request.okStatuses)].sort((a, b) => a - b),
     extension: extension.replace(/^\./, ''),

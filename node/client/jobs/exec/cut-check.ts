@@ -1,0 +1,71 @@
+/** Detects commands such as `sort`, `uniq`, `head` and `wc`, whose result depends on the cut. */
+import { concatBytes, joinBytes, sameBytes } from '../../../../protocol/bytes.ts';
+import { numberedItem } from '../../../../protocol/input/numbered.ts';
+import { RowScanner } from '../../../../protocol/input/row-cutter.ts';
+import { fuelCallMax, itemBytesMax } from '../../../../protocol/params.ts';
+import type { JobItems, Measured } from '../../../program/measure.ts';
+import type { SandboxedProgram } from '../../../program/program.ts';
+import { resultOf } from '../../../program/smaller-cut.ts';
+import type { CommandSetting } from '../../../wasi/origin.ts';
+
+const lineFeed = 0x0a;
+
+/** Runs the largest item as one item and as several. Returns a warning if the results differ. */
+export async function checkCut(
+  { name, header = false, combine }: CommandSetting,
+  sandboxed: SandboxedProgram,
+  items: JobItems,
+  measured: Measured,
+): Promise<string | null> {
+  if (measured.unrun !== null || measured.items.some((item) => item.class !== null)) return null;
+  const source = await items.source(items.largest ?? 0);
+  if (source.kind !== 'file') return null;
+  const sample = sampleOf(await sandboxed.files.read(source.path), header);
+  if (sample === null) return null;
+  // The measured limits may not cover a sample that has other values than the job.
+  const { item, combine: merge, render } = measured.limits;
+  const fuel = item + merge + render < fuelCallMax ? item + merge + render : fuelCallMax;
+  const limits = { ...measured.limits, item: fuel, combine: fuel, render: fuel };
+  const run = (parts: readonly Uint8Array[]): ReturnType<typeof resultOf> => {
+    const all = header ? [new Uint8Array(), ...parts] : parts;
+    const numbered = all.map((part, at) => numberedItem(at, concatBytes(sample.header, part)));
+    return resultOf(sandboxed, numbered, { limits });
+  };
+  const [whole, cut] = await Promise.all([run([joinBytes(sample.parts)]), run(sample.parts)]);
+  // A command that fails on a part fails the job, which needs no warning.
+  if (!(whole instanceof Uint8Array && cut instanceof Uint8Array) || sameBytes(whole, cut))
+    return null;
+  const remedy = combine === 'concat' ? 'Use --combine sum or json for totals, or give' : 'Give';
+  return (
+    `the result of ${name} depends on where the input is cut: a sample gave different results as ` +
+    'one item and as several, so this job may differ from one run over the whole input. ' +
+    `${remedy} the input as one file with --cut whole`
+  );
+}
+
+/**
+ * Cuts the complete rows of an item in two. A third part repeats the last row and the first, so that the
+ * sample has a duplicate and is out of order even if the item is not.
+ */
+function sampleOf(
+  item: Uint8Array,
+  hasHeader: boolean,
+): { readonly header: Uint8Array; readonly parts: readonly Uint8Array[] } | null {
+  const scanner = new RowScanner();
+  const rowEnd = (from: number): number | null =>
+    hasHeader ? scanner.rowEnd(item, from) : item.indexOf(lineFeed, from) + 1 || null;
+  const start = item.indexOf(lineFeed) + 1;
+  const starts = hasHeader ? [] : [start];
+  for (let end = rowEnd(start); end !== null; end = rowEnd(end)) starts.push(end);
+  const count = starts.length - 1;
+  // The sample of an item with one very long row has three times its size.
+  if (count < 1 || 3 * item.length > itemBytesMax) return null;
+  const rows = (from: number, to: number): Uint8Array => item.subarray(starts[from], starts[to]);
+  // An odd number of rows, so that records of two or four lines do not stay intact.
+  const half = (count >> 1) | 1;
+  const parts = [rows(0, half), rows(half, count), concatBytes(rows(count - 1, count), rows(0, 1))];
+  return {
+    header: item.subarray(start, starts[0]),
+    parts: parts.filter(({ length }) => length > 0),
+  };
+}
