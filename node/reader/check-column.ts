@@ -80,7 +80,7 @@ function refusalOf(
   if (isNumeric(type) && number && /date/.test(demand) && !/^2\d{6}(\.|$)/.test(number.text))
     return [
       number,
-      `which is a number but is used as a date: add --type ${name}=date for YYYYMMDD, or write datetime(…, 'unixepoch') for seconds since 1970`,
+      `which is a number but is used as a date: add --type ${name}=date for YYYYMMDD, or write datetime(…, 'unixepoch') for seconds since 1970 and date(… + 2415018.5) for Excel's day numbers`,
     ];
   return undefined;
 }

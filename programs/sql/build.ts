@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { findToolsOfC } from '../../node/authoring/languages/c.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/temporary.ts';
 
+// side-1.wasm is the released version 1, which this script built from the sources of release 0.2.
 const source = fileURLToPath(new URL('source', import.meta.url));
 export const sqlSidePath = fileURLToPath(new URL('side.wasm', import.meta.url));
 
