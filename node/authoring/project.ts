@@ -17,11 +17,17 @@ import { cp, lstat, readdir, readFile, rename, rm, stat, writeFile } from 'node:
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
-import { declaredCountMax, type InputForm } from '../../protocol/input/form.ts';
+import {
+  declaredCountMax,
+  declaredTypes,
+  type InputForm,
+  isRowsForm,
+} from '../../protocol/input/form.ts';
 import { itemBytesMax } from '../../protocol/params.ts';
 import { type CutRule, programNameMax, programVersionMax } from '../../protocol/wasm/manifest.ts';
 import { makeFolder } from '../folders.ts';
 import { AuthoringError } from '../program/error.ts';
+import { nameKey } from '../reader/column-names.ts';
 import { nearestWord } from '../text.ts';
 import type { BuildSettings } from './build.ts';
 import { type Language, languageNames, languages } from './languages/languages.ts';
@@ -30,16 +36,24 @@ import { isFile, projectAbove, projectFile } from './project-folder.ts';
 const namePattern = /^[a-z][a-z0-9-]*$/;
 
 const parameterName = z.string().regex(/^[A-Za-z]\w{0,31}$/);
+const columnsOf = <const Types extends readonly string[]>(types: Types) =>
+  z
+    .record(z.string().regex(/\S/), z.enum(types))
+    .refine(
+      (columns) => Object.keys(columns).length <= declaredCountMax,
+      `expected at most ${declaredCountMax} columns`,
+    );
 /** The form of the input; by default, items are the bytes of the file. */
 const inputSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.enum(['bytes', 'text', 'lines', 'table', 'numbers', 'files']) }),
+  z.strictObject({ kind: z.literal('rows'), columns: columnsOf(['text', 'number']).optional() }),
   z.strictObject({
-    kind: z.literal('rows'),
-    columns: z
-      .record(z.string().regex(/\S/), z.enum(['text', 'number']))
+    kind: z.literal('rows-2'),
+    columns: columnsOf(declaredTypes)
       .refine(
-        (columns) => Object.keys(columns).length <= declaredCountMax,
-        `expected at most ${declaredCountMax} columns`,
+        (columns) =>
+          new Set(Object.keys(columns).map(nameKey)).size === Object.keys(columns).length,
+        'expected names that differ in more than letter case',
       )
       .optional(),
   }),
@@ -98,7 +112,7 @@ export async function openProject(folder: string): Promise<Project> {
   }
   const { success, data: project, error } = projectSchema.safeParse(data);
   if (!success) throw wrong(`${projectFile}: ${z.prettifyError(error)}`, error);
-  if (project.input?.kind === 'rows' && project.cut.kind === 'fixed')
+  if (isRowsForm(project.input) && project.cut.kind === 'fixed')
     throw wrong(`${projectFile}: rows cannot be cut by size; expected "cut": {"kind":"lines"}`);
   if (project.table && (project.machine || project.input !== undefined))
     throw wrong(`${projectFile}: the program of a table has neither "machine" nor "input"`);
@@ -137,7 +151,7 @@ const programsFolder = fileURLToPath(new URL('../../programs/', import.meta.url)
 /** The program.json settings for each kind of template. */
 const reads = {
   lines: { input: { kind: 'lines' } },
-  table: { input: { kind: 'rows', columns: { site: 'text', amount: 'number' } } },
+  table: { input: { kind: 'rows-2', columns: { site: 'text', amount: 'number' } } },
   machine: { machine: true },
   step: { table: true },
 } as const;

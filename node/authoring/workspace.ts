@@ -13,7 +13,7 @@ import { folderFiles } from '../program/files.ts';
 import { findFiles } from '../program/find-files.ts';
 import type { FuelLimits } from '../program/fuel.ts';
 import { chooseLimits } from '../program/fuel-limits.ts';
-import { checkParameters, filesInput } from '../program/input.ts';
+import { checkParameters } from '../program/input.ts';
 import { refuseTableProgram } from '../program/kind.ts';
 import { type Items, noItems } from '../program/laws/runner.ts';
 import {
@@ -27,6 +27,7 @@ import { takesFiles } from '../program/output.ts';
 import { type PaidTerms, paidTerms } from '../program/paid-combines.ts';
 import type { Program, SandboxedProgram } from '../program/program.ts';
 import { itemParts } from '../program/smaller-cut.ts';
+import { programInput } from '../reader/program-input.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
 import { loadProgram } from './load-program.ts';
 
@@ -96,7 +97,10 @@ export async function openItems(
     return { sandboxed, items: { ...noItems, count: await countItems(sandboxed) }, notes: [] };
   }
   if (named.length === 0) return { sandboxed, items: noItems, notes: [] };
-  const input = filesInput(await findFiles(named, { mayBeEmpty: takesFiles(program.bytes) }));
+  const input = await programInput(
+    program.bytes,
+    await findFiles(named, { mayBeEmpty: takesFiles(program.bytes) }),
+  );
   const origins: (string | undefined)[] = [];
   const paths: string[] = [];
   const lines: number[] = [];

@@ -9,8 +9,6 @@ import { ClientError } from './error.ts';
 export type PackedFile = {
   /** The name used in messages. */
   readonly path: string;
-  /** Not used. */
-  readonly gunzip?: unknown;
 };
 
 /**

@@ -2,6 +2,7 @@
 import { mark } from '../assert.ts';
 import { concatBytes } from '../bytes.ts';
 import { itemBytesMax } from '../params.ts';
+import { type CurrencyUse, CurrencyWatch } from './currencies.ts';
 import { type DecimalSign, readDecimal } from './decimal.ts';
 import { InputError } from './error.ts';
 import type { FirstRows } from './header-row.ts';
@@ -63,6 +64,7 @@ type Sign = Cell & { readonly is: DecimalSign };
  * @see spec/protocol/execution.md X107 to X115
  */
 export class TableReader {
+  readonly #currencies = new CurrencyWatch();
   readonly #numbers: NumberCells | CellChoice;
   /** Null until it has been detected. */
   #separator: number | null;
@@ -133,6 +135,10 @@ export class TableReader {
       columns: this.#columns,
       doubtful: this.#separator === semicolon && !this.#isSure ? this.#sign : null,
     };
+  }
+
+  mixedCurrencies(): readonly CurrencyUse[] {
+    return this.#currencies.mixed;
   }
 
   /** Number of cells with text after a closing quote. */
@@ -389,7 +395,7 @@ export class TableReader {
       }
       if (at === length && !isLast) return brokenOff;
       const isWanted = this.#numbers === 'all' || this.#wanted[column] === true;
-      if (isWanted && line >= this.#dataLine) this.#number(cell, line);
+      if (isWanted && line >= this.#dataLine) this.#number(cell, column, line);
       if (text[at] !== separator) {
         if (this.#numbers === 'all') this.#dropEmpty(written);
         this.#byte(lineFeed);
@@ -446,7 +452,7 @@ export class TableReader {
   }
 
   /** Converts the last written cell to plain form, if it is a number. */
-  #number(cell: number, line: number): void {
+  #number(cell: number, column: number, line: number): void {
     if (this.#end === cell) return;
     const digits = this.#plainDigits(cell);
     if (digits >= 0) {
@@ -460,6 +466,7 @@ export class TableReader {
       this.#foundOther ??= { line, text };
       return;
     }
+    this.#currencies.add(column, text, line);
     const sign = this.#sign?.is ?? this.#signOf(read, text, line);
     const number = read[sign];
     if (number === null) {

@@ -11,6 +11,9 @@ export const formSection = 'anwansi.input';
 /** The columns that a program needs, by name. Numbers are normalized. */
 export type DeclaredColumns = Readonly<Record<string, 'text' | 'number'>>;
 
+export const declaredTypes = ['text', 'number', 'boolean', 'date', 'time', 'timestamp'] as const;
+export type TypedColumns = Readonly<Record<string, (typeof declaredTypes)[number]>>;
+
 /**
  * The input format of a program. `bytes` is the unchanged file. The other forms are decoded from text
  * files (see `input.ts`): `text` may be cut between words, `lines` only between lines. The rest are
@@ -18,6 +21,8 @@ export type DeclaredColumns = Readonly<Record<string, 'text' | 'number'>>;
  *
  * `rows` and `series` separate data from header rows and totals. In `rows`, every item begins with the
  * header row. `series` has normalized numbers in the column that a job parameter selects.
+ *
+ * `rows-2` has the layout of `rows`. Its items are built by version 2 of the reader, in `node/reader/`.
  *
  * The other table forms pass on every record: `table` keeps cells as they are, `numbers` converts all
  * numbers to plain decimals, and `column` converts only the selected column.
@@ -33,8 +38,12 @@ export type DeclaredColumns = Readonly<Record<string, 'text' | 'number'>>;
 export type InputForm =
   | { readonly kind: 'bytes' | 'text' | 'lines' | 'table' | 'numbers' | 'sql' }
   | NumberedForm
-  | { readonly kind: 'rows'; readonly columns?: DeclaredColumns | undefined }
+  | RowsForm
   | ColumnForm;
+
+type RowsForm =
+  | { readonly kind: 'rows'; readonly columns?: DeclaredColumns | undefined }
+  | { readonly kind: 'rows-2'; readonly columns?: TypedColumns | undefined };
 
 export type NumberedForm = {
   readonly kind: 'numbered' | 'files';
@@ -58,6 +67,11 @@ export function isTableForm({ kind }: InputForm): boolean {
   return !['bytes', 'text', 'lines', 'numbered', 'files'].includes(kind);
 }
 
+/** Whether items begin with a line of column names. */
+export function isRowsForm(form: InputForm | undefined): form is RowsForm {
+  return form?.kind === 'rows' || form?.kind === 'rows-2';
+}
+
 /** Whether items begin with a line that has their index. */
 export function isNumberedForm(form: InputForm): form is NumberedForm {
   return form.kind === 'numbered' || form.kind === 'files';
@@ -77,6 +91,7 @@ const plainKinds = [
   'table',
   'numbers',
   'rows',
+  'rows-2',
   'sql',
   'numbered',
   'files',
@@ -87,8 +102,8 @@ function formText(form: InputForm): string {
   if (isNumberedForm(form))
     return `${form.kind}${form.header ? ' header' : ''}${form.decompress ? ' decompress' : ''}`;
   if (isColumnForm(form)) return `${form.kind} ${form.column} ${form.digits} ${form.digitsMax}`;
-  if (form.kind !== 'rows' || Object.keys(form.columns ?? {}).length === 0) return form.kind;
-  return `rows ${JSON.stringify(form.columns)}`;
+  if (!isRowsForm(form) || Object.keys(form.columns ?? {}).length === 0) return form.kind;
+  return `${form.kind} ${JSON.stringify(form.columns)}`;
 }
 
 function parseForm(text: string): InputForm | null {
@@ -100,24 +115,26 @@ function parseForm(text: string): InputForm | null {
       header: text.includes(' header'),
       decompress: text.endsWith(' decompress'),
     };
-  if (text.startsWith('rows {')) return parseRows(text);
+  if (text.startsWith('rows {')) return parseRows('rows', text);
+  if (text.startsWith('rows-2 {')) return parseRows('rows-2', text);
   const [, kind, column, digits, digitsMax] = columnPattern.exec(text) ?? [];
   if (column === undefined || digits === undefined || column === digits) return null;
   return { kind: kind as ColumnForm['kind'], column, digits, digitsMax: Number(digitsMax) };
 }
 
-function parseRows(text: string): InputForm | null {
+function parseRows(kind: RowsForm['kind'], text: string): InputForm | null {
   let columns: DeclaredColumns;
   try {
-    columns = JSON.parse(text.slice('rows '.length));
+    columns = JSON.parse(text.slice(kind.length));
   } catch {
     return null;
   }
   const entries = Object.entries(columns);
+  const types: readonly string[] = kind === 'rows' ? ['text', 'number'] : declaredTypes;
   const isValid =
     entries.length <= declaredCountMax &&
-    entries.every(([name, type]) => name.trim() !== '' && (type === 'text' || type === 'number'));
-  return isValid && formText({ kind: 'rows', columns }) === text ? { kind: 'rows', columns } : null;
+    entries.every(([name, type]) => name.trim() !== '' && types.includes(type));
+  return isValid && formText({ kind, columns }) === text ? { kind, columns } : null;
 }
 
 /**

@@ -35,6 +35,7 @@ import {
   type InputForm,
   isColumnForm,
   isNumberedForm,
+  isRowsForm,
   isTableForm,
   programForm,
 } from './form.ts';
@@ -85,6 +86,7 @@ export class InputReader {
         0,
         'this is the engine of `anwansi sql`: use that command',
       );
+    refuseTypedRows(form);
     if (isNumberedForm(form))
       throw new ProgramError('PROGRAM_MANIFEST', 0, 'this program takes files, not a stream');
     if (kind === 'rows' && cut.kind === 'fixed')
@@ -267,6 +269,12 @@ export class InputReader {
         `${prefix}line ${tally.doubtful.line} has ${tally.doubtful.text}, which is read as a number ` +
           'below 1000 with three decimals: write whole numbers without groups of three',
       );
+    const [currency, otherCurrency] = this.#table!.mixedCurrencies();
+    if (currency && otherCurrency)
+      notes.push(
+        `${prefix}line ${currency.line} is in ${currency.symbol} and line ${otherCurrency.line} in ${otherCurrency.symbol}, ` +
+          'but the program gets the numbers without their currencies: convert them to one currency',
+      );
     if (firstOther !== null)
       notes.push(
         `${prefix}${several(others, 'cell holds', 'cells hold')} no number, the first in line ${firstOther.line}: ` +
@@ -337,6 +345,13 @@ export class InputReader {
   }
 }
 
+function refuseTypedRows({ kind }: InputForm): void {
+  if (kind !== 'rows-2') return;
+  const reason =
+    'the input form "rows-2" reads files only: for a collection, declare "rows" in program.json';
+  throw new ProgramError('PROGRAM_MANIFEST', 0, reason);
+}
+
 function several(count: number, one: string, many: string): string {
   return `${count} ${count === 1 ? one : many}`;
 }
@@ -350,6 +365,7 @@ export function everyRowParameters(
   parameters: string,
   hasTitles: boolean,
 ): string {
+  refuseTypedRows(form);
   if (form.kind !== 'rows' && form.kind !== 'series') return parameters;
   const isNamed = form.kind === 'series' && typeof givenValue(parameters, form.column) === 'string';
   const wanted = { ...(isNamed && !hasTitles ? {} : { headerLine: +hasTitles }), keepTotals: 1 };
@@ -370,7 +386,7 @@ function withMember(parameters: string, name: string, value: number): string {
 
 /** Length of the header row and index line at the start of an item. Any part of the item needs it too. */
 export function titleBytes(item: Uint8Array, form: InputForm): number {
-  const line = form.kind === 'rows' || isNumberedForm(form) ? item.indexOf(0x0a) + 1 : 0;
+  const line = isRowsForm(form) || isNumberedForm(form) ? item.indexOf(0x0a) + 1 : 0;
   if (!isNumberedForm(form) || !form.header) return line;
   return new RowScanner().rowEnd(item, line) ?? item.length;
 }

@@ -1,4 +1,5 @@
 /** Builds the WebAssembly module for a script: the engine, with the evaluated script in its memory. */
+import { isRowsForm } from '../../../protocol/input/form.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { dataPieces, link, pageBytes } from '../../linker/link.ts';
 import { type BuildOptions, buildFailed, type ProgramSources } from '../languages/compiler.ts';
@@ -26,7 +27,7 @@ export async function scriptModule(
   const used = await usedNames(bundled);
   const setting = {
     entry,
-    takesRows: input?.kind === 'rows',
+    takesRows: isRowsForm(input),
     takesFiles: input?.kind === 'files',
     isTable,
     encodes: !isTable && encodes(bundled, entry, input?.kind === 'files'),

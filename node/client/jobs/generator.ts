@@ -3,7 +3,8 @@
 import { hex } from '../../../protocol/bytes.ts';
 import type { JobState } from '../../../protocol/ledger/job-record.ts';
 import { admittedProgram } from '../../program/admitted.ts';
-import { filesInput, type InputData, memoryFile } from '../../program/input.ts';
+import { type InputData, memoryFile } from '../../program/input.ts';
+import { programInput } from '../../reader/program-input.ts';
 import type { JobWork } from './engine.ts';
 import type { Emit } from './events.ts';
 import { openHost } from './page-host.ts';
@@ -94,12 +95,16 @@ export async function* runJob(
   options: RunOptions,
 ): AsyncGenerator<RunEvent, void, undefined> {
   const { input } = request;
+  // A copy, because the slices of a Node Buffer share its memory.
+  const program = admittedProgram(new Uint8Array(request.program));
   const work = {
-    // A copy, because the slices of a Node Buffer share its memory.
-    program: admittedProgram(new Uint8Array(request.program)),
+    program,
     parameters: parametersOf(request.params),
     // This name appears in errors: “the input of the job is empty”.
-    input: input === undefined ? null : filesInput([memoryFile('of the job', input)]),
+    input:
+      input === undefined
+        ? null
+        : await programInput(program.bytes, [memoryFile('of the job', input)]),
   };
   yield* jobEvents(work, request, options);
 }

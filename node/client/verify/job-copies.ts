@@ -1,8 +1,9 @@
 /** Compares all of the reader's copies with what a receipt or bundle claims, before it is audited. */
 import { untold } from '../../../protocol/receipt/finding.ts';
 import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
-import { filesInput, type InputFile } from '../../program/input.ts';
+import type { InputFile, JobInput } from '../../program/input.ts';
 import { takesFiles } from '../../program/output.ts';
+import { programInput } from '../../reader/program-input.ts';
 import { type SqlQuestion, sqlQuestionOf } from '../../sql/question.ts';
 import { inputTableCountMax, isExportStart, pageFiles } from '../tables/input.ts';
 import { type CopyComparison, type Dependency, notCompared, reportFinding } from './evidence.ts';
@@ -104,10 +105,12 @@ async function compareTables(
   if (copies.files.length === 0 && work.keep === undefined && work.match(cids) === 'same')
     return compared(compareItems({ name, isSingle }, cids, work), { cids });
   const files: readonly InputFile[] = [...tables.flatMap(pageFiles), ...copies.files];
-  const { comparison, copy } = await compareInput(
-    { name, source: filesInput(files), isSingle },
-    work,
-  );
+  // Opened while it is read, so that refused files count as a mismatch.
+  const source: JobInput = {
+    files,
+    read: async (job, keep) => (await programInput(job.program, files)).read(job, keep),
+  };
+  const { comparison, copy } = await compareInput({ name, source, isSingle }, work);
   return compared(comparison, copy);
 }
 

@@ -20,6 +20,7 @@ import { invalidOptions } from '../../../program/job-error.ts';
 import { refuseTableProgram } from '../../../program/kind.ts';
 import { programOutput, takesFiles } from '../../../program/output.ts';
 import type { Program } from '../../../program/program.ts';
+import { programInput } from '../../../reader/program-input.ts';
 import { pageFiles } from '../../tables/input.ts';
 import type { EngineContext, JobWork } from '../engine.ts';
 import { type InputRequest, openInput } from '../job-input.ts';
@@ -76,7 +77,7 @@ export async function programWork(
     throw new ClientError({ code: 'INPUT_NEEDLESS', program: program.name });
   if (table !== undefined) return { ...work, ...(await pagesOf(table, program, context)) };
   const { files, data } = await openInput(request, isWhole, context);
-  return { ...work, input: filesInput(files), data };
+  return { ...work, input: await programInput(program.bytes, files), data };
 }
 
 async function pagesOf(

@@ -78,6 +78,6 @@ test('run rejects a program that skips a header row in every item of a large tab
   expect(await command('program test sales')).toMatchObject({ exitCode: 0 });
   const { exitCode, out, err } = await command('run sales --input large.csv --nodes 4');
   expect([exitCode, JSON.parse(out)]).toEqual([0, { a: 110_000 }]);
-  expect(err).toContain('line 1 has the column titles: id, note, site, amount');
+  expect(err).toContain('the table has the columns id, note, site, amount');
   expect(err).not.toContain('warning');
 });
