@@ -9,13 +9,11 @@ import { roundCountMax } from '../../../protocol/table/round-formats.ts';
 import { loadProgram } from '../../authoring/load-program.ts';
 import type { AppliedBatch, ApplyProgress } from '../../client/tables/apply.ts';
 import { TableError } from '../../client/tables/error.ts';
-import { messagesIn } from '../../client/tables/json-file.ts';
-import { rowsIn } from '../../client/tables/rows-file.ts';
+import { batchIn, rowsIn } from '../../client/tables/rows-file.ts';
 import type { TableSettings } from '../../client/tables/tables.ts';
 import { howMany, stageText, tallyText, versionText } from '../../client/tables/text.ts';
 import { codeEntry } from '../../codes.ts';
 import { defaultLoss } from '../../defaults.ts';
-import { findFiles } from '../../program/find-files.ts';
 import { tableProgram } from '../../program/kind.ts';
 import { plainText, shellWord, withoutControls } from '../../text.ts';
 import { accountKey, keyForms, parseTokens } from '../account/keys.ts';
@@ -25,6 +23,7 @@ import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { parseAdversary, parseLoss } from '../frame/options.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
+import { inputFileOptions, openInputFile } from './input-file.ts';
 import {
   countOption,
   fileOption,
@@ -37,7 +36,7 @@ import {
 } from './open.ts';
 import { tableLines, tableReadCommands } from './read.ts';
 
-/** Limits how many refusals and warnings about a file are printed. */
+/** Limits how many refusals are printed. */
 const shownCountMax = 5;
 
 const programText = 'Folder of a built program, .wasm file, or none.';
@@ -62,19 +61,6 @@ async function writersOf(
   return words.join() === 'nobody' ? [] : Promise.all(words.map((one) => accountKey(one, genesis)));
 }
 
-/** Loads the file readers and finds the input file. Each distinct warning about it is printed once. */
-async function openFile(path: string, { output, signal }: Context) {
-  const [file, another] = await findFiles([path], { mayBeEmpty: true });
-  if (another !== undefined) throw usageError(`${path} is several files`, 'Give one file.');
-  const warned = new Set<string>();
-  const note = (text: string): void => {
-    if (warned.size === 4 * shownCountMax || warned.has(text)) return;
-    warned.add(text);
-    output.warn(`${path}: ${text}`);
-  };
-  return { rowsIn, messagesIn, file: file!, reading: { note, signal } };
-}
-
 function progressText(progress: ApplyProgress): string | null {
   switch (progress.stage) {
     case 'resuming':
@@ -92,7 +78,7 @@ function progressText(progress: ApplyProgress): string | null {
 
 const create = defineCommand({
   name: 'table create',
-  summary: 'Create a table, empty or with the rows of a CSV, TSV or JSON file.',
+  summary: 'Create a table, empty or with the rows of a CSV, JSON, Parquet or Excel file.',
   examples: [
     ['anwansi table create bank --from accounts.csv --key id', 'With the program bank.'],
     ['anwansi table create copy --program none --from rows.jsonl', 'From an export.'],
@@ -102,9 +88,7 @@ const create = defineCommand({
     ...provingOptions,
     program: textOption('PROGRAM', `${programText} Default: the name of the table.`),
     from: { kind: 'source', placeholder: 'FILE', describe: 'Its first rows.' },
-    key: textOption('COLUMN', 'Column or field with the keys. A row is an object of the others.'),
-    text: { kind: 'repeated', placeholder: 'COLUMN', describe: 'A column that stays text.' },
-    headerLine: countOption('N', 'Line of the header row; 0 for none.'),
+    ...inputFileOptions,
     writers,
     loss: {
       ...textOption('P', 'Probability that a wrong state is accepted, over its whole life.'),
@@ -115,9 +99,8 @@ const create = defineCommand({
   run: (context, values) =>
     withTables(context, values, false, async ({ tables, genesis }) => {
       const { output } = context;
-      const { name, from, key, text, headerLine } = values;
-      if (from === undefined && (key ?? text[0] ?? headerLine) !== undefined)
-        throw usageError('--key, --text and --header-line are for a file', 'Add --from FILE.');
+      const { name, from } = values;
+      const source = await openInputFile(from, values, context, 'Add --from FILE.');
       const share = values.adversary === undefined ? null : parseAdversary(values.adversary);
       const requested = {
         lossExponent: parseLoss(values.loss),
@@ -129,8 +112,7 @@ const create = defineCommand({
           throw catalogued(error.code, `there is no program ${plainText(name, 80)}`, hint);
         }),
       };
-      const source = from === undefined ? undefined : await openFile(from, context);
-      const rows = await source?.rowsIn(source.file, { ...source.reading, key, text, headerLine });
+      const rows = source && (await rowsIn(source.file, source.options));
       const again = `anwansi table delete ${shellWord(name)}, and create it again`;
       let isLoading = false;
       context.onExit(() => {
@@ -198,12 +180,17 @@ const apply = defineCommand({
   ],
   arguments: {
     table,
-    file: { kind: 'source', optional: true, describe: 'Lines of {"key":…,"message":…}.' },
+    file: {
+      kind: 'source',
+      optional: true,
+      describe: 'Lines of {"key":…,"message":…}, or a table such as CSV.',
+    },
   },
   options: {
     ...provingOptions,
     each: textOption('JSON', 'A message for each row that exists, before those of the file.'),
     edit: { kind: 'flag', describe: 'The lines are {"key":…,"value":…}; null deletes a row.' },
+    ...inputFileOptions,
     expect: countOption('VERSION', 'Fail unless the table has this version.'),
     receipt: fileOption('Output file for the receipt, also of a failure.'),
     refusals: fileOption('Output file for the refused messages, as lines of JSON.'),
@@ -232,7 +219,15 @@ const apply = defineCommand({
     return withTables(context, values, false, async ({ tables, table }) => {
       for (const file of [receiptFile, refusalsFile])
         if (file !== undefined) await checkTarget(file);
-      const source = values.file === undefined ? undefined : await openFile(values.file, context);
+      const source = await openInputFile(values.file, values, context, 'Give a file of messages.');
+      const messages =
+        source && (await batchIn(source.file, values.edit ? 'value' : 'message', source.options));
+      if (messages === null && values.each === undefined)
+        throw catalogued(
+          'TABLE_BATCH',
+          `${plainText(values.file!, 200)} has no messages, so the table is unchanged`,
+          'Skip this file, or add messages to it.',
+        );
       const { ticketFolder } = await import('./tickets.ts');
       const tickets = await ticketFolder(dataDirectory(context, values.dataDir));
       let isReported = false;
@@ -252,11 +247,7 @@ const apply = defineCommand({
         .apply(table, {
           ...requested,
           tickets,
-          messages: source?.messagesIn(
-            source.file,
-            values.edit ? 'value' : 'message',
-            source.reading,
-          ),
+          messages: messages ?? undefined,
           onProgress: (progress) => {
             const text = progressText(progress);
             if (text !== null) output.note(text);

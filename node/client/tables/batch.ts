@@ -112,17 +112,18 @@ export async function* batchesOf(
   if (bytes > 0) yield batch();
 }
 
+export function tooManyMessages(line: number): TableError {
+  return new TableError(
+    'TABLE_TOO_LARGE',
+    `a batch has at most ${lineCountMax} messages, and line ${line} is the first beyond them`,
+    { line },
+  );
+}
+
 /** Null if there is no message. @throws TableError TABLE_BATCH, TABLE_TOO_LARGE */
 export async function oneBatch(entries: Streamed<TableMessage | TableRow>) {
   for await (const batch of batchesOf(entries, roundBytesMax + 1)) {
-    if (batch.count > lineCountMax) {
-      const line = batch.lineOf(lineCountMax + 1);
-      throw new TableError(
-        'TABLE_TOO_LARGE',
-        `a batch has at most ${lineCountMax} messages, and line ${line} is the first beyond them`,
-        { line },
-      );
-    }
+    if (batch.count > lineCountMax) throw tooManyMessages(batch.lineOf(lineCountMax + 1));
     if (batch.bytes.length <= roundBytesMax) return batch;
     const fitting = batch.bytes.subarray(0, roundBytesMax);
     const line = batch.lineOf(fitting.reduce((sum, byte) => sum + Number(byte === 0x0a), 1));

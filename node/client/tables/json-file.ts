@@ -3,9 +3,10 @@ import { parseJson } from '../../../protocol/json.ts';
 import { unpacked } from '../../program/decompress.ts';
 import type { InputFile } from '../../program/input.ts';
 import { decoded } from '../../reader/decode.ts';
-import { jsonObjects } from '../../sql/legacy/json.ts';
+import { jsonObjects } from '../../reader/json.ts';
 import type { TableMessage, TableRow } from './batch.ts';
 import { quoted, TableError } from './error.ts';
+import { keepsDigits } from './exact-number.ts';
 
 export type ReadingOptions = {
   /** Receives notes about the file, each time the file is read. */
@@ -24,9 +25,27 @@ export function textOf(file: InputFile, { note, signal }: ReadingOptions) {
 
 type Fields = Readonly<Record<string, unknown>>;
 
+/** The first number in a JSON text that has more digits than a row preserves. */
+function roundedNumber(json: string): string | undefined {
+  if (!/[\d.]{17}|\d[eE]-\d{3}/.test(json)) return undefined;
+  const numbers = json
+    .replace(/\\./g, '')
+    .replace(/"[^"]*"/g, '')
+    .match(/-?\d[\d.eE+-]*/g);
+  return numbers?.find((text) => !keepsDigits(text));
+}
+
 export async function* objectsOf(file: InputFile, options: ReadingOptions) {
+  let rounded: string | undefined;
   for await (const some of jsonObjects(textOf(file, options), (...why) => refuse(file, ...why)))
     yield some.map(([text, line]): readonly [Fields, number] => {
+      if (rounded === undefined) {
+        rounded = roundedNumber(text);
+        if (rounded !== undefined)
+          options.note(
+            `line ${line} has the number ${quoted(rounded)}, which is rounded to ${Number(rounded)}; to keep all digits, write it as a string`,
+          );
+      }
       try {
         return [parseJson(text) as Record<string, unknown>, line];
       } catch {

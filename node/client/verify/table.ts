@@ -150,7 +150,11 @@ async function readBatch(
   if (file === undefined || other !== undefined)
     throw new VerifyError('input', 'a transition has one batch, so the input must be one file');
   const note = (text: string): void => void notes.push(text);
-  const batch = await oneBatch(messagesIn(file, isEdit ? 'value' : 'message', { note, signal }));
+  const { batchIn } = await import('../tables/rows-file.ts');
+  // A stream can be read only once, which is enough for JSON alone.
+  const read = file.bytes === null ? messagesIn : batchIn;
+  const messages = await read(file, isEdit ? 'value' : 'message', { note, signal });
+  const batch = await oneBatch(messages ?? []);
   return { name: input.name, bytes: batch?.bytes ?? new Uint8Array() };
 }
 
