@@ -124,3 +124,14 @@ test(
     expect(copy.document.data.root).toBe((await table('status odd --json')).document.data.root);
   },
 );
+
+test('a CSV batch adds to a decimal balance, and an empty batch names its file', slow, async () => {
+  writeFileSync(join(directory, 'money.csv'), 'id,cents\na,100.00\nb,20.50\n');
+  writeFileSync(join(directory, 'pay.csv'), 'key,to,cents\na,b,5\n');
+  writeFileSync(join(directory, 'none.jsonl'), '');
+  await table('create money --program bank --from money.csv --key id');
+  await table('apply money pay.csv');
+  expect((await table('get money b --json')).document.data.value).toEqual({ cents: 25.5 });
+  const { document } = await table('apply money none.jsonl --json');
+  expect(JSON.stringify(document)).toMatch(/TABLE_BATCH.*none\.jsonl has no messages/);
+});
