@@ -16,6 +16,8 @@ const commandMsMax = 900_000;
 /** Milliseconds between two looks at the memory of a command. */
 const lookMs = 100;
 const main = fileURLToPath(new URL('../node/anwansi.mjs', import.meta.url));
+/** An installed checkout of an earlier release, to compare with. */
+const released = process.env.BENCH_RELEASED;
 
 export const queryOf = (table: string): string =>
   `select g, count(*), avg(x) from ${table} group by g order by g`;
@@ -33,12 +35,17 @@ async function run(effort: Effort): Promise<readonly Row[]> {
       await writeTable(join(folder, 'big.csv'), size * megabyte);
       const ours: Taken<Ended>[] = [];
       const theirs: Taken<Ended>[] = [];
+      const before: Taken<Ended>[] = [];
       for (let left = effort.runs(3); left > 0; left--) {
         const shell = ['-csv', ':memory:', '.import big.csv big', queryOf('big')];
         theirs.push(await take(() => command('sqlite3', shell, folder)));
         const words = [main, 'sql', queryOf("'big.csv'"), '--nodes', '4', '--format', 'csv'];
         ours.push(await take(() => command(process.execPath, words, folder)));
         checkSame(ours.at(-1)!.value.output, theirs.at(-1)!.value.output);
+        if (released === undefined) continue;
+        const old = words.with(0, join(released, 'node/anwansi.mjs'));
+        before.push(await take(() => command(process.execPath, old, folder)));
+        checkSame(before.at(-1)!.value.output, theirs.at(-1)!.value.output);
       }
       const row = (what: string, unit: string, of: (taken: typeof ours) => number[]): Row =>
         paired(`${size} MB, ${what}`, unit, of(ours), { name: 'sqlite3', values: of(theirs) });
@@ -49,6 +56,13 @@ async function run(effort: Effort): Promise<readonly Row[]> {
           taken.map(({ value }) => value.peakMb),
         ),
       );
+      if (released !== undefined)
+        rows.push(
+          paired(`${size} MB, processor time`, 'ms', processor(ours), {
+            name: 'released',
+            values: processor(before),
+          }),
+        );
       costs.push([size, spread(wall(ours)).median]);
     }
     return [...rows, growthRow('wall time, as the file grows', costs)];

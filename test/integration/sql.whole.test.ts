@@ -212,7 +212,7 @@ describe('real files', () => {
       anwansi(['verify', 'join.receipt', '--trust', 'dev', '--input', ...files]);
     const both = await told(airports, flights);
     expect(both.out).toMatch(
-      /^engine +.*SQLite.*\nquery +select state, .*\ntable +a, within the program: iata, .*\n.*SHA-256 \w{64}\n/m,
+      /^engine +.*SQLite.*\nquery +select state, .*\nreader +version 2\ntable +a, within the program: iata, .*\n.*SHA-256 \w{64}\n/m,
     );
     expect([both.exitCode, both.out]).toEqual([
       0,

@@ -166,20 +166,24 @@ test('the decimal places of a column are determined across all files', async () 
 test('one manifest serves all queries, with the columns and types of all files', async () => {
   const { source, compare } = folderOf('tables', {
     'a.csv': 'id,x,zip\n1,2,100\n2,3,200\n',
-    'b.jsonl': '{"X":4,"id":3}\n{"id":4,"extra":"yes"}\n',
+    'b.jsonl': '{"X":4,"id":3}\n{"id":4,"extra":"some"}\n',
     'c.gz': gzipSync('zip;id\n300;5\n400;6\n'),
   });
   const query = (text: string): Form => ({
     program: new Uint8Array(),
     input: (files) =>
-      sqlInput({ query: parseQuery(text), version: 2, options: {} }, { name: 't', files }, []),
+      sqlInput(
+        { query: parseQuery(text), version: 2, options: { allColumns: true } },
+        { name: 't', files },
+        [],
+      ),
   });
   const sums = query('select zip, sum(x), max(extra) from t group by 1');
   expect((await compare(sums)).all.reading).toBe('t: 6 rows; x integer, zip integer, extra text');
   expect((await compare(query('select count(*) from t'))).cut).toEqual([]);
   writeFileSync(join(source, 'd.csv'), 'id,x,zip\n7,0.5,007\n');
   const { all, cut } = await compare(sums);
-  expect([cut, all.reading]).toEqual([['d.csv'], 't: 7 rows; x real, zip text, extra text']);
+  expect([cut, all.reading]).toEqual([['d.csv'], 't: 7 rows; x decimal, zip text, extra text']);
   rmSync(join(source, 'b.jsonl'));
   expect((await compare(query('select sum(x) from t'))).cut).toEqual(['c.gz', 'd.csv']);
 });
