@@ -8,13 +8,6 @@ export { formatStateKey, readStateEntry, type StateReading } from './ledger/stat
 export { type Cid, formatCid, parseCid } from './merkle/blob.ts';
 export { formatRatio, type Ratio } from './ratio.ts';
 export { ReceiptError, StateProofError, TrustError } from './receipt/error.ts';
-export {
-  type AuditVerdict,
-  type Check,
-  checks,
-  type Finding,
-  type FindingStatus,
-} from './receipt/finding.ts';
 export { type Assurance, assuranceSentence, plainAssurance } from './receipt/job/assurance.ts';
 export {
   type Audit,
@@ -79,3 +72,10 @@ export {
   type Renewal,
   type Trust,
 } from './receipt/trust/trust.ts';
+export {
+  type AuditVerdict,
+  type Check,
+  checks,
+  type Finding,
+  type FindingStatus,
+} from './receipt/verdict.ts';

@@ -91,7 +91,9 @@ describe('tables', () => {
       const found = source.matchAll(/(?:tooLarge\(|'TABLE_TOO_LARGE',)\s*['`](.*)['`]/g);
       return [...found].map(([, detail]) => detail!.replace(/\$\{(\w+)\}/g, '<$1>'));
     };
-    expect(['table/gather.ts', 'table/step.ts', 'ledger/tables/work.ts'].map(detailsIn)).toEqual([
+    expect(
+      ['table/gather-and-split.ts', 'table/step.ts', 'ledger/tables/run-lane.ts'].map(detailsIn),
+    ).toEqual([
       [
         'a table has at most <tableBytesMax> bytes in <pageCountMax> pages',
         'a transition joins at most <roundBytesMax> bytes of pages',

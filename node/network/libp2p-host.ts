@@ -10,8 +10,8 @@ import { yamux } from '@libp2p/yamux';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { protocolName } from '../../protocol/params.ts';
-import type { BanList } from './bans.ts';
 import { type Discovery, discovery } from './discovery.ts';
+import type { BanList } from './expiring-peer-list.ts';
 import { gossipOptions } from './gossip.ts';
 import {
   connectionCountMax,

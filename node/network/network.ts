@@ -8,7 +8,7 @@
  *   validated before it is relayed; a peer that sends invalid ones loses score.
  * - *Requests* (`requests.ts`, `responses.ts`) fetch blocks and blobs over streams that stay open.
  * - *Peers*: `peers.ts` redials known peers with backoff, `discovery.ts` finds new ones, and
- *   `watchdog.ts` bans peers with a low score.
+ *   `ban-and-repair.ts` bans peers with a low score.
  * - *Blobs* (`blob-fetch.ts`) come from several peers at once; `peer-choice.ts` picks the peers.
  * - `directory.ts` stores and finds address records.
  * - `relay.ts` sends requests to nodes that cannot be dialed, through a common peer. `relay-quota.ts`
@@ -26,10 +26,11 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { assert, mark } from '../../protocol/assert.ts';
 import type { Network, NetworkHandlers, Topic } from '../interfaces.ts';
-import { type BanList, banList } from './bans.ts';
+import { hangUp, startWatchdog, type Watchdog } from './ban-and-repair.ts';
 import { type AddressDirectory, addressDirectory } from './directory.ts';
 import { type ReportedPeer, type Searches, startSearches } from './discovery.ts';
 import { NetworkError } from './error.ts';
+import { type BanList, banList } from './expiring-peer-list.ts';
 import { type Gossip, startGossip } from './gossip.ts';
 import { createHost, type Host, listeningOf, stopHost } from './libp2p-host.ts';
 import {
@@ -51,7 +52,6 @@ import {
 } from './peers.ts';
 import { createAsker, type Requester } from './requests.ts';
 import { registerAnswers } from './responses.ts';
-import { hangUp, startWatchdog, type Watchdog } from './watchdog.ts';
 
 /** Bytes of the seed of a peer id. */
 const seedBytes = 32;

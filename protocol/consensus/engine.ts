@@ -42,8 +42,8 @@ import {
   withRecord,
 } from './state.ts';
 import { count, emptyTally, keep, room } from './tally.ts';
-import { nextWake, rebased, skipDueAt } from './timer.ts';
 import { onAnnounced, onCertificate, onProposed, onValidated, onVote } from './validate.ts';
+import { nextWake, rebased, skipDueAt } from './view-timeout.ts';
 import { castVote, type EngineDraft, follow, wantBlock } from './vote-and-finalize.ts';
 
 export type {

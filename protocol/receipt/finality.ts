@@ -7,7 +7,7 @@
  *   seats of a later epoch from those of an earlier one.
  * - `inclusion.ts` proves block items and older headers under a final header.
  * - `chain-time.ts`, `early-votes.ts` and `signers.ts` detect signatures that a reader cannot rely on.
- * - `finding.ts` turns the findings of an audit into a verdict.
+ * - `verdict.ts` turns the findings of an audit into a verdict.
  * - `magic.ts` and `kind.ts` recognize a file by its first bytes.
  *
  * The formats and their audits are in the subfolders: `job/` for job receipts, `state/` for state
@@ -34,7 +34,6 @@ import { verifyInclusion } from '../merkle/list.ts';
 import { verifyMapProof } from '../merkle/proof.ts';
 import { isKnownVersion, versionAt } from '../versions.ts';
 import { isFuture, whyImpossible } from './chain-time.ts';
-import { type CheckOutcome, fails, holds, untold } from './finding.ts';
 import { followHandovers, type SeatSet } from './handover.ts';
 import { neededHeights } from './job/heights.ts';
 import type { Receipt } from './job/receipt.ts';
@@ -42,6 +41,7 @@ import { type Signers, signersOf } from './signers.ts';
 import { genesisHeader } from './trust/genesis-header.ts';
 import { confirmedRenewal, otherSuccession, staleSeats } from './trust/renewal.ts';
 import { isDevGenesis, sameSeats, type Trust } from './trust/trust.ts';
+import { type CheckOutcome, fails, holds, untold } from './verdict.ts';
 import { finalVotesFault } from './votes.ts';
 
 /** The network of a receipt or state proof. */

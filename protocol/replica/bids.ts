@@ -15,7 +15,7 @@ import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { machinePrice } from '../ledger/contract-calls.ts';
 import { offenderOf } from '../ledger/epochs/evidence.ts';
 import { StateCursor } from '../ledger/state.ts';
-import { emptySize, tableDepositOf } from '../ledger/tables/run.ts';
+import { emptySize, tableDepositOf } from '../ledger/tables/lifecycle-and-deposit.ts';
 import { transactionsWeightMax, transactionWeight } from '../ledger/weight.ts';
 import { total } from '../machine/value.ts';
 import { blockTransactionCountMax } from '../params.ts';

@@ -7,7 +7,7 @@
  * - A *batch* is a list of messages to rows. A *transition* applies a batch atomically, in *rounds*.
  *   The first round delivers the batch's messages, and each later round delivers the messages that the
  *   previous round sent.
- * - A *gather* (`gather.ts`) sorts the messages of a round by page, and groups the pages into *parts*.
+ * - A *gather* (`gather-and-split.ts`) sorts the messages of a round by page, and groups the pages into *parts*.
  * - A *step* (`step.ts`) applies the messages of one part by calling the program (`call.ts`). Parts
  *   share no rows, so they can run in any order and on any seats. Their values combine by union.
  * - *Holders* (`holders.ts`) are the seats that store a page.
@@ -18,7 +18,7 @@
  * The rules are in spec/protocol/table.md.
  */
 import { type TableFailure, tableFailure } from './failure.ts';
-import { gather } from './gather.ts';
+import { gather } from './gather-and-split.ts';
 import { blobsOf, type TableWork } from './host.ts';
 import { type PageLimits, pageLimits } from './page.ts';
 import { type Gathered, type GatherInput, type RoundInput, steppedCodec } from './round-formats.ts';

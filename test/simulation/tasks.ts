@@ -5,7 +5,7 @@ import { turnInput } from '../../protocol/ledger/machines/outcome.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { laneInput } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { runTableLane } from '../../protocol/ledger/tables/work.ts';
+import { runTableLane } from '../../protocol/ledger/tables/run-lane.ts';
 import { encodedTurns } from '../../protocol/machine/shared-lane.ts';
 import { textOf } from '../../protocol/machine/value.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';

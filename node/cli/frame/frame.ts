@@ -24,14 +24,14 @@ import { Command as CommanderCommand, CommanderError } from 'commander';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { poll, withTimeout } from '../../async.ts';
 import { codeEntry } from '../../codes.ts';
-import { JobError } from '../../program/job-error.ts';
 import { MachineError } from '../../program/machine-error.ts';
-import { systemReason, systemRefusal } from '../../system-error.ts';
+import { systemReason } from '../../system-error.ts';
 import { removeTemporaryFolders } from '../../temporary.ts';
 import { nearestWord } from '../../text.ts';
 import type { Command, Context, FoundCommand } from './command.ts';
 import { asCalled, commandName } from './command-name.ts';
 import { CliError, type ExitCode, exitCodeMeanings, exitCodes, usageError } from './error.ts';
+import { exitCodeOf, hintOf, ofSystem, stackOf } from './error-to-exit-code.ts';
 import { type OutputFrame, openOutput, type TextStream } from './output.ts';
 
 /** Signals that end a command, and EPIPE for closed output. */
@@ -221,43 +221,6 @@ function report(output: OutputFrame, thrown: unknown, verbose: boolean): number 
   const blame = error instanceof MachineError ? error.detail : {};
   output.end({ code, message, hint: hintOf(error), retryable, ...blame }, false);
   return exitCode;
-}
-
-/** Converts errors of the operating system to errors with a code; returns others unchanged. */
-function ofSystem(error: unknown): unknown {
-  const refusal = systemRefusal(error);
-  if (refusal === null) return error;
-  const { code, message } = refusal;
-  const { remedy = '', exitCode } = codeEntry(code) ?? {};
-  const hint = `${remedy}\nMore: anwansi explain ${code}`;
-  return new CliError(
-    { code, message, hint, exitCode: exitCode ?? exitCodes.usage },
-    { cause: error },
-  );
-}
-
-function exitCodeOf(error: unknown): ExitCode {
-  if (error instanceof CliError) return error.detail.exitCode;
-  if (error instanceof ProtocolError)
-    return codeEntry(error.code)?.exitCode ?? exitCodes.unexpected;
-  return exitCodes.unexpected;
-}
-
-function hintOf(error: unknown): string {
-  if (error instanceof CliError) return error.detail.hint;
-  if (error instanceof JobError && error.detail.hint !== undefined) return error.detail.hint;
-  if (error instanceof ProtocolError) {
-    const remedy = codeEntry(error.code)?.remedy;
-    return remedy === undefined ? '' : `${remedy}\nMore: anwansi explain ${error.code}`;
-  }
-  return 'This is a bug. Run it again with -v for the stack, and report both.';
-}
-
-function stackOf(error: unknown): string {
-  let text = '';
-  for (let at = error; at instanceof Error; at = at.cause)
-    text += `${text === '' ? '' : '\ncaused by '}${at.stack ?? at.message}`;
-  return text === '' ? String(error) : text;
 }
 
 function build(

@@ -1,8 +1,8 @@
 /** Prints the verifier's report: what was computed, the result, its assurance, and the verdict. */
 import { hex } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
-import type { AuditVerdict } from '../../../protocol/receipt/finding.ts';
 import { developmentSentence } from '../../../protocol/receipt/signers.ts';
+import type { AuditVerdict } from '../../../protocol/receipt/verdict.ts';
 import { reportDocument } from '../../client/verify/document.ts';
 import type { Fact, ReportFinding } from '../../client/verify/evidence.ts';
 import type { ComparedOutput } from '../../client/verify/job.ts';

@@ -14,7 +14,7 @@
  */
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { machinePrice } from '../../../protocol/ledger/contract-calls.ts';
-import { mayWrite } from '../../../protocol/ledger/tables/run.ts';
+import { mayWrite } from '../../../protocol/ledger/tables/lifecycle-and-deposit.ts';
 import {
   queuedCountMax,
   type TableHead,

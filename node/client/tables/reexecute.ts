@@ -3,7 +3,7 @@ import { hex, joinBytes } from '../../../protocol/bytes.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { type Cid, listBlob } from '../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
-import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/finding.ts';
+import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/verdict.ts';
 import type { TableFailure } from '../../../protocol/table/failure.ts';
 import { pageCodec } from '../../../protocol/table/page.ts';
 import { runTransition, type TransitionResult } from '../../../protocol/table/table.ts';

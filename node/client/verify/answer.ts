@@ -2,7 +2,6 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import type { Message } from '../../../protocol/machine/value.ts';
-import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/finding.ts';
 import { identify, type ProgramIdentity } from '../../../protocol/receipt/job/question.ts';
 import { frontVersion } from '../../../protocol/receipt/magic.ts';
 import {
@@ -13,6 +12,7 @@ import {
 } from '../../../protocol/receipt/state/answer-proof.ts';
 import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import type { StateTerms } from '../../../protocol/receipt/state/terms.ts';
+import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/verdict.ts';
 import { MachineError } from '../../program/machine-error.ts';
 import { oneLine } from '../../text.ts';
 import {

@@ -9,7 +9,6 @@ import {
   smaller,
   zero,
 } from '../../../protocol/ratio.ts';
-import { type CheckOutcome, untold } from '../../../protocol/receipt/finding.ts';
 import {
   type Assurance,
   checkPolicy,
@@ -17,6 +16,7 @@ import {
 } from '../../../protocol/receipt/job/assurance.ts';
 import { checkTerms, termsSentence } from '../../../protocol/receipt/state/terms.ts';
 import { type Policy, policyLoss } from '../../../protocol/receipt/trust/trust.ts';
+import { type CheckOutcome, untold } from '../../../protocol/receipt/verdict.ts';
 import type { ErrorBound } from './evidence.ts';
 import { sentence } from './text.ts';
 

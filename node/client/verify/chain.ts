@@ -1,6 +1,6 @@
 /** Compares the reader's files with the outputs of a job, and follows a chain of jobs. */
 import { mark } from '../../../protocol/assert.ts';
-import { type CheckOutcome, holds, untold, verdictOf } from '../../../protocol/receipt/finding.ts';
+import { type CheckOutcome, holds, untold, verdictOf } from '../../../protocol/receipt/verdict.ts';
 import {
   compareOutputs,
   isPassedOver,
@@ -10,9 +10,9 @@ import {
 import { digestOf, type OutputFile, outputFiles } from '../../outputs/files.ts';
 import { type InputFile, memoryFile } from '../../program/input.ts';
 import { chainBound } from './bounds.ts';
-import { type CommonReport, conclude } from './conclude.ts';
 import { type FileEvidence, reportFinding } from './evidence.ts';
 import { type JobFields, jobEvidence } from './job.ts';
+import { type CommonReport, conclude } from './report.ts';
 import type { ReaderCopies, VerifyRequest } from './request.ts';
 
 export type JobReport = CommonReport & JobFields;

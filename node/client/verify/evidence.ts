@@ -1,10 +1,10 @@
 /** What the reader of one kind of file finds out. `report.ts` turns it into a verdict. */
 
-import type { CheckOutcome, Finding } from '../../../protocol/receipt/finding.ts';
 import type { Assurance } from '../../../protocol/receipt/job/assurance.ts';
 import type { Signers } from '../../../protocol/receipt/signers.ts';
 import type { StateTerms } from '../../../protocol/receipt/state/terms.ts';
 import type { SignedHistory } from '../../../protocol/receipt/trust/renewal.ts';
+import type { CheckOutcome, Finding } from '../../../protocol/receipt/verdict.ts';
 import type { CopyRole } from './kinds.ts';
 
 /** The outcome of one check. Only the checks of jobs have a `lane`. */

@@ -2,10 +2,10 @@
 
 import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
-import type { CheckOutcome } from '../../../protocol/receipt/finding.ts';
 import type { Audit, FoldOutcome, FoldWork } from '../../../protocol/receipt/job/audit.ts';
 import type { ReexecutedSubtask } from '../../../protocol/receipt/job/reexecution.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
+import type { CheckOutcome } from '../../../protocol/receipt/verdict.ts';
 import type { OutputCopy } from '../../outputs/compare.ts';
 import type { InputFile } from '../../program/input.ts';
 import type { Shims } from '../../program/linked-modules.ts';

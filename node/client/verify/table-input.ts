@@ -1,8 +1,8 @@
 /** Reads the side file RECEIPT.table, which proves the versions of the tables that a job read. */
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { verifyListBlob } from '../../../protocol/merkle/blob.ts';
-import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/finding.ts';
 import { auditTableProof, tableTerms } from '../../../protocol/receipt/table/audit.ts';
+import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/verdict.ts';
 import { pagesOfList } from '../../../protocol/table/page.ts';
 import { oneLine } from '../../text.ts';
 import { TableError } from '../tables/error.ts';

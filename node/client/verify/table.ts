@@ -2,13 +2,13 @@
 import { sameBytes } from '../../../protocol/bytes.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { holds } from '../../../protocol/receipt/finding.ts';
 import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import {
   auditTableProof,
   type ProvedOfTable,
   tableTerms,
 } from '../../../protocol/receipt/table/audit.ts';
+import { holds } from '../../../protocol/receipt/verdict.ts';
 import { oneBatch } from '../tables/batch.ts';
 import { messagesIn } from '../tables/json-file.ts';
 import { VerifyError } from './error.ts';

@@ -9,20 +9,20 @@
  *    returns *evidence* (`evidence.ts`): findings, signed parts, error bounds and dependencies. The
  *    readers are `job.ts` (with `chain.ts` for outputs and later jobs), `state.ts`, `table.ts` and
  *    `answer.ts`.
- * 3. `conclude.ts` applies the rules that are common to all kinds, and gives the verdict.
+ * 3. `report.ts` applies the rules that are common to all kinds, and gives the verdict.
  *
  * `document.ts` has the JSON form of a report. A new kind needs an entry in `kinds.ts`, a reader, and a
  * row in the matrix of test/node/client/verify/matrix.whole.test.ts.
  */
 import { unreachable } from '../../../protocol/assert.ts';
-import { untold } from '../../../protocol/receipt/finding.ts';
+import { untold } from '../../../protocol/receipt/verdict.ts';
 import { type AnswerFields, answerEvidence } from './answer.ts';
 import { type ChainFields, chainEvidence, outputEvidence } from './chain.ts';
-import { type CommonReport, conclude } from './conclude.ts';
 import { VerifyError } from './error.ts';
 import { type FileEvidence, reportFinding } from './evidence.ts';
 import type { JobFields } from './job.ts';
 import { type CopyRole, type FileKind, fileKindOf, fileKinds } from './kinds.ts';
+import { type CommonReport, conclude } from './report.ts';
 import type { ReaderCopies, VerifyRequest } from './request.ts';
 import { type StateFields, stateEvidence } from './state.ts';
 import { type TableFields, tableEvidence } from './table.ts';

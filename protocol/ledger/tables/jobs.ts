@@ -11,7 +11,7 @@ import { jobEscrow, openJob } from '../jobs/order.ts';
 import type { TableTask, TaskLedger } from '../tasks/store.ts';
 import { turnLossExponent } from '../tasks/task.ts';
 import { dropTask } from './job-slots.ts';
-import { endRun, failRun, goOn, requestFault } from './run.ts';
+import { endRun, failRun, goOn, requestFault } from './lifecycle-and-deposit.ts';
 import { type TableHead, type TableRun, tableStore } from './store.ts';
 import { beginStoring } from './storing.ts';
 import { gatherTask, stepTask } from './task.ts';

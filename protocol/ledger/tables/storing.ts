@@ -10,7 +10,7 @@ import type { BlockContext } from '../context.ts';
 import { survives } from '../item-fault.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import { backlogLimit, behind, catchUp } from '../weight.ts';
-import { endRun, failRun, lackOfRoom, sizeOf } from './run.ts';
+import { endRun, failRun, lackOfRoom, sizeOf } from './lifecycle-and-deposit.ts';
 import { dueCountMax, type TableHead, type TableRun, tableStore } from './store.ts';
 
 /** Holders get this many seconds to store the pages, plus one second per MiB of the table. */

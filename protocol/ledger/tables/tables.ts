@@ -4,9 +4,9 @@
  * The ledger stores the *head* of a table, but none of its rows. A batch goes through these stages:
  *
  * 1. A transaction puts it into the table's *queue* (this file).
- * 2. It becomes the table's only *run* (`run.ts`).
+ * 2. It becomes the table's only *run* (`lifecycle-and-deposit.ts`).
  * 3. The ledger orders its gathers and steps as jobs, one after another (`jobs.ts`). They wait in the
- *    task queue, so they are subject to the block's weight limit. `work.ts` is what their seats
+ *    task queue, so they are subject to the block's weight limit. `run-lane.ts` is what their seats
  *    compute.
  * 4. When no messages are left, the holders of the new pages confirm that they store them
  *    (`storing.ts`).
@@ -33,7 +33,7 @@ import {
   tableDepositOf,
   unbegun,
   writeRecord,
-} from './run.ts';
+} from './lifecycle-and-deposit.ts';
 import { queuedCountMax, type TableHead, type TransitionRequest, tableStore } from './store.ts';
 import { noteStored } from './storing.ts';
 

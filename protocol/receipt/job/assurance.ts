@@ -16,8 +16,8 @@ import { jointBound, laneBound } from '../../sampling/accept-table.ts';
 import { acceptedRisk, drawBudget } from '../../sampling/plan.ts';
 import { versionAt } from '../../versions.ts';
 import type { HeaderAt, Network, ProvedRecord } from '../finality.ts';
-import { type CheckOutcome, holds, untold } from '../finding.ts';
 import { type Policy, policyAdversarial, policyLoss } from '../trust/trust.ts';
+import { type CheckOutcome, holds, untold } from '../verdict.ts';
 import type { AuditedLane } from './lane.ts';
 
 /** The assurance of a result. All probabilities are exact. */

@@ -46,6 +46,8 @@ import {
   networkOfJob,
   type ProvedRecord,
 } from '../finality.ts';
+import type { Signers } from '../signers.ts';
+import type { Trust } from '../trust/trust.ts';
 import {
   type AuditVerdict,
   type Check,
@@ -58,9 +60,7 @@ import {
   skips,
   untold,
   verdictOf,
-} from '../finding.ts';
-import type { Signers } from '../signers.ts';
-import type { Trust } from '../trust/trust.ts';
+} from '../verdict.ts';
 import { type Assurance, assuranceOf, checkPolicy } from './assurance.ts';
 import { checkDraw, checkJob } from './draw.ts';
 import { type AuditedLane, checkLane, type LaneReport, laneReport, permutations } from './lane.ts';

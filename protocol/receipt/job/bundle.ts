@@ -8,6 +8,9 @@ import type { Cid } from '../../merkle/cid.ts';
 import { listRoot } from '../../merkle/list.ts';
 import { cidBytes, fuelCallMax, fuelFoldMax, itemCountMax, programBytesMax } from '../../params.ts';
 import { add, one as certain, type Ratio, smaller } from '../../ratio.ts';
+import { frontVersion } from '../magic.ts';
+import { jointSigners } from '../signers.ts';
+import type { Trust } from '../trust/trust.ts';
 import {
   type Check,
   type CheckOutcome,
@@ -17,10 +20,7 @@ import {
   holds,
   untold,
   verdictOf,
-} from '../finding.ts';
-import { frontVersion } from '../magic.ts';
-import { jointSigners } from '../signers.ts';
-import type { Trust } from '../trust/trust.ts';
+} from '../verdict.ts';
 import { type Assurance, checkPolicy } from './assurance.ts';
 import { type Audit, type AuditOptions, auditReceipt } from './audit.ts';
 import { omitsProgram, programAmong } from './named-program.ts';

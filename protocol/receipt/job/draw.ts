@@ -17,8 +17,8 @@ import { blockJobCountMax } from '../../params.ts';
 import { skippedViews } from '../../sampling/plan.ts';
 import { featuresOf, versionAt } from '../../versions.ts';
 import { type HeaderAt, type Network, type ProvedRecord, short } from '../finality.ts';
-import { type CheckOutcome, fails, holds } from '../finding.ts';
 import { isFirstItem, pathRoot } from '../inclusion.ts';
+import { type CheckOutcome, fails, holds } from '../verdict.ts';
 import type { Receipt } from './receipt.ts';
 
 /** @see spec/protocol/receipt.md V22 to V24 */

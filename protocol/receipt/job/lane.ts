@@ -25,7 +25,7 @@ import { listRoot } from '../../merkle/list.ts';
 import { cutLane, drawId, drawSeats, laneCut, laneOrder } from '../../sampling/draw.ts';
 import { skippedWaveViews } from '../../sampling/plan.ts';
 import type { HeaderAt, Network, ProvedRecord } from '../finality.ts';
-import { type CheckOutcome, fails, holds } from '../finding.ts';
+import { type CheckOutcome, fails, holds } from '../verdict.ts';
 import type { LoggedStatement, ReceiptLane } from './receipt.ts';
 import { logEntries, replayLane, replayLegacyLane } from './replay.ts';
 

@@ -13,7 +13,7 @@ import { listRoot } from '../../merkle/list.ts';
 import { ProgramError } from '../../wasm/error.ts';
 import { programManifest } from '../../wasm/manifest.ts';
 import { isSameSource, programSource } from '../../wasm/source.ts';
-import { type Check, type CheckOutcome, holds, untold } from '../finding.ts';
+import { type Check, type CheckOutcome, holds, untold } from '../verdict.ts';
 import { bundledPrograms } from './example-programs.ts';
 
 /** The reader's input: the content ids of the items into which the job's program splits it. */

@@ -8,7 +8,7 @@ import type { Job } from '../../job/job.ts';
 import { paysCombines } from '../../job/paid-fuel.ts';
 import { laneSubtasks, subtaskItems } from '../../job/split.ts';
 import type { LaneClaim } from '../../job/statement.ts';
-import { type CheckOutcome, fails, holds, skips } from '../finding.ts';
+import { type CheckOutcome, fails, holds, skips } from '../verdict.ts';
 import { isInputOf } from './question.ts';
 
 /** The reader's options for re-execution. */

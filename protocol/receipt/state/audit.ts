@@ -23,6 +23,9 @@ import { mapPath } from '../../merkle/map.ts';
 import { verifyMapProof } from '../../merkle/proof.ts';
 import { StateProofError } from '../error.ts';
 import { checkFinality, checkNetwork, type Network } from '../finality.ts';
+import type { Signers } from '../signers.ts';
+import { genesisHeader } from '../trust/genesis-header.ts';
+import type { Trust } from '../trust/trust.ts';
 import {
   type AuditVerdict,
   type CheckOutcome,
@@ -32,10 +35,7 @@ import {
   skips,
   untold,
   verdictOf,
-} from '../finding.ts';
-import type { Signers } from '../signers.ts';
-import { genesisHeader } from '../trust/genesis-header.ts';
-import type { Trust } from '../trust/trust.ts';
+} from '../verdict.ts';
 import { parseStateProof, type StateProof } from './proof.ts';
 
 /** The checks of a state proof, in order. */

@@ -2,8 +2,8 @@
 import { mark } from '../../assert.ts';
 import { type AdversaryName, adversaryDenominator } from '../../job/job.ts';
 import { compare, formatRatio, type Ratio, ratio } from '../../ratio.ts';
-import { type CheckOutcome, holds, untold } from '../finding.ts';
 import { type Policy, policyLoss } from '../trust/trust.ts';
+import { type CheckOutcome, holds, untold } from '../verdict.ts';
 
 export type StateTerms = {
   /** What the bound covers, as the subject of a sentence. */

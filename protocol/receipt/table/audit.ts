@@ -27,15 +27,6 @@ import { verifyInclusion } from '../../merkle/list.ts';
 import { tableAddress } from '../../table/change.ts';
 import { isUnder, pageCodec, rowInPage } from '../../table/page.ts';
 import { InvalidRow, parseJsonText, pathOf, valueText } from '../../table/row.ts';
-import {
-  type AuditVerdict,
-  type CheckOutcome,
-  fails,
-  holds,
-  skips,
-  untold,
-  verdictOf,
-} from '../finding.ts';
 import { frontVersion } from '../magic.ts';
 import {
   auditStateProof,
@@ -46,6 +37,15 @@ import {
 } from '../state/audit.ts';
 import { checkTerms, type StateTerms } from '../state/terms.ts';
 import type { Trust } from '../trust/trust.ts';
+import {
+  type AuditVerdict,
+  type CheckOutcome,
+  fails,
+  holds,
+  skips,
+  untold,
+  verdictOf,
+} from '../verdict.ts';
 import { type TableProof, tableProofCodec, tableProofMagic, tableProofVersion } from './proof.ts';
 
 /**

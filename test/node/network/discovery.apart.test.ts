@@ -6,7 +6,7 @@ import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import { KEEP_ALIVE, type Libp2p } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { banList } from '../../../node/network/bans.ts';
+import { banList } from '../../../node/network/expiring-peer-list.ts';
 import { createHost, type Host, stopHost } from '../../../node/network/libp2p-host.ts';
 import {
   foundMsMax,

@@ -7,7 +7,7 @@ import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import type { Stream } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
 import { expect, test, vi } from 'vitest';
-import { banList } from '../../../node/network/bans.ts';
+import { banList } from '../../../node/network/expiring-peer-list.ts';
 import { createHost, stopHost } from '../../../node/network/libp2p-host.ts';
 import { dialMsMax } from '../../../node/network/limits.ts';
 import { createRedial } from '../../../node/network/peers.ts';

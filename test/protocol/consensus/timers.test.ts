@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { step } from '../../../protocol/consensus/engine.ts';
 import type { EngineInput, EngineState } from '../../../protocol/consensus/state.ts';
 import { certificateOf, windowViews } from '../../../protocol/consensus/state.ts';
-import { viewTimeout } from '../../../protocol/consensus/timer.ts';
+import { viewTimeout } from '../../../protocol/consensus/view-timeout.ts';
 import {
   blockOf,
   busySeat,

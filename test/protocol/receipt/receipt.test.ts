@@ -8,7 +8,6 @@ import { laneFoldFailure } from '../../../protocol/algebra/result.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { hash, sha256 } from '../../../protocol/crypto/hash.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import type { Check } from '../../../protocol/receipt/finding.ts';
 import { assuranceSentence } from '../../../protocol/receipt/job/assurance.ts';
 import {
   type Audit,
@@ -25,6 +24,7 @@ import {
   type ReexecutionTask,
 } from '../../../protocol/receipt/job/reexecution.ts';
 import { checkpointOf, devPolicy } from '../../../protocol/receipt/trust/trust.ts';
+import type { Check } from '../../../protocol/receipt/verdict.ts';
 import { simulatedFuel, simulatedSum } from '../../simulation/lane.ts';
 import {
   fakeWorld,

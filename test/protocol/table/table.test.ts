@@ -9,7 +9,7 @@ import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
 import { excessOf } from '../../../protocol/ledger/accounts/transaction-price.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
-import { emptySize } from '../../../protocol/ledger/tables/run.ts';
+import { emptySize } from '../../../protocol/ledger/tables/lifecycle-and-deposit.ts';
 import { placeCountMax } from '../../../protocol/ledger/tables/store.ts';
 import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
 import {

@@ -9,7 +9,8 @@ import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { recordCodec } from '../../../protocol/ledger/job-record.ts';
 import { machineStore } from '../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
-import { emptySize } from '../../../protocol/ledger/tables/run.ts';
+import { emptySize } from '../../../protocol/ledger/tables/lifecycle-and-deposit.ts';
+import { runTableLane, type TableLaneResult } from '../../../protocol/ledger/tables/run-lane.ts';
 import {
   type TableHead,
   type TableStore,
@@ -17,7 +18,6 @@ import {
   tableStore,
 } from '../../../protocol/ledger/tables/store.ts';
 import { tableHolders } from '../../../protocol/ledger/tables/storing.ts';
-import { runTableLane, type TableLaneResult } from '../../../protocol/ledger/tables/work.ts';
 import type { TableTask } from '../../../protocol/ledger/tasks/store.ts';
 import { tokensShape, total } from '../../../protocol/machine/value.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';

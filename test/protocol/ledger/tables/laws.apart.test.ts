@@ -7,7 +7,7 @@ import { nativeSha256 } from '../../../../node/crypto.ts';
 import { installSha256 } from '../../../../protocol/crypto/hash.ts';
 import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { tableFailure } from '../../../../protocol/table/failure.ts';
-import { gather } from '../../../../protocol/table/gather.ts';
+import { gather } from '../../../../protocol/table/gather-and-split.ts';
 import { emptyTableList } from '../../../../protocol/table/page.ts';
 import { steppedCodec } from '../../../../protocol/table/round-formats.ts';
 import { loadCutFile } from '../../../support/cut-file.ts';
@@ -22,8 +22,9 @@ afterEach(() => {
   planted.bug = '';
 });
 
-vi.mock('../../../../protocol/ledger/tables/run.ts', async (original) => {
-  const real = await original<typeof import('../../../../protocol/ledger/tables/run.ts')>();
+vi.mock('../../../../protocol/ledger/tables/lifecycle-and-deposit.ts', async (original) => {
+  const real =
+    await original<typeof import('../../../../protocol/ledger/tables/lifecycle-and-deposit.ts')>();
   const goOn: typeof real.goOn = (ledger, run, size, task) => {
     const head = tableStore(ledger.cursor).head(task.table);
     if (planted.bug === 'the head moves with each round')
@@ -120,7 +121,7 @@ test.each([
 
 test('control: a gather that reports the highest failed part is caught', async () => {
   const twin = await loadCutFile<{ gather: typeof gather }>({
-    file: 'protocol/table/gather.ts',
+    file: 'protocol/table/gather-and-split.ts',
     text: '.sort((a, b) => a.part - b.part);',
     by: '.sort((a, b) => b.part - a.part);',
   });

@@ -1,7 +1,7 @@
 /** Monitors connections: restores gossip streams that died, and bans peers with a low score. */
 import type { Connection, Libp2p } from '@libp2p/interface';
 import { mark } from '../../protocol/assert.ts';
-import type { BanList } from './bans.ts';
+import type { BanList } from './expiring-peer-list.ts';
 import { scoreThresholds } from './gossip.ts';
 import { type NetworkLog, watchGraceMs, watchMissCountMax, watchMs } from './limits.ts';
 

@@ -11,10 +11,10 @@
  */
 import { assert, unreachable } from '../../../protocol/assert.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
-import { type AuditVerdict, fails, untold, verdictOf } from '../../../protocol/receipt/finding.ts';
 import { jointSigners, type Signers, signerWarnings } from '../../../protocol/receipt/signers.ts';
 import { isOneSuccession, renewalOf } from '../../../protocol/receipt/trust/renewal.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
+import { type AuditVerdict, fails, untold, verdictOf } from '../../../protocol/receipt/verdict.ts';
 import { oneLine } from '../../text.ts';
 import { boundSentences, checkBound } from './bounds.ts';
 import {

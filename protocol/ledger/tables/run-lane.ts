@@ -3,7 +3,7 @@ import { mark } from '../../assert.ts';
 import { CodecError } from '../../codec/error.ts';
 import { lesser } from '../../machine/value.ts';
 import { tableFailure } from '../../table/failure.ts';
-import { gather } from '../../table/gather.ts';
+import { gather } from '../../table/gather-and-split.ts';
 import type { TableWork } from '../../table/host.ts';
 import { type PageLimits, pageLimits } from '../../table/page.ts';
 import {
