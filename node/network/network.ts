@@ -7,7 +7,7 @@
  * - *Gossip* (`gossip.ts`) has five topics: jobs, proposals, votes, statements, rules. Each message is
  *   validated before it is relayed; a peer that sends invalid ones loses score.
  * - *Requests* (`requests.ts`, `responses.ts`) fetch blocks and blobs over streams that stay open.
- * - *Peers*: `peers.ts` redials known peers with backoff, `discovery.ts` finds new ones, and
+ * - *Peers*: `dial-peers.ts` redials known peers with backoff, `discovery.ts` finds new ones, and
  *   `ban-and-repair.ts` bans peers with a low score.
  * - *Blobs* (`blob-fetch.ts`) come from several peers at once; `peer-choice.ts` picks the peers.
  * - `directory.ts` stores and finds address records.
@@ -27,6 +27,15 @@ import type { Multiaddr } from '@multiformats/multiaddr';
 import { assert, mark } from '../../protocol/assert.ts';
 import type { Network, NetworkHandlers, Topic } from '../interfaces.ts';
 import { hangUp, startWatchdog, type Watchdog } from './ban-and-repair.ts';
+import {
+  createRedial,
+  lostReason,
+  type Redial,
+  type RefusedPeers,
+  readAddress,
+  strangers,
+  type Wanted,
+} from './dial-peers.ts';
 import { type AddressDirectory, addressDirectory } from './directory.ts';
 import { type ReportedPeer, type Searches, startSearches } from './discovery.ts';
 import { NetworkError } from './error.ts';
@@ -41,15 +50,6 @@ import {
   strangerMs,
   type Unreachable,
 } from './limits.ts';
-import {
-  createRedial,
-  lostReason,
-  type Redial,
-  type RefusedPeers,
-  readAddress,
-  strangers,
-  type Wanted,
-} from './peers.ts';
 import { createAsker, type Requester } from './requests.ts';
 import { registerAnswers } from './responses.ts';
 

@@ -25,7 +25,7 @@ import { defaultRules, latestRules } from '../../protocol/versions.ts';
 import { abortable } from '../async.ts';
 import { defaultSeatCount } from '../defaults.ts';
 import { makeFolder, writeSecretOnce, writeWhole } from '../files.ts';
-import { peerIdOf } from '../network/peers.ts';
+import { peerIdOf } from '../network/dial-peers.ts';
 import { withRelays } from '../network/relay.ts';
 import { allowedStores, type StoreSettings, storesSchema } from '../object-store/allowed.ts';
 import {

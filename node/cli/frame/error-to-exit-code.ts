@@ -1,3 +1,4 @@
+/** Decides the exit code and the hint with which a command reports an error. */
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { codeEntry } from '../../codes.ts';
 import { JobError } from '../../program/job-error.ts';

@@ -1,4 +1,4 @@
-/** Checks the options of a job command against each other, and chooses its network. */
+/** Checks the options of a job command against each other. */
 
 import { rm } from 'node:fs/promises';
 import {
@@ -8,18 +8,16 @@ import {
 } from '../../../protocol/job/job.ts';
 import { faultyMax } from '../../../protocol/params.ts';
 import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
-import type { Client } from '../../client/http/http.ts';
 import { defaultSeatCount } from '../../defaults.ts';
 import { jobNameMax } from '../../interfaces.ts';
 import { type FaultName, faultNames } from '../../runtime/simulated-faults.ts';
 import { isMissing } from '../../system-error.ts';
 import { plainText } from '../../text.ts';
-import { defaultApi, openClient } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, usageError } from '../frame/error.ts';
 import { parseAdversary } from '../frame/options.ts';
 import { unwritable, writeNew } from '../frame/write-files.ts';
-import type { JobNetworks, JobValues } from './job-options.ts';
+import type { JobValues } from './job-options.ts';
 
 export function checkName(name: string | undefined): void {
   if (name === undefined || (name !== '' && name === plainText(name, jobNameMax))) return;
@@ -57,41 +55,6 @@ export function checkFaults({ nodes = defaultSeatCount, faulty = 0, fault }: Job
       `Use at most ${faultyMax(nodes)}.`,
     );
   return { nodes, faulty, fault: faulty > 0 ? (fault ?? null) : null };
-}
-
-/** The given node, or one found at the default URL; null for an embedded network. @throws USAGE */
-export async function chosenNode(
-  values: JobValues,
-  find: JobNetworks['find'],
-  context: Context,
-): Promise<Client | null> {
-  const { api, nodes, faulty, fault, seed, rules } = values;
-  const own = Object.entries({ nodes, faulty, fault, seed, rules })
-    .filter(([, value]) => value !== undefined)
-    .map(([name]) => `--${name}`);
-  const remote = api !== undefined && api !== 'embedded';
-  if (remote && own.length > 0)
-    throw usageError(
-      `${own.join(', ')} and --api ${api} exclude each other`,
-      'The first is for an embedded network, the second for an existing one.',
-    );
-  if (remote) return openClient(values, context);
-  // These options need a node.
-  const nodeOnlyFlags = [
-    ...(values.detach ? ['--detach'] : []),
-    ...(values.keyFile === undefined ? [] : ['--key-file']),
-    ...(values.trust === undefined ? [] : ['--trust']),
-  ];
-  const needsNode = nodeOnlyFlags.length > 0;
-  const client =
-    api === 'embedded' || own.length > 0 ? null : await find(values, context, needsNode);
-  if (client !== null) return client;
-  if (needsNode)
-    throw usageError(
-      `${nodeOnlyFlags.join(', ')}: not possible with an embedded network, which ends with this command`,
-      `Give a node with --api URL; none was found at ${defaultApi}, or an embedded network was chosen.`,
-    );
-  return null;
 }
 
 /**

@@ -35,7 +35,7 @@ export const nodeInit = defineCommand({
   ],
   options: { dataDir: dataDirOption },
   run: async (context, { dataDir }) => {
-    const { peerIdOf } = await import('../../network/peers.ts');
+    const { peerIdOf } = await import('../../network/dial-peers.ts');
     const directory = dataDirectory(context, dataDir);
     const paths = await operatorPaths(directory);
     const done = await makeKeys(paths);

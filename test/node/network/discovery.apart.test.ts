@@ -6,6 +6,7 @@ import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import { KEEP_ALIVE, type Libp2p } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { createRedial, type Redial } from '../../../node/network/dial-peers.ts';
 import { banList } from '../../../node/network/expiring-peer-list.ts';
 import { createHost, type Host, stopHost } from '../../../node/network/libp2p-host.ts';
 import {
@@ -14,7 +15,6 @@ import {
   networkNames,
   wantedPeerCountMax,
 } from '../../../node/network/limits.ts';
-import { createRedial, type Redial } from '../../../node/network/peers.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { reachEveryLine, specLines } from '../../support/spec/lines.ts';

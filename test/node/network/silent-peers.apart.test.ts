@@ -7,10 +7,10 @@ import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import type { Stream } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
 import { expect, test, vi } from 'vitest';
+import { createRedial } from '../../../node/network/dial-peers.ts';
 import { banList } from '../../../node/network/expiring-peer-list.ts';
 import { createHost, stopHost } from '../../../node/network/libp2p-host.ts';
 import { dialMsMax } from '../../../node/network/limits.ts';
-import { createRedial } from '../../../node/network/peers.ts';
 import { eventually } from '../interfaces/network.ts';
 import { addressOf, bare, logged, names, ours, quiet } from './hosts.ts';
 

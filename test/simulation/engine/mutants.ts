@@ -23,7 +23,7 @@ export const mutants = {
     cuts: [
       { file: 'sign-vote.ts', text: "kind !== 'final' || own.skip === null", by: 'true' },
       { file: 'sign-vote.ts', text: "kind !== 'skip' || own.final === null", by: 'true' },
-      { file: 'timer.ts', text: 'skip !== null || final !== null', by: 'skip !== null' },
+      { file: 'view-timeout.ts', text: 'skip !== null || final !== null', by: 'skip !== null' },
       {
         file: 'vote-and-finalize.ts',
         text: 'self === null || skip !== null || final !== null',
