@@ -1,5 +1,5 @@
 /** Decompresses a gzip or zstd stream, and passes any other stream through unchanged. */
-import { concatBytes, joinBytes } from '../../protocol/bytes.ts';
+import { joinBytes } from '../../protocol/bytes.ts';
 import { gunzip, isGzip } from './compression/gzip.ts';
 import { type Pieces, pieceBytes } from './compression/zlib.ts';
 import { unzstd } from './compression/zstd.ts';
@@ -85,12 +85,15 @@ export async function peeked(
   bytes: number,
 ): Promise<readonly [head: Uint8Array, all: Pieces]> {
   const rest = pieces[Symbol.asyncIterator]();
-  let head: Uint8Array = new Uint8Array(0);
-  while (head.length < bytes) {
+  const parts: Uint8Array[] = [];
+  for (let length = 0; length < bytes; ) {
     const next = await rest.next();
     if (next.done === true) break;
-    head = head.length === 0 ? next.value : concatBytes(head, next.value);
+    length += next.value.length;
+    // A stream may reuse its buffer for the next piece.
+    parts.push(length < bytes ? new Uint8Array(next.value) : next.value);
   }
+  const head = parts.length === 1 ? parts[0]! : joinBytes(parts);
   async function* all(): Pieces {
     try {
       yield head;

@@ -17,13 +17,16 @@ const one = 49;
 const five = 53;
 const nine = 57;
 const colon = 58;
+const capitalA = 65;
 const letterE = 101;
 
 const shapeBytesMax = 64;
 /** Bounds the memory of a column. It is enough for the days of 170 years. */
 const shapeCountMax = 65_536;
-/** After this many more strings than other values, the remaining cells cannot change a message. */
+/** After this many more words than values, only the cells that could change a message are examined. */
 const surplusStrings = 64;
+/** Cells that begin like a number could be values, until this many different ones were text. */
+const examinedStringsMax = 256;
 /** The first bytes and the greatest length of the markers that matter among strings. */
 const markerStarts = new Uint8Array(256);
 for (const start of 'Nn\\#<([') markerStarts[start.charCodeAt(0)] = 1;
@@ -101,15 +104,17 @@ export class CellCounter {
   readonly #tally: CellTally;
   readonly #counts: number[];
   readonly #isString: boolean;
-  readonly #hasNumbers: boolean;
+  /** Whether plain numbers of one shape are all of `plainKind`. They could also be dates or booleans. */
+  readonly #hasPlainShapes: boolean;
+  readonly #plainKind: CellKind;
   /** The plain numbers seen so far, indexed by their digits before and after the point. */
   readonly #plainShapes = new Uint8Array(32 * 32);
   readonly #numberShapes = new KnownShapes();
   readonly #otherShapes = new KnownShapes();
   #hasIsoDate = false;
   #lastKind: CellKind = cellKinds.text;
-  /** Whether the column is clearly text, so that only markers are still looked for. */
-  isText: boolean;
+  #isText: boolean;
+  #examinedStrings = 0;
 
   /** @param isString - Whether the file declares the cells as strings. */
   constructor(tally: CellTally, isString: boolean) {
@@ -117,8 +122,18 @@ export class CellCounter {
     this.#tally = tally;
     this.#counts = tally.evidence.counts;
     this.#isString = isString;
-    this.#hasNumbers = isNumeric(type) || (type === undefined && !isString);
-    this.isText = type === 'text';
+    this.#hasPlainShapes = isNumeric(type) || type === undefined;
+    this.#plainKind = type === undefined && isString ? cellKinds.text : cellKinds.number;
+    this.#isText = type === 'text';
+  }
+
+  /** Whether a cell with these first and last characters can be counted as text without a look. */
+  isSurelyText(first: number, last: number): boolean {
+    return (
+      this.#isText &&
+      (this.#examinedStrings > examinedStringsMax ||
+        !(isDigit(first) || (first < capitalA && isDigit(last))))
+    );
   }
 
   /** Counts the cell that begins at `start`. Returns the offset of the tab or line feed after it. */
@@ -135,17 +150,20 @@ export class CellCounter {
       const rest = at - first - digits;
       const isZero = bytes[first] === zero;
       const isPlain = isZero ? digits === 1 && rest < 17 : rest < 32;
-      if ((byte === tab || byte === lineFeed) && isPlain && this.#hasNumbers) {
+      if ((byte === tab || byte === lineFeed) && isPlain && this.#hasPlainShapes) {
         const index = (isZero ? 0 : 32 * digits) + rest;
-        if (this.#plainShapes[index] === 1) this.#counts[cellKinds.number]!++;
-        else if (this.#countOther(bytes, start, at) === cellKinds.number)
+        if (this.#plainShapes[index] === 1) this.#counts[this.#plainKind]!++;
+        else if (this.#countOther(bytes, start, at) === this.#plainKind)
           this.#plainShapes[index] = 1;
         return at;
       }
     }
     while (byte > lineFeed || byte < tab) byte = bytes[++at]!;
     if (at === start) return at;
-    if (this.isText && (at - start > markerBytesMax || markerStarts[bytes[start]!] === 0))
+    if (
+      this.isSurelyText(bytes[start]!, bytes[at - 1]!) &&
+      (at - start > markerBytesMax || markerStarts[bytes[start]!] === 0)
+    )
       this.#counts[cellKinds.text]!++;
     else if (digits === 4 && at - start === 10 && this.#hasIsoDate && isEarlyIsoDate(bytes, start))
       this.#counts[cellKinds.moment]!++;
@@ -159,7 +177,8 @@ export class CellCounter {
     counts[kind]!++;
     if (kind !== cellKinds.missing) this.#lastKind = kind;
     if (kind === cellKinds.text)
-      this.isText ||=
+      this.#isText ||=
+        this.#tally.evidence.examples.word !== undefined &&
         counts[kind]! > counts[cellKinds.number]! + counts[cellKinds.moment]! + surplusStrings;
     else if (kind === cellKinds.moment && end - start === 10)
       this.#hasIsoDate ||= isEarlyIsoDate(bytes, start);
@@ -187,7 +206,13 @@ export class CellCounter {
   }
 
   #examine(bytes: Uint8Array, start: number, length: number): CellKind {
-    return this.#tally.examine(decodeText(bytes.subarray(start, start + length)), this.#isString);
+    const kind = this.#tally.examine(
+      decodeText(bytes.subarray(start, start + length)),
+      this.#isString,
+    );
+    if (kind === cellKinds.text && ++this.#examinedStrings > examinedStringsMax)
+      this.#isText = true;
+    return kind;
   }
 }
 

@@ -26,7 +26,8 @@ export class TallyingWriter implements CellWriter {
   string(text: string): string {
     const isMarker = !this.#hasOwnNulls && (text === 'NULL' || text === '\\N' || text === 'NA');
     const cell = isMarker ? emptyString + escapeCell(text) : escapeCell(text);
-    if (!this.#strings.isText) return this.#count(cell, this.#strings);
+    if (!this.#strings.isSurelyText(cell.charCodeAt(0), cell.charCodeAt(cell.length - 1)))
+      return this.#count(cell, this.#strings);
     this.#tally.evidence.counts[cellKinds.text]!++;
     return cell;
   }

@@ -17,7 +17,7 @@ export type TypedColumn = {
   readonly type: ColumnType;
   /**
    * How cells are written, where they do not all show it: with a decimal comma, in an order of day and
-   * month, or booleans as 1 and 0 or as single letters.
+   * month, or booleans as 1 and 0, or as `letters`: strings such as Y that count as booleans on demand.
    */
   readonly notation?: ',' | DateOrder | 'digits' | 'letters' | undefined;
   /** Whether a decimal has more digits than a double preserves. */
@@ -82,8 +82,11 @@ function decideType(name: string, evidence: ColumnEvidence, given: GivenColumn):
   if (family === 'number') return numberType(name, evidence, given.type);
   if (family === 'date') return dateType(examples, given);
   if (family === 'time') return { type: 'time' };
-  if (examples.booleanLetter && given.type === undefined)
-    return { type: 'boolean', notation: 'letters' };
+  // Beside Yes and No, None and N/A are answers too. Single letters may be codes.
+  const areStrings = examples.booleanWord
+    ? examples.yesOrNo && examples.wordMarker
+    : examples.booleanLetter;
+  if (areStrings && given.type === undefined) return { type: 'boolean', notation: 'letters' };
   return examples.booleanWord || examples.booleanLetter
     ? { type: 'boolean' }
     : { type: 'boolean', notation: 'digits' };

@@ -17,6 +17,10 @@ export function settleDecimalSigns(
     columns.some(({ examples }) => examples[`clear${sign}`] && examples.amount && !examples.text);
   const hasPoints = isShown('.');
   const hasCommas = isShown(',');
+  // Between commas, 1,2 is more likely a list, but a column with two places in every cell is not.
+  const hasCents = columns.some(
+    ({ examples, scales }) => examples['clear,'] && !examples.text && scales === 1 << 2,
+  );
   for (const { examples } of columns) {
     const point = examples['clear.'];
     const comma = examples['clear,'];
@@ -34,8 +38,11 @@ export function settleDecimalSigns(
       if (delimiter === ';') examples[isEnglish ? 'openSign' : 'means,'] = cell;
       else examples[isEnglish && !hasCommas ? 'means.' : 'openSign'] = cell;
     } else if (currencyOf(examples.currency) === '€') examples.openSign = cell;
-    else if (delimiter === null || delimiter === ',') examples['means.'] = cell;
-    else
+    else if (delimiter === null) examples['means.'] = cell;
+    else if (delimiter === ',' && !hasCents) {
+      examples['means.'] = cell;
+      if (hasCommas) examples.doubtedPoint = cell;
+    } else
       examples[hasCommas || (delimiter === ';' && !hasPoints) ? 'openSign' : 'assumedPoint'] = cell;
   }
 }

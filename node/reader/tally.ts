@@ -1,6 +1,6 @@
 /** Collects the evidence from which the type of a column is decided: which kinds of cells it has. */
 import type { DecimalSign } from '../../protocol/input/decimal.ts';
-import { readMoment, type WrittenMoment } from './cells/dates.ts';
+import { readMoment, resemblesDate, type WrittenMoment } from './cells/dates.ts';
 import { fits64Bits, readNumber, type WrittenNumber } from './cells/numbers.ts';
 import { infiniteWord, likelyMissingWord, missingWord, readBoolean } from './cells/words.ts';
 import { type ColumnType, type DateOrder, dateOrders } from './options.ts';
@@ -13,6 +13,10 @@ export type CellKind = (typeof cellKinds)[keyof typeof cellKinds];
 /** The properties of cells that matter for a type or a message. */
 export type CellTrait =
   | 'text'
+  /** Text that looks like a value: "12" in JSON; "1,200" or 9,5%; 9% or 3 days; Mar 2024. */
+  | ('numberString' | 'formattedString' | 'quantity' | 'dateLike')
+  /** Any other text, and a second one that differs. */
+  | ('word' | 'otherWord')
   | 'irregularQuotes'
   /** The example's text is the reason. */
   | 'unreadable'
@@ -26,11 +30,11 @@ export type CellTrait =
   | ('formatted' | 'currency' | 'otherCurrency')
   /** A clear decimal sign; one as in 1,234; the meaning that its file gives the latter. */
   | `${'clear' | 'ambiguous' | 'means'}${DecimalSign}`
-  | ('openSign' | 'assumedPoint' | 'mixedSigns' | 'mayBeList')
+  | ('openSign' | 'assumedPoint' | 'doubtedPoint' | 'mixedSigns' | 'mayBeList')
   | ('date' | 'time' | 'timestamp' | 'offset' | 'noOffset' | 'shortYear')
   /** Not ISO 8601; valid in several orders, without or with a custom; invalid in one order. */
   | ('localDate' | 'ambiguousDate' | 'customaryDate' | `not-${DateOrder}`)
-  | ('booleanWord' | 'booleanLetter' | 'declaredBoolean');
+  | ('booleanWord' | 'booleanLetter' | 'yesOrNo' | 'wordMarker' | 'declaredBoolean');
 
 /** A cell for a message: `place` is its file and line. */
 export type ExampleCell = { readonly place: string; readonly text: string };
@@ -67,7 +71,8 @@ export function currencyOf(cell: ExampleCell | undefined): string | undefined {
 /** Adds the evidence of a later file. */
 export function addEvidence(own: ColumnEvidence, other: ColumnEvidence): void {
   Object.assign(own.examples, { ...other.examples, ...own.examples });
-  const { currency } = other.examples;
+  const { currency, word } = other.examples;
+  if (word && word.text !== own.examples.word!.text) own.examples.otherWord ??= word;
   if (currency && currencyOf(currency) !== currencyOf(own.examples.currency))
     own.examples.otherCurrency ??= currency;
   for (const [kind, count] of other.counts.entries()) own.counts[kind]! += count;
@@ -111,6 +116,7 @@ export class CellTally {
     if (this.#nulls.has(cell)) return this.#found('null', written, 'missing');
     if (text === '' || missingWord.test(text)) {
       if (!isString && likelyMissingWord.test(cell)) this.note('likelyMarker', written);
+      if (text !== '') this.note('wordMarker', written);
       return this.#found('marker', written, 'missing');
     }
     // The engine removes only ordinary spaces around a word.
@@ -118,12 +124,32 @@ export class CellTally {
       return this.#found('text', written, 'text');
     if (infiniteWord.test(text)) return this.#found('infinite', written, 'missing');
     const { type, order } = this.given;
+    if (/^(yes|no)$/i.test(text)) this.note('yesOrNo', written);
     if (readBoolean(text) !== null && (type === 'boolean' || text > '9'))
       return this.#found(text.length > 1 ? 'booleanWord' : 'booleanLetter', written, 'boolean');
     const number = isNumeric(type) || (type === undefined && !isString) ? readNumber(text) : null;
     if (number !== null) return this.#writtenNumber(number, text);
     const moment = readMoment(text, isTemporal(type) ? (order ?? 'ymd') : undefined);
-    return moment === null ? this.#found('text', written, 'text') : this.#moment(moment, text);
+    return moment === null ? this.#text(written, text) : this.#moment(moment, text);
+  }
+
+  #text(written: string, text: string): CellKind {
+    const amount =
+      /^([+-]?\d[\d.,]*)(?:\s?%| (?:days?|hours?|min|[kmg]i?b|kg|km|ms)\b[\d\s:.,+]*)$/i.exec(
+        text,
+      )?.[1];
+    const isNumber = /\d/.test(text) && readNumber(text) !== null && !/^\p{L}{2}/u.test(text);
+    if (amount?.includes(',') || (isNumber && /[^\d.e+-]/i.test(text)))
+      this.note('formattedString', written);
+    if (isNumber) this.note('numberString', written);
+    else if (amount !== undefined) this.note('quantity', written);
+    else if (resemblesDate(text)) this.note('dateLike', written);
+    else
+      this.note(
+        (this.evidence.examples.word?.text ?? written) === written ? 'word' : 'otherWord',
+        written,
+      );
+    return this.#found('text', written, 'text');
   }
 
   #found(trait: CellTrait, text: string, kind: keyof typeof cellKinds): CellKind {

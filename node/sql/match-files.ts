@@ -32,6 +32,20 @@ export function filesNamed(table: string, files: readonly InputFile[]): readonly
   return [...new Map(found.map((file) => [file.path, file])).values()];
 }
 
+/** Names files that were given one by one, as by a shell, by their path below the table's folder. */
+export function namedBelow(table: string, files: readonly InputFile[]): readonly InputFile[] {
+  const parts = partsOf(table);
+  const depth = parts.findLastIndex((part) => /[*?[{]/.test(part)) + 1;
+  const isFixed = depth > 0 && !parts.includes('**');
+  return files.map((file) => {
+    const own = partsOf(file.path);
+    const count = isFixed ? depth : own.indexOf(parts[depth] ?? '');
+    return file.isFound || count < 1
+      ? file
+      : { ...file, name: own.slice(0, count).reverse().join('/') };
+  });
+}
+
 /** The components of a path, last one first. */
 function partsOf(path: string): string[] {
   return path

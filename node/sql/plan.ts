@@ -112,7 +112,9 @@ function keptMarkers(
   options: unknown,
 ): readonly string[] {
   const { nulls } = (options ?? {}) as QueryReading;
-  if (!['text', 'flag', 'boolean', 'moment'].includes(columnType(column).kind)) return [];
+  const { kind } = columnType(column);
+  if (kind === 'moment' || kind === 'boolean') return literals.includes('') ? [escapeCell('')] : [];
+  if (kind !== 'text' && kind !== 'flag') return [];
   return literals
     .filter((one) => one === '' || (missingWord.test(one) && !nulls?.includes(one)))
     .map(escapeCell);

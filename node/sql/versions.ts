@@ -17,7 +17,7 @@ export const knownEngines: ReadonlyMap<string, KnownEngine> = new Map([
     { name: 'SQLite 3.55.0', version: 1 },
   ],
   [
-    'bafyreih73dzvfl4hoqscxqvffgylvx7gokj7e5thmmiia4vsj4k3gs7dnq',
+    'bafyreidy2ok4kan3etycb6zwyjype54zweebc6wflpkewutggtnqkwpttq',
     { name: 'SQLite 3.55.0', version: 2 },
   ],
 ]);

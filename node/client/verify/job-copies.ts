@@ -1,8 +1,8 @@
 /** Compares all of the reader's copies with what a receipt or bundle claims, before it is audited. */
 
 import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
-import type { InputFile, JobInput } from '../../program/input.ts';
 import { untold } from '../../../protocol/receipt/verdict.ts';
+import type { InputFile, JobInput } from '../../program/input.ts';
 import { takesFiles } from '../../program/output.ts';
 import { programInput } from '../../reader/program-input.ts';
 import { type SqlQuestion, sqlQuestionOf } from '../../sql/question.ts';

@@ -9,7 +9,7 @@ import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
 import { type InputFile, pathsOf } from '../../program/input.ts';
 import { smallTable, sqlInput } from '../../sql/job.ts';
 import { describeTable } from '../../sql/linked-tables.ts';
-import { filesNamed, rootOf } from '../../sql/match-files.ts';
+import { filesNamed, namedBelow, rootOf } from '../../sql/match-files.ts';
 import { parseQuery } from '../../sql/parse.ts';
 import type { SqlQuestion } from '../../sql/question.ts';
 import type { LinkedTable } from '../../sql/table.ts';
@@ -80,7 +80,7 @@ export async function compareQuery(
 
   const main = named[0]!;
   const readAs = (files: readonly InputFile[]): Promise<ComparedInput> => {
-    const table = { name: question.input.name, files };
+    const table = { name: question.input.name, files: namedBelow(question.input.name, files) };
     const source = sqlInput(request, table, question.linked);
     const paths = namedPaths(files);
     const name = main.label ?? (files.length === given.length ? copies.name : paths.join(', '));

@@ -44,6 +44,9 @@ const dateShape = new RegExp(
 const timeShape =
   /(?:^|,? |(?<=\d)t|(?<=\d{4}):)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d{1,12}))?)?(?: ?([ap])m)?( ?(?:z|utc|gmt))?(?: ?([+-])(\d\d)(?::?(\d\d))?(?: utc)?)?(?=$| \d{4}$)/;
 
+/** Oracle writes 31-DEC-23 10.00.00. */
+const dottedTime = /(?<=^\d\d-[a-z]{3}-\d{2,4} )(\d\d)\.(\d\d)\./;
+
 const twoDigits = (value: number): string => `${value}`.padStart(2, '0');
 
 /**
@@ -52,7 +55,10 @@ const twoDigits = (value: number): string => `${value}`.padStart(2, '0');
  */
 export function readMoment(text: string, compactOrder?: DateOrder): WrittenMoment | null {
   if (text.length > lengthMax) return null;
-  const lower = text.toLowerCase().replace(/[ \u00a0\u202f]+/g, ' ');
+  const lower = text
+    .toLowerCase()
+    .replace(/[ \u00a0\u202f]+/g, ' ')
+    .replace(dottedTime, '$1:$2:');
   const time = timeShape.exec(lower);
   const clock = time === null ? midnight : readClock(time);
   if (clock === null) return null;

@@ -36,7 +36,9 @@ function toAscii(text: string): string {
 
 /** @param text - Trimmed. Returns null if it is not a number. */
 export function readNumber(text: string): WrittenNumber | null {
-  const found = text.length > lengthMax ? null : parts.exec(toAscii(text));
+  if (text.length > lengthMax) return null;
+  // The accounting format of spreadsheets shows zero as a dash.
+  const found = parts.exec(toAscii(text.replace(/^([$€£]) *-$|^- *([$€£])$/, '$1$2 0')));
   if (found === null) return null;
   const [, first, before = '', second, body = '', exponent = '', third, after = '', last] = found;
   const signs = `${first}${second}|${third}${last}`;

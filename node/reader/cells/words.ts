@@ -5,11 +5,11 @@ export const defaultNulls: readonly string[] = ['NULL', '\\N'];
 
 /** Markers that are NULL among numbers, dates and booleans. */
 export const missingWord =
-  /^(?:n\/?a|n\.a\.|[+-]?nan|nat|null|none|nil|missing|undefined|\\N|[-–—?.]+|#n\/?[av]|<na>|[(<[]null[)>\]]|0000-00-00(?: 00:00:00(?:\.0+)?)?)$/i;
+  /^(?:n\/?a|n\.a\.|[+-]?nan|nat|null|none|nil|missing|undefined|\\\\?N|[-–—?.]+|#n\/?[av]|<na>|[(<[]null[)>\]]|0000-00-00(?: 00:00:00(?:\.0+)?)?)$/i;
 
 /** Markers that deserve a warning among strings, where they could also be values. */
 export const likelyMissingWord =
-  /^(?:NA|[Nn]\/[Aa]|NaN|nan|NaT|[Nn]ull|None|#N\/A|<NA>|[(<[](?:null|NULL)[)>\]])$/;
+  /^(?:NA|[Nn]\/[Aa]|NaN|nan|NaT|[Nn]ull|None|\\{4}N|#N\/A|<NA>|[(<[](?:null|NULL)[)>\]])$/;
 
 export const infiniteWord = /^[+-]?inf(?:inity)?$/i;
 

@@ -77,6 +77,9 @@ export function findHeader(
 function corrected(layout: TableLayout, width: number): TableLayout {
   const { rows, header, dataFrom, numeric } = layout;
   if (header === null) return layout;
+  // Database shells underline the header row.
+  if (dataFrom === header + 1 && /^(?=.*---)[-+ ]+$/.test(rows[dataFrom]?.join(' ') ?? ''))
+    return { ...layout, dataFrom: dataFrom + 1 };
   const names = rows[header]!.slice(0, titleCount(layout));
   const isComplete =
     !names.slice(1).some(isBlank) &&

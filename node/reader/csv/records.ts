@@ -82,6 +82,7 @@ export class RecordSplitter {
       line !== null &&
       this.#delimiter.length === 1 &&
       dialect.comment === '' &&
+      !(dialect.escapesAll && dialect.quote === '') &&
       /^["\\]*$/.test(dialect.quote + dialect.escape);
   }
 
@@ -94,8 +95,8 @@ export class RecordSplitter {
     this.#isLast = isLast;
     this.#end = 0;
     let at = this.#hasFastPaths ? this.#plainRecords(text) : 0;
-    // No record grows to more than twice its size.
-    if (at === 0) this.#out = new Uint8Array(2 * text.length);
+    // No record grows to more than three times its size, or twice on the fast paths.
+    if (at === 0) this.#out = new Uint8Array((this.#hasFastPaths ? 2 : 3) * text.length);
     while (at < text.length) {
       if (this.#hasFastPaths) at = this.#simpleRecords(text, at);
       const written = this.#end;
@@ -222,7 +223,11 @@ export class RecordSplitter {
       else if (this.#isLast) this.#put(escaping);
       else return incomplete;
     }
-    if (at > start || text[at] !== lineFeed || text[at - 1] !== lineFeed) this.counts.unquoted++;
+    if (at === start && text[at] === lineFeed && text[at - 1] === lineFeed) return at;
+    this.counts.unquoted++;
+    // A database dump has \N for NULL, so its empty cells are strings.
+    if (at === start && escaping >= 0 && this.#quote < 0)
+      this.#end = this.#protect(this.#end, this.#end);
     return at;
   }
 

@@ -8,6 +8,8 @@
  * - This file lists the sheets, and finds the number format of each cell style.
  * - `cells.ts` rewrites the cells that the library would drop or misread.
  * - `numbers.ts` spells numbers, dates and times.
+ *
+ * `../xlsx.ts` chooses the sheet, and passes its rows on as CSV.
  */
 import { XMLParser } from 'fast-xml-parser';
 import { SqlError } from '../error.ts';

@@ -62,13 +62,29 @@ export function typeCall(name: string, args: readonly TypedExpr[], site: CallSit
       isCleaned: true,
     });
   }
+  // Removing a currency symbol from a plain number is harmless. Removing its point or a digit is not.
+  const source = first?.replaced ?? first;
+  if (
+    source &&
+    (/^(substr|instr)/.test(name) ||
+      (name === 'replace' && second?.literal === '.' && args[2]?.literal === ''))
+  )
+    site.demand(source, 'spelling');
   const takesStrings = stringFunctions.test(name) && !/typeof|quote/.test(name);
   const kind = integerFunctions.test(name)
     ? 'integer'
     : stringFunctions.test(name)
       ? 'text'
       : 'unknown';
-  return computed(kind, site.print(args.map(takesStrings ? asString : asPlain)));
+  return computed(kind, site.print(args.map(takesStrings ? asString : asPlain)), {
+    // Without its percent sign, 9,5% still has a comma that a cast would stop at.
+    ...(first &&
+      second?.literal === '%' &&
+      kind === 'text' && { origins: first.origins, isCleaned: true }),
+    replaced: name === 'replace' ? source : undefined,
+    isJson: name === 'json_extract',
+    order: name === 'concat' ? first?.order : undefined,
+  });
 }
 
 /** @param other - Rewrites an argument that is not one of the possible results; null for the others. */
@@ -117,6 +133,8 @@ function dateCall(name: string, args: readonly TypedExpr[], site: CallSite): Typ
   const texts = args.map((value, at) => {
     if (name !== 'timediff' && at !== (name === 'strftime' ? 1 : 0)) return asPlain(value);
     if (!takesNumbers) site.demand(value, 'date');
+    if (value.kind === 'text' && value.order)
+      return `to_iso(${converted(value, { kind: 'moment' })})`;
     return ['moment', 'text', 'unknown'].includes(value.kind)
       ? `to_iso(${value.text})`
       : asPlain(value);
@@ -136,7 +154,7 @@ export function typeCast({ typeName }: CastExpr, value: TypedExpr, site: CallSit
     const target =
       name === 'date' ? name : /^(datetime|timestamp)/.test(name) ? 'timestamp' : 'time';
     site.demand(value, 'date');
-    const text = `cast_${target}(${value.kind === 'moment' ? value.text : asPlain(value)})`;
+    const text = `cast_${target}(${value.kind === 'moment' || value.order ? converted(value, { kind: 'moment' }) : asPlain(value)})`;
     return computed('iso', text, { isTime: target === 'time', order: value.order });
   }
   if (/^bool/.test(name)) return computed('integer', `cast_boolean(${asCondition(value, site)})`);

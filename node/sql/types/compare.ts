@@ -1,7 +1,7 @@
 /** Makes comparisons work on values rather than spellings, and refuses those that cannot. */
 import type { Span } from 'sqlite3-parser';
 import { momentKey, readMoment } from '../../reader/cells/dates.ts';
-import { readBoolean } from '../../reader/cells/words.ts';
+import { missingWord, readBoolean } from '../../reader/cells/words.ts';
 import {
   asDecimal,
   asPlain,
@@ -31,11 +31,19 @@ export function comparable(values: readonly TypedExpr[], site: ComparisonSite): 
   for (const value of values.filter(({ origins }) => origins.length > 0))
     if (site.isOrdered) site.demand(value, 'order');
     else for (const literal of literals) site.mention(value, literal);
-  if (has('moment', 'iso')) return moments(values, site);
-  if (values.some(isNumber)) return numbers(values.map(withTruth), site);
-  if (has('boolean', 'flag')) return booleans(values);
+  const marker = site.isOrdered ? undefined : literals.find((one) => missingWord.test(one));
+  // Among dates and booleans, markers are NULL. A test for a marker finds them all the same.
+  const withMarker = (text: string, at: number): string => {
+    const { kind } = values[at]!;
+    if (marker === undefined || (kind !== 'moment' && kind !== 'boolean')) return text;
+    return computed(kind, `ifnull(${text}, ${stringLiteral(marker)})`).text;
+  };
+  if (has('moment', 'iso')) return moments(values, site).map(withMarker);
+  if (values.some(isNumber)) return numbers(values.map(truthOrString), site);
+  if (has('boolean', 'flag')) return booleans(values).map(withMarker);
   if (literals.some((literal) => /^\d{4}-\d\d-\d\d/.test(literal))) {
     for (const value of values) site.demand(value, 'same-date');
+    if (values.some(({ order }) => order !== undefined)) return moments(values, site);
     // A computed string, such as a field of JSON, has no type until the query runs.
     if (
       values.every(
@@ -49,7 +57,9 @@ export function comparable(values: readonly TypedExpr[], site: ComparisonSite): 
 }
 
 function moments(values: readonly TypedExpr[], site: ComparisonSite): readonly string[] {
-  const model = values.find(({ kind }) => kind === 'moment' || kind === 'iso');
+  const model =
+    values.find(({ kind }) => kind === 'moment' || kind === 'iso') ??
+    values.find(({ order }) => order);
   return values.map((value) => {
     if (value.literal !== undefined) return stringLiteral(literalKey(value.literal, model, site));
     site.demand(value, isNumber(value) || site.isOrdered ? 'date' : 'same-date');
@@ -59,7 +69,9 @@ function moments(values: readonly TypedExpr[], site: ComparisonSite): readonly s
         "a date or time is compared with a number: write a date in quotes, as in '2024-12-31', or give its column --type COLUMN=text",
       );
     if (value.isTime !== undefined && value.isTime !== model?.isTime) refuseTime(site);
-    return value.kind === 'null' ? value.text : converted(value, { kind: 'moment' });
+    return value.kind === 'null'
+      ? value.text
+      : converted(value, { kind: 'moment', order: model?.order });
   });
 }
 
@@ -85,6 +97,14 @@ function literalKey(literal: string, model: TypedExpr | undefined, site: Compari
   );
 }
 
+/** A string that is not a boolean stays as it is, and so differs from both 1 and 0. */
+function truthOrString(value: TypedExpr): TypedExpr {
+  const truth = withTruth(value);
+  return value.kind === 'flag'
+    ? computed('integer', `ifnull(${truth.text}, ${value.text})`)
+    : truth;
+}
+
 /** In a column of single letters, 'F' is only that letter, but 'false' is also N. */
 function booleans(values: readonly TypedExpr[]): readonly string[] {
   const hasWords = values.some(
@@ -92,10 +112,15 @@ function booleans(values: readonly TypedExpr[]): readonly string[] {
   );
   const truths = values.map((value) => {
     const truth = readBoolean(value.literal?.trim() ?? '');
-    return truth === null ? withTruth(value) : computed('integer', `${Number(truth)}`);
+    return truth === null ? truthOrString(value) : computed('integer', `${Number(truth)}`);
   });
-  const areBooleans = hasWords && truths.every(({ kind }) => kind === 'integer' || kind === 'null');
-  return (areBooleans ? truths : values).map(asPlain);
+  const areBooleans =
+    hasWords &&
+    truths.every(
+      ({ kind, literal }) => kind === 'integer' || kind === 'null' || literal !== undefined,
+    );
+  const hasTwo = truths.filter(({ kind }) => kind === 'integer').length > 1;
+  return (areBooleans && hasTwo ? truths : values).map(asPlain);
 }
 
 function numbers(given: readonly TypedExpr[], site: ComparisonSite): readonly string[] {
@@ -113,6 +138,11 @@ function numbers(given: readonly TypedExpr[], site: ComparisonSite): readonly st
       );
     return value;
   });
+  // The cast makes SQLite compare a string such as "5" as a number.
+  if (values.some(({ isJson }) => isJson))
+    return values.map((value) =>
+      isNumber(value) ? `cast(${asPlain(value)} as numeric)` : asPlain(value),
+    );
   if (!values.some(isDecimal)) return values.map(asPlain);
   if (
     values.some(({ kind }) => kind === 'exact') &&
@@ -141,7 +171,7 @@ function literalNumber(
   if (truth !== null) return computed('integer', `${Number(truth)}`);
   if (readMoment(text) !== null && others.every(({ origins }) => origins.length > 0))
     for (const other of others) site.demand(other, 'same-date');
-  else if (site.isOrdered || /\d/.test(text))
+  else if (site.isOrdered || /^\W*\d[\d\W]*$/.test(text))
     typeError(
       site.span,
       `${stringLiteral(text.slice(0, 80))} is compared with a number: write a plain number such as 1234.5, or give the column --type COLUMN=text`,

@@ -207,8 +207,9 @@ function binary({ left, op, right, span }: BinaryExpr, typer: QueryTyper): Typed
     typer.print(span, replacing([left, right], texts));
   if (op === 'And' || op === 'Or')
     return computed('integer', print(given.map((value) => asCondition(value, typer))));
-  if (op === 'Concat') return computed('text', print(given.map(asString)));
-  if (op.startsWith('Arrow')) return computed('unknown', print(given.map(asPlain)));
+  if (op === 'Concat') return concatenation(given[0]!, given[1]!, print(given.map(asString)));
+  if (op.startsWith('Arrow'))
+    return computed('unknown', print(given.map(asPlain)), { isJson: true });
   const values = given.map((value) => numberOperand(value, span, typer));
   const plain = print(values.map(asPlain));
   if (values.every(({ kind }) => kind === 'integer') || /Bitwise|Shift/.test(op))
@@ -217,10 +218,14 @@ function binary({ left, op, right, span }: BinaryExpr, typer: QueryTyper): Typed
   if (name === undefined || !values.every(isExactNumber)) return computed('real', plain);
   const exactText = `${name}(${values.map(asDecimal).join(', ')})`;
   if (values.some(isDecimal)) return computed('exact', exactText);
-  // An expression over columns must have one spelling, because GROUP BY finds it by its text.
-  return /[a-z]{2}|[^\de.\s()*+-]|\be/i.test(plain)
-    ? computed('real', plain)
-    : computed('constant', plain, { exactText });
+  return computed('constant', plain, { exactText });
+}
+
+/** `day || ' ' || time` is a timestamp in the notation of its date. */
+function concatenation({ isTime, order }: TypedExpr, right: TypedExpr, text: string): TypedExpr {
+  const joined = computed('text', text, isTime === false ? { isTime, order } : {});
+  if (isTime !== false || right.isTime !== true) return joined;
+  return { ...joined, kind: 'moment', text: converted(joined, { kind: 'moment' }) };
 }
 
 function caseExpr({ base, whenThenPairs, elseExpr, span }: CaseExpr, typer: QueryTyper): TypedExpr {

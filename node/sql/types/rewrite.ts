@@ -12,12 +12,28 @@
  * It also lists what the query demands of each column, so that the submitter can refuse a column that
  * the files leave open. This file follows types through SELECTs; `expressions.ts` through expressions.
  */
-import type { AstNode, Expr, InTableExpr, OneSelect, Select, SelectFrom } from 'sqlite3-parser';
+import type {
+  AstNode,
+  Expr,
+  InTableExpr,
+  OneSelect,
+  Select,
+  SelectFrom,
+  SortedColumn,
+} from 'sqlite3-parser';
 import { parameterBytesMax } from '../../../protocol/params.ts';
 import type { ColumnDemand } from '../../reader/check-column.ts';
 import { SqlError } from '../../reader/error.ts';
 import type { SqlField, SqlNames, SqlOrigin, SqlOutput } from '../names.ts';
-import { childrenOf, isExpr, quoted, type SqlEdit, type SqlRange, textOf } from '../syntax.ts';
+import {
+  bare,
+  childrenOf,
+  isExpr,
+  quoted,
+  type SqlEdit,
+  type SqlRange,
+  textOf,
+} from '../syntax.ts';
 import { comparable } from './compare.ts';
 import { type QueryTyper, typeExpr, type ValueRow } from './expressions.ts';
 import {
@@ -27,6 +43,7 @@ import {
   commonType,
   computed,
   converted,
+  isNumber,
   isTagged,
   type TypedExpr,
   typeError,
@@ -260,10 +277,11 @@ class TypeRewriter implements QueryTyper {
 
   #selectEdits(select: Select): readonly SqlEdit[] {
     const types = this.#resultOf(select);
+    this.#checkParts(select);
     const cores = coresOf(select).flatMap((core) => this.#coreEdits(core, types));
     const terms = (select.orderBy ?? []).flatMap((term) => {
       const type = types[this.#names.places.get(term.expr) ?? -1];
-      if (type === undefined) return this.clause(term);
+      if (type === undefined) return this.#sortTerm(select, term);
       this.demand(type, 'order');
       const { expr } = term;
       return expr.type === 'CollateExpr' && isTagged(type.kind)
@@ -271,6 +289,33 @@ class TypeRewriter implements QueryTyper {
         : [];
     });
     return [...cores, ...terms, ...this.#clauses(select.with, select.limit)];
+  }
+
+  /** After a UNION, SQLite finds a term among the columns by its text, which a conversion changes. */
+  #sortTerm(select: Select, term: SortedColumn): readonly SqlEdit[] {
+    const identity = (expr: Expr): unknown =>
+      this.#names.fields.get(bare(expr)) ?? this.typeOf(bare(expr)).text;
+    for (const core of select.compounds ? coresOf(select) : []) {
+      const at = this.#names.results
+        .get(core)!
+        .findIndex((one) => (one.expr ? identity(one.expr) : one) === identity(term.expr));
+      const type = this.#resultOf(select)[at];
+      if (type === undefined) continue;
+      this.demand(type, 'order');
+      return [{ span: term.expr.span, text: `${at + 1}` }];
+    }
+    return this.clause(term);
+  }
+
+  /** UNION, INTERSECT and EXCEPT compare the values of their parts. */
+  #checkParts(select: Select): void {
+    if (!select.compounds?.some(({ operator }) => operator !== 'UnionAll')) return;
+    const parts = coresOf(select).map((core) => this.#coreTypes(core));
+    for (const at of parts[0]!.keys()) {
+      const values = parts.flatMap((part) => part[at] ?? []);
+      if (values.some((one) => isNumber(one) && one.origins.length > 0))
+        for (const value of values) this.demand(value, 'number');
+    }
   }
 
   #coreEdits(core: OneSelect, types: readonly TypedExpr[]): readonly SqlEdit[] {

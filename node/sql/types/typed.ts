@@ -1,6 +1,5 @@
 /** An expression with its static type, and the conversions between the representations of types. */
 import type { Span } from 'sqlite3-parser';
-import { readBoolean } from '../../reader/cells/words.ts';
 import type { ColumnDemand } from '../../reader/check-column.ts';
 import type { TypedColumn } from '../../reader/column-type.ts';
 import { type DateOrder, dateOrders } from '../../reader/options.ts';
@@ -13,7 +12,7 @@ import type { SqlType } from '../table.ts';
  *
  * | type    | tagged    | as an ordinary value of SQLite                                        |
  * |---------|-----------|-----------------------------------------------------------------------|
- * | decimal | `exact`   | `decimal`: a real of at most 15 digits. `constant`: made of literals |
+ * | decimal | `exact`   | `decimal`: a real of at most 15 digits. `constant`: see `exactText`  |
  * | moment  | `moment`  | `iso`: a string from a date function                                  |
  * | boolean | `boolean` | `flag`: a string such as Y or N                                       |
  */
@@ -31,13 +30,17 @@ export type TypedExpr = {
   readonly origins: readonly SqlOrigin[];
   /** The value of a string literal. */
   readonly literal?: string | undefined;
-  /** For a constant: the same in decimal arithmetic. */
+  /** For a real made of literals and integers: the same in decimal arithmetic. */
   readonly exactText?: string | undefined;
   /** Whether it is a column, with which SQLite converts strings to numbers in a comparison. */
   readonly isColumn?: boolean | undefined;
   /** Whether the query has cleaned the cells of `origins`, as with `nullif`. */
   readonly isCleaned?: boolean | undefined;
-  /** For a moment: whether it is a time without a date, and how its file writes dates. */
+  /** For the result of `replace`: the value that it was made from. */
+  readonly replaced?: TypedExpr | undefined;
+  /** Whether it is a field of JSON, whose strings may be meant as numbers. */
+  readonly isJson?: boolean | undefined;
+  /** For a moment, or a string that begins with one: whether it is a time without a date, and how its file writes dates. */
   readonly isTime?: boolean | undefined;
   readonly order?: DateOrder | undefined;
 };
@@ -167,9 +170,9 @@ function commonKind(values: readonly TypedExpr[]): ValueKind {
   if (values.every(isNumber)) return (['real', 'exact', 'decimal', 'constant'] as const).find(has)!;
   if (has('moment') && !values.some(isDecimal)) return 'moment';
   const isWord = (one: TypedExpr): boolean => one.kind === 'boolean' || one.kind === 'flag';
-  if (values.every((one) => isWord(one) || one.kind === 'integer'))
-    return has('integer') ? 'integer' : 'flag';
-  if (values.every((one) => isWord(one) || readBoolean(one.literal ?? '') !== null)) return 'flag';
+  if (values.every((one) => isWord(one) || one.kind === 'integer')) return 'integer';
+  if (values.some(isWord) && values.every((one) => isWord(one) || one.literal !== undefined))
+    return 'flag';
   return values.some((one) => isNumber(one) || one.kind === 'unknown') ? 'unknown' : 'text';
 }
 
@@ -182,6 +185,7 @@ export function converted(
   if (value.kind === 'null') return computed(kind, value.text).text;
   if (kind === 'exact') return computed(kind, `to_decimal(${asDecimal(value)})`).text;
   if (kind !== 'moment') return asPlain(kind === 'integer' ? withTruth(value) : value);
-  const letter = (value.literal !== undefined && order?.[0]) || '-';
+  const letter =
+    (value.order ?? (value.origins.length === 0 && !value.isJson ? order : undefined))?.[0] ?? '-';
   return computed(kind, `to_moment(${asPlain(value)}, '${letter}')`).text;
 }

@@ -37,11 +37,12 @@ static bool takeNumber(Parts *parts, char order) {
     for (int index = 0; index < 3; index++) addField(parts, takeDigits(index == yearAt ? 4 : 2));
     return true;
   }
-  if (field.digits > 2 || parts->hasTime || !takesBeforeDigit(':')) return addField(parts, field);
+  u8 separator = parts->fieldCount == 3 && at < end && *at == '.' ? '.' : ':';
+  if (field.digits > 2 || parts->hasTime || !takesBeforeDigit(separator)) return addField(parts, field);
   parts->hasTime = true;
   parts->hour = field.value;
   parts->minute = takeDigits(2).value;
-  if (!takesBeforeDigit(':')) return true;
+  if (!takesBeforeDigit(separator)) return true;
   parts->second = takeDigits(2).value;
   if (!takesBeforeDigit('.') && !takesBeforeDigit(',')) return true;
   for (parts->fraction = parts->fractionEnd = at; isDigitAt(at); at++)

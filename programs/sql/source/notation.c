@@ -16,6 +16,7 @@ Cell plainNumber(const Cell *text, char sign) {
   u8 *first = roomFor(&plain, text->length + 2) + 1, *to = first, *point = 0, *exponent = 0;
   u8 separator = 0, previous = 0;
   int minuses = 0, separators = 0;
+  bool hasCurrency = false;
   for (const u8 *at = text->bytes, *end = at + text->length; at < end;) {
     u8 byte = takeCharacter(&at, end);
     bool isAfterE = (previous | 32) == 'e' && to > first && !exponent;
@@ -29,8 +30,11 @@ Cell plainNumber(const Cell *text, char sign) {
       separators++;
     } else if (byte >= 'a' && byte <= 'z' && indexOfWord(&(Cell){TEXT, 1, .bytes = &byte}, "e k r t z ") < 0)
       return (Cell){0};
+    // The last bytes of $, € and £. Beside one of them, a dash alone is zero.
+    hasCurrency |= byte == '$' || byte == 0xac || byte == 0xa3;
     previous = byte;
   }
+  if (to == first && minuses == 1 && hasCurrency) *to++ = '0', minuses = 0;
   if (to == first || minuses > 1) return (Cell){0};
   bool isAmbiguous = separators == 1 && !exponent && to - point == 3 && point > first &&
                      point - first <= 3 && *first != '0';

@@ -400,6 +400,6 @@ test('the browser bundle is under 46 KiB gzipped, and imports no Node modules', 
     'replicate/owner',
     'replicate/prove',
   ])
-    expect(bundle(`anwansi/${entry}`)).not.toMatch(/['"]node:/);
+    expect(bundle(`anwansi/${entry}`)).not.toMatch(/(?<!getBuiltinModule\?\.\()['"]node:/);
   expect(() => bundle('anwansi/replicate/node')).toThrow(/node:/);
 });

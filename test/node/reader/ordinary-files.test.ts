@@ -56,7 +56,35 @@ describe('a file is read correctly', () => {
     ['accounting notation', 'x\n($50.00)\n"$1,200.10"\n0.10-\n', 'sum(x)', '1150.0'],
     ['IP addresses', 'ip,x\n192.168.100.101,1.250\n', 'ip, x', '192.168.100.101,1.25'],
     ['IP addresses and tabs', 'ip\tx\n192.168.100.101\t1.250\n', 'ip, x', '192.168.100.101,1.25'],
-    ['a list in another column', 'ids,x\n"1,2",1.250\n', 'x', '1.25'],
+    ['a list in another column', 'ids,x\n"1,2",1.250\n', 'x', '1.25', /three decimals/],
+    ['answers beside Yes and No', 'a\nYes\nNo\nNone\n', 'count(a), sum(a = true)', '3,1', /None/],
+    [
+      'booleans with a default',
+      'k,a\n1,True\n2,\n',
+      "sum(coalesce(a, '?') <> 'true'), sum(a in ('true', ''))",
+      '1,1',
+    ],
+    [
+      'a test for a marker among dates',
+      'd\n2024-01-15\nNULL\n',
+      "max(d), sum(d = 'NULL')",
+      '2024-01-15,1',
+    ],
+    [
+      'a date and a time',
+      'd,h\n12/31/2023,9:00\n1/2/2024,8:00\n',
+      "datetime(max(d || ' ' || h))",
+      '2024-01-02 08:00:00',
+    ],
+    [
+      'timestamps of Oracle',
+      'd\n31-DEC-2023 10.05.00.000000 PM\n',
+      'datetime(d)',
+      '2023-12-31 22:05:00',
+    ],
+    ['a dash for zero', 'x\n $-   \n $3.00 \n', 'avg(x)', '1.5'],
+    ['an underlined header row', 'name,x\n----,-\na,1\n', 'count(*)', '1', /begins in line 3/],
+    ['a number in a string of JSON', '{"k":1,"j":{"p":"5"}}', "j ->> 'p' > 100", '0'],
     ['telephone numbers', 'a,b\n555 123 456,(12)\n', '*', '555 123 456,(12)'],
     [
       'files with different decimal signs',
@@ -211,11 +239,34 @@ describe('what a file leaves open is refused until an option settles it', () => 
     ],
     ["k,s\n1,a\n2,b\n3,'c,d'\n", 'max(length(s))', /^line 4 .* --quote/, { quote: "'" }, '3'],
     ['# a\nk,x\n1,2\n# b, c\n', 'count(*)', /^line 4 .* --comment/, { comment: '#' }, '1'],
+    [
+      `d\n${many('open')}1/15/2024\n12/31/2023\n`,
+      "max(d) from t where d <> 'open'",
+      /--null/,
+      { nulls: ['open'] },
+      '1/15/2024',
+    ],
+    [
+      `${many('{"x":"0"}')}{"x":"1,200.50"}`,
+      'sum(cast(x as real))',
+      /cut short/,
+      { types: { x: 'decimal' } },
+      '1200.5',
+    ],
+    ['x\n$1.50\n', 'substr(x, 2)', /already read as a number/, { types: { x: 'text' } }, '1.50'],
+    ['x,y\n1.200,"3,50"\n', 'sum(x)', /--decimal/, { decimal: ',' }, '1200'],
+    ['x\n9%\n10%\n', 'max(x)', /has a unit/, { types: { x: 'text' } }, '9%'],
     ['x\n21,50\n', 'x', /--delimiter/, { delimiter: ';' }, '21.5'],
     ['k::x\na::1\n', 'x', /no column x/, { delimiter: '::' }, '1'],
   ])('case %#', async (file, query, message, options, expected) => {
     await expect(ask(query, file)).rejects.toThrow(message);
     expect((await ask(query, file, options)).text).toBe(expected);
+  });
+
+  test('a percentage with a decimal comma is not cut short', async () => {
+    const file = 'k;x\na;9,5%\n';
+    await expect(ask("cast(rtrim(x, '%') as real)", file)).rejects.toThrow('replace()');
+    expect((await ask("cast(replace(x, ',', '.') as real)", file)).text).toBe('9.5');
   });
 
   test('a query that does not depend on it shows the cells as they are', async () => {

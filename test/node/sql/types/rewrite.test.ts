@@ -14,6 +14,8 @@ const u = 'day,n\n2024-01-15,7\n';
 
 test.each([
   'select * from t',
+  'select t.x from t union all select sum(x) from t order by t.x',
+  "select id from t where id in ('2', 'a3')",
   "select day, substr(day, 1, 2), length(at), day || '!', upper(active), day like '12%' from t order by id",
   "select id from t where active = 'true' and day <> '12/31/2023'",
   "select id from t where at between '2024-03' and '2024-04-31' and at >= '2024-03-02T10'",
@@ -36,6 +38,7 @@ test.each([
   ["select max(day), min(day) from t where day > '1/2/2023'", '02/20/2024,12/31/2023'],
   ["select day as d from t where d < '2024-01-01'", '12/31/2023'],
   ['select day from t order by day collate nocase limit 1', '12/31/2023'],
+  ['select id * 0.1 * x from t where id = 3', '9.0'],
   ['select id, n from t join u using (day)', '2,7'],
   ['select id from t where day in (select date(day) from u)', '2'],
   ["with v(d) as (values ('2024-01-15')) select id from t where day in v", '2'],
@@ -71,6 +74,7 @@ test.each([
   ["at > '09:00'", /time of day/],
   ["strftime('%Y', day) = 2024", /string is compared with a number/],
   ["x > '1,5'", /plain number/],
+  ['id from t except select s', /^line 2 of t has "a"/],
   ['s > 5', /^line 2 of t has "a"/],
   ['cast(s as date)', /^line 2 of t has "a"/],
   ['cast(upper(s) as date)', /"[AB]" is not a date/],
