@@ -1,4 +1,4 @@
-/** Decides which uses of a text column would give a wrong answer, because its cells are meant as values. */
+/** Decides which uses of a string column would give a wrong answer, because its cells are meant as values. */
 import type { DecidedColumn } from './column-type.ts';
 import { cellKinds, type ExampleCell } from './tally.ts';
 
@@ -112,7 +112,7 @@ function unreadValue({ name, evidence: { examples } }: DecidedColumn): CellRemar
   );
 }
 
-/** Numbers or dates among strings, unless they are as rare as the numbers among film titles. */
+/** Numbers or dates among strings, unless they are as rare as the numbers among the names of films. */
 function mixedValues({
   name,
   evidence: { examples, counts },

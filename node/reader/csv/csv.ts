@@ -5,7 +5,7 @@
  * the whole file passes through two steps:
  *
  * - `records.ts` removes the quoting, and writes each record in the row format;
- * - `scanner.ts` leaves out titles, comments and repeated header rows, and counts the cells.
+ * - `scanner.ts` leaves out captions, comments and repeated header rows, and counts the cells.
  *
  * Every line that is left out and could be data gets a note. Quotes that do not fit the dialect are never
  * repaired: they are an error if rows could be lost, and otherwise make their column unusable.

@@ -43,7 +43,7 @@ import {
 /** One side of a comparison: a value, a row of values, or the columns of a subquery. */
 export type ValueRow = {
   readonly values: readonly TypedExpr[];
-  /** The edits that replace the values with these texts. */
+  /** The edits that replace the values with these expressions. */
   readonly edits: (texts: readonly string[]) => readonly SqlEdit[];
 };
 

@@ -1,4 +1,4 @@
-// Goal: a file as people save it gives the right answer, or a message with its cell and the option to use.
+// Goal: an exported file gives the right answer, or a message with its cell and the option to use.
 // Method: small files go through a query. Each refusal is repeated with the option that it names.
 import { describe, expect, test } from 'vitest';
 import type { ReadOptions } from '../../../node/reader/options.ts';
