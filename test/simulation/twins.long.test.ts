@@ -1,5 +1,5 @@
 // Goal: the campaign checker detects the violations that it should, in large or stalled worlds.
-// Method: as in twins.test.ts: remove one rule from the source, and expect a report within a few seeds.
+// Method: as in twins.whole.test.ts: remove one rule from the source, and expect a report within a few seeds.
 import { test } from 'vitest';
 import { expectFound, type Twin } from './twin.ts';
 
