@@ -1,4 +1,5 @@
 /** Decides whether a column can be used in a certain way, or whether the user must settle it first. */
+import { shellWord } from '../text.ts';
 import type { DecidedColumn } from './column-type.ts';
 import { SqlError } from './error.ts';
 import { type ExampleCell, isNumeric, isTemporal } from './tally.ts';
@@ -68,13 +69,13 @@ function refusalOf(
   if (demand === 'spelling' && isNumeric(type))
     return remark(
       column.evidence.examples.formatted,
-      `which is already read as a number, so string functions do not see this spelling: use the column as it is, or add --type ${name}=text`,
+      `which is already read as a number, so string functions do not see this spelling: use the column as it is, or add --type ${shellWord(name)}=text`,
     );
   // SQLite takes a number as a Julian day, which has seven digits.
   if (isNumeric(type) && number && /date/.test(demand) && !/^2\d{6}(\.|$)/.test(number.text))
     return [
       number,
-      `which is a number but is used as a date: add --type ${name}=date for YYYYMMDD, or write datetime(…, 'unixepoch') for seconds since 1970 (divide milliseconds by 1000), and date(… + 2415018.5) for Excel's day numbers`,
+      `which is a number but is used as a date: add --type ${shellWord(name)}=date for YYYYMMDD, or write datetime(…, 'unixepoch') for seconds since 1970 (divide milliseconds by 1000), and date(… + 2415018.5) for Excel's day numbers`,
     ];
   return undefined;
 }
@@ -105,7 +106,7 @@ function warningsOf(column: DecidedColumn, demands: readonly ColumnDemand[]): Ce
   if (isNumeric(type) && given.type === undefined)
     add(
       examples.mayBeList,
-      `which is read as a number with a decimal comma; if it is a list, add --type ${name}=text`,
+      `which is read as a number with a decimal comma; if it is a list, add --type ${shellWord(name)}=text`,
     );
   if (isNumeric(type))
     add(

@@ -1,5 +1,7 @@
 /** Decides the type and the notation of a column, from the evidence about its own cells. */
+
 import type { DecimalSign } from '../../protocol/input/decimal.ts';
+import { shellWord } from '../text.ts';
 import { type ColumnType, type DateOrder, dateOrders } from './options.ts';
 import {
   type CellTrait,
@@ -76,7 +78,7 @@ function decideType(name: string, evidence: ColumnEvidence, given: GivenColumn):
       return blocked('open', examples[stray]!, `which is not of the type ${given.type}: ${remedy}`);
     const typed = counts[cellKinds.number]! + counts[cellKinds.moment]!;
     if (family === 'boolean' || typed < counts[cellKinds.text]!) return { type: 'text' };
-    const reason = `where other cells are ${family}s: ${remedy}; for strings, add --type ${name}=text`;
+    const reason = `where other cells are ${family}s: ${remedy}; for strings, add --type ${shellWord(name)}=text`;
     return blocked('stray', examples[stray]!, reason);
   }
   if (family === 'number') return numberType(name, evidence, given.type);
@@ -112,7 +114,7 @@ function numberType(
   given: ColumnType | undefined,
 ): TypeDecision {
   const { currency, otherCurrency, mixedSigns, huge, declaredDecimal, long, veryLong } = examples;
-  const asNumbers = `--type ${name}=${examples.fraction || huge ? 'decimal' : 'integer'}`;
+  const asNumbers = `--type ${shellWord(name)}=${examples.fraction || huge ? 'decimal' : 'integer'}`;
   const code =
     examples.code ??
     (examples.amount ? undefined : examples.mayBeCode) ??
@@ -121,7 +123,7 @@ function numberType(
     return blocked(
       'code',
       code,
-      `which may be a code, so the column is text: for numbers, add ${asNumbers}; for strings, --type ${name}=text`,
+      `which may be a code, so the column is text: for numbers, add ${asNumbers}; for strings, --type ${shellWord(name)}=text`,
     );
   if (otherCurrency && given === undefined)
     return blocked(
@@ -133,7 +135,7 @@ function numberType(
     return blocked(
       'open',
       mixedSigns,
-      `whose decimal sign differs from that of the other cells or of --decimal: correct the cell, or add --type ${name}=text`,
+      `whose decimal sign differs from that of the other cells or of --decimal: correct the cell, or add --type ${shellWord(name)}=text`,
     );
   const sign = decimalSign(examples);
   if (typeof sign !== 'string')

@@ -106,7 +106,7 @@ export class FileColumns {
     return (this.#tallies[index] ??= new CellTally(
       givenFor(this.names.all[index]!, this.#options),
       this.nulls,
-      this.place,
+      () => ({ place: this.place(), line: this.position }),
     ));
   }
 

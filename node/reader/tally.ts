@@ -36,8 +36,8 @@ export type CellTrait =
   | ('localDate' | 'ambiguousDate' | 'customaryDate' | `not-${DateOrder}`)
   | ('booleanWord' | 'booleanLetter' | 'yesOrNo' | 'wordMarker' | 'declaredBoolean');
 
-/** A cell for a message: `place` is its file and line. */
-export type ExampleCell = { readonly place: string; readonly text: string };
+/** A cell for a message: `place` names its file and line. Line 0 stands for the file itself. */
+export type ExampleCell = { readonly place: string; readonly line: number; readonly text: string };
 
 /** What is known about a column's cells, as plain JSON. */
 export type ColumnEvidence = {
@@ -90,10 +90,14 @@ export class CellTally {
   readonly evidence = noEvidence();
   readonly given: GivenColumn;
   readonly #nulls: ReadonlySet<string>;
-  readonly #place: () => string;
+  readonly #place: () => Omit<ExampleCell, 'text'>;
 
   /** @param nulls - The escaped cells that are NULL. */
-  constructor(given: GivenColumn, nulls: ReadonlySet<string>, place: () => string) {
+  constructor(
+    given: GivenColumn,
+    nulls: ReadonlySet<string>,
+    place: () => Omit<ExampleCell, 'text'>,
+  ) {
     this.given = given;
     this.#nulls = nulls;
     this.#place = place;
@@ -101,7 +105,7 @@ export class CellTally {
 
   note(trait: CellTrait, text: string): void {
     this.evidence.examples[trait] ??= {
-      place: this.#place(),
+      ...this.#place(),
       text: text.slice(0, exampleLengthMax),
     };
   }

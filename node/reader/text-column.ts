@@ -1,4 +1,5 @@
 /** Decides which uses of a string column would give a wrong answer, because its cells are meant as values. */
+import { shellWord } from '../text.ts';
 import type { DecidedColumn } from './column-type.ts';
 import { cellKinds, type ExampleCell } from './tally.ts';
 
@@ -47,7 +48,7 @@ export function textRefusal(
         (blocking ??
           remark(
             cell,
-            `which CAST would cut short: add --type ${name}=decimal, or clean it with replace()`,
+            `which CAST would cut short: add --type ${shellWord(name)}=decimal, or clean it with replace()`,
           ))
       );
     }
@@ -69,8 +70,8 @@ export function textRefusal(
         examples.marker;
       const remedy =
         examples.numberString && !word
-          ? `add --type ${name}=${wanted === 'number' ? 'decimal' : wanted}`
-          : `compare it with a string, declare a missing value with --null, or add --type ${name}=text to use SQLite's conversions`;
+          ? `add --type ${shellWord(name)}=${wanted === 'number' ? 'decimal' : wanted}`
+          : `compare it with a string, declare a missing value with --null, or add --type ${shellWord(name)}=text to use SQLite's conversions`;
       return (
         blocking ??
         unreadValue(column) ??
@@ -86,7 +87,7 @@ export function sortWarning(column: DecidedColumn): CellRemark | undefined {
   if (word === undefined)
     return remark(
       numberString,
-      `which is a string and sorts as one; for numbers, add --type ${column.name}=decimal`,
+      `which is a string and sorts as one; for numbers, add --type ${shellWord(column.name)}=decimal`,
     );
   return unreadValue(column) ?? mixedValues(column);
 }
@@ -99,7 +100,7 @@ function resemblesAmounts({ evidence: { examples } }: DecidedColumn): boolean {
 
 /** A date or a quantity in a form that the reader does not know. */
 function unreadValue({ name, evidence: { examples } }: DecidedColumn): CellRemark | undefined {
-  const asStrings = `for strings, add --type ${name}=text`;
+  const asStrings = `for strings, add --type ${shellWord(name)}=text`;
   return (
     remark(
       examples.dateLike,
@@ -121,6 +122,6 @@ function mixedValues({
   if (examples.otherWord && 20 * values < counts[cellKinds.text]!) return undefined;
   return remark(
     examples.number ?? examples.date ?? examples.timestamp ?? examples.time,
-    `which is compared as a string because of cells such as ${JSON.stringify(examples.text?.text.slice(0, 40))}: declare them missing values with --null; for strings, add --type ${name}=text`,
+    `which is compared as a string because of cells such as ${JSON.stringify(examples.text?.text.slice(0, 40))}: declare them missing values with --null; for strings, add --type ${shellWord(name)}=text`,
   );
 }

@@ -9,7 +9,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { gzipSync } from 'node:zlib';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { buildSync } from 'esbuild';
 import { parquetWriteBuffer } from 'hyparquet-writer';
 import type { Page } from 'playwright-core';
@@ -19,7 +19,7 @@ import { pageRoutes } from '../../node/api/pages.ts';
 import { json, route } from '../../node/api/route.ts';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import { bundledProgram } from '../../node/authoring/load-program.ts';
-import { runSql } from '../../node/client/index.ts';
+import { runSql, sql } from '../../node/client/index.ts';
 import { startNetwork } from '../../node/embedded/embedded.ts';
 import { auditPageText } from '../../packaging/bundle.ts';
 import { utf8 } from '../../protocol/bytes.ts';
@@ -213,6 +213,26 @@ describe('the page', () => {
     expect(await page.locator('.rows td').allInnerTexts()).toEqual(['<i>', '3']);
     expect(await report(page, copy([2n, 1n]))).toMatch(/^CANNOT TELL\n/);
     await page.close();
+  });
+
+  browse('reads Excel and compressed files as the command does', async () => {
+    const sheet = readFileSync(new URL('../node/reader/samples/openpyxl.xlsx', import.meta.url));
+    const csv = 'day;x\n31.12.2023;1.200,50\n';
+    const copies = { 'a.xlsx': sheet, 'a.gz': gzipSync(csv), 'a.zst': zstdCompressSync(csv) };
+    const network = await startNetwork({ seats: 4 });
+    try {
+      for (const [name, bytes] of Object.entries(copies)) {
+        const { receipt } = await sql('select * from t', { ...network, tables: { t: bytes } });
+        const page = await openPage();
+        await page.click('#trust-dev');
+        const shown = await report(page, { name: 'q.receipt', bytes: receipt }, { name, bytes });
+        expect(shown).toContain(`Input\nthe same as ${name}`);
+        expect(await report(page, { name, bytes: bytes.subarray(0, -9) })).toMatch(/^CANNOT TELL/);
+        await page.close();
+      }
+    } finally {
+      await network.stop();
+    }
   });
 
   const saved = (name: string) => ({ name, bytes: readFileSync(join(directory, name)) });

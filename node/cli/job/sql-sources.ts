@@ -13,7 +13,7 @@ export async function sourcesOf(
   values: JobValues & { readonly table: readonly string[] },
   context: Context,
 ): Promise<SqlSource[]> {
-  const given = pairsOf('--table', values.table, 'NAME=PATH', 'first');
+  const given = values.table.map(tableAndPath);
   const unused = given.find(([name]) => !tables.some((table) => isSameTable(table, name)));
   if (unused !== undefined)
     throw usageError(
@@ -52,16 +52,9 @@ function pathOf(path: string, { environment, resolvePath }: Context): string {
   return resolvePath(path.replace(/^~(?=\/)/, () => environment.HOME ?? '~'));
 }
 
-/** @param sign - Which `=` separates the pair, since column names and paths may contain `=` too. */
-export function pairsOf(
-  option: string,
-  pairs: readonly string[],
-  form: string,
-  sign: 'first' | 'last',
-) {
-  return pairs.map((text) => {
-    const at = sign === 'first' ? text.indexOf('=') : text.lastIndexOf('=');
-    if (at > 0 && at < text.length - 1) return [text.slice(0, at), text.slice(at + 1)] as const;
-    throw usageError(`${option} ${text}: expected ${form}`, 'See: anwansi sql --help');
-  });
+/** A path may contain `=`, so the first one separates the pair. */
+function tableAndPath(text: string): readonly [table: string, path: string] {
+  const at = text.indexOf('=');
+  if (at > 0 && at < text.length - 1) return [text.slice(0, at), text.slice(at + 1)];
+  throw usageError(`--table ${text}: expected NAME=PATH`, 'See: anwansi sql --help');
 }

@@ -39,8 +39,7 @@ function warnAbout(column: SourceColumn, cell: ExampleCell | undefined, reason: 
 
 function refuseAny(column: SourceColumn, cell: ExampleCell | undefined, reason: string): void {
   if (cell === undefined) return;
-  const line = Number(/^(?:line|row) (\d+) of /.exec(cell.place)?.[1]) || null;
-  throw new TableError('TABLE_FILE', describe(column, cell, reason), { line });
+  throw new TableError('TABLE_FILE', describe(column, cell, reason), { line: cell.line || null });
 }
 
 const typeOption = ({ name }: SourceColumn, type: string): string =>
@@ -127,7 +126,9 @@ function checkStrings(column: SourceColumn): void {
 /** Y and N, T and F, and PostgreSQL's t or f may be booleans. Other letters are likely to be codes. */
 async function checkLetters(column: SourceColumn): Promise<void> {
   const { booleanLetter, booleanWord } = column.evidence.examples;
-  const letter = booleanLetter!.text.trim();
+  // Yes and No beside other answers stay strings, as in a query.
+  if (booleanLetter === undefined) return;
+  const letter = booleanLetter.text.trim();
   const opposite = { y: 'n', n: 'y', t: 'f', f: 't' }[letter.toLowerCase()];
   const advice = `for booleans, add ${typeOption(column, 'boolean')}`;
   if (

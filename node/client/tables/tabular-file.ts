@@ -112,6 +112,7 @@ export async function tabularRows(
   const key = keyIndex(file, names, options);
   const example = (cell: string, line: number): ExampleCell => ({
     place: `${columns.unit} ${line} of ${file.path}`,
+    line,
     text: unescapeCell(cell),
   });
   const fields: { name: string; index: number; convert: CellConverter }[] = [];

@@ -113,7 +113,7 @@ function reportQuotes(
   const place = `line ${line} of ${path}`;
   if (kind === 'local') {
     if (index !== undefined)
-      columns.tally(index).evidence.examples.irregularQuotes ??= { place, text };
+      columns.tally(index).evidence.examples.irregularQuotes ??= { place, line, text };
     return;
   }
   const problem =

@@ -32,11 +32,7 @@ export async function* delimitedRows(
 ): RowSource {
   const { headerLine = null } = options;
   let scanner: RowScanner | undefined;
-  for await (const [walk, records] of recordBatches(texts, {
-    headerLine,
-    names: [],
-    receiver: 'query',
-  })) {
+  for await (const [walk, records] of recordBatches(texts, { headerLine })) {
     scanner ??= new RowScanner(walk, options);
     yield scanner.push(records);
   }

@@ -6,8 +6,6 @@ import { SqlError } from '../../reader/error.ts';
 import { jsonObjects } from '../../reader/json.ts';
 import { numberCell, type RowSource, type SourceOptions, valueCell } from './source.ts';
 
-export { jsonObjects, jsonTestBytes, startsLikeJson } from '../../reader/json.ts';
-
 export async function* jsonRows(
   texts: AsyncIterable<Uint8Array>,
   options: SourceOptions,

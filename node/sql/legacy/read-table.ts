@@ -15,13 +15,14 @@ import { joinBytes } from '../../../protocol/bytes.ts';
 import { peeked, unpacked } from '../../program/decompress.ts';
 import { counted, type InputFile, type InputOf, naming } from '../../program/input.ts';
 import { decoded } from '../../reader/decode.ts';
+import { jsonTestBytes, startsLikeJson } from '../../reader/json.ts';
 import { cutItems } from '../../reader/rows.ts';
 import { dataFiles } from '../match-files.ts';
 import type { SqlType } from '../table.ts';
 import type { QueryTableReader } from '../table-reader.ts';
 import { Columns, checkColumn, type SavedColumns } from './columns.ts';
 import { delimitedRows } from './delimited.ts';
-import { jsonRows, jsonTestBytes, startsLikeJson } from './json.ts';
+import { jsonRows } from './json.ts';
 import type { RowSource, SourceOptions } from './source.ts';
 
 /** Options with which a user resolves ambiguities in the files of a query. */

@@ -1,4 +1,4 @@
-/** Walks over the records of delimited text, for queries and for the rows of a new table. */
+/** Walks over the records of delimited text. */
 
 import { escapedLineEnds, TableReader } from '../../../protocol/input/csv.ts';
 import { type TableLayout, tableLayout } from '../../../protocol/input/header-row.ts';
@@ -11,10 +11,6 @@ const totalsBytesMax = 2 * 1024 * 1024;
 export type WalkOptions = {
   /** The line of the header row; 0 for none, null to detect it. */
   readonly headerLine: number | null;
-  /** Column names that help to recognize the header row. */
-  readonly names: readonly string[];
-  /** What receives the rows, as the notes about total rows call it. */
-  readonly receiver: 'query' | 'table';
 };
 
 /**
@@ -53,8 +49,8 @@ export class RecordWalk {
   #totals: RecordFilter | null;
   #bytes = 0;
 
-  constructor(reader: TableReader, { headerLine, names, receiver }: WalkOptions) {
-    const layout = tableLayout(reader.head()!, { headerLine, names, needsTitles: true });
+  constructor(reader: TableReader, { headerLine }: WalkOptions) {
+    const layout = tableLayout(reader.head()!, { headerLine, names: [], needsTitles: true });
     const header = layout.header === null ? [] : layout.rows[layout.header]!;
     this.layout = layout;
     this.names = Array.from({ length: titleCount(layout) }, (_, at) => header[at] ?? '');
@@ -66,7 +62,7 @@ export class RecordWalk {
       action: 'report',
       plain: [],
       keepsTotals: false,
-      receiver,
+      receiver: 'query',
     });
   }
 

@@ -87,7 +87,11 @@ test('counting by shapes finds the evidence that examining every cell finds', ()
     fc.infiniteStream(fc.constantFrom(...'0011235679')),
     (chosen, digits) => {
       const [fast, slow] = [0, 1].map(
-        () => new CellTally({ type: undefined, order: undefined }, new Set(), () => ''),
+        () =>
+          new CellTally({ type: undefined, order: undefined }, new Set(), () => ({
+            place: '',
+            line: 0,
+          })),
       );
       const counter = new CellCounter(fast!, false);
       for (let row = 0; row < 60; row++) {

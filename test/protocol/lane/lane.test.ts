@@ -11,7 +11,7 @@ import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { claimOf, HiddenScene, truth } from '../../support/lane/scene.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
-reachEveryLine('hidden', { H26: 'the ledger makes the rules of a lane: ledger-hidden.test.ts' });
+reachEveryLine('hidden', { H26: 'the ledger makes the rules of a lane: job-fault.test.ts' });
 
 const lie = claimOf(1);
 
