@@ -95,7 +95,7 @@ const transactionShape = extended(transactionFields, {
 export type Transaction = ShapeOf<typeof transactionShape>;
 
 // Any transaction that fits in a block has an id; the ledger refuses any too long for its version.
-export const transactionCodec: Codec<Transaction> = codec(
+export const transactionCodec: Codec<Transaction> = /* @__PURE__ */ codec(
   'transaction',
   2 * gossipBytesMax,
   transactionShape,

@@ -70,7 +70,11 @@ const proposalShape = struct({
 
 /** A leader's announcement of a block; its body and certificates travel by stream. */
 export type Proposal = ShapeOf<typeof proposalShape>;
-export const proposalCodec: Codec<Proposal> = codec('proposal', gossipBytesMax, proposalShape);
+export const proposalCodec: Codec<Proposal> = /* @__PURE__ */ codec(
+  'proposal',
+  gossipBytesMax,
+  proposalShape,
+);
 
 /** The bytes that a leader signs. */
 export function proposalMessage(header: Header): Uint8Array {

@@ -12,7 +12,7 @@ const readyShape = struct({ epoch: uint(epochMax), version: uint(255), ...signer
 
 /** Says that a seat, identified by its index in an epoch, is ready to begin that epoch with a version. */
 export type Ready = ShapeOf<typeof readyShape>;
-export const readyCodec: Codec<Ready> = codec('ready', 96, readyShape);
+export const readyCodec: Codec<Ready> = /* @__PURE__ */ codec('ready', 96, readyShape);
 
 export const switchShape = struct({
   version: uint(255),

@@ -89,14 +89,22 @@ export const capabilityShape = struct({
   links: list(struct({ maker: addressShape, tag: tagShape }), linkCountMax, 1),
 });
 export type Capability = ShapeOf<typeof capabilityShape>;
-export const capabilityCodec: Codec<Capability> = codec('capability', 4_096, capabilityShape);
+export const capabilityCodec: Codec<Capability> = /* @__PURE__ */ codec(
+  'capability',
+  4_096,
+  capabilityShape,
+);
 
 const valueShape = struct({
   text: sizedText(textBytesMax),
   capabilities: list(capabilityShape, valueCapabilityCountMax),
 });
 export type CarriedValue = ShapeOf<typeof valueShape>;
-export const valueCodec: Codec<CarriedValue> = codec('value', storedBytesMax, valueShape);
+export const valueCodec: Codec<CarriedValue> = /* @__PURE__ */ codec(
+  'value',
+  storedBytesMax,
+  valueShape,
+);
 
 export const messageShape = struct({
   to: capabilityShape,
@@ -109,7 +117,11 @@ export const messageShape = struct({
   reply: nullable(capabilityShape),
 });
 export type Message = ShapeOf<typeof messageShape>;
-export const messageCodec: Codec<Message> = codec('message', storedBytesMax, messageShape);
+export const messageCodec: Codec<Message> = /* @__PURE__ */ codec(
+  'message',
+  storedBytesMax,
+  messageShape,
+);
 
 export const updateShape = struct({
   /** A null value deletes the entry. */
@@ -133,7 +145,7 @@ const batchShape = struct({
   upgrade: nullable(fixedBytes(cidBytes)),
 });
 export type Batch = ShapeOf<typeof batchShape>;
-export const batchCodec: Codec<Batch> = codec('batch', storedBytesMax, batchShape);
+export const batchCodec: Codec<Batch> = /* @__PURE__ */ codec('batch', storedBytesMax, batchShape);
 
 const entryShape = struct({
   value: valueShape,

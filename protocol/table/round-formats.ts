@@ -80,7 +80,7 @@ const partShape = list(
 );
 /** One item of a round: pages in their order, each with its lines of `[key, from, message]`. */
 export type RoundPart = ShapeOf<typeof partShape>;
-export const roundPartCodec: Codec<RoundPart> = codec(
+export const roundPartCodec: Codec<RoundPart> = /* @__PURE__ */ codec(
   'table part',
   partBytesMax,
   partShape,
@@ -102,7 +102,7 @@ const steppedShape = union({
 /** The value of one item. */
 export type SteppedPart = ShapeOf<typeof steppedShape>;
 /** The value of a lane: the values of its items, in order. Values therefore combine by union. */
-export const steppedCodec: Codec<readonly SteppedPart[]> = codec(
+export const steppedCodec: Codec<readonly SteppedPart[]> = /* @__PURE__ */ codec(
   'table parts',
   valueBytesMax,
   list(steppedShape, partCountMax, 1),
@@ -136,4 +136,8 @@ const gatheredShape = union({
 });
 /** The value of a gather, which the ledger reads. */
 export type Gathered = ShapeOf<typeof gatheredShape>;
-export const gatheredCodec: Codec<Gathered> = codec('table gathered', 4_096, gatheredShape);
+export const gatheredCodec: Codec<Gathered> = /* @__PURE__ */ codec(
+  'table gathered',
+  4_096,
+  gatheredShape,
+);
