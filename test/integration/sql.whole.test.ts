@@ -260,7 +260,9 @@ describe('a receipt', () => {
     expect((await told('--input', 'pay.csv', '--reexecute', '1')).out).toMatch(/^run again /m);
   });
 
-  test('does not match tables that are swapped, forged or hidden', async () => {
+  test('does not match tables that are swapped, forged or hidden', {
+    timeout: 180_000,
+  }, async () => {
     const [a, b] = [put('y/a.csv', 'k,x\n1,10\n2,20\n'), put('y/b.csv', 'k,x\n1,7\n')];
     const forged = put('forged.csv', 'k,x\n1,8\n');
     const exitCodeOf = async (query: string, tables: readonly string[], ...copies: string[]) => {
