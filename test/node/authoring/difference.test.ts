@@ -74,6 +74,8 @@ describe('program test', () => {
     const cut = { kind: 'whole' };
     const manifest = { name: 'takes', version: '1', language: 'as', cut };
     writeFileSync(join(directory, 'takes', 'program.json'), JSON.stringify(manifest));
+    // A module that is older than its manifest counts as stale.
+    writeFileSync(join(directory, 'takes', 'takes.wasm'), program());
     const plain = await run('test', 'takes', '--seed', '1');
     expect(plain.exitCode).toBe(4);
     expect(plain.out).toMatch(
