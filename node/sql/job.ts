@@ -167,7 +167,7 @@ export function sqlInput(
   };
   const concluded = (plan: SqlPlan, table: ReadTable, rows: number) => {
     const input = { name, ...table.reader.table(), read: table };
-    const notes = checkTables(plan, [input, ...linked], options);
+    const notes = [...checkTables(plan, [input, ...linked], options), ...plan.warnings];
     planned(plan);
     const rest = table.reader.isPartial?.() ? '; other columns are not read' : '';
     const reading = `${name}: ${rows} ${rows === 1 ? 'row' : 'rows'}${usedColumns(plan, input)}${rest}`;

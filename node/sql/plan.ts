@@ -21,20 +21,17 @@
  * this one.
  */
 import { parameterBytesMax } from '../../protocol/params.ts';
-import { missingWord } from '../reader/cells/words.ts';
 import { SqlError } from '../reader/error.ts';
-import { escapeCell } from '../reader/rows.ts';
 import { byName } from './linked-tables.ts';
-import { resolveNames, type SqlNames, type SqlOrigin } from './names.ts';
+import { lowerQuery } from './lower.ts';
+import { resolveNames, type SqlNames } from './names.ts';
 import { wholeSteps, writeParameters } from './parameters.ts';
-import { parseSelect, type SqlQuery } from './parse.ts';
+import type { SqlQuery } from './parse.ts';
 import { plannedTable } from './planned-table.ts';
 import { type SqlSplit, splitQuery } from './split.ts';
 import { textOf } from './syntax.ts';
-import { currentSqlVersion, legacySqlVersion, type SqlTable, type SqlVersion } from './table.ts';
-import type { QueryReading, UsedColumn } from './table-reader.ts';
-import { rewriteTypes } from './types/rewrite.ts';
-import { columnType } from './types/typed.ts';
+import { currentSqlVersion, type SqlTable, type SqlVersion } from './table.ts';
+import type { UsedColumn } from './table-reader.ts';
 
 export type SqlPlan = {
   readonly parameters: Uint8Array;
@@ -44,6 +41,7 @@ export type SqlPlan = {
   readonly explanation: readonly string[];
   /** Each column that the query reads. */
   readonly uses: readonly UsedColumn[];
+  readonly warnings: readonly string[];
 };
 
 export type SqlPlanSettings = {
@@ -58,28 +56,10 @@ export type SqlPlanSettings = {
 export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
   const { input, linked, options, version = currentSqlVersion } = settings;
   const tables = [input, ...byName(linked)];
-  const written = resolveNames(query.text, query.select, tables);
-  const typed = version === legacySqlVersion ? undefined : rewriteTypes(query, written);
-  const { text } = typed ?? query;
-  const select = text === query.text ? query.select : parseSelect(text);
-  const names = text === query.text ? written : resolveNames(text, select, tables);
+  const { text, select, names, uses, read, warnings } = lowerQuery(query, tables, options, version);
   const split = splitQuery(text, select, names, input.name);
   const whyWhole = typeof split === 'string' ? split : null;
   const { steps, explanation } = typeof split === 'string' ? unsplit(text, names, split) : split;
-  const read = tables.map(() => new Map<number, readonly string[]>());
-  const uses = [...written.uses]
-    .sort(([a], [b]) => a.table - b.table || a.index - b.index)
-    .map(([origin, use]): UsedColumn => {
-      const { demands = [], literals = [] } = typed?.usages.get(origin) ?? {};
-      read[origin.table]!.set(origin.index, keptMarkers(origin, [...literals], options));
-      return {
-        table: tables[origin.table]!.name,
-        column: origin.name,
-        use,
-        demands: [...demands],
-        literals: [...literals],
-      };
-    });
   const write = (hasAllNames: boolean): Uint8Array => {
     const planned = tables.map((one, at) =>
       plannedTable(one, { version, read: read[at]!, hasAllNames: hasAllNames && at === 0 }),
@@ -96,28 +76,13 @@ export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
   const legend = tables.map(({ name }, at) => `t${at} is ${name}${at > 0 ? ', linked' : ''}`);
   const told =
     steps.partial === '' ? explanation : [...explanation, `tables: ${legend.join('; ')}`];
-  return { parameters, whyWhole, explanation: told, uses };
+  return { parameters, whyWhole, explanation: told, uses, warnings };
 }
 
 function unsplit(text: string, names: SqlNames, reason: string): SqlSplit {
   const statement = textOf(text, { offset: 0, length: text.length }, names.edits);
   const explanation = [`the query runs whole, since ${reason}`, `one item: ${statement}`];
   return { steps: wholeSteps(statement), explanation };
-}
-
-/** A query that tests a column for 'NULL' or 'NA' means the string, unless the user has named markers. */
-function keptMarkers(
-  column: SqlOrigin,
-  literals: readonly string[],
-  options: unknown,
-): readonly string[] {
-  const { nulls } = (options ?? {}) as QueryReading;
-  const { kind } = columnType(column);
-  if (kind === 'moment' || kind === 'boolean') return literals.includes('') ? [escapeCell('')] : [];
-  if (kind !== 'text' && kind !== 'flag') return [];
-  return literals
-    .filter((one) => one === '' || (missingWord.test(one) && !nulls?.includes(one)))
-    .map(escapeCell);
 }
 
 /**

@@ -1,0 +1,65 @@
+/** Lowers a query to the statement that the planners work with: SQLite's syntax and the engine's functions. */
+import type { Select } from 'sqlite3-parser';
+import { missingWord } from '../reader/cells/words.ts';
+import { escapeCell } from '../reader/rows.ts';
+import { resolveNames, type SqlNames, type SqlOrigin } from './names.ts';
+import { parseSelect, type SqlQuery } from './parse.ts';
+import { legacySqlVersion, type SqlTable, type SqlVersion } from './table.ts';
+import type { QueryReading, UsedColumn } from './table-reader.ts';
+import { rewriteTypes } from './types/rewrite.ts';
+import { columnType } from './types/typed.ts';
+
+export type LoweredQuery = {
+  /** A result column whose expression was rewritten has its original name as an alias. */
+  readonly text: string;
+  readonly select: Select;
+  readonly names: SqlNames;
+  readonly uses: readonly UsedColumn[];
+  /** For each table, the columns that the query reads, each with the markers that it keeps. */
+  readonly read: readonly ReadonlyMap<number, readonly string[]>[];
+  readonly warnings: readonly string[];
+};
+
+/** @throws SqlError SQL_UNKNOWN_NAME, SQL_UNSUPPORTED, SQL_TOO_LARGE, SQL_CELL */
+export function lowerQuery(
+  query: SqlQuery,
+  tables: readonly SqlTable[],
+  options: unknown,
+  version: SqlVersion,
+): LoweredQuery {
+  const written = resolveNames(query.text, query.select, tables);
+  const typed = version === legacySqlVersion ? undefined : rewriteTypes(query, written);
+  const { text } = typed ?? query;
+  const select = text === query.text ? query.select : parseSelect(text);
+  const names = text === query.text ? written : resolveNames(text, select, tables);
+  const read = tables.map(() => new Map<number, readonly string[]>());
+  const uses = [...written.uses]
+    .sort(([a], [b]) => a.table - b.table || a.index - b.index)
+    .map(([origin, use]): UsedColumn => {
+      const { demands = [], literals = [] } = typed?.usages.get(origin) ?? {};
+      read[origin.table]!.set(origin.index, keptMarkers(origin, [...literals], options));
+      return {
+        table: tables[origin.table]!.name,
+        column: origin.name,
+        use,
+        demands: [...demands],
+        literals: [...literals],
+      };
+    });
+  return { text, select, names, uses, read, warnings: [] };
+}
+
+/** A query that tests a column for 'NULL' or 'NA' means the string, unless the user has named markers. */
+function keptMarkers(
+  column: SqlOrigin,
+  literals: readonly string[],
+  options: unknown,
+): readonly string[] {
+  const { nulls } = (options ?? {}) as QueryReading;
+  const { kind } = columnType(column);
+  if (kind === 'moment' || kind === 'boolean') return literals.includes('') ? [escapeCell('')] : [];
+  if (kind !== 'text' && kind !== 'flag') return [];
+  return literals
+    .filter((one) => one === '' || (missingWord.test(one) && !nulls?.includes(one)))
+    .map(escapeCell);
+}
