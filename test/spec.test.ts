@@ -31,6 +31,7 @@ const letters: Readonly<Record<string, string>> = {
   network: 'W',
   storage: 'B',
   outputs: 'O',
+  stages: 'I',
   sync: 'Y',
   laws: 'T',
   replication: 'P',

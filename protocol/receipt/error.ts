@@ -2,7 +2,7 @@
 import { ProtocolError } from '../errors.ts';
 
 export type ReceiptErrorDetail = Readonly<
-  | { code: 'RECEIPT_NOT_A_RECEIPT' }
+  | { code: 'RECEIPT_NOT_A_RECEIPT'; isStaged?: true }
   | { code: 'RECEIPT_VERSION'; version: number; expected: number }
   | { code: 'RECEIPT_MALFORMED'; reason: string }
   | { code: 'RECEIPT_TOO_LARGE'; valueBytes: number; valueBytesMax: number }
@@ -21,6 +21,8 @@ export class ReceiptError extends ProtocolError<ReceiptErrorDetail> {
 function describe(detail: ReceiptErrorDetail): string {
   switch (detail.code) {
     case 'RECEIPT_NOT_A_RECEIPT':
+      if (detail.isStaged)
+        return 'this is the receipt of a staged query: use verify() of anwansi/client';
       return 'these bytes do not begin like a receipt: name the file that "--receipt" wrote';
     case 'RECEIPT_VERSION':
       return (

@@ -17,7 +17,12 @@ export const checks = [
   'reexecution',
 ] as const;
 /** A check, or a comparison with the reader's own copy of the input, the program or the outputs. */
-export type Check = (typeof checks)[number] | 'same-input' | 'same-program' | 'same-output';
+export type Check =
+  | (typeof checks)[number]
+  | 'stages'
+  | 'same-input'
+  | 'same-program'
+  | 'same-output';
 
 /** `skipped`: not checked. `unknown`: cannot be decided from the available data. */
 export type FindingStatus = 'ok' | 'failed' | 'skipped' | 'unknown';

@@ -7,6 +7,7 @@ import { contractsOf } from '../../../protocol/ledger/contract-calls.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { earlyVotes } from '../../../protocol/receipt/early-votes.ts';
 import { parseReceipt } from '../../../protocol/receipt/job/receipt.ts';
+import { isStaged, stagedCodec } from '../../../protocol/receipt/job/staged.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
 import { parseStateProof } from '../../../protocol/receipt/state/proof.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
@@ -68,8 +69,15 @@ function isKnown(error: unknown): boolean {
   return error instanceof ProtocolError && error.code === 'EVIDENCE_KNOWN';
 }
 
+/** Of a staged receipt, this is the job with the latest epoch, which has all earlier seat changes. */
+function signedProof(bytes: Uint8Array) {
+  if (proofKindOf(bytes) === 'state-proof') return parseStateProof(bytes);
+  const receipts = isStaged(bytes) ? stagedCodec.decode(bytes).stages.flat() : [bytes];
+  return receipts.map(parseReceipt).reduce((a, b) => (b.final.epoch > a.final.epoch ? b : a));
+}
+
 function accusations(file: string, bytes: Uint8Array, { genesis, epoch }: Accuser) {
-  const proof = proofKindOf(bytes) === 'state-proof' ? parseStateProof(bytes) : parseReceipt(bytes);
+  const proof = signedProof(bytes);
   const rules = ledgerRules(genesis, nativeSuite, contractsOf(genesis));
   const invalid = (why: string, hint: string) =>
     catalogued('EVIDENCE_INVALID', `${file} ${why}`, hint);

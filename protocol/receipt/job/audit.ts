@@ -65,7 +65,7 @@ import { type Assurance, assuranceOf, checkPolicy } from './assurance.ts';
 import { checkDraw, checkJob } from './draw.ts';
 import { type AuditedLane, checkLane, type LaneReport, laneReport, permutations } from './lane.ts';
 import { omitsProgram, programAmong } from './named-program.ts';
-import { type InputCopy, type Question, questionOf } from './question.ts';
+import { type InputCopy, type ProgramIdentity, type Question, questionOf } from './question.ts';
 import { parseReceipt, type Receipt } from './receipt.ts';
 import {
   checkReexecution,
@@ -120,7 +120,7 @@ export type Audit = {
   readonly record: JobRecord | null;
   /** Null unless a quorum signed its final header. */
   readonly signers: Signers | null;
-  /** For a bundle, the audits of its segments. `signers` then combines theirs. */
+  /** For a bundle or a staged receipt, the audits of its jobs. `signers` then combines theirs. */
   readonly segments?: readonly Audit[];
   /** What was asked; null unless the file proves its job and has that job's program. */
   readonly question: Question | null;
@@ -180,6 +180,19 @@ export function auditReceipt(
   trust: Trust | null,
   options: AuditOptions = {},
 ): Audit {
+  return auditWithProgram(bytes, trust, options);
+}
+
+/** A program that several receipts share, so that it is hashed only once. */
+export type HashedProgram = { readonly bytes: Uint8Array; readonly identity: ProgramIdentity };
+
+/** @param shared - If given, the job must have run this program, and the receipt must omit it. */
+export function auditWithProgram(
+  bytes: Uint8Array,
+  trust: Trust | null,
+  options: AuditOptions,
+  shared?: HashedProgram,
+): Audit {
   const findings: Finding[] = [];
   const report = <T>(
     check: Check,
@@ -189,7 +202,7 @@ export function auditReceipt(
     findings.push(findingOf(check, ruling, lane));
     return ruling.value;
   };
-  const evidence = gatherEvidence(bytes, trust, options, report);
+  const evidence = gatherEvidence(bytes, trust, options, report, shared);
   const { receipt, proved, job, signers, question } = evidence;
   const sound =
     evidence.lanes === null || trust === null
@@ -237,6 +250,7 @@ function gatherEvidence(
   trust: Trust | null,
   { suite = portableSuite, nowMs, ...copies }: AuditOptions,
   report: Tell,
+  shared: HashedProgram | undefined,
 ): Evidence {
   const receipt = report('receipt', readReceipt(bytes));
   const unread = { receipt, proved: null, job: null, question: null, lanes: null };
@@ -254,10 +268,10 @@ function gatherEvidence(
   const plan = job && report('draw', checkDraw(receipt, network, proved, headerAt));
   if (plan === null) return { ...nothing, proved, job };
   const lanes = checkLanes({ receipt, network, proved, headerAt, job: job!, plan }, report);
-  const program = report('program', checkProgram(receipt, job!, copies));
+  const program = report('program', checkProgram(receipt, job!, copies, shared));
   const sound = lanes !== null && program !== null;
   const { timeMs } = headerAt(proved.ended);
-  const question = program && questionOf(job!, program, timeMs, copies, report);
+  const question = program && questionOf(job!, program, timeMs, copies, report, shared?.identity);
   const whole = program === null ? receipt : { ...receipt, program };
   return {
     ...nothing,
@@ -305,12 +319,17 @@ function checkLanes(
 
 /** @see spec/protocol/receipt.md V49, V50 */
 function checkProgram(
-  { program }: Receipt,
+  receipt: Receipt,
   job: Job,
   copies: AuditOptions,
+  shared: HashedProgram | undefined,
 ): CheckOutcome<Uint8Array> {
+  const program = shared?.bytes ?? receipt.program;
   if (omitsProgram(job) && program.length === 0) return checkSupplied(job, copies);
-  if (omitsProgram(job) || !sameBytes(blobCid(program), job.program)) {
+  const isOfJob = shared
+    ? receipt.program.length === 0 && shared.identity.id === formatCid(job.program as Cid)
+    : sameBytes(blobCid(program), job.program);
+  if (omitsProgram(job) || !isOfJob) {
     mark('V49');
     return fails('AUDIT_PROGRAM', "the program is not the job's");
   }

@@ -165,23 +165,8 @@ export function auditBundle(
     findings.push(findingOf(check, ruling));
     return ruling.value;
   };
-  const unproved = (): Audit => ({
-    findings,
-    verdict: verdictOf(findings).verdict,
-    receipt: null,
-    jobId: null,
-    job: null,
-    record: null,
-    signers: null,
-    question: null,
-    assurance: null,
-    lanes: null,
-    work: null,
-    failure: null,
-    reexecution: null,
-  });
   const segments = report('receipt', readBundle(bytes))?.segments;
-  if (segments === undefined) return unproved();
+  if (segments === undefined) return unprovedAudit(findings);
   const audits: Audit[] = [];
   for (const [at, segment] of segments.entries()) {
     const audit = auditSegment(segment, trust, {
@@ -191,14 +176,14 @@ export function auditBundle(
     });
     for (const one of audit.findings)
       findings.push({ ...one, because: `segment ${at + 1}: ${one.because}` });
-    if (audit.work === null || audit.verdict === 'refuted') return unproved();
+    if (audit.work === null || audit.verdict === 'refuted') return unprovedAudit(findings);
     audits.push(audit);
   }
   const first = audits[0]!;
   mark('V92');
   if (audits.some(({ job }) => !sameBytes(job!.parameters, first.job!.parameters))) {
     report('job', fails('AUDIT_SEGMENT', 'the jobs of the segments have different parameters'));
-    return unproved();
+    return unprovedAudit(findings);
   }
   mark('V95');
   const ids = audits.map(({ jobId }) => hex(jobId!));
@@ -209,7 +194,7 @@ export function auditBundle(
       'job',
       fails('AUDIT_DUPLICATE_PART', `${places} are the same job, which would count twice`),
     );
-    return unproved();
+    return unprovedAudit(findings);
   }
   const cids = segments.flatMap((one) => one.cids).sort(compareBytes);
   const assurance = jointAssurance(audits.map((one) => one.assurance!));
@@ -240,6 +225,25 @@ export function auditBundle(
     question,
     assurance,
     work,
+  };
+}
+
+/** The audit of a file of several jobs that ends with these findings. */
+export function unprovedAudit(findings: readonly Finding[]): Audit {
+  return {
+    findings,
+    verdict: verdictOf(findings).verdict,
+    receipt: null,
+    jobId: null,
+    job: null,
+    record: null,
+    signers: null,
+    question: null,
+    assurance: null,
+    lanes: null,
+    work: null,
+    failure: null,
+    reexecution: null,
   };
 }
 

@@ -57,11 +57,12 @@ export function questionOf(
   timeMs: number,
   copies: { readonly input?: InputCopy | undefined; readonly program?: Uint8Array | undefined },
   report: <T>(check: Check, ruling: CheckOutcome<T>) => T | null,
+  identity: ProgramIdentity = identify(program),
 ): Question {
   const { input, parameters } = job;
   return {
     program: {
-      ...identify(program),
+      ...identity,
       comparison: copies.program
         ? report('same-program', compareProgram(program, copies.program))
         : null,

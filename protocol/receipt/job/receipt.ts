@@ -37,6 +37,8 @@ import { frontVersion } from '../magic.ts';
 import { finalVotesShape } from '../votes.ts';
 
 export const receiptMagic = 'anwansi-receipt';
+/** The start of the format in `staged.ts`. */
+export const stagedMagic = 'anwansi-staged';
 /** A receipt's version is the rules version of its final header. */
 export const receiptVersion = 1;
 
@@ -131,7 +133,8 @@ export function parseReceipt(bytes: Uint8Array): Receipt {
   const version = frontVersion(bytes, receiptMagic);
   if (version === null) {
     mark('V4');
-    throw new ReceiptError({ code: 'RECEIPT_NOT_A_RECEIPT' });
+    const isStaged = frontVersion(bytes, stagedMagic) !== null;
+    throw new ReceiptError({ code: 'RECEIPT_NOT_A_RECEIPT', ...(isStaged && { isStaged }) });
   }
   if (!isKnownVersion(version)) {
     mark('V5');
