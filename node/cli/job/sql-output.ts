@@ -73,7 +73,7 @@ export async function presenter(values: OutputValues, context: OutputContext): P
   const { format, compress } = targetOf(values, context);
   const encode =
     format === 'parquet'
-      ? (await import('./sql-parquet.ts')).parquetOf
+      ? (await import('../../sql/format-parquet.ts')).parquetOf
       : textEncoder(format, values.rawStrings);
   return async (bytes) => {
     const result = readSqlResult(bytes);

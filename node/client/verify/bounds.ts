@@ -25,7 +25,7 @@ export function boundSentences(bound: ErrorBound): readonly string[] {
     case 'job':
       return jobSentences(bound.assurance);
     case 'chain':
-      return [chainSentence(bound.steps)];
+      return [chainSentence(bound.steps, bound.hasOtherTables)];
     case 'state':
       return [sentence(termsSentence(bound.terms))];
     case 'consensus':
@@ -76,8 +76,10 @@ export function chainBound(steps: readonly Assurance[]): string {
   return sum.numerator === 0n ? '0' : formatRatio(sum);
 }
 
-function chainSentence(steps: readonly Assurance[]): string {
-  const start = 'Each step ran on exactly the outputs of the one before';
+function chainSentence(steps: readonly Assurance[], hasOtherTables: boolean): string {
+  const start = hasOtherTables
+    ? 'Each step ran on the outputs of the one before, and on the other tables listed for it'
+    : 'Each step ran on exactly the outputs of the one before';
   if (isUnchecked(steps)) return `${start}, but a step checked nothing, so it may well be wrong.`;
   const liars = Math.min(...steps.map(({ adversarial }) => adversarial));
   return boundSum(steps).numerator === 0n

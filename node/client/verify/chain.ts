@@ -12,8 +12,10 @@ import { type InputFile, memoryFile } from '../../program/input.ts';
 import { chainBound } from './bounds.ts';
 import { type FileEvidence, reportFinding } from './evidence.ts';
 import { type JobFields, jobEvidence } from './job.ts';
+import { inputsByStep, queryAfterQuery, resultAsInput, tableNames } from './query-chain.ts';
 import { type CommonReport, conclude } from './report.ts';
-import type { ReaderCopies, VerifyRequest } from './request.ts';
+import type { FileContent, InputSource, SavedResult, VerifyRequest } from './request.ts';
+import { isSavedResult, savedResults } from './saved-result.ts';
 
 export type JobReport = CommonReport & JobFields;
 
@@ -28,6 +30,8 @@ export type ChainFields = {
 type JobEvidence = FileEvidence<JobFields>;
 type NamedComparison = OutputComparison & { readonly name: string };
 
+const resultPath = 'result';
+
 /** The evidence about one job, with the reader's copies of its outputs. */
 export async function outputEvidence(
   bytes: Uint8Array,
@@ -40,7 +44,7 @@ export async function outputEvidence(
     const because = 'the job has no verified result, so your files are not its outputs';
     return withFindings(job, 'same-output', [untold('AUDIT_OTHER_OUTPUT', because)]);
   }
-  const [compared] = await comparisons(request.copies, [outputs]);
+  const [compared] = await comparisons(request, [outputs], [savedOf(job, 0, request)]);
   return withOutputs(job, compared!);
 }
 
@@ -50,27 +54,7 @@ export async function chainEvidence(
   request: VerifyRequest,
 ): Promise<FileEvidence<ChainFields>> {
   const files = [{ name: request.name, bytes }, ...request.copies.next!];
-  const later = async (at: number, copies: ReaderCopies): Promise<JobEvidence> => {
-    const { name, bytes: own } = files[at]!;
-    const job = await jobEvidence(own, { ...request, name, copies });
-    // The reader's copies apply to the first job only.
-    return { ...job, question: job.question.map(({ give: _, ...row }) => row) };
-  };
-  // The outputs of every job are needed first, to tell which job each folder belongs to.
-  const jobs = [await jobEvidence(bytes, request)];
-  for (let at = 1; at < files.length; at++) jobs.push(await later(at, {}));
-  const outputs = jobs.map((job) => outputsOf(job, request));
-  const compared = await comparisons(request.copies, outputs);
-  for (let at = 1; at < files.length; at++) {
-    mark('O9');
-    const before = outputs[at - 1] ?? null;
-    const input = before && filesAtHand(before, compared[at - 1]!);
-    const name = `the outputs of step ${at}`;
-    jobs[at] = input
-      ? withHiddenNote(await later(at, { input: { name, files: async () => input } }), before, at)
-      : withFindings(jobs[at]!, 'same-input', [unlinked(before, at)]);
-  }
-  const linked = jobs.map((job, at) => withOutputs(job, compared[at]!));
+  const linked = await linkedJobs(files, request);
   const steps = linked.map((job, at) => ({
     ...conclude(job, request.trust),
     name: files[at]!.name,
@@ -79,6 +63,9 @@ export async function chainEvidence(
   const { verdict } = verdictOf(findings);
   const assurances = verdict === 'verified' ? steps.map(({ audit }) => audit.assurance!) : null;
   const title = `chain of ${steps.length} jobs`;
+  const hasOtherTables = steps.some(
+    (step) => step.fromPrevious.length > 0 && step.fromPrevious.length < tableNames(step).length,
+  );
   const { result, hasFailed } = steps.at(-1)!;
   return {
     fields: { kind: 'chain', steps, proved: assurances && { bound: chainBound(assurances) } },
@@ -88,10 +75,10 @@ export async function chainEvidence(
     findings,
     // Faults of parts within one step are among its findings already.
     parts: linked.flatMap(({ parts }) => (assurances ? parts : parts.slice(0, 1))),
-    bounds: assurances ? [{ kind: 'chain', steps: assurances }] : [],
+    bounds: assurances ? [{ kind: 'chain', steps: assurances, hasOtherTables }] : [],
     question: steps.flatMap(({ dependencies }) => dependencies),
     outcome: assurances && {
-      summary: 'Each job ran on the outputs of the previous one.',
+      summary: `Each job ran on the outputs of the previous one${hasOtherTables ? ', and a query also read other tables' : ''}.`,
       result,
       hasFailed,
       warnings: linked.flatMap(({ outcome }) => outcome!.warnings ?? []),
@@ -100,18 +87,89 @@ export async function chainEvidence(
   };
 }
 
+/** The evidence about each job, with its input compared with the outputs of the job before it. */
+async function linkedJobs(
+  files: readonly FileContent[],
+  request: VerifyRequest,
+): Promise<readonly JobEvidence[]> {
+  const requestOf = (at: number, input?: InputSource): VerifyRequest => ({
+    ...request,
+    name: files[at]!.name,
+    copies: { input },
+  });
+  const step = async (at: number, input?: InputSource): Promise<JobEvidence> => {
+    const job = await jobEvidence(files[at]!.bytes, requestOf(at, input));
+    // The reader's copies apply only to the first job, and to the tables of later queries.
+    return { ...job, question: job.question.map(({ give: _, ...row }) => row) };
+  };
+  // The outputs of every job are needed first, to tell which job each folder belongs to.
+  const jobs: JobEvidence[] = [];
+  for (let at = 1; at < files.length; at++) jobs.push(await step(at));
+  const { input: given } = request.copies;
+  const first = given && jobs.some(isQuery) ? await step(0) : null;
+  const inputs =
+    first && isQuery(first)
+      ? await inputsByStep(
+          given!,
+          [first, ...jobs].map(({ fields }) => fields),
+        )
+      : [given];
+  const copies = { ...request.copies, input: inputs[0] };
+  jobs.unshift(await jobEvidence(files[0]!.bytes, { ...request, copies }));
+  const outputs = jobs.map((job) => outputsOf(job, request));
+  const saved = jobs.map((job, at) => savedOf(job, at, request));
+  const compared = await comparisons(request, outputs, saved);
+  const link = async (at: number): Promise<JobEvidence> => {
+    mark('O9');
+    const { bytes } = files[at]!;
+    const previous = saved[at - 1]!;
+    if (previous.length > 0 && isQuery(jobs[at]!))
+      return queryAfterQuery(bytes, requestOf(at, inputs[at]), previous);
+    const before = outputs[at - 1] ?? null;
+    const atHand = before && filesAtHand(before, compared[at - 1]!);
+    if (atHand === null) return withFindings(jobs[at]!, 'same-input', [unlinked(before, at)]);
+    const job = await step(at, { name: `the outputs of step ${at}`, files: async () => atHand });
+    if (job.fields.audit.question?.input.comparison === 'same') return job;
+    // The items of some programs include the file's name, which only the reader's copy can tell.
+    const fileName = compared[at - 1]![0]?.proved.get(resultPath)?.name ?? resultPath;
+    const input = await resultAsInput(bytes, requestOf(at), previous, fileName);
+    return input === null ? withHiddenNote(job, before!, at) : step(at, input);
+  };
+  for (let at = 1; at < files.length; at++) jobs[at] = await link(at);
+  return jobs.map((job, at) => withOutputs(job, compared[at]!));
+}
+
+function isQuery({ fields }: JobEvidence): boolean {
+  return tableNames(fields).length > 0;
+}
+
+/** Empty unless the job is a verified query. */
+function savedOf(
+  job: JobEvidence,
+  at: number,
+  { trust, host }: VerifyRequest,
+): readonly SavedResult[] {
+  const { result, proved } = conclude(job, trust);
+  return proved?.rows
+    ? savedResults(`the result of step ${at + 1}`, result!, proved.rows, host)
+    : [];
+}
+
 /** A result that is not a set of files counts as one file. Null without a verified result. */
 function outputsOf(job: JobEvidence, { trust }: VerifyRequest): readonly OutputFile[] | null {
   const { result, proved } = conclude(job, trust);
   if (result === null) return null;
   const files = proved!.hasFiles ? outputFiles(result) : null;
-  return files ?? [{ path: 'result', place: 'result', digest: digestOf(result), bytes: result }];
+  return (
+    files ?? [{ path: resultPath, place: resultPath, digest: digestOf(result), bytes: result }]
+  );
 }
 
 /** For each job, the copies that are most like its outputs. */
 async function comparisons(
-  { output: copies = [] }: ReaderCopies,
+  { copies: { output: copies = [] }, host }: VerifyRequest,
   outputs: readonly (readonly OutputFile[] | null)[],
+  saved: readonly (readonly SavedResult[])[],
 ): Promise<readonly (readonly NamedComparison[])[]> {
   const indexes = outputs.map((files) => files && outputIndex(files));
   const places = outputs.flatMap((files) => files ?? []).map(({ place }) => place);
@@ -126,6 +184,11 @@ async function comparisons(
     const all = indexes.flatMap((index, at) =>
       index === null ? [] : [{ at, name: copy.name, ...compareOutputs(index, copy) }],
     );
+    for (const [place, one] of all.entries())
+      if (!isFaultless(one) && (await isSavedResult(copy, saved[one.at]!, host.signal))) {
+        const proved = new Map([[resultPath, copy.files[0]!.file]]);
+        all[place] = { ...one, proved, changed: [], foreign: [] };
+      }
     const best = Math.max(...all.map(likeness));
     // Two jobs may have produced the same files.
     const alike = all.filter((one) => likeness(one) === best);

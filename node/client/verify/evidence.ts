@@ -33,7 +33,12 @@ export type SignedPart = {
 /** Why the result can be believed. Each bound is printed and compared with the reader's policy. */
 export type ErrorBound =
   | { readonly kind: 'job'; readonly assurance: Assurance }
-  | { readonly kind: 'chain'; readonly steps: readonly Assurance[] }
+  | {
+      readonly kind: 'chain';
+      readonly steps: readonly Assurance[];
+      /** Whether a query joins the previous result with other tables. */
+      readonly hasOtherTables: boolean;
+    }
   | { readonly kind: 'state'; readonly terms: StateTerms }
   /** No job was sampled: the value is what a quorum of the seats signed. */
   | { readonly kind: 'consensus' };

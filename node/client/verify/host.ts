@@ -22,6 +22,8 @@ export function executorHost(
     },
     stepExecutor: executor,
     linkedModules,
+    parquetOf: async (result) =>
+      (await import('../../sql/format-parquet.ts')).parquetOf(result, () => {}),
   };
 }
 

@@ -28,6 +28,7 @@ export type JobComparison = {
   readonly input: InputCopy | undefined;
   readonly tables: Omit<ComparedQuery, 'copy'>;
   readonly linkedFiles: readonly Dependency[];
+  readonly fromPrevious: readonly string[];
   readonly side: SideFileEvidence;
 };
 
@@ -50,11 +51,23 @@ export async function compareJob(
     copies.table === undefined ? noSideFile : await sideFileEvidence(copies.table, request);
   const claimed = claimedWork(bytes, program.supplied);
   if (claimed === null)
-    return { program, sql: null, input: undefined, tables: nothingCompared, linkedFiles: [], side };
+    return {
+      program,
+      sql: null,
+      input: undefined,
+      tables: nothingCompared,
+      linkedFiles: [],
+      fromPrevious: [],
+      side,
+    };
   const work = { ...claimed, signal, keep: copies.reexecute?.keep };
   const sql = sqlQuestionOf(work.program, work.parameters);
-  const given = { name: copies.input?.name ?? '', files, tables: side.tables };
-  const isGiven = copies.input !== undefined || side.tables.length > 0;
+  const results: QueryCopies['results'] =
+    sql && request.previous
+      ? await (await import('./query-input.ts')).tablesFromResult(sql, request.previous, work)
+      : new Map();
+  const given = { name: copies.input?.name ?? '', files, tables: side.tables, results };
+  const isGiven = copies.input !== undefined || side.tables.length + results.size > 0;
   // If the side file is refused, the files alone are not the whole input.
   const { copy, ...found } =
     isGiven && side.findings.length === 0 ? await compareTables(sql, given, work) : nothingCompared;
@@ -66,7 +79,15 @@ export async function compareJob(
     inputs: files,
     signal,
   });
-  return { program, sql, input: copy, tables, linkedFiles, side: withUse(side, sql, tables) };
+  return {
+    program,
+    sql,
+    input: copy,
+    tables,
+    linkedFiles,
+    fromPrevious: [...results.keys()],
+    side: withUse(side, sql, tables),
+  };
 }
 
 async function hasExport(files: readonly InputFile[]): Promise<boolean> {

@@ -55,6 +55,8 @@ export type JobFields = {
   readonly audit: Audit;
   /** The query, if the program is a released SQL engine. */
   readonly sql: SqlQuestion | null;
+  /** In a chain, the tables of the query that are the result of the previous query. */
+  readonly fromPrevious: readonly string[];
   readonly outputs: readonly ComparedOutput[];
   readonly proved: ProvedJob | null;
 };
@@ -79,6 +81,7 @@ export async function jobEvidence(
       kind: isBundle(bytes) ? 'bundle' : 'receipt',
       audit,
       sql,
+      fromPrevious: compared.fromPrevious,
       outputs: [],
       proved: isSound ? provedJob(audit, conclusion, compared) : null,
     },

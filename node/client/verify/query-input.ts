@@ -24,6 +24,8 @@ import {
   mismatch,
   neededRows,
 } from './input.ts';
+import type { SavedResult } from './request.ts';
+import { findSaved, type SavedCopy } from './saved-result.ts';
 import type { NetworkTable } from './table-input.ts';
 import { namedPaths } from './text.ts';
 
@@ -32,6 +34,8 @@ export type QueryCopies = {
   readonly name: string;
   readonly files: readonly InputFile[];
   readonly tables: readonly NetworkTable[];
+  /** By table: the previous result of a chain. It stands in for a file that the reader did not give. */
+  readonly results: ReadonlyMap<string, SavedCopy>;
 };
 
 export type ComparedQuery = {
@@ -46,6 +50,31 @@ export type ComparedQuery = {
 /** One table of the query, and the copy that its name selects. */
 type NamedCopy = { readonly files: readonly InputFile[]; readonly label: string | null };
 
+export function namedCopy(name: string, { files, tables, results }: QueryCopies): NamedCopy {
+  const table = tables.find((one) => one.name.toLowerCase() === name.toLowerCase());
+  if (table !== undefined) return { files: [rowsFile(table)], label: table.label };
+  const named = { files: filesNamed(name, files), label: null };
+  return named.files.length > 0 ? named : (results.get(name) ?? named);
+}
+
+/** Finds the tables of a query that are the result of an earlier query. */
+export async function tablesFromResult(
+  question: SqlQuestion,
+  saved: readonly SavedResult[],
+  work: ClaimedWork,
+): Promise<QueryCopies['results']> {
+  const results = new Map<string, SavedCopy>();
+  for (const [at, { name }] of [question.input, ...question.linked].entries()) {
+    const found = await findSaved(saved, name, async (copy) => {
+      const alone = { name: '', files: [], tables: [], results: new Map([[name, copy]]) };
+      const { input, linked } = await compareQuery(question, alone, work);
+      return [input, ...linked][at]?.status === 'same';
+    });
+    if (found !== null) results.set(name, found);
+  }
+  return results;
+}
+
 export async function compareQuery(
   question: SqlQuestion,
   copies: QueryCopies,
@@ -58,11 +87,9 @@ export async function compareQuery(
   }
   const request = { query: parseQuery(question.query), version: question.version, options };
   const given = dataAmong(copies.files, request);
-  const named = [question.input, ...question.linked].map(({ name }): NamedCopy => {
-    const table = copies.tables.find((one) => one.name.toLowerCase() === name.toLowerCase());
-    if (table === undefined) return { files: filesNamed(name, given), label: null };
-    return { files: [rowsFile(table)], label: table.label };
-  });
+  const named = [question.input, ...question.linked].map(({ name }) =>
+    namedCopy(name, { ...copies, files: given }),
+  );
   const claimed = new Set(
     named.flatMap(({ files, label }) => (label === null ? files : [])).map(({ path }) => path),
   );

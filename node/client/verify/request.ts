@@ -10,6 +10,7 @@ import type { OutputCopy } from '../../outputs/compare.ts';
 import type { InputFile } from '../../program/input.ts';
 import type { Shims } from '../../program/linked-modules.ts';
 import type { StepExecutor } from '../../program/machine.ts';
+import type { SqlResult } from '../../sql/result.ts';
 import type { SavedVersion } from '../tables/input.ts';
 
 export type FileContent = { readonly name: string; readonly bytes: Uint8Array };
@@ -36,6 +37,9 @@ export type InputSource = {
   /** @param mayBeEmpty - Whether the program accepts empty files. */
   readonly files: (mayBeEmpty: boolean) => Promise<readonly InputFile[]>;
 };
+
+/** The result of a query in one of the formats of `sql --out`. It is encoded when first needed. */
+export type SavedResult = { readonly label: string; readonly bytes: () => Promise<Uint8Array> };
 
 /** Runs work again on this computer. Only the command has the sandboxes and the disk for it. */
 export type Reexecution = {
@@ -80,6 +84,8 @@ export type VerifyHost = {
   /** A sandbox for the step of a machine. The host closes it. */
   readonly stepExecutor: () => Promise<StepExecutor>;
   readonly linkedModules: () => Promise<LinkedModules>;
+  /** Needed only for `next` and `output`, so that other front ends need not bundle the encoder. */
+  readonly parquetOf?: (result: SqlResult) => Promise<Uint8Array>;
   /** Fetches a page of a table from a node. Without it, only `rows` can supply pages. */
   readonly fetchPage?: (version: SavedVersion, index: number) => Promise<Uint8Array>;
 };
@@ -92,5 +98,7 @@ export type VerifyRequest = {
   readonly copies: ReaderCopies;
   /** Programs that a receipt may name without containing them. They are not compared with anything. */
   readonly supplied?: readonly Uint8Array[] | undefined;
+  /** In a chain, the result of the previous query. It is compared with each table of this query. */
+  readonly previous?: readonly SavedResult[] | undefined;
   readonly host: VerifyHost;
 };

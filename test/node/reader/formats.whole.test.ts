@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { DuckDBInstance } from '@duckdb/node-api';
 import { afterAll, expect, test } from 'vitest';
 import { presenter } from '../../../node/cli/job/sql-output.ts';
-import { parquetOf } from '../../../node/cli/job/sql-parquet.ts';
+import { parquetOf } from '../../../node/sql/format-parquet.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { outcomeOf, readJson, readParquet } from '../../support/formats/read.ts';
 

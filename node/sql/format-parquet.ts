@@ -1,8 +1,8 @@
 /** Encodes the result of a query as Parquet. Each column gets a type that holds all its values exactly. */
 import type { SchemaElement } from 'hyparquet-writer';
 import { parquetWriteBuffer } from 'hyparquet-writer';
-import { distinctNames, numberText } from '../../sql/format.ts';
-import type { SqlResult, SqlValue } from '../../sql/result.ts';
+import { distinctNames, numberText } from './format.ts';
+import type { SqlResult, SqlValue } from './result.ts';
 
 type TypedValues = { readonly type: Omit<SchemaElement, 'name'>; readonly data: SqlValue[] };
 
