@@ -17,7 +17,7 @@ export const knownEngines: ReadonlyMap<string, KnownEngine> = new Map([
     { name: 'SQLite 3.55.0', version: 1 },
   ],
   [
-    'bafyreidy2ok4kan3etycb6zwyjype54zweebc6wflpkewutggtnqkwpttq',
+    'bafyreihagemc3k7gmhu36fmqai6mqylsjtxsxvjlftorxagszm7emfqidy',
     { name: 'SQLite 3.55.0', version: 2 },
   ],
 ]);

@@ -29,6 +29,12 @@ _Noreturn void fail(const char *why);
 _Noreturn void failForMemory(void);
 _Noreturn void failForSize(void);
 
+/* The address and length of a value, as an export returns them. */
+INLINE u64 resultOf(Bytes bytes) {
+  if (bytes.length > VALUE_BYTES_MAX) failForSize();
+  return (u64)(u32)bytes.at << 32 | bytes.length;
+}
+
 void *memcpy(void *, const void *, size_t), *memset(void *, int, size_t);
 u32 lengthOf(const char *text);
 void *allocate(u64 bytes);

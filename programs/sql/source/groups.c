@@ -22,6 +22,8 @@ static Hashed groups, members;
 /* A group in memory is its keys, then its states at these offsets. */
 static u32 *offsets, groupBytes;
 static Cell *keys;
+/* Pointers to the groups, in the order in which they were found. */
+static Bytes found;
 
 static void resize(Hashed *table, u32 size) {
   Slot *slots = zeroed((u64)size * sizeof(Slot));
@@ -45,6 +47,7 @@ static Cell *newGroup(Slot *slot, u32 hash) {
   Cell *group = lasting(groupBytes);
   for (u32 at = 0; at < shape.keyCount; at++) group[at] = keptCell(keys + at);
   insert(&groups, slot, hash, group);
+  put(&found, &group, sizeof group);
   return group;
 }
 
@@ -65,6 +68,10 @@ INLINE Cell *findGroup(u32 hash, u32 keyCount) {
 }
 
 void openGroups(void) {
+  free(groups.slots);
+  free(members.slots);
+  groups = members = (Hashed){0};
+  found.length = 0;
   keys = lasting(shape.keyCount * sizeof(Cell));
   offsets = lasting(shape.stateCount * sizeof(u32));
   groupBytes = shape.keyCount * sizeof(Cell);
@@ -148,7 +155,7 @@ static u32 valuesNeeded(void) {
   return count;
 }
 
-void gatherInput(void) {
+static void gatherInput(void) {
   if (valuesNeeded() > 0) fail("the plan lacks a statement");
   Scan scan;
   openScan(&scan, plan.tables);
@@ -164,10 +171,35 @@ static void gather(sqlite3_context *context, int count, sqlite3_value **values) 
 
 static void endGather(sqlite3_context *context) {}
 
-void installGather(sqlite3 *db) {
+void gatherGroups(void) {
+  openGroups();
+  if (!*plan.partial) return gatherInput();
   if (sqlite3_create_window_function(db, "gather", valuesNeeded(), SQLITE_UTF8, 0, gather,
                                      endGather, 0, 0, 0))
     failForMemory();
+  step(prepare(plan.partial));
+}
+
+void absorbGroups(const u8 *from, const u8 *end) {
+  while (from < end) {
+    u64 hash = 0;
+    for (u32 at = 0; at < shape.keyCount; at++) takeCell(&from, keys + at), hash = hashCell(hash, keys + at);
+    u8 *group = (u8 *)findGroup(finishHash(hash), shape.keyCount);
+    for (u32 at = 0; at < shape.stateCount; at++) {
+      char kind = shape.states[at];
+      void *state = group + offsets[at];
+      Cell cell;
+      if (isSet(kind))
+        while (takeCell(&from, &cell), cell.type != NONE) addMember(state, &cell);
+      else if (isCount(kind)) *(i64 *)state += takeCount(&from);
+      else if (!isExtreme(kind)) absorbSum(state, &from);
+      else if (takeCell(&from, &cell), replaces(kind, &cell, state)) setExtreme(state, &cell);
+    }
+  }
+}
+
+void eachGroup(void (*visit)(Cell *group)) {
+  for (u32 at = 0; at < groups.count; at++) visit(((Cell **)found.at)[at]);
 }
 
 INLINE int compareKeys(const Cell *a, const Cell *b) {
@@ -189,24 +221,26 @@ static void putSet(Bytes *out, Member *member) {
   putByte(out, NONE);
 }
 
+void putGroup(Bytes *out, Cell *group) {
+  for (u32 at = 0; at < shape.keyCount; at++) putCell(out, group + at);
+  for (u32 at = 0; at < shape.stateCount; at++) {
+    char kind = shape.states[at];
+    void *state = (u8 *)group + offsets[at];
+    if (isSet(kind)) putSet(out, *(Member **)state);
+    else if (isCount(kind)) putCount(out, *(i64 *)state);
+    else if (isExtreme(kind)) putCell(out, state);
+    else putSum(out, state, kind);
+  }
+}
+
 void putGroups(Bytes *out) {
   Ranked *list = allocate((u64)groups.count * sizeof(Ranked));
-  u32 count = 0;
-  for (Slot *slot = groups.slots; slot <= groups.slots + groups.mask; slot++)
-    if (slot->thing) list[count++] = (Ranked){shape.keyCount ? rankOf(slot->thing) : 0, slot->thing};
-  sortRanked(list, count, compareGroups);
-  for (u32 place = 0; place < count; place++) {
-    Cell *group = list[place].thing;
-    for (u32 at = 0; at < shape.keyCount; at++) putCell(out, group + at);
-    for (u32 at = 0; at < shape.stateCount; at++) {
-      char kind = shape.states[at];
-      void *state = (u8 *)group + offsets[at];
-      if (isSet(kind)) putSet(out, *(Member **)state);
-      else if (isCount(kind)) putCount(out, *(i64 *)state);
-      else if (isExtreme(kind)) putCell(out, state);
-      else putSum(out, state, kind);
-    }
+  for (u32 at = 0; at < groups.count; at++) {
+    Cell *group = ((Cell **)found.at)[at];
+    list[at] = (Ranked){shape.keyCount ? rankOf(group) : 0, group};
   }
+  sortRanked(list, groups.count, compareGroups);
+  for (u32 at = 0; at < groups.count; at++) putGroup(out, list[at].thing);
 }
 
 static void mergeSets(Bytes *out, const u8 **fromA, const u8 **fromB) {
@@ -297,7 +331,8 @@ static Cell finishSet(const u8 **from, char kind, Bytes *buffer) {
 
 void finishGroup(const u8 **from, Cell *cells) {
   static Bytes *buffers;
-  if (!buffers) buffers = lasting(shape.stateCount * sizeof(Bytes));
+  static u32 bufferCount;
+  if (bufferCount < shape.stateCount) buffers = lasting((bufferCount = shape.stateCount) * sizeof(Bytes));
   for (u32 at = 0; at < shape.keyCount; at++) takeCell(from, cells++);
   for (const char *kind = shape.states; *kind; kind++, cells++) {
     Bytes *buffer = buffers + (kind - shape.states);

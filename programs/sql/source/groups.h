@@ -6,10 +6,13 @@
 enum { COUNT_ROWS = 'n', COUNT = 'c', LEAST = 'l', GREATEST = 'g' };
 
 void openGroups(void);
-/* Adds all rows of the input that pass its filters, without SQLite. */
-void gatherInput(void);
-/* Installs the aggregate `gather`, which adds the rows that SQLite finds. */
-void installGather(sqlite3 *db);
+/* Opens the groups, and adds the rows that the plan selects. */
+void gatherGroups(void);
+/* Adds stored groups, which need not be sorted. */
+void absorbGroups(const u8 *at, const u8 *end);
+/* Visits the groups, unsorted. A group begins with its keys. */
+void eachGroup(void (*visit)(Cell *group));
+void putGroup(Bytes *out, Cell *group);
 void putGroups(Bytes *out);
 void mergeGroups(Bytes *out, const u8 *a, const u8 *aEnd, const u8 *b, const u8 *bEnd);
 /* Reads a stored group, as its keys and the values of its aggregates. */

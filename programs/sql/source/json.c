@@ -57,12 +57,12 @@ static void putValue(Bytes *out, const Cell *given) {
   else fail("the result holds a blob, which has no form as text; select hex() of it");
 }
 
-Bytes resultText(sqlite3_stmt *statement, const u8 *rows, const u8 *end, u32 width, u32 shown,
+Bytes resultText(const char **names, const u8 *rows, const u8 *end, u32 width, u32 shown,
                  u32 skipped) {
   Bytes out = {0};
   putText(&out, "{\"columns\":[");
   for (u32 at = 0; at < shown; at++) {
-    const char *name = sqlite3_column_name(statement, at);
+    const char *name = names[at];
     if (!name) failForMemory();
     if (at > 0) putByte(&out, ',');
     putString(&out, (const u8 *)name, lengthOf(name));

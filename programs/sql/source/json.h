@@ -2,6 +2,6 @@
 #pragma once
 #include "cell.h"
 
-/* The names are those of `statement`; the stored rows have `width` cells, of which `shown` appear. */
-Bytes resultText(sqlite3_stmt *statement, const u8 *rows, const u8 *end, u32 width, u32 shown,
+/* The stored rows have `width` cells, of which `shown` appear. */
+Bytes resultText(const char **names, const u8 *rows, const u8 *end, u32 width, u32 shown,
                  u32 skipped);

@@ -4,6 +4,7 @@
 
 Plan plan;
 Shape shape;
+Stage stage;
 
 static const u8 *at, *end;
 
@@ -15,6 +16,13 @@ static bool takes(u8 byte) { return at < end && *at == byte && ++at; }
 
 static void expect(const char *text) {
   while (*text) require(takes(*text++));
+}
+
+static bool takesText(const char *text) {
+  const u8 *start = at;
+  while (*text && takes(*text)) text++;
+  if (*text) at = start;
+  return !*text;
 }
 
 static int integer(const char *before) {
@@ -134,7 +142,6 @@ static void readSortKey(void *to) {
   key->isDescending = integer(",");
   key->areNullsLast = integer(",");
   expect("]");
-  require(key->column < shape.width);
 }
 
 static void shapeFields(void) {
@@ -146,12 +153,48 @@ static void shapeFields(void) {
   shape.width = integer(",\"width\":");
   shape.shown = integer(",\"shown\":");
   shape.sort = list(",\"sort\":", &shape.sortCount, sizeof(SortKey), readSortKey);
+  for (u32 key = 0; key < shape.sortCount; key++) require(shape.sort[key].column < shape.width);
   shape.isDistinct = integer(",\"distinct\":");
   shape.offset = integer(",\"offset\":");
   shape.limit = integer(",\"limit\":");
   expect("}");
   shape.textLength = at - shape.text;
   require(shape.shown <= shape.width && shape.width < 1 << 15 && shape.keyCount < 1 << 15);
+}
+
+static void readId(void *to) {
+  const char *digits = text("");
+  require(lengthOf(digits) == 2 * ID_BYTES);
+  for (u32 digit = 0; digit < 2 * ID_BYTES; digit++)
+    ((u8 *)to)[digit / 2] |= (digits[digit] - (isDigit(digits[digit]) ? '0' : 'a' - 10)) << (digit % 2 ? 0 : 4);
+}
+
+static void readIndex(void *to) { *(u32 *)to = integer(""); }
+
+static void readInput(void *to) {
+  StageInput *input = to;
+  input->isBroadcast = integer("{\"broadcast\":");
+  input->sources = list(",\"sources\":", &input->sourceCount, ID_BYTES, readId);
+  input->order = *text(",\"order\":");
+  input->sort = list(",\"sort\":", &input->sortCount, sizeof(SortKey), readSortKey);
+  input->keyCount = integer(",\"keys\":");
+  input->states = text(",\"states\":");
+  expect("}");
+}
+
+static void readStage(void) {
+  stage.kind = *text("{\"kind\":");
+  stage.inputs = list(",\"inputs\":", &stage.inputCount, sizeof(StageInput), readInput);
+  stage.partitionsRead = integer(",\"partitionsRead\":");
+  stage.partitions = integer(",\"partitions\":");
+  stage.keys = list(",\"keys\":", &stage.keyCount, sizeof(u32), readIndex);
+  stage.scattersNulls = integer(",\"scattersNulls\":");
+  stage.names = list(",\"names\":", &stage.nameCount, sizeof(char *), readName);
+  expect("},\"id\":");
+  readId(stage.id);
+  expect(",\"broadcast\":");
+  readId(stage.broadcastDigest);
+  require(stage.inputCount <= plan.tableCount && stage.partitions - 1 < PARTITIONS_MAX);
 }
 
 void readPlan(const u8 *parameters, u32 length) {
@@ -167,6 +210,8 @@ void readPlan(const u8 *parameters, u32 length) {
   expect(",\"shape\":");
   shapeFields();
   plan.final = text(",\"final\":");
+  plan.finishes = takesText(",\"finishes\":true");
+  if (takesText(",\"stage\":")) readStage();
   require(shape.mode != GROUPS || plan.sourceCount == shape.keyCount + shape.stateCount);
 }
 

@@ -42,7 +42,8 @@ typedef struct {
   /* The columns that are read, which are those that SQLite knows. */
   u32 *read, readCount;
   const u8 *rows, *end;
-  bool hasEscapes;
+  /* The rows of an earlier stage are packed. Their types are affinities, and their notations collations. */
+  bool hasEscapes, isPacked;
   Filter *filters;
   u32 filterCount;
   Index *indexes;
@@ -55,10 +56,36 @@ typedef struct {
   int *sources, bound;
   u32 sourceCount;
   const char *partial, *final;
+  bool finishes;
 } Plan;
+
+enum { ID_BYTES = 32, PARTITIONS_MAX = 1 << 16 };
+enum { SCAN = 's', EXCHANGE = 'e', MERGE = 'm', LAST = 'l' };
+enum { SORTED = 's', FILE_ORDER = 'f' };
+
+/* node/sql/stages/stage.ts explains the fields of these two. */
+typedef struct {
+  bool isBroadcast;
+  const u8 *sources;
+  int order;
+  SortKey *sort;
+  u32 sourceCount, sortCount, keyCount;
+  const char *states;
+} StageInput;
+
+typedef struct {
+  /* 0 if the job is not a stage. */
+  int kind;
+  u8 id[ID_BYTES], broadcastDigest[ID_BYTES];
+  StageInput *inputs;
+  u32 inputCount, partitionsRead, partitions, *keys, keyCount, nameCount;
+  bool scattersNulls;
+  const char **names;
+} Stage;
 
 extern Plan plan;
 extern Shape shape;
+extern Stage stage;
 
 void readPlan(const u8 *parameters, u32 length);
 /* Reads the shape at the start of a value, and returns what follows it. */

@@ -20,9 +20,7 @@ static int compareRows(const void *first, const void *second) {
   return order;
 }
 
-static u64 rankOfRow(const Cell *row) {
-  const SortKey *key = shape.sort;
-  const Cell *cell = row + key->column;
+static u64 rankByKey(const SortKey *key, const Cell *cell) {
   if (cell->type == NONE) return key->areNullsLast ? ~0ull : 0;
   return key->isDescending ? ~rankOf(cell) : rankOf(cell);
 }
@@ -74,7 +72,7 @@ void collectRow(const Cell *row) {
     copy[at].bytes = memcpy(text, row[at].bytes, bytesOf(row + at));
     text += bytesOf(row + at);
   }
-  *(Ranked *)roomFor(&collected, sizeof(Ranked)) = (Ranked){rankOfRow(copy), copy};
+  *(Ranked *)roomFor(&collected, sizeof(Ranked)) = (Ranked){rankByKey(shape.sort, copy + shape.sort->column), copy};
   collected.length += sizeof(Ranked);
   leastBytes += shape.width + bytes;
   count++;
@@ -109,4 +107,46 @@ void mergeRows(Bytes *out, const u8 *aStart, const u8 *aEnd, const u8 *bStart, c
     if (hasBoth && shape.isDistinct && !compareValues(a.row, b.row)) advance(first == &a ? &b : &a);
     advance(first);
   }
+}
+
+static struct { u32 width, keyCount; const SortKey *keys; } packedOrder;
+
+INLINE const u8 *skipCells(const u8 *at, u32 cells) {
+  while (cells-- > 0) at = skipPacked(at);
+  return at;
+}
+
+static int comparePacked(const void *first, const void *second) {
+  int order = 0;
+  for (const SortKey *key = packedOrder.keys; !order && key < packedOrder.keys + packedOrder.keyCount; key++) {
+    Cell left = unpackCell(skipCells(first, key->column)), right = unpackCell(skipCells(second, key->column));
+    order = compareByKey(key, &left, &right);
+  }
+  const u8 *a = first, *b = second;
+  for (u32 at = 0; !order && at < packedOrder.width; at++, a = skipPacked(a), b = skipPacked(b)) {
+    Cell left = unpackCell(a), right = unpackCell(b);
+    order = compareCells(&left, &right);
+  }
+  if (order) return order;
+  return compareBytes(&(Cell){BLOB, a - (const u8 *)first, .bytes = first},
+                      &(Cell){BLOB, b - (const u8 *)second, .bytes = second});
+}
+
+Bytes sortedPacked(Bytes rows, u32 width, const SortKey *keys, u32 keyCount) {
+  packedOrder = (typeof(packedOrder)){width, keyCount, keys};
+  SortKey first = keyCount ? *keys : (SortKey){0};
+  u32 rowCount = 0;
+  for (const u8 *at = rows.at; at < rows.at + rows.length; at = skipCells(at, width)) rowCount++;
+  Bytes sorted = {allocate(rows.length + 1), 0, rows.length + 1};
+  Ranked *list = allocate((u64)rowCount * sizeof(Ranked)), *row = list;
+  for (const u8 *at = rows.at; row < list + rowCount; at = skipCells(at, width)) {
+    Cell cell = unpackCell(skipCells(at, first.column));
+    *row++ = (Ranked){rankByKey(&first, &cell), (void *)at};
+  }
+  sortRanked(list, rowCount, comparePacked);
+  for (row = list; row < list + rowCount; row++)
+    put(&sorted, row->thing, skipCells(row->thing, width) - (u8 *)row->thing);
+  free(list);
+  free(rows.at);
+  return sorted;
 }

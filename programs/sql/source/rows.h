@@ -15,3 +15,6 @@ INLINE int compareByKey(const SortKey *key, const Cell *a, const Cell *b) {
 void collectRow(const Cell *row);
 void putCollected(Bytes *out);
 void mergeRows(Bytes *out, const u8 *a, const u8 *aEnd, const u8 *b, const u8 *bEnd);
+
+/* Sorts packed rows by the keys, then by all cells, then by their bytes. It frees `rows`. */
+Bytes sortedPacked(Bytes rows, u32 width, const SortKey *keys, u32 keyCount);

@@ -7,8 +7,7 @@
 const Cell *scanBound;
 
 void setRows(Table *table, const u8 *rows, u32 length) {
-  // An item cannot be empty, so this line stands for a table without rows.
-  if (length == 3 && rows[0] == '\\' && rows[1] == 'z') length = 0;
+  if (isFiller(rows, length)) length = 0;
   if (length > 0 && rows[length - 1] != '\n') fail("the last row of a table has no line feed");
   table->rows = rows;
   table->end = rows + length;

@@ -1,12 +1,14 @@
 /* Walks over rows in the format of node/reader/rows.ts, and reads their cells on demand. */
 #pragma once
 #include "number.h"
+#include "packed.h"
 #include "plan.h"
 
 typedef struct {
   const Table *table;
   const u8 *row, *next;
-  /* Cell `i` lies between `edges[i]` and `edges[i + 1]`, which are outside of it. */
+  /* Cell `i` lies between `edges[i]` and `edges[i + 1]`, which are outside of it. A packed cell
+   * starts at `edges[i]`. */
   const u8 **edges, **edgesEnd;
   /* For each column, its text without escapes, and then its tagged value. */
   Bytes *texts;
@@ -14,6 +16,9 @@ typedef struct {
 
 /* Rows of the input that sort behind this cell, by the column `plan.bound`, cannot be in the result. */
 extern const Cell *scanBound;
+
+/* An item cannot be empty, so this line stands for one without rows. */
+INLINE bool isFiller(const u8 *item, u32 length) { return length == 3 && item[0] == '\\' && item[1] == 'z'; }
 
 void setRows(Table *table, const u8 *rows, u32 length);
 void openScan(Scan *scan, const Table *table);
@@ -32,6 +37,11 @@ INLINE u32 placesOf(const u8 *at, u8 byte) {
 /* Makes the row at `next` the current one. */
 INLINE void splitRow(Scan *scan) {
   const u8 *at = scan->row = scan->next, **edge = scan->edges, **last = scan->edgesEnd;
+  if (scan->table->isPacked) {
+    for (; edge + 1 < last; at = skipPacked(at)) *edge++ = at;
+    scan->next = at;
+    return;
+  }
   *edge++ = at - 1;
   for (;; at += 64) {
     u64 ends = placesOf(at, '\n') | (u64)placesOf(at + 32, '\n') << 32;
@@ -46,6 +56,7 @@ INLINE void splitRow(Scan *scan) {
 }
 
 INLINE Cell readCell(Scan *scan, u32 column) {
+  if (scan->table->isPacked) return unpackCell(scan->edges[column]);
   const u8 *at = scan->edges[column] + 1, *end = scan->edges[column + 1];
   if (RARE(at >= end)) return (Cell){0};
   char type = scan->table->shortcuts[column];

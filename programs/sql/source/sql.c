@@ -1,12 +1,14 @@
 /* The SQL engine as a program. node/sql/plan.ts has the overview; node/sql/link-engine.ts links this
  * module to SQLite.
  *
- * A value is the text of its shape, then stored rows (rows.c) or groups (groups.c). */
+ * A value is the text of its shape, then stored rows (rows.c) or groups (groups.c). If the
+ * plan finishes in its only item, the value is the result. stage.c runs the stages of larger queries. */
 #include "database.h"
 #include "functions.h"
 #include "groups.h"
 #include "json.h"
 #include "rows.h"
+#include "stage.h"
 #include "sum.h"
 #include "tables.h"
 
@@ -45,11 +47,6 @@ static void openTables(const u8 *item, u32 length) {
   if (*plan.partial) installTables(db);
 }
 
-static u64 resultOf(Bytes bytes) {
-  if (bytes.length > VALUE_BYTES_MAX) failForSize();
-  return (u64)(u32)bytes.at << 32 | bytes.length;
-}
-
 static void collectRows(sqlite3_stmt *statement) {
   static Cell *row;
   if (!row) row = lasting(shape.width * sizeof(Cell));
@@ -80,26 +77,8 @@ EXPORT(anw_alloc) void *lend(u32 bytes) {
 
 EXPORT(explain_trap) u64 explainTrap(void) { return (u64)(u32)failure << 32 | lengthOf(failure); }
 
-EXPORT(anw_map) u64 map(const u8 *parameters, u32 length, const u8 *item, u32 itemLength) {
-  readPlan(parameters, length);
-  openTables(item, itemLength);
-  Bytes out = {0};
-  put(&out, shape.text, shape.textLength);
-  if (shape.mode == GROUPS) {
-    openGroups();
-    if (*plan.partial) {
-      installGather(db);
-      step(prepare(plan.partial));
-    } else gatherInput();
-    putGroups(&out);
-  } else if (shape.mode == ROWS) {
-    collectRows(prepare(plan.partial));
-    putCollected(&out);
-  } else putAllRows(&out, prepare(plan.partial));
-  return resultOf(out);
-}
-
-EXPORT(anw_combine) u64 combine(const u8 *a, u32 aLength, const u8 *b, u32 bLength) {
+EXPORT(anw_combine) u64 combine(u8 *a, u32 aLength, const u8 *b, u32 bLength) {
+  if (*a == 0) return combineStages(a, aLength, b, bLength);
   const u8 *bBody = readShape(b, bLength), *aBody = readShape(a, aLength);
   // Otherwise a receipt could show a query above a result that is not its answer.
   if (shape.mode != GROUPS && shape.mode != ROWS)
@@ -126,11 +105,7 @@ static Bytes finalRows(sqlite3_stmt *final, const u8 *at, const u8 *end) {
   return rows;
 }
 
-EXPORT(anw_render) u64 render(const u8 *parameters, u32 length, const u8 *value, u32 valueLength) {
-  if (valueLength == 0) fail("the job has no item, not even that of an empty table");
-  const u8 *at = readShape(value, valueLength), *end = value + valueLength;
-  readPlan(parameters, length);
-  openTables(0, 0);
+static u64 finish(const u8 *at, const u8 *end) {
   sqlite3_stmt *statement = prepare(shape.mode == GROUPS ? plan.final : plan.partial);
   if (shape.mode == GROUPS) {
     Bytes rows = finalRows(statement, at, end);
@@ -138,5 +113,34 @@ EXPORT(anw_render) u64 render(const u8 *parameters, u32 length, const u8 *value,
     end = at + rows.length;
   }
   u32 width = sqlite3_column_count(statement), shown = shape.mode == WHOLE ? width : shape.shown;
-  return resultOf(resultText(statement, at, end, width, shown, shape.offset));
+  const char **names = lasting(shown * sizeof(char *));
+  for (u32 column = 0; column < shown; column++) names[column] = sqlite3_column_name(statement, column);
+  return resultOf(resultText(names, at, end, width, shown, shape.offset));
+}
+
+EXPORT(anw_map) u64 map(const u8 *parameters, u32 length, const u8 *item, u32 itemLength) {
+  readPlan(parameters, length);
+  if (stage.kind) return mapStage(item, itemLength);
+  openTables(item, itemLength);
+  Bytes out = {0};
+  put(&out, shape.text, shape.textLength);
+  if (shape.mode == GROUPS) {
+    gatherGroups();
+    putGroups(&out);
+  } else if (shape.mode == ROWS) {
+    collectRows(prepare(plan.partial));
+    putCollected(&out);
+  } else putAllRows(&out, prepare(plan.partial));
+  return plan.finishes ? finish(out.at + shape.textLength, out.at + out.length) : resultOf(out);
+}
+
+EXPORT(anw_render) u64 render(const u8 *parameters, u32 length, u8 *value, u32 valueLength) {
+  if (valueLength == 0) fail("the job has no item, not even that of an empty table");
+  readPlan(parameters, length);
+  if (stage.kind || plan.finishes) return resultOf((Bytes){value, valueLength});
+  Shape planned = shape;
+  const u8 *at = readShape(value, valueLength);
+  shape = planned;
+  openTables(0, 0);
+  return finish(at, value + valueLength);
 }

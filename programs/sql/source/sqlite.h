@@ -53,6 +53,7 @@ const char *sqlite3_errmsg(sqlite3 *);
 int sqlite3_stricmp(const char *, const char *);
 int sqlite3_create_module(sqlite3 *, const char *, const sqlite3_module *, void *);
 int sqlite3_declare_vtab(sqlite3 *, const char *);
+int sqlite3_vtab_in(sqlite3_index_info *, int, int);
 const char *sqlite3_vtab_collation(sqlite3_index_info *, int);
 int sqlite3_create_window_function(sqlite3 *, const char *, int, int, void *, Step, Finish, Finish,
                                    Step, Release);

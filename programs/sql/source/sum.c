@@ -106,6 +106,18 @@ INLINE Stored takeSum(const u8 **from) {
 
 void skipSum(const u8 **from) { takeSum(from); }
 
+void absorbSum(Sum *sum, const u8 **from) {
+  Stored stored = takeSum(from);
+  sum->count += stored.count;
+  sum->reals |= stored.flags & HAS_REAL;
+  sum->infinities[0] |= stored.flags & HAS_INFINITY;
+  sum->infinities[1] |= stored.flags & HAS_NEGATIVE_INFINITY;
+  int low = stored.low, high = low + stored.width;
+  if (low < high && (low < sum->low || high > sum->low + sum->width)) widenSum(sum, low, high);
+  i64 sign = stored.flags & IS_NEGATIVE ? -1 : 1;
+  for (int at = 0; at < stored.width; at++) sum->digits[low - sum->low + at] += sign * stored.digits[at];
+}
+
 INLINE void addStored(const Stored *sum) {
   i64 sign = sum->flags & IS_NEGATIVE ? -1 : 1;
   for (int at = 0; at < sum->width; at++) scratch[sum->low + at] += sign * sum->digits[at];

@@ -65,6 +65,8 @@ Cell numberOf(sqlite3_value *value);
 
 /* Equal sums have equal bytes. */
 void putSum(Bytes *out, const Sum *sum, int kind);
+/* Adds a stored sum. */
+void absorbSum(Sum *sum, const u8 **from);
 void skipSum(const u8 **from);
 void mergeSums(Bytes *out, const u8 **a, const u8 **b);
 

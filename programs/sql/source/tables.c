@@ -3,6 +3,7 @@
  * SQLite builds no index of its own on a virtual table. An index here may return too many rows,
  * since SQLite checks each condition again, but never too few. */
 #include "tables.h"
+#include "database.h"
 #include "rows.h"
 
 Scan *inputScan;
@@ -17,8 +18,6 @@ typedef struct { const u8 *row; u32 hash, next; } Entry;
 struct Index {
   Index *other;
   const Keys *keys;
-  /* A bit for each column of text that is compared with a number: '007' then equals 7. */
-  u32 numeric;
   /* Entries count from 1. Null until the second search: a single one is faster as a scan. */
   Entry *entries;
   u32 *heads, mask;
@@ -32,6 +31,14 @@ typedef struct {
   bool isOver;
 } Cursor;
 
+static void putColumnType(Bytes *sql, const Table *table, u32 column) {
+  char type = (table->isPacked ? table->types : table->storage)[column];
+  char collation = table->isPacked ? table->notations[column] : type == 'T' && !table->shortcuts[column] ? 't' : 'b';
+  putText(sql, type == 'I' ? " integer" : type == 'R' ? " real" : type == 'T' ? " text" : type == 'N' ? " numeric" : "");
+  if (collation == 'b') return;
+  putText(sql, collation == 't' ? " collate typed" : collation == 'n' ? " collate nocase" : " collate rtrim");
+}
+
 static int connect(sqlite3 *db, void *data, int count, const char *const *words, sqlite3_vtab **to,
                    char **error) {
   Table *table = data;
@@ -43,9 +50,8 @@ static int connect(sqlite3 *db, void *data, int count, const char *const *words,
       if (*name == '"') putByte(&sql, '"');
       putByte(&sql, *name);
     }
-    char type = table->storage[table->read[at]];
-    putText(&sql, type == 'I' ? "\" integer" : type == 'R' ? "\" real" : "\" text");
-    if (type == 'T' && !table->shortcuts[table->read[at]]) putText(&sql, " collate typed");
+    putByte(&sql, '"');
+    putColumnType(&sql, table, table->read[at]);
   }
   put(&sql, ")", 2);
   Connected *connected = lasting(sizeof(Connected));
@@ -56,23 +62,31 @@ static int connect(sqlite3 *db, void *data, int count, const char *const *words,
 
 static int disconnect(sqlite3_vtab *table) { return 0; }
 
-/* The estimates ignore the size of the item, so that all items run the same way. */
-static int bestIndex(sqlite3_vtab *base, sqlite3_index_info *info) {
-  const Table *table = ((Connected *)base)->table;
+static Keys usableKeys(const Table *table, sqlite3_index_info *info, bool areLists) {
   Keys keys = {0};
   for (int at = 0; at < info->constraintCount && keys.count < KEYS_MAX; at++) {
     u32 column = info->constraints[at].column;
     const char *collation = sqlite3_vtab_collation(info, at);
     if (!info->constraints[at].usable || info->constraints[at].op != SQLITE_INDEX_CONSTRAINT_EQ ||
-        column >= table->readCount ||
+        column >= table->readCount || !sqlite3_vtab_in(info, at, -1) == areLists ||
         (sqlite3_stricmp(collation, "binary") && sqlite3_stricmp(collation, "typed")))
       continue;
     keys.columns[keys.count++] = table->read[column];
     info->usage[at].argument = keys.count;
   }
+  return keys;
+}
+
+/* The estimates ignore the size of the item, so that all items run the same way. */
+static int bestIndex(sqlite3_vtab *base, sqlite3_index_info *info) {
+  const Table *table = ((Connected *)base)->table;
   bool isInput = table == plan.tables;
+  Keys keys = usableKeys(table, info, false);
+  // SQLite searches once for each value of an IN, so that is the last resort.
+  bool areLists = keys.count == 0 && !(isInput && stage.kind);
+  if (areLists) keys = usableKeys(table, info, true);
   info->rows = keys.count ? (isInput ? 10000 : 8) >> keys.count | 1 : isInput ? 100000 : 10000;
-  info->cost = info->rows;
+  info->cost = info->rows + (areLists && keys.count ? 100 : 0);
   if (keys.count) info->number = (int)memcpy(lasting(sizeof keys), &keys, sizeof keys);
   return 0;
 }
@@ -91,9 +105,16 @@ static int closeCursor(sqlite3_vtab_cursor *base) {
   return 0;
 }
 
-static Cell asNumber(Cell text) {
-  text = trimmed(text);
-  return parseNumber(text.bytes, text.bytes + text.length);
+Cell numberOrText(Cell text) {
+  if (*text.bytes > '9' && *text.bytes != 'I') return text;
+  Cell digits = {TEXT, 0, .bytes = text.bytes};
+  while (digits.length < text.length && text.bytes[digits.length]) digits.length++;
+  digits = trimmed(digits);
+  Cell number = parseNumber(digits.bytes, digits.bytes + digits.length);
+  // SQLite rounds long numbers in its own way, and writes infinity as Inf.
+  if (number.type == REAL) return realCell(sqlite3_value_double(valueOf(&digits)));
+  if (number.type == INTEGER) return number;
+  return text.length <= 4 && infiniteSign(&text) ? realCell(infiniteSign(&text) * __builtin_inf()) : text;
 }
 
 static void buildIndex(Index *index, Scan *scan) {
@@ -104,8 +125,7 @@ static void buildIndex(Index *index, Scan *scan) {
     u64 hash = 0;
     for (u32 at = 0; at < index->keys->count; at++) {
       Cell cell = readCell(scan, index->keys->columns[at]);
-      if (index->numeric >> at & 1 && cell.type == TEXT) cell = asNumber(cell);
-      hash = hashCell(hash, &cell);
+      hash = hashKey(hash, &cell);
     }
     *(Entry *)roomFor(&entries, sizeof(Entry)) = (Entry){scan->row, finishHash(hash), 0};
     entries.length += sizeof(Entry);
@@ -122,12 +142,12 @@ static void buildIndex(Index *index, Scan *scan) {
   }
 }
 
-static const Index *findIndex(Table *table, Scan *scan, const Keys *keys, u32 numeric) {
+static const Index *findIndex(Table *table, Scan *scan, const Keys *keys) {
   Index *index = table->indexes;
-  while (index && (index->keys != keys || index->numeric != numeric)) index = index->other;
+  while (index && index->keys != keys) index = index->other;
   if (!index) {
     index = lasting(sizeof(Index));
-    *index = (Index){table->indexes, keys, numeric};
+    *index = (Index){table->indexes, keys};
     table->indexes = index;
     return 0;
   }
@@ -161,16 +181,12 @@ static int startSearch(sqlite3_vtab_cursor *base, int number, const char *text, 
   Table *table = ((Connected *)base->table)->table;
   const Keys *keys = (const Keys *)number;
   u64 hash = 0;
-  u32 numeric = 0;
   for (int at = 0; at < count; at++) {
     Cell cell = cellOf(values[at]);
-    bool isText = table->storage[keys->columns[at]] == 'T';
-    if (!isText && cell.type == TEXT) cell = asNumber(cell);
     if ((cursor->isOver = cell.type == NONE)) return 0;
-    numeric |= (isText && cell.type < TEXT) << at;
-    hash = hashCell(hash, &cell);
+    hash = hashKey(hash, &cell);
   }
-  cursor->index = count ? findIndex(table, &cursor->scan, keys, numeric) : 0;
+  cursor->index = count ? findIndex(table, &cursor->scan, keys) : 0;
   cursor->hash = finishHash(hash);
   if (cursor->index) cursor->entry = cursor->index->heads[cursor->hash & cursor->index->mask];
   cursor->scan.next = table->rows;
@@ -188,7 +204,7 @@ static int column(sqlite3_vtab_cursor *base, sqlite3_context *context, int at) {
   else if (cell.type == TEXT) {
     bool isInRow = cell.bytes >= scan->row && cell.bytes < scan->next;
     sqlite3_result_text(context, cell.bytes, bytesOf(&cell), isInRow ? SQLITE_STATIC : SQLITE_TRANSIENT);
-  }
+  } else if (cell.type == BLOB) returnCell(context, &cell);
   return 0;
 }
 
