@@ -70,7 +70,15 @@ export type SqlFields<Field = SqlField> = {
   readonly isOpen: boolean;
 };
 
+/** A table where the query mentions it: a file by its index, a subquery or WITH table, or a function. */
+export type SqlFromSource = {
+  readonly fields: readonly SqlField[];
+  readonly file?: number;
+  readonly select?: Select;
+};
+
 export type SqlNames = {
+  readonly sources: Map<AstNode, SqlFromSource>;
   /** The file names that the query refers to, with one element per reference. */
   readonly references: string[];
   readonly fields: Map<AstNode, SqlField>;
@@ -85,8 +93,9 @@ export type SqlNames = {
   readonly uses: Map<SqlOrigin, SqlColumnUse>;
   /** The columns of each part of each SELECT, and of each table after IN. */
   readonly results: Map<AstNode, readonly SqlOutput[]>;
-  /** The columns that USING and NATURAL compare. */
+  /** The columns that USING and NATURAL compare, in all joins and in each. */
   readonly joinedFields: (readonly [SqlField, SqlField])[];
+  readonly using: Map<AstNode, SqlNames['joinedFields']>;
   outputs: SqlFields<SqlOutput>;
 };
 
@@ -162,6 +171,8 @@ export function resolveNames(
     uses: new Map(),
     results: new Map(),
     joinedFields: [],
+    using: new Map(),
+    sources: new Map(),
     outputs: { all: [], isOpen: false },
   };
   names.outputs = resolveSelect(names, select, {});
@@ -400,6 +411,7 @@ function resolveFrom(names: Resolver, from: FromClause, draft: FromDraft): void 
     resolveTable(names, join.table, draft);
     const right = draft.sources.slice(start + left.length);
     const { constraint } = join;
+    const before = names.joinedFields.length;
     if (constraint?.type === 'OnJoinConstraint') draft.conditions.push(constraint.expr);
     if (constraint?.type === 'UsingJoinConstraint')
       for (const { text, span } of constraint.columns) {
@@ -410,6 +422,7 @@ function resolveFrom(names: Resolver, from: FromClause, draft: FromDraft): void 
     if (joinType(join) & joinBits.natural)
       for (const name of right.flatMap(({ byName }) => [...byName.keys()]))
         mergeColumn(names, { left, right }, name, joinType(join));
+    names.using.set(join, names.joinedFields.slice(before));
   }
 }
 
@@ -458,20 +471,20 @@ function resolveTable(names: Resolver, table: SelectTable, draft: FromDraft): vo
     resolveFrom(names, table.from, draft);
   } else if (table.type === 'SelectSelectTable') {
     const { select } = table;
-    add(
-      derived(
-        select,
-        deeper(names, select.span, () => resolveSelect(names, select, draft.outer)),
-      ),
-      [],
+    const fields = derived(
+      select,
+      deeper(names, select.span, () => resolveSelect(names, select, draft.outer)),
     );
+    names.sources.set(table, { fields: fields.all, select });
+    add(fields, []);
   } else if (table.type === 'TableCallSelectTable') {
     draft.conditions.push(...(table.args ?? []));
     const all = tableFunctionColumns.map((name) => ({ name, origins: [] }));
+    names.sources.set(table, { fields: all });
     add({ all, isOpen: false }, [table.tblName.objName.text]);
   } else {
     const name = fileName(table.tblName);
-    const { fields, engineName } = findTable(names, table.tblName, draft.outer);
+    const { fields, engineName } = findTable(names, table, table.tblName, draft.outer);
     if (engineName === undefined) add(fields, [name]);
     else {
       const text = alias === undefined ? `${engineName} as ${quoted(name)}` : engineName;
@@ -484,13 +497,19 @@ function resolveTable(names: Resolver, table: SelectTable, draft: FromDraft): vo
 
 function findTable(
   names: Resolver,
+  node: AstNode,
   written: QualifiedName,
   scope: NameScope,
 ): { fields: SqlFields; engineName?: string } {
   const name = fileName(written);
   for (let at: NameScope | undefined = scope; at && !written.dbName; at = at.outer) {
     const common = at.common?.get(folded(name));
-    if (common !== undefined) return { fields: commonFields(names, common, written.span) };
+    if (common === undefined) continue;
+    const { all, isOpen } = commonFields(names, common, written.span);
+    // Each mention has its own fields.
+    const fields = all.map((field) => ({ ...field }));
+    names.sources.set(node, { fields, select: common.node.select });
+    return { fields: { all: fields, isOpen } };
   }
   names.references.push(name);
   if (names.tables === null) return { fields: { all: [], isOpen: true }, engineName: '' };
@@ -501,6 +520,7 @@ function findTable(
     column,
     origins: [column],
   }));
+  names.sources.set(node, { fields: all, file: place });
   // Qualify the name with its schema, so that it cannot refer to a WITH table.
   return { fields: { all, isOpen: false }, engineName: `main.t${place}` };
 }
@@ -657,7 +677,7 @@ function resolveExpr(names: Resolver, expr: Expr, scope: NameScope): SqlOrigin[]
       compared([expr.lhs, ...(expr.rhs ?? [])]);
       return [];
     case 'InTableExpr': {
-      const { fields, engineName } = findTable(names, expr.rhs, scope);
+      const { fields, engineName } = findTable(names, expr, expr.rhs, scope);
       spend(names, fields.all.length);
       names.results.set(expr, fields.all);
       for (const { origins } of fields.all) use(names, origins, 'plain');

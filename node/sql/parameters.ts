@@ -47,6 +47,8 @@ export type SqlParameters = SqlSteps & {
   readonly version: SqlVersion;
   /** The input, followed by the linked tables sorted by name. */
   readonly tables: readonly SqlPlannedTable[];
+  /** The input is one item, whose value is the rendered result. */
+  readonly finishes?: true | undefined;
   readonly query: string;
   readonly options: unknown;
 };
@@ -58,10 +60,17 @@ export function wholeSteps(partial: string): SqlSteps {
   return { filters: [], sources: [], bound: -1, partial, shape, final: '' };
 }
 
-export function writeParameters(given: SqlParameters): Uint8Array {
-  const { tables, filters, sources, bound, partial, final, query, options = null } = given;
+/** The fields in the order in which the engine reads them. */
+export function orderedSteps(given: SqlSteps): SqlSteps {
+  const { filters, sources, bound, partial, final } = given;
   const { mode, keys, states, width, shown, sort, distinct, offset, limit } = given.shape;
   const shape = { mode, keys, states, width, shown, sort, distinct, offset, limit };
-  const steps = { filters, sources, bound, partial, shape, final };
-  return utf8(JSON.stringify({ version: given.version, tables, ...steps, query, options }));
+  return { filters, sources, bound, partial, shape, final };
+}
+
+export function writeParameters(given: SqlParameters): Uint8Array {
+  const { version, tables, finishes, query, options = null } = given;
+  return utf8(
+    JSON.stringify({ version, tables, ...orderedSteps(given), finishes, query, options }),
+  );
 }

@@ -13,6 +13,8 @@
  *   statement turns each group into a row.
  * - *whole*: a query that cannot be split runs unchanged, on an input of one item.
  *
+ * Queries that one job cannot compute, or only by disclosing more than their result, run in `stages/`.
+ *
  * A value does not depend on how the rows were divided or ordered. It is rendered as JSON (`result.ts`).
  *
  * The parameters (`parameters.ts`) also contain the text of the query, but the engine never runs that
@@ -30,13 +32,15 @@ import type { SqlQuery } from './parse.ts';
 import { plannedTable } from './planned-table.ts';
 import { type SqlSplit, splitQuery } from './split.ts';
 import { textOf } from './syntax.ts';
-import { currentSqlVersion, type SqlTable, type SqlVersion } from './table.ts';
-import type { UsedColumn } from './table-reader.ts';
+import { currentSqlVersion, legacySqlVersion, type SqlTable, type SqlVersion } from './table.ts';
+import type { QueryReading, UsedColumn } from './table-reader.ts';
 
 export type SqlPlan = {
   readonly parameters: Uint8Array;
   /** Why the query cannot be split, in which case its input must be one item; null if it is split. */
   readonly whyWhole: string | null;
+  /** What the receipt would reveal beyond the result; null if nothing. */
+  readonly disclosure: string | null;
   /** A human-readable description of the steps. */
   readonly explanation: readonly string[];
   /** Each column that the query reads. */
@@ -58,13 +62,30 @@ export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
   const tables = [input, ...byName(linked)];
   const { text, select, names, uses, read, warnings } = lowerQuery(query, tables, options, version);
   const split = splitQuery(text, select, names, input.name);
-  const whyWhole = typeof split === 'string' ? split : null;
-  const { steps, explanation } = typeof split === 'string' ? unsplit(text, names, split) : split;
+  const finishes =
+    version !== legacySqlVersion && (options as QueryReading | null)?.oneItem === true
+      ? true
+      : undefined;
+  const whyWhole =
+    typeof split === 'string'
+      ? split
+      : finishes
+        ? 'its partial results must stay out of the receipt'
+        : null;
+  const { steps, explanation, disclosure } =
+    typeof split === 'string' ? unsplit(text, names, split) : split;
   const write = (hasAllNames: boolean): Uint8Array => {
     const planned = tables.map((one, at) =>
       plannedTable(one, { version, read: read[at]!, hasAllNames: hasAllNames && at === 0 }),
     );
-    return writeParameters({ ...steps, version, tables: planned, query: query.text, options });
+    return writeParameters({
+      ...steps,
+      finishes,
+      version,
+      tables: planned,
+      query: query.text,
+      options,
+    });
   };
   let parameters = write(true);
   if (parameters.length > parameterBytesMax) parameters = write(false);
@@ -76,13 +97,24 @@ export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
   const legend = tables.map(({ name }, at) => `t${at} is ${name}${at > 0 ? ', linked' : ''}`);
   const told =
     steps.partial === '' ? explanation : [...explanation, `tables: ${legend.join('; ')}`];
-  return { parameters, whyWhole, explanation: told, uses, warnings };
+  const hidden = [
+    ...linked.map(({ name }) => `all of ${name}`),
+    ...(finishes || disclosure === null ? [] : [disclosure]),
+  ];
+  return {
+    parameters,
+    whyWhole,
+    disclosure: hidden.join(', and ') || null,
+    explanation: told,
+    uses,
+    warnings,
+  };
 }
 
 function unsplit(text: string, names: SqlNames, reason: string): SqlSplit {
   const statement = textOf(text, { offset: 0, length: text.length }, names.edits);
   const explanation = [`the query runs whole, since ${reason}`, `one item: ${statement}`];
-  return { steps: wholeSteps(statement), explanation };
+  return { steps: wholeSteps(statement), explanation, disclosure: null };
 }
 
 /**

@@ -82,7 +82,11 @@ function replanned(
 }
 
 /** Whether the reader can describe a table so. A marker that no option shows would hide cells. */
-function isOfReader({ columns, nulls }: SqlTable, options: unknown, version: SqlVersion): boolean {
+export function isOfReader(
+  { columns, nulls }: SqlTable,
+  options: unknown,
+  version: SqlVersion,
+): boolean {
   if (version === legacySqlVersion)
     return nulls === undefined && columns.every(({ type }) => sqlTypes.includes(type as SqlType));
   const possible = [

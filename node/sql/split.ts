@@ -24,7 +24,12 @@ import {
 } from './syntax.ts';
 import { columnType, isTagged, storageType, typedCollation } from './types/typed.ts';
 
-export type SqlSplit = { readonly steps: SqlSteps; readonly explanation: readonly string[] };
+export type SqlSplit = {
+  readonly steps: SqlSteps;
+  readonly explanation: readonly string[];
+  /** What its values show beyond the result and the counts and sums of its groups. */
+  readonly disclosure: string | null;
+};
 
 type Splitter = {
   readonly text: string;
@@ -226,6 +231,28 @@ function limitText({ offset, limit }: Pick<SqlShape, 'offset' | 'limit'>): strin
   return `${offset > 0 ? `, skip ${offset}` : ''}${limit < noLimit ? `, keep ${limit}` : ''}`;
 }
 
+function hiddenByOrder({
+  offset,
+  limit,
+  width,
+  shown,
+}: Pick<SqlShape, 'offset' | 'limit' | 'width' | 'shown'>): string | null {
+  if (offset > 0 || limit < noLimit) return 'rows that LIMIT or OFFSET removes';
+  return width > shown ? 'the values that ORDER BY sorts by' : null;
+}
+
+function hiddenInGroups(
+  { core, names, identity }: Splitter,
+  keys: readonly Expr[],
+  states: string,
+): string | null {
+  if (/[A-Z]/.test(states)) return 'the values behind DISTINCT aggregates';
+  if (core.having !== undefined) return 'the groups that HAVING removes';
+  if (/[lg]/.test(states)) return 'the smallest or largest values of parts of the input';
+  const shown = names.outputs.all.map(({ expr }) => identity(expr!));
+  return keys.every((key) => shown.includes(identity(key))) ? null : 'the keys of its groups';
+}
+
 /** An expression of the select list, with the name that SQLite would have given it. */
 function aliased(printed: string, name: string): string {
   return printed === name ? printed : `${printed} as ${quoted(name)}`;
@@ -257,6 +284,7 @@ function splitRows(splitter: Splitter): SqlSplit {
       bound: isLimited ? bound : -1,
       shape: { mode: 'rows', keys: 0, states: '', ...shape },
     },
+    disclosure: hiddenByOrder(shape),
     explanation: [
       ...[...told, `each item: ${partial}`, `merge: ${kept}`],
       `at the end: show the rows${limitText(shape)}`,
@@ -384,6 +412,7 @@ function splitGroups(splitter: Splitter, groupBy: readonly Expr[]): SqlSplit {
       final,
       shape: { mode: 'groups', keys, states, ...shape },
     },
+    disclosure: hiddenInGroups(splitter, groupBy, states) ?? hiddenByOrder(shape),
     explanation: [
       ...[...told, ...(partial === '' ? [] : [`each item: ${partial}`])],
       `each item: ${gathered.join('; ')}`,

@@ -17,6 +17,8 @@ import type { SqlTable } from './table.ts';
 export type QueryReading = ReadOptions & {
   /** Reads every column of a Parquet file, so that the items of a data set serve all queries. */
   readonly allColumns?: true | undefined;
+  /** Joins the rows into one item that computes the result, so that the receipt has nothing else. */
+  readonly oneItem?: true | undefined;
 };
 
 /** How a query uses a column. Version 1 has only `use`. */

@@ -53,7 +53,7 @@ export function knownOptions(given: unknown, version: SqlVersion): QueryReading 
     const others =
       version === legacySqlVersion
         ? ['headerLine', 'decimal']
-        : [...Object.keys(picked), 'allColumns'];
+        : [...Object.keys(picked), 'allColumns', 'oneItem'];
     const hasTypes =
       version !== legacySqlVersion ||
       Object.values(types).every((type) => sqlTypes.includes(type as SqlType));

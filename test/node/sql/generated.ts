@@ -21,8 +21,8 @@ export function drawing(seed: number): Draw {
   };
 }
 
-const pick = <T>(draw: Draw, list: readonly T[]): T => list[draw(list.length)]!;
-const some = <T>(count: number, make: () => T): T[] => Array.from({ length: count }, make);
+export const pick = <T>(draw: Draw, list: readonly T[]): T => list[draw(list.length)]!;
+export const some = <T>(count: number, make: () => T): T[] => Array.from({ length: count }, make);
 
 const texts = [
   ...['a', 'A', 'b', 'ab', '', ' ', '1', '01', '2', '2.0', ' 2', '1e1', '3 apples', "it's", '"'],
@@ -43,7 +43,7 @@ function tableOf(draw: Draw, count: number, cells: readonly (() => SqlValue)[]):
   return some(count, () => cells.map((cell) => (draw(7) === 0 ? null : cell())));
 }
 
-function inputTable(draw: Draw): Table {
+export function inputTable(draw: Draw): Table {
   const few = some(1 + draw(6), () => pick(draw, texts));
   const rows = tableOf(draw, pick(draw, [0, 1, 5, 20, 20, 40, 40, 40, 60, 450]), [
     () => BigInt(draw(5)),
@@ -160,7 +160,7 @@ function sourceOf(draw: Draw): { from: string; leaves: Leaves; starWidth: number
 }
 
 /** 1 in some rows and 1.0 in others: SQLite keeps whichever comes first. */
-const mixed = 'iif(n % 2, t.k, t.k * 1.0)';
+export const mixed = 'iif(n % 2, t.k, t.k * 1.0)';
 
 function aggregateOf(draw: Draw, leaves: Leaves, depth: number): { text: string; isText: boolean } {
   const name = pick(draw, ['count', 'count', 'sum', 'SUM', 'avg', 'total', 'min', 'max']);
@@ -236,7 +236,7 @@ function wholeOf(draw: Draw, source: string, leaves: Leaves): string {
 }
 
 /** A query, and the same query with an ORDER BY that fully determines the row order. */
-function queryOf(draw: Draw): { text: string; ordered: string } {
+export function queryOf(draw: Draw): { text: string; ordered: string } {
   const { from, leaves, starWidth } = sourceOf(draw);
   const conditions = some(pick(draw, [0, 0, 0, 1, 1, 1, 2]), () =>
     draw(10)

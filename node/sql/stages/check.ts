@@ -1,0 +1,122 @@
+/** Checks that verified jobs are the stages of a query, and that each read what the others wrote. */
+import { type Hex, sameBytes } from '../../../protocol/bytes.ts';
+import { SqlError } from '../../reader/error.ts';
+import { parseQuery } from '../parse.ts';
+import { readClaim, type StagedClaim } from './claim.ts';
+import {
+  addSums,
+  isSameSum,
+  type PieceSum,
+  partitionsSum,
+  pieceCountMax,
+  sumDigest,
+  sumsOf,
+} from './exchange.ts';
+import { type StagePlan, stagePlanner } from './plan.ts';
+import { type RowOrder, type Stage, scannedTable, sourcesOf, stageParameters } from './stage.ts';
+
+export type ScannedInput = { readonly root: Uint8Array; readonly items: number };
+
+/** What the receipt of a job of the stage engine proves. */
+export type ProvedJob = ScannedInput & {
+  readonly parameters: Uint8Array;
+  /** The values of its lanes. */
+  readonly values: readonly Uint8Array[];
+};
+
+export type CheckedStages = {
+  readonly fault: null;
+  readonly result: Uint8Array;
+  readonly rowOrder: RowOrder;
+  readonly labels: readonly string[];
+  /** For each table that a stage reads, the inputs of the jobs that scan it. */
+  readonly scans: ReadonlyMap<string, readonly ScannedInput[]>;
+};
+
+export function checkStages(
+  claim: Uint8Array,
+  proved: readonly (readonly ProvedJob[])[],
+): CheckedStages | { readonly fault: string } {
+  const claimed = readClaim(claim);
+  const plan = claimed === null ? 'the description of the query is damaged' : replan(claimed);
+  if (typeof plan === 'string') return { fault: plan };
+  const { stages, rowOrder } = plan;
+  if (proved.length !== stages.length)
+    return { fault: `the query has ${stages.length} stages, but the receipt has ${proved.length}` };
+  const written = new Map<Hex, PieceSum>();
+  const scans = new Map<string, readonly ScannedInput[]>();
+  for (const [at, stage] of stages.entries()) {
+    const fault =
+      exchangeFault(stage, proved[at]!, claim, written) ?? scanFault(stage, proved[at]!, scans);
+    if (fault !== null) return { fault: `stage ${at + 1} ${fault}` };
+  }
+  const labels = stages.map(({ label }) => label);
+  return { fault: null, result: proved.at(-1)![0]!.values[0]!, rowOrder, labels, scans };
+}
+
+/** Returns the plan, or why there is none. */
+function replan({ query: text, tables, options, choices }: StagedClaim): StagePlan | string {
+  try {
+    const query = parseQuery(text);
+    if (
+      tables.length !== query.tables.length ||
+      tables.some(({ name }, at) => name !== query.tables[at])
+    )
+      return 'the receipt lists other tables than the query reads';
+    let asked = 0;
+    const plan = stagePlanner(query, tables, options).plan(() => choices[asked++] ?? -1);
+    return asked === choices.length ? plan : 'the receipt has more choices than the plan';
+  } catch (error) {
+    // A RangeError is a stack overflow here.
+    if (error instanceof SqlError || error instanceof RangeError)
+      return `the query cannot be planned: ${error.message}`;
+    throw error;
+  }
+}
+
+/** Adds the sum that the stage wrote to `written`. */
+function exchangeFault(
+  stage: Stage,
+  jobs: readonly ProvedJob[],
+  claim: Uint8Array,
+  written: Map<Hex, PieceSum>,
+): string | null {
+  if (jobs.length === 0) return 'has no job';
+  const sumOf = (isBroadcast: boolean): PieceSum =>
+    addSums(sourcesOf(stage, isBroadcast).map(({ id }) => written.get(id)!));
+  const parameters = stageParameters(stage, sumDigest(sumOf(true)), claim);
+  if (!jobs.every((job) => sameBytes(job.parameters, parameters)))
+    return 'did not run what the query needs';
+  const values = jobs.flatMap((job) => job.values);
+  if (stage.kind === 'last')
+    return jobs.length === 1 && jobs[0]!.items === 1 && values.length === 1
+      ? null
+      : 'is the last one, but has more than one item';
+  const sums = values.map(sumsOf);
+  if (!sums.every((sum) => sum !== null)) return 'has a value without sums';
+  const read = addSums(sums.map((sum) => sum.read));
+  const own = addSums(sums.map((sum) => sum.written));
+  if (own.count > pieceCountMax || read.count > pieceCountMax)
+    return 'has too many pieces, or lost rows that did not fit';
+  written.set(stage.id, own);
+  const expected = addSums([sumOf(false), partitionsSum(stage.partitionsRead)]);
+  return isSameSum(read, expected) ? null : 'did not read exactly what the stages before it wrote';
+}
+
+/** Adds the input of the first scan of a table to `scans`. */
+function scanFault(
+  stage: Stage,
+  jobs: readonly ProvedJob[],
+  scans: Map<string, readonly ScannedInput[]>,
+): string | null {
+  if (stage.kind !== 'scan') return null;
+  const table = scannedTable(stage);
+  const first = scans.get(table) ?? jobs.map(({ root, items }) => ({ root, items }));
+  scans.set(table, first);
+  const isSame =
+    first.length === jobs.length &&
+    first.every(
+      ({ root, items }, at) => sameBytes(root, jobs[at]!.root) && items === jobs[at]!.items,
+    );
+  return isSame ? null : 'read other rows of its table than an earlier stage';
+}
