@@ -20,8 +20,9 @@ export type TypedColumn = {
   /**
    * How cells are written, where they do not all show it: with a decimal comma, in an order of day and
    * month, or booleans as 1 and 0, or as `letters`: strings such as Y that count as booleans on demand.
+   * A decimal is `declared` if its file or the user says that it is one.
    */
-  readonly notation?: ',' | DateOrder | 'digits' | 'letters' | undefined;
+  readonly notation?: ',' | DateOrder | 'digits' | 'letters' | 'declared' | undefined;
   /** Whether a decimal has more digits than a double preserves. */
   readonly isWide?: boolean | undefined;
 };
@@ -144,7 +145,6 @@ function numberType(
       sign,
       'which has either a thousands separator or three decimals: add --decimal point or --decimal comma',
     );
-  const notation = sign === ',' ? sign : undefined;
   const fraction = examples.fraction ?? examples[`ambiguous${sign}`] ?? huge;
   const misfit =
     given === 'integer'
@@ -156,6 +156,8 @@ function numberType(
     declaredDecimal || veryLong || scales >>> 7 === 0 || (scales & (scales - 1)) === 0;
   const isReal = examples.real || examples.infinite || (long && !looksExact);
   const type = given ?? (isReal ? 'real' : fraction ? 'decimal' : 'integer');
+  const isDeclared = type === 'decimal' && (given ?? declaredDecimal) !== undefined;
+  const notation = sign === ',' ? sign : isDeclared ? 'declared' : undefined;
   return type === 'decimal' && (long || veryLong || examples.real)
     ? { type, notation, isWide: true }
     : { type, notation };

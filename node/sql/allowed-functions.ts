@@ -22,6 +22,8 @@ const wholeAggregates = [
   ...words('group_concat string_agg json_group_array json_group_object'),
   ...percentiles,
 ];
+/** Version 2 of the engine adds these. They need all rows of a group too. */
+const engineAggregates = words('mode quantile_disc');
 const windowFunctions = words(`
   row_number rank dense_rank percent_rank cume_dist ntile lag lead first_value last_value nth_value`);
 const mathFunctions = words(`
@@ -53,8 +55,16 @@ export const choosing = [...choices, ...words('min max lag lead first_value last
 export const functionName = (call: SqlCall): string => folded(call.name.name);
 
 /** `min` and `max` with several arguments are not aggregates. */
+export function isAggregateName(name: string, hasSeveralArguments: boolean): boolean {
+  if (name === 'min' || name === 'max') return !hasSeveralArguments;
+  return (
+    mergeableAggregates.has(name) ||
+    wholeAggregates.includes(name) ||
+    engineAggregates.includes(name)
+  );
+}
+
+/** Whether a call in a lowered query is an aggregate. */
 export function isAggregate(call: SqlCall): boolean {
-  const name = functionName(call);
-  if (name === 'min' || name === 'max') return argumentsOf(call).length < 2;
-  return mergeableAggregates.has(name) || wholeAggregates.includes(name);
+  return isAggregateName(functionName(call), argumentsOf(call).length > 1);
 }

@@ -23,7 +23,11 @@ async function makeEngine(version: SqlVersion): Promise<Uint8Array> {
       resolve(`../../programs/sql/${version === legacySqlVersion ? 'side-1' : 'side'}.wasm`),
     ),
   ]);
-  const linked = linkEngine(new Uint8Array(sqlite), new Uint8Array(side));
+  const linked = linkEngine(
+    new Uint8Array(sqlite),
+    new Uint8Array(side),
+    version !== legacySqlVersion,
+  );
   const manifest = {
     abi: 1,
     name: 'sql',

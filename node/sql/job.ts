@@ -147,10 +147,11 @@ export function sqlInput(
   const planFor = ({ table }: QueryTableReader): SqlPlan =>
     planQuery(query, { ...request, input: { name, ...table() }, linked });
   const whyWhole = (names: readonly string[]): string | null =>
-    checkNames(query, [
-      { name, columns: names.map((one) => ({ name: one, type: 'text' })) },
-      ...linked,
-    ]);
+    checkNames(
+      query,
+      [{ name, columns: names.map((one) => ({ name: one, type: 'text' })) }, ...linked],
+      request.version,
+    );
   const checkSplit = (why: string | null): void => {
     if (why === null) return;
     const reason = `the query cannot be split (${why}), and ${pathsOf(files)} has more than the ${itemBytesMax / 2 ** 20} MiB of rows that can run whole`;

@@ -216,7 +216,34 @@ function merge(sqlite: ParsedModule, side: ParsedModule, dataAt: number) {
   return { bytes: out.written.slice(), exported };
 }
 
-export function linkEngine(published: Uint8Array, ours: Uint8Array): Uint8Array {
+/** Empties the functions that neither the roots nor the table can reach, to leave room for linked tables. */
+function pruned(engine: LinkableEngine, roots: readonly number[]): LinkableEngine {
+  const { bytes, bodies, stubs } = engine;
+  const slots = sectionOf(parseModule(bytes, generous, 'any'), 9).list((segment) => {
+    segment.skip(2);
+    segment.u32();
+    segment.skip(1);
+    return segment.list((entry) => entry.u32());
+  });
+  const reached = new Set([...roots, ...slots.flat()]);
+  for (const index of reached) {
+    const code = stubs[index] ?? bodies[index - stubs.length] ?? [];
+    // Every byte that could be a call counts as one. That keeps a little more, and saves parsing.
+    for (let at = code.indexOf(0x10); at >= 0; at = code.indexOf(0x10, at + 1))
+      reached.add(
+        code[at + 1]! < 128 ? code[at + 1]! : (code[at + 1]! & 127) | ((code[at + 2]! & 127) << 7),
+      );
+  }
+  expect(stubs.length + bodies.length < 2 ** 14, 'function indexes of two bytes');
+  const trap = Uint8Array.of(0, 0x00, 0x0b);
+  return {
+    ...engine,
+    bodies: bodies.map((body, at) => (reached.has(stubs.length + at) ? body : trap)),
+  };
+}
+
+/** @param isPruned - False for version 1, which was released with all functions of SQLite. */
+export function linkEngine(published: Uint8Array, ours: Uint8Array, isPruned = false): Uint8Array {
   const sqlite = parseModule(published, generous, 'any');
   const side = parseModule(ours, generous, 'any');
   const offered = exportsOf(sqlite);
@@ -261,5 +288,10 @@ export function linkEngine(published: Uint8Array, ours: Uint8Array): Uint8Array 
   expect(run('set_up', tablesAddress) < tablesAddress - 2 ** 14, 'a heap below the linked tables');
   const data = dataPieces(memory.subarray(0, tablesAddress));
   const abi = [...exported].filter(([name]) => /^(anw_|explain_trap$)/.test(name));
-  return link(engine, { pages: enginePages, exported: new Map(abi), data });
+  const roots = abi.map(([, index]) => index);
+  return link(isPruned ? pruned(engine, roots) : engine, {
+    pages: enginePages,
+    exported: new Map(abi),
+    data,
+  });
 }

@@ -2,10 +2,13 @@
 import type { Select } from 'sqlite3-parser';
 import { missingWord } from '../reader/cells/words.ts';
 import { escapeCell } from '../reader/rows.ts';
+import { functionName } from './allowed-functions.ts';
 import { resolveNames, type SqlNames, type SqlOrigin } from './names.ts';
-import { parseSelect, type SqlQuery } from './parse.ts';
+import { parseSelect, parseStatement, type SqlQuery } from './parse.ts';
+import { findNode, isCall } from './syntax.ts';
 import { legacySqlVersion, type SqlTable, type SqlVersion } from './table.ts';
 import type { QueryReading, UsedColumn } from './table-reader.ts';
+import { dialectFunctions } from './types/dialect-functions.ts';
 import { rewriteTypes } from './types/rewrite.ts';
 import { columnType } from './types/typed.ts';
 
@@ -27,11 +30,12 @@ export function lowerQuery(
   options: unknown,
   version: SqlVersion,
 ): LoweredQuery {
-  const written = resolveNames(query.text, query.select, tables);
-  const typed = version === legacySqlVersion ? undefined : rewriteTypes(query, written);
-  const { text } = typed ?? query;
-  const select = text === query.text ? query.select : parseSelect(text);
-  const names = text === query.text ? written : resolveNames(text, select, tables);
+  const statement = parseStatement(query.text, tables, version);
+  const written = resolveNames(statement.text, statement.select, tables);
+  const typed = version === legacySqlVersion ? undefined : rewriteTypes(statement, written);
+  const { text } = typed ?? statement;
+  const select = text === statement.text ? statement.select : parseSelect(text);
+  const names = text === statement.text ? written : resolveNames(text, select, tables);
   const read = tables.map(() => new Map<number, readonly string[]>());
   const uses = [...written.uses]
     .sort(([a], [b]) => a.table - b.table || a.index - b.index)
@@ -46,7 +50,29 @@ export function lowerQuery(
         literals: [...literals],
       };
     });
-  return { text, select, names, uses, read, warnings: [] };
+  return { text, select, names, uses, read, warnings: typed?.warnings ?? [] };
+}
+
+/**
+ * The structure of a query whose columns have no types yet. It cannot be run: each aggregate of DuckDB
+ * has the name of one of SQLite that is planned in the same way.
+ */
+export function outlineQuery(
+  query: SqlQuery,
+  tables: readonly SqlTable[],
+  version: SqlVersion,
+): Pick<LoweredQuery, 'text' | 'select' | 'names'> {
+  const { text, select } = parseStatement(query.text, tables, version);
+  findNode(select, (node) => {
+    const kind = isCall(node) && dialectFunctions.get(functionName(node))?.kind;
+    if (kind && kind !== 'scalar')
+      Object.assign(node, {
+        name: { ...node.name, name: kind === 'mergeable' ? 'count' : 'percentile' },
+        orderBy: undefined,
+      });
+    return false;
+  });
+  return { text, select, names: resolveNames(text, select, tables) };
 }
 
 /** A query that tests a column for 'NULL' or 'NA' means the string, unless the user has named markers. */

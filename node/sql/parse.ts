@@ -2,6 +2,7 @@
 import { type AstNode, parse, type Select } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../protocol/params.ts';
 import { SqlError } from '../reader/error.ts';
+import type { ReadOptions } from '../reader/options.ts';
 import { cutText, nearestWord } from '../text.ts';
 import {
   allowedFunctions,
@@ -10,15 +11,27 @@ import {
   mergeableAggregates,
   tableFunctions,
 } from './allowed-functions.ts';
+import { noClock } from './dialect/advice.ts';
+import { SyntaxMismatch } from './dialect/tokens.ts';
+import { type QueryTranslation, translateQuery } from './dialect/translate.ts';
 import { depthMax, fileName, resolveNames, tooDeep } from './names.ts';
 import { argumentsOf, bare, childrenOf, errorAt, folded, isCall, type SqlCall } from './syntax.ts';
+import { currentSqlVersion, legacySqlVersion, type SqlTable, type SqlVersion } from './table.ts';
+import { type DialectFunction, dialectFunctions } from './types/dialect-functions.ts';
 
 export type SqlQuery = {
+  /** As the user wrote it. */
   readonly text: string;
   /** The distinct names of the files that the query reads, without quotes. */
   readonly tables: readonly string[];
+  /** Shows which names the query mentions. Only the statement from `lowerQuery` can be planned. */
   readonly select: Select;
+  /** The options of `read_csv`. */
+  readonly reading: ReadOptions;
 };
+
+/** A query in SQLite's syntax. The lines and columns in its tree are those of the user's text. */
+export type ParsedStatement = Omit<SqlQuery, 'tables'>;
 
 /** Each SELECT uses space on SQLite's stack, and multiplies the planner's work. */
 const selectCountMax = 200;
@@ -29,19 +42,58 @@ export function parseQuery(text: string): SqlQuery {
     throw new SqlError('SQL_TOO_LARGE', `the query has more than ${parameterBytesMax} characters`);
   if (text.includes('\0') || !text.isWellFormed())
     throw new SqlError('SQL_SYNTAX', 'the query has a NUL character or half a surrogate pair');
-  const select = parseSelect(text);
-  checkTree(select);
-  return { text, tables: [...new Set(resolveNames(text, select, null).references)], select };
+  const read = (version: SqlVersion): SqlQuery => {
+    const statement = parseStatement(text, [], version);
+    const { references } = resolveNames(statement.text, statement.select, null);
+    return { ...statement, text, tables: [...new Set(references)] };
+  };
+  try {
+    return read(currentSqlVersion);
+  } catch (error) {
+    // Receipts of version 1 may have a query that is refused now. Planning it as version 2 fails again.
+    try {
+      return read(legacySqlVersion);
+    } catch {
+      throw error;
+    }
+  }
+}
+
+/** Translates and checks a query. @param files - Empty if they have not been read. @throws SqlError */
+export function parseStatement(
+  query: string,
+  files: readonly SqlTable[],
+  version: SqlVersion,
+): ParsedStatement {
+  const isLegacy = version === legacySqlVersion;
+  const { text, reading, locate }: QueryTranslation = isLegacy
+    ? { text: query, reading: {} }
+    : translated(query, files);
+  const select = parseSelect(text, locate);
+  checkTree(select, isLegacy ? new Map() : dialectFunctions, locate);
+  return { text, select, reading };
+}
+
+/** If neither grammar accepts a query, the one that gets further reports the error. */
+function translated(text: string, files: readonly SqlTable[]): QueryTranslation {
+  try {
+    return translateQuery(text, files);
+  } catch (error) {
+    if (!(error instanceof SyntaxMismatch)) throw error;
+    const parsed = parse(text);
+    if (parsed.status !== 'ok' && parsed.errors[0]!.span.offset < error.offset) throw error.refusal;
+    return { text, reading: {} };
+  }
 }
 
 /** Parses a statement without checking what it uses. @throws SqlError SQL_SYNTAX, SQL_UNSUPPORTED */
-export function parseSelect(text: string): Select {
+export function parseSelect(text: string, locate?: QueryTranslation['locate']): Select {
   const parsed = parse(text);
   if (parsed.status !== 'ok') {
     const { message, span, hints } = parsed.errors[0]!;
     const hint = syntaxHint(text, span.offset, hints?.[0]?.message);
     const reason = cutText(message, 200) + (hint === undefined ? '' : `; ${cutText(hint, 200)}`);
-    throw errorAt('SQL_SYNTAX', span, reason);
+    throw errorAt('SQL_SYNTAX', locate?.(span.offset) ?? span, reason);
   }
   const [statement, second] = parsed.root.cmds;
   if (statement === undefined) throw new SqlError('SQL_SYNTAX', 'the query is empty');
@@ -59,21 +111,30 @@ function syntaxHint(text: string, offset: number, given: string | undefined): st
   return given?.startsWith('expected delete') ? 'a query is one SELECT statement' : given;
 }
 
-function checkTree(select: Select): void {
+type AddedFunctions = ReadonlyMap<string, DialectFunction>;
+
+/** Also moves the line and column of each node to the user's text. */
+function checkTree(
+  select: Select,
+  added: AddedFunctions,
+  locate: QueryTranslation['locate'],
+): void {
   let selects = 0;
   const check = (node: AstNode, depth: number): void => {
+    if (locate !== undefined) {
+      const { line, col } = locate(node.span.offset);
+      Object.assign(node, { span: { ...node.span, line, col } });
+    }
     if (depth > depthMax) throw tooDeep(node.span);
     if (node.type === 'SelectFrom' && ++selects > selectCountMax)
       throw errorAt('SQL_TOO_LARGE', node.span, `a query has at most ${selectCountMax} SELECTs`);
-    const reason = isCall(node) ? callRefusal(node) : refusal(node);
+    const reason = isCall(node) ? callRefusal(node, added) : refusal(node);
     const { span } = node.type === 'TableCallSelectTable' ? node.tblName : node;
     if (reason !== null) throw errorAt('SQL_UNSUPPORTED', span, reason);
     for (const child of childrenOf(node)) check(child, depth + 1);
   };
   check(select, 0);
 }
-
-const noClock = 'the present time differs between validators; write the date into the query';
 
 function refusal(node: AstNode): string | null {
   switch (node.type) {
@@ -103,16 +164,49 @@ function refusal(node: AstNode): string | null {
   }
 }
 
-function callRefusal(call: SqlCall): string | null {
+/** Suggests only what a typing error can explain: `corr` is as near to `cos` as `lenght` is to `length`. */
+function unknownFunction(name: string): string {
+  if (dialectFunctions.has(name))
+    return `the function ${name}() is not in the engine of version 0.2`;
+  const letters = (word: string): string => [...word].sort().join('');
+  const lacksOne = (short: string, long: string): boolean =>
+    [...long].some((_, at) => long.slice(0, at) + long.slice(at + 1) === short);
+  const isMistyped = (known: string): boolean =>
+    known[0] === name[0] &&
+    (letters(known) === letters(name) ||
+      (known.length > 3 && (lacksOne(name, known) || lacksOne(known, name))));
+  const nearest = nearestWord(
+    name,
+    [...allowedFunctions, ...dialectFunctions.keys()].filter(isMistyped),
+  );
+  const advice =
+    nearest === null
+      ? 'docs/reference/sql.md lists the functions that you can use'
+      : `did you mean ${nearest}()?`;
+  return `the function ${name}() is not available; ${advice}`;
+}
+
+function usageRefusal(call: SqlCall, { kind, parameters }: DialectFunction): string | null {
+  const name = functionName(call);
+  const all = parameters.split(', ');
+  const { length } = argumentsOf(call);
+  if (
+    length < all.filter((one) => !/[?…]$/.test(one)).length ||
+    (length > all.length && all.at(-1) !== '…')
+  )
+    return `${name}() has the wrong number of arguments; write ${name}(${parameters.replace(/, (\w+)\?/g, '[, $1]')})`;
+  const hasClauses =
+    call.type === 'FunctionCallExpr' && (call.filterOver ?? call.distinctness ?? call.orderBy);
+  return kind === 'scalar' && hasClauses
+    ? `${name}() is not an aggregate; leave out DISTINCT, ORDER BY, FILTER and OVER`
+    : null;
+}
+
+function callRefusal(call: SqlCall, added: AddedFunctions): string | null {
   const name = functionName(call);
   const given = argumentsOf(call);
-  if (!allowedFunctions.includes(name)) {
-    if (name === 'now') return noClock;
-    if (name.startsWith('random')) return `${name}() differs between validators`;
-    const nearest = nearestWord(cutText(name, 64), allowedFunctions);
-    const advice = nearest === null ? 'see docs/reference/sql.md' : `did you mean ${nearest}()?`;
-    return `the function ${name}() is not available; ${advice}`;
-  }
+  if (added.has(name)) return usageRefusal(call, added.get(name)!);
+  if (!allowedFunctions.includes(name)) return unknownFunction(cutText(name, 64));
   if (mergeableAggregates.has(name)) {
     const isDistinct = call.type === 'FunctionCallExpr' && call.distinctness === 'Distinct';
     const isChoice = (name === 'min' || name === 'max') && given.length > 1;

@@ -25,8 +25,8 @@
 import { parameterBytesMax } from '../../protocol/params.ts';
 import { SqlError } from '../reader/error.ts';
 import { byName } from './linked-tables.ts';
-import { lowerQuery } from './lower.ts';
-import { resolveNames, type SqlNames } from './names.ts';
+import { lowerQuery, outlineQuery } from './lower.ts';
+import type { SqlNames } from './names.ts';
 import { wholeSteps, writeParameters } from './parameters.ts';
 import type { SqlQuery } from './parse.ts';
 import { plannedTable } from './planned-table.ts';
@@ -121,7 +121,12 @@ function unsplit(text: string, names: SqlNames, reason: string): SqlSplit {
  * Checks the names in a query before the types of its columns are known.
  * @returns Why the query cannot be split, or null. @throws SqlError
  */
-export function checkNames({ text, select }: SqlQuery, tables: readonly SqlTable[]): string | null {
-  const split = splitQuery(text, select, resolveNames(text, select, tables), tables[0]!.name);
+export function checkNames(
+  query: SqlQuery,
+  tables: readonly SqlTable[],
+  version = currentSqlVersion,
+): string | null {
+  const { text, select, names } = outlineQuery(query, tables, version);
+  const split = splitQuery(text, select, names, tables[0]!.name);
   return typeof split === 'string' ? split : null;
 }

@@ -17,14 +17,14 @@ export type SqlPlannedTable = {
   readonly kept?: readonly (readonly [column: number, cell: string])[];
 };
 
-/** The engine treats dates and timestamps alike. W is a wide decimal. */
+/** W is a wide decimal. */
 const typeLetters = {
   integer: 'I',
   real: 'R',
   text: 'T',
   decimal: 'N',
   boolean: 'B',
-  timestamp: 'D',
+  timestamp: 'S',
   date: 'D',
   time: 'C',
 } as const;
@@ -35,6 +35,7 @@ const notationLetters = {
   ymd: 'y',
   digits: '1',
   letters: 'l',
+  declared: 'x',
 } as const;
 
 /** The two characters for a column's type and notation. */
@@ -49,7 +50,7 @@ export function columnOfCode(name: string, [letter, sign]: string): TypedColumn 
     wanted: string | undefined,
   ) => (Object.keys(letters) as Key[]).find((key) => letters[key] === wanted);
   const type = letter === 'W' ? 'decimal' : (keyOf(typeLetters, letter) ?? 'text');
-  const notation = /^([IRNW],|D[dmy]|B[1l])$/.test(`${letter}${sign}`)
+  const notation = /^([IRNW],|[NW]x|[DS][dmy]|B[1l])$/.test(`${letter}${sign}`)
     ? keyOf(notationLetters, sign)
     : undefined;
   return { name, type, ...(notation && { notation }), ...(letter === 'W' && { isWide: true }) };

@@ -92,6 +92,10 @@ export function textOf(text: string, range: SqlRange, edits: readonly SqlEdit[] 
   return out + text.slice(at, range.offset + range.length);
 }
 
-export function errorAt(code: string, { line, col }: Span, reason: string): SqlError {
-  return new SqlError(code, `${reason} (line ${line}, column ${col + 1} of the query)`);
+export function withPosition({ line, col }: Span, reason: string): string {
+  return `${reason} (line ${line}, column ${col + 1} of the query)`;
+}
+
+export function errorAt(code: string, span: Span, reason: string): SqlError {
+  return new SqlError(code, withPosition(span, reason));
 }

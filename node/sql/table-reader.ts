@@ -3,7 +3,8 @@ import { type InputFile, type InputOf, naming } from '../program/input.ts';
 import { type ColumnDemand, checkColumn } from '../reader/check-column.ts';
 import { nameKey } from '../reader/column-names.ts';
 import { type ColumnsOfFile, TableColumns } from '../reader/columns.ts';
-import type { ReadOptions } from '../reader/options.ts';
+import { SqlError } from '../reader/error.ts';
+import { type ReadOptions, readOptionNames } from '../reader/options.ts';
 import { pathColumns } from '../reader/path-columns.ts';
 import { readFile } from '../reader/read-file.ts';
 import { cutItems } from '../reader/rows.ts';
@@ -61,10 +62,16 @@ export type QueryTableReader<Found = unknown> = {
   readonly check: (uses: readonly UsedColumn[]) => readonly string[];
 };
 
-export function tableReader(
-  query: SqlQuery,
-  options: QueryReading,
-): QueryTableReader<ColumnsOfFile> {
+export function tableReader(query: SqlQuery, given: QueryReading): QueryTableReader<ColumnsOfFile> {
+  const options = { ...given, ...query.reading };
+  const differing = readOptionNames.find(
+    (name) => (given[name] ?? options[name]) !== options[name],
+  );
+  if (differing !== undefined)
+    throw new SqlError(
+      'SQL_UNSUPPORTED',
+      `the query and an option give different values for ${differing}; leave out one of them`,
+    );
   const table = new TableColumns(options);
   const { named, readsAll } = namesIn(query);
   const isProjected = !readsAll && options.allColumns !== true;

@@ -17,7 +17,7 @@ export const knownEngines: ReadonlyMap<string, KnownEngine> = new Map([
     { name: 'SQLite 3.55.0', version: 1 },
   ],
   [
-    'bafyreihagemc3k7gmhu36fmqai6mqylsjtxsxvjlftorxagszm7emfqidy',
+    'bafyreifdn3cunsjog677yrfedolqqorygtbcgjg6ybxb7eodv3sqxjknli',
     { name: 'SQLite 3.55.0', version: 2 },
   ],
 ]);

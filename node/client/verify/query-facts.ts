@@ -28,7 +28,10 @@ export function queryRows({
 function readerRow(version: number, tables: readonly SqlTable[]): Fact {
   const notations = tables
     .flatMap(({ columns }) => columns)
-    .filter(({ type, notation }) => notation !== undefined && type !== 'boolean')
+    .filter(
+      ({ type, notation }) =>
+        notation !== undefined && notation !== 'declared' && type !== 'boolean',
+    )
     .map(
       ({ name, notation }) =>
         `${name} ${notation === ',' ? 'with a decimal comma' : `as ${notation}`}`,

@@ -2,7 +2,10 @@
 import type { CastExpr, Span } from 'sqlite3-parser';
 import { computing, dateFunctions } from '../allowed-functions.ts';
 import { folded, integerOf } from '../syntax.ts';
+import { intervalOperand } from './calendar.ts';
+import { checkedCast, momentCast } from './casts.ts';
 import { comparable } from './compare.ts';
+import { formulaText } from './formulas.ts';
 import {
   asCondition,
   asDecimal,
@@ -14,15 +17,18 @@ import {
   isDecimal,
   isNumber,
   isTagged,
+  mayBeInteger,
   numberOperand,
   type TypeContext,
   type TypedExpr,
+  typeError,
   type ValueKind,
   withTruth,
 } from './typed.ts';
 
 export type CallSite = TypeContext & {
   readonly span: Span;
+  readonly isDistinct?: boolean;
   /** Prints the call with other arguments, and optionally another name. */
   readonly print: (args: readonly string[], name?: string) => string;
 };
@@ -36,8 +42,18 @@ export function typeCall(name: string, args: readonly TypedExpr[], site: CallSit
   const [first, second] = args;
   if (name === 'count') return computed('integer', site.print(args.map(({ text }) => text)));
   if (name === 'nullif' && first && second && args.length === 2) return nullIf(first, second, site);
-  if (name === 'min' || name === 'max') for (const value of args) site.demand(value, 'order');
-  if (/^(min|max|coalesce|ifnull)$/.test(name)) return choice(args, () => null, site);
+  if (
+    /^(greatest|least)$/.test(name) &&
+    args.some(isNumber) &&
+    args.some(({ kind }) => kind === 'text')
+  )
+    typeError(site.span, `${name}() compares a number with a string: cast one of them`);
+  if (name === 'format' && /^[^%]*\{[^%]*$/.test(first?.literal?.slice(0, 200) ?? ''))
+    site.warn(site.span, 'format() does not replace {}; write %s, %d or %.2f');
+  if (/^(min|max|greatest|least)$/.test(name))
+    for (const value of args) site.demand(value, 'order');
+  if (/^(min|max|greatest|least|coalesce|ifnull)$/.test(name))
+    return choice(args, () => null, site);
   if (/^(lag|lead|\w+_value)$/.test(name))
     return choice(args, (value, at) => (at === 1 ? asPlain(value) : null), site);
   if (/^i?if$/.test(name))
@@ -113,17 +129,23 @@ function nullIf(first: TypedExpr, second: TypedExpr, site: CallSite): TypedExpr 
 
 function mathCall(name: string, args: readonly TypedExpr[], site: CallSite): TypedExpr {
   const [first, second] = args;
+  if (name === 'round' && Number(second?.text) < 0)
+    site.warn(site.span, 'round() ignores negative places; write round(x / 100.0) * 100');
   if (first && isDecimal(first)) {
+    const term =
+      first.formula && !site.isDistinct ? formulaText(first.formula, 'decimal_term') : first.text;
     if (/^(sum|avg|total|abs)$/.test(name) && second === undefined)
       return computed(
         name === 'avg' ? 'real' : 'exact',
-        site.print([first.text], `decimal_${name}`),
+        site.print([name === 'abs' ? first.text : term], `decimal_${name}`),
       );
     if (name === 'round' && args.length <= 2)
       return computed('exact', `decimal_round(${first.text}, ${second ? asPlain(second) : 0})`);
   }
   const isInteger = name === 'sign' || (first?.kind === 'integer' && /^(sum|abs)$/.test(name));
-  return computed(isInteger ? 'integer' : 'real', site.print(args.map(asPlain)));
+  return computed(isInteger ? 'integer' : 'real', site.print(args.map(asPlain)), {
+    hasIntegers: /^(sum|abs|floor|ceil|trunc)/.test(name) && args.every(mayBeInteger),
+  });
 }
 
 function dateCall(name: string, args: readonly TypedExpr[], site: CallSite): TypedExpr {
@@ -139,9 +161,14 @@ function dateCall(name: string, args: readonly TypedExpr[], site: CallSite): Typ
       ? `to_iso(${value.text})`
       : asPlain(value);
   });
-  if (name === 'julianday' || name === 'unixepoch') return computed('real', site.print(texts));
+  if (name === 'julianday' || name === 'unixepoch')
+    return computed('real', site.print(texts), { hasIntegers: name === 'unixepoch' });
   if (name === 'strftime' || name === 'timediff') return computed('text', site.print(texts));
-  return computed('iso', site.print(texts), { isTime: name === 'time', order: args[0]?.order });
+  return computed('iso', site.print(texts), {
+    isDate: name === 'date',
+    isTime: name === 'time',
+    order: args[0]?.order,
+  });
 }
 
 /** More places than any decimal has. */
@@ -150,20 +177,22 @@ const allPlaces = 999;
 /** SQLite would take every type that it does not know as a number. */
 export function typeCast({ typeName }: CastExpr, value: TypedExpr, site: CallSite): TypedExpr {
   const name = folded(typeName?.name ?? '');
+  if (/^(strict|try)\s/.test(name)) return checkedCast(typeName!, value, site);
+  if (name === 'interval') return intervalOperand(value, site);
   if (/^(date|time)/.test(name)) {
     const target =
       name === 'date' ? name : /^(datetime|timestamp)/.test(name) ? 'timestamp' : 'time';
-    site.demand(value, 'date');
-    const text = `cast_${target}(${value.kind === 'moment' || value.order ? converted(value, { kind: 'moment' }) : asPlain(value)})`;
-    return computed('iso', text, { isTime: target === 'time', order: value.order });
+    return momentCast(value, target, site);
   }
-  if (/^bool/.test(name)) return computed('integer', `cast_boolean(${asCondition(value, site)})`);
+  if (/^bool/.test(name))
+    return computed('integer', `cast_boolean(${asCondition(value, site)})`, { isTruth: true });
   if (/^(string|uuid|jsonb?)$/.test(name))
     return computed('unknown', `cast(${asString(value)} as text)`);
   if (/char|clob|text|blob|^$/.test(name))
     return computed('unknown', site.print([asString(value)]));
   site.demand(value, 'cast');
-  const number = withTruth(value);
+  const number =
+    value.kind === 'interval' ? numberOperand(value, site.span, site) : withTruth(value);
   const { size } = typeName!;
   if (
     /^(decimal|dec|number|money)$/.test(name) ||
@@ -180,6 +209,16 @@ export function typeCast({ typeName }: CastExpr, value: TypedExpr, site: CallSit
     : name === 'numeric' && isDecimal(number)
       ? 'decimal'
       : 'real';
+  if (
+    kind === 'integer' &&
+    value.isVariable &&
+    (isDecimal(value) || value.kind === 'real') &&
+    !/^(decimal_)?(round|floor|ceil|trunc|unixepoch)/i.test(value.text.replace('(', ''))
+  )
+    site.warn(
+      site.span,
+      'CAST to an integer drops the fraction; write x::bigint to round, or trunc(x)::bigint',
+    );
   return computed(kind, site.print([kind === 'integer' ? asString(number) : asPlain(number)]), {
     isColumn: number.isColumn,
   });

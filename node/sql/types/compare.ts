@@ -2,6 +2,7 @@
 import type { Span } from 'sqlite3-parser';
 import { momentKey, readMoment } from '../../reader/cells/dates.ts';
 import { missingWord, readBoolean } from '../../reader/cells/words.ts';
+import { intervalOperand } from './calendar.ts';
 import {
   asDecimal,
   asPlain,
@@ -9,6 +10,7 @@ import {
   converted,
   isDecimal,
   isExactNumber,
+  isMoment,
   isNumber,
   stringLiteral,
   type TypeContext,
@@ -38,6 +40,7 @@ export function comparable(values: readonly TypedExpr[], site: ComparisonSite): 
     if (marker === undefined || (kind !== 'moment' && kind !== 'boolean')) return text;
     return computed(kind, `ifnull(${text}, ${stringLiteral(marker)})`).text;
   };
+  if (has('interval')) return values.map((value) => intervalOperand(value, site).text);
   if (has('moment', 'iso')) return moments(values, site).map(withMarker);
   if (values.some(isNumber)) return numbers(values.map(truthOrString), site);
   if (has('boolean', 'flag')) return booleans(values).map(withMarker);
@@ -58,10 +61,12 @@ export function comparable(values: readonly TypedExpr[], site: ComparisonSite): 
 
 function moments(values: readonly TypedExpr[], site: ComparisonSite): readonly string[] {
   const model =
-    values.find(({ kind }) => kind === 'moment' || kind === 'iso') ??
+    values.find((value) => isMoment(value) && value.fixed === undefined) ??
+    values.find(isMoment) ??
     values.find(({ order }) => order);
   return values.map((value) => {
-    if (value.literal !== undefined) return stringLiteral(literalKey(value.literal, model, site));
+    const constant = value.literal ?? value.fixed;
+    if (constant !== undefined) return stringLiteral(literalKey(constant, model, site));
     site.demand(value, isNumber(value) || site.isOrdered ? 'date' : 'same-date');
     if (isNumber(value) && value.origins.length === 0)
       typeError(

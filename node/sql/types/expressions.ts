@@ -24,9 +24,12 @@ import {
 } from '../syntax.ts';
 import { typeCall, typeCast } from './calls.ts';
 import { comparable } from './compare.ts';
+import { dateArithmetic, scaledInterval } from './dates.ts';
+import { refuseAt } from './definition.ts';
+import { isWrittenAggregate, lowerCall } from './dialect-functions.ts';
+import { formulaOf, formulaSteps, formulaText } from './formulas.ts';
 import {
   asCondition,
-  asDecimal,
   asPlain,
   asString,
   commonType,
@@ -34,6 +37,7 @@ import {
   converted,
   isDecimal,
   isExactNumber,
+  mayBeInteger,
   numberOperand,
   stringLiteral,
   type TypeContext,
@@ -55,13 +59,37 @@ export type QueryTyper = TypeContext & {
   readonly subquery: (source: Select | InTableExpr) => ValueRow;
   /** The edits for a part of a query that is not an expression, such as a window. */
   readonly clause: (node: AstNode) => readonly SqlEdit[];
+  /** Whether the planners may have to find keys of GROUP BY among the parts of this expression. */
+  readonly mayHaveKeys: (range: SqlRange) => boolean;
 };
 
 function replacing(nodes: readonly AstNode[], texts: readonly string[]): SqlEdit[] {
   return nodes.map(({ span }, at) => ({ span, text: texts[at]! }));
 }
 
+const truthOperations =
+  /^(Between|In\w+|Exists|Like|IsNull|NotNull)Expr$|^(Is|Less|Greater|Not|And|Or|Equals)/;
+
 export function typeExpr(expr: Expr, typer: QueryTyper): TypedExpr {
+  const operands: TypedExpr[] = [];
+  const typeOf = (operand: Expr): TypedExpr => operands[operands.push(typer.typeOf(operand)) - 1]!;
+  const value = rewritten(expr, { ...typer, typeOf });
+  const has = (flag: 'isVariable' | 'isInferred'): boolean =>
+    [value, ...operands].some((one) => one[flag]);
+  const readsRows =
+    isCall(expr) &&
+    (expr.filterOver !== undefined || isWrittenAggregate(functionName(expr), operands.length > 1));
+  return {
+    ...value,
+    isVariable: readsRows || has('isVariable'),
+    isInferred: isDecimal(value) && expr.type !== 'CastExpr' && has('isInferred'),
+    isTruth:
+      value.isTruth ||
+      truthOperations.test('op' in expr && expr.type !== 'LikeExpr' ? expr.op : expr.type),
+  };
+}
+
+function rewritten(expr: Expr, typer: QueryTyper): TypedExpr {
   const { typeOf } = typer;
   const { span } = expr;
   const print = (edits: readonly SqlEdit[] = []): string => typer.print(span, edits);
@@ -180,7 +208,37 @@ function call(expr: SqlCall, typer: QueryTyper): TypedExpr {
       ...replacing(args, texts),
       ...(name === undefined ? [] : replacing([expr.name], [name])),
     ]);
-  return typeCall(functionName(expr), args.map(typer.typeOf), { ...typer, span: expr.span, print });
+  const name = functionName(expr);
+  const site = { ...typer, span: expr.span, print };
+  const row =
+    args.length === 1 && /^(count|string_agg|group_concat|listagg)$/.test(name)
+      ? bare(args[0]!)
+      : undefined;
+  const [first, ...others] = (row?.type === 'ParenthesizedExpr' ? row.exprs : args).map(
+    typer.typeOf,
+  );
+  if (first === undefined || expr.type !== 'FunctionCallExpr') return typeCall(name, [], site);
+  const { filterOver: tail, orderBy, distinctness } = expr;
+  if (others.length >= args.length && distinctness !== 'Distinct')
+    refuseAt(site, `${name}() takes a row of values only after DISTINCT`);
+  if (name === 'count' && others.length > 0) {
+    const cells = [first, ...others].map(({ text }) => text);
+    return computed(
+      'integer',
+      print([`sort_key('${'0'.repeat(cells.length)}', ${cells.join(', ')})`]),
+    );
+  }
+  const terms = orderBy?.type === 'SortListFunctionCallOrder' ? orderBy.columns : [];
+  return lowerCall({
+    ...site,
+    name,
+    args: [first, ...others],
+    isDistinct: distinctness === 'Distinct',
+    isWindow: tail?.overClause !== undefined,
+    order: terms.map((term) => ({ ...term, value: typer.typeOf(term.expr) })),
+    aggregate: (other, texts) =>
+      `${other}(${texts})${tail ? ` ${typer.print(tail.span, edits)}` : ''}`,
+  });
 }
 
 function unary({ op, expr, span }: UnaryExpr, typer: QueryTyper): TypedExpr {
@@ -188,18 +246,14 @@ function unary({ op, expr, span }: UnaryExpr, typer: QueryTyper): TypedExpr {
   const print = (text: string): string => typer.print(span, replacing([expr], [text]));
   if (op === 'Not') return computed('integer', print(asCondition(given, typer)));
   if (op === 'Positive') return { ...given, text: print(given.text), isColumn: false };
+  if (op === 'Negative' && given.kind === 'interval') return scaledInterval(given, '-1');
   const value = numberOperand(given, span, typer);
   if (op === 'BitwiseNot') return computed('integer', print(asPlain(value)));
-  if (value.kind === 'exact') return computed('exact', `decimal_sub(0, ${value.text})`);
-  const exactText = value.exactText && `decimal_sub(0, ${value.exactText})`;
+  const negated = formulaText(formulaOf('Subtract', [computed('integer', '0'), value], false));
+  if (value.kind === 'exact') return computed('exact', negated);
+  const exactText = value.exactText && negated;
   return computed(isExactNumber(value) ? value.kind : 'real', print(value.text), { exactText });
 }
-
-const decimalOperators: Readonly<Record<string, string>> = {
-  Add: 'decimal_add',
-  Subtract: 'decimal_sub',
-  Multiply: 'decimal_mul',
-};
 
 function binary({ left, op, right, span }: BinaryExpr, typer: QueryTyper): TypedExpr {
   const given = [left, right].map(typer.typeOf);
@@ -210,14 +264,34 @@ function binary({ left, op, right, span }: BinaryExpr, typer: QueryTyper): Typed
   if (op === 'Concat') return concatenation(given[0]!, given[1]!, print(given.map(asString)));
   if (op.startsWith('Arrow'))
     return computed('unknown', print(given.map(asPlain)), { isJson: true });
+  const temporal = dateArithmetic(op, given[0]!, given[1]!, { ...typer, span });
+  if (temporal !== undefined) return temporal;
   const values = given.map((value) => numberOperand(value, span, typer));
+  if (given.some(({ isVariable }) => isVariable)) {
+    if (op === 'Divide' && values.every(mayBeInteger))
+      typer.warn(
+        span,
+        'integer division drops the remainder, so 1 / 2 is 0; write 1.0 * a / b to keep it, or a // b if you mean to drop it',
+      );
+    if (
+      op === 'Modulus' &&
+      values.some(
+        (value) =>
+          isDecimal(value) ||
+          value.kind === 'constant' ||
+          (value.kind === 'real' && value.isColumn),
+      )
+    )
+      typer.warn(span, '% drops the fractions of its operands; write mod(a, b) to keep them');
+  }
   const plain = print(values.map(asPlain));
   if (values.every(({ kind }) => kind === 'integer') || /Bitwise|Shift/.test(op))
     return computed('integer', plain);
-  const name = decimalOperators[op];
-  if (name === undefined || !values.every(isExactNumber)) return computed('real', plain);
-  const exactText = `${name}(${values.map(asDecimal).join(', ')})`;
-  if (values.some(isDecimal)) return computed('exact', exactText);
+  if (!(op in formulaSteps) || !values.every(isExactNumber))
+    return computed('real', plain, { hasIntegers: values.every(mayBeInteger) });
+  const formula = formulaOf(op, values, true);
+  const exactText = formulaText(typer.mayHaveKeys(span) ? formulaOf(op, values, false) : formula);
+  if (values.some(isDecimal)) return computed('exact', exactText, { formula });
   return computed('constant', plain, { exactText });
 }
 

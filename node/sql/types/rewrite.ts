@@ -11,6 +11,7 @@
  *
  * It also lists what the query demands of each column, so that the submitter can refuse a column that
  * the files leave open. This file follows types through SELECTs; `expressions.ts` through expressions.
+ * The functions of DuckDB (`dialect-functions.ts`) depend on types, so this pass translates them too.
  */
 import type {
   AstNode,
@@ -20,6 +21,7 @@ import type {
   Select,
   SelectFrom,
   SortedColumn,
+  Window,
 } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../../protocol/params.ts';
 import type { ColumnDemand } from '../../reader/check-column.ts';
@@ -28,13 +30,18 @@ import type { SqlField, SqlNames, SqlOrigin, SqlOutput } from '../names.ts';
 import {
   bare,
   childrenOf,
+  findNode,
   isExpr,
+  isInside,
   quoted,
   type SqlEdit,
   type SqlRange,
   textOf,
+  withPosition,
 } from '../syntax.ts';
+import { dayMicros, fieldsOf, intervalOperand } from './calendar.ts';
 import { comparable } from './compare.ts';
+import { microsOf } from './dates.ts';
 import { type QueryTyper, typeExpr, type ValueRow } from './expressions.ts';
 import {
   asCondition,
@@ -43,6 +50,7 @@ import {
   commonType,
   computed,
   converted,
+  isMoment,
   isNumber,
   isTagged,
   type TypedExpr,
@@ -59,14 +67,18 @@ const stepCountMax = 20_000_000;
 export function rewriteTypes(
   query: { readonly text: string; readonly select: Select },
   names: SqlNames,
-): { readonly text: string; readonly usages: ReadonlyMap<SqlOrigin, ColumnUsage> } {
-  const rewriter = new TypeRewriter(query.text, names);
+): {
+  readonly text: string;
+  readonly usages: ReadonlyMap<SqlOrigin, ColumnUsage>;
+  readonly warnings: readonly string[];
+} {
+  const rewriter = new TypeRewriter(query.text, query.select, names);
   const text = rewriter.print(
     { offset: 0, length: query.text.length },
     rewriter.clause(query.select),
   );
   rewriter.checkJoins(query.select);
-  return { text, usages: rewriter.usages };
+  return { text, usages: rewriter.usages, warnings: [...rewriter.warnings.values()] };
 }
 
 const coresOf = ({ select, compounds = [] }: Select): OneSelect[] => [
@@ -76,7 +88,16 @@ const coresOf = ({ select, compounds = [] }: Select): OneSelect[] => [
 
 /** A reference to a value that is computed elsewhere. */
 function referenceTo(value: TypedExpr, text: string): TypedExpr {
-  return { ...value, text, literal: undefined, exactText: undefined };
+  return {
+    ...value,
+    text,
+    literal: undefined,
+    exactText: undefined,
+    fixed: undefined,
+    fields: undefined,
+    formula: undefined,
+    isVariable: true,
+  };
 }
 
 /** Selects expressions from a query, whose columns they call c0, c1 and so on. */
@@ -87,6 +108,9 @@ function selectFrom(query: string, list: readonly string[]): string {
 
 class TypeRewriter implements QueryTyper {
   readonly usages = new Map<SqlOrigin, ColumnUsage>();
+  /** Each kind of warning, with the first place that it applies to. */
+  readonly warnings = new Map<string, string>();
+  readonly #grouped: Select[] = [];
   readonly #text: string;
   readonly #names: SqlNames;
   readonly #types = new Map<Expr, TypedExpr>();
@@ -96,7 +120,15 @@ class TypeRewriter implements QueryTyper {
   readonly #edits = new Map<Select, readonly SqlEdit[]>();
   #steps = 0;
 
-  constructor(text: string, names: SqlNames) {
+  constructor(text: string, select: Select, names: SqlNames) {
+    findNode(select, (node) => {
+      if (
+        node.type === 'Select' &&
+        coresOf(node).some((core) => core.type === 'SelectFrom' && core.groupBy)
+      )
+        this.#grouped.push(node);
+      return false;
+    });
     this.#text = text;
     this.#names = names;
     for (const origin of names.uses.keys())
@@ -113,6 +145,17 @@ class TypeRewriter implements QueryTyper {
     for (const origin of origins) this.usages.get(origin)?.literals.add(literal);
   };
 
+  readonly warn: QueryTyper['warn'] = (span, warning) => {
+    if (!this.warnings.has(warning)) this.warnings.set(warning, withPosition(span, warning));
+  };
+
+  readonly mayHaveKeys: QueryTyper['mayHaveKeys'] = (range) =>
+    this.#grouped.some(
+      ({ span, select: core }) =>
+        isInside(range, span) &&
+        !(core.type === 'SelectFrom' && core.from && isInside(range, core.from.span)),
+    );
+
   readonly print = (range: SqlRange, edits: readonly SqlEdit[]): string => {
     const spaced = edits
       .filter(({ span, text }) => text !== textOf(this.#text, span))
@@ -127,7 +170,8 @@ class TypeRewriter implements QueryTyper {
 
   readonly typeOf = (expr: Expr): TypedExpr => {
     const value = this.#types.get(expr) ?? typeExpr(expr, this);
-    this.#spend(value.text.length + value.origins.length);
+    const { length } = value.text;
+    this.#spend(length > 4 * parameterBytesMax ? stepCountMax : length + value.origins.length);
     this.#types.set(expr, value);
     return value;
   };
@@ -140,7 +184,7 @@ class TypeRewriter implements QueryTyper {
     const field = this.#names.fields.get(name);
     // TRUE and FALSE are names too.
     return field === undefined
-      ? computed('integer', text)
+      ? computed('integer', text, { isTruth: true })
       : referenceTo(this.#fieldType(field), text);
   };
 
@@ -180,18 +224,8 @@ class TypeRewriter implements QueryTyper {
       case 'SortedColumn':
         this.demand(this.typeOf(node.expr), 'order');
         return this.#keys([node.expr]);
-      case 'Window': {
-        const { partitionBy, orderBy = [], frameClause: frame } = node;
-        const hasDistance =
-          frame?.mode === 'Range' &&
-          [frame.start, frame.end].some((bound) => bound && 'expr' in bound);
-        if (hasDistance && orderBy.some(({ expr }) => this.typeOf(expr).kind === 'moment'))
-          typeError(node.span, 'RANGE measures distances between numbers: order by julianday(…)');
-        return [
-          ...this.#keys(partitionBy),
-          ...this.#clauses(frame, ...(hasDistance ? orderBy.map(({ expr }) => expr) : orderBy)),
-        ];
-      }
+      case 'Window':
+        return [...this.#keys(node.partitionBy), ...this.#frame(node)];
       default:
         return childrenOf(node).flatMap(this.clause);
     }
@@ -206,6 +240,7 @@ class TypeRewriter implements QueryTyper {
       const texts = comparable(values, {
         demand: this.demand,
         mention: this.mention,
+        warn: this.warn,
         span,
         isOrdered: false,
       });
@@ -233,6 +268,38 @@ class TypeRewriter implements QueryTyper {
     return nodes.flatMap((node) => (node === undefined ? [] : this.clause(node)));
   }
 
+  /** SQLite measures the distances of RANGE between numbers, so moments become microseconds. */
+  #frame({ orderBy = [], frameClause: frame }: Window): SqlEdit[] {
+    const bounds = frame?.mode === 'Range' ? [frame.start, frame.end] : [];
+    const distances = bounds.flatMap((bound) => (bound && 'expr' in bound ? [bound.expr] : []));
+    if (distances.length === 0) return this.#clauses(frame, ...orderBy);
+    const keys = orderBy.map(({ expr }) => expr);
+    const types = [...keys, ...distances].map(this.typeOf);
+    if (!types.some((type) => isMoment(type) || type.kind === 'interval'))
+      return this.#clauses(frame, ...keys);
+    const siteOf = ({ span }: Expr) => ({
+      demand: this.demand,
+      mention: this.mention,
+      warn: this.warn,
+      span,
+    });
+    const lengthOf = (expr: Expr): string => {
+      const [months, days, micros] = fieldsOf(intervalOperand(this.typeOf(expr), siteOf(expr))).map(
+        Number,
+      );
+      if (months !== 0 || keys.length !== 1 || !(days! + micros! >= 0))
+        typeError(
+          expr.span,
+          'RANGE needs its own ORDER BY and an interval of a fixed length: write INTERVAL 30 DAY, or order by 12 * year(day) + month(day)',
+        );
+      return `${days! * dayMicros + micros!}`;
+    };
+    return [
+      ...keys.map((expr) => ({ span: expr.span, text: microsOf(this.typeOf(expr), siteOf(expr)) })),
+      ...distances.map((expr) => ({ span: expr.span, text: lengthOf(expr) })),
+    ];
+  }
+
   #condition(expr: Expr | undefined): SqlEdit[] {
     return expr === undefined
       ? []
@@ -253,7 +320,16 @@ class TypeRewriter implements QueryTyper {
   }
 
   #coreTypes(core: OneSelect): readonly TypedExpr[] {
-    return this.#names.results.get(core)!.map((output) => this.#fieldType(output));
+    const outputs = this.#names.results.get(core)!;
+    if (core.type !== 'SelectValues') return outputs.map((output) => this.#fieldType(output));
+    // The cells of VALUES are plain values, and only dates need to be known as such.
+    return outputs.map((_, at) => {
+      this.#spend(core.values.length);
+      const type = commonType(
+        core.values.flatMap(({ values }) => values[at] ?? []).map(this.typeOf),
+      );
+      return type.kind === 'iso' ? type : computed('unknown', '');
+    });
   }
 
   /** The types of a result. A recursive query reads its own result, so its first part decides them. */

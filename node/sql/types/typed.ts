@@ -8,7 +8,8 @@ import { errorAt } from '../syntax.ts';
 import type { SqlType } from '../table.ts';
 
 /**
- * A type together with its representation in SQLite. Booleans of SQLite are `integer`.
+ * A type together with its representation in SQLite. Booleans of SQLite are `integer`, and an
+ * `interval` is always tagged.
  *
  * | type    | tagged    | as an ordinary value of SQLite                                        |
  * |---------|-----------|-----------------------------------------------------------------------|
@@ -19,8 +20,11 @@ import type { SqlType } from '../table.ts';
 export type ValueKind =
   | ('null' | 'unknown' | 'text' | 'integer' | 'real')
   | ('exact' | 'decimal' | 'constant')
-  | ('moment' | 'iso')
+  | ('moment' | 'iso' | 'interval')
   | ('boolean' | 'flag');
+
+/** Decimal arithmetic: a digit for each step, in postfix order from the right. */
+export type DecimalFormula = { readonly steps: string; readonly operands: readonly string[] };
 
 export type TypedExpr = {
   readonly kind: ValueKind;
@@ -43,6 +47,23 @@ export type TypedExpr = {
   /** For a moment, or a string that begins with one: whether it is a time without a date, and how its file writes dates. */
   readonly isTime?: boolean | undefined;
   readonly order?: DateOrder | undefined;
+  /** For a moment: whether it is a date without a time. */
+  readonly isDate?: boolean | undefined;
+  /** For an integer: whether it is a boolean. */
+  readonly isTruth?: boolean | undefined;
+  /** For a decimal: whether its file does not declare that type, so that DuckDB has a double. */
+  readonly isInferred?: boolean | undefined;
+  /** For a real: whether SQLite may compute it as an integer, as for `floor` of an integer. */
+  readonly hasIntegers?: boolean | undefined;
+  /** For the result of a cast to a decimal: its places. */
+  readonly scale?: number | undefined;
+  /** Whether it depends on a column or an aggregate. */
+  readonly isVariable?: boolean | undefined;
+  /** The value of a constant date or timestamp. */
+  readonly fixed?: string | undefined;
+  /** The months, days and microseconds that an interval is made of. */
+  readonly fields?: readonly string[] | undefined;
+  readonly formula?: DecimalFormula | undefined;
 };
 
 /** Collects what the query asks of the columns of its files. */
@@ -50,13 +71,20 @@ export type TypeContext = {
   readonly demand: (value: TypedExpr, demand: ColumnDemand) => void;
   /** Notes that a value is tested for equality with a string. */
   readonly mention: (value: TypedExpr, literal: string) => void;
+  readonly warn: (span: Span, warning: string) => void;
 };
+
+export type TypeSite = TypeContext & { readonly span: Span };
 
 /** The collation that compares tagged values by their keys, and other strings by their bytes. */
 export const typedCollation = 'typed';
 
 export function isTagged(kind: ValueKind): boolean {
-  return kind === 'exact' || kind === 'moment' || kind === 'boolean';
+  return kind === 'exact' || kind === 'moment' || kind === 'boolean' || kind === 'interval';
+}
+
+export function isMoment({ kind }: TypedExpr): boolean {
+  return kind === 'moment' || kind === 'iso';
 }
 
 export function isDecimal({ kind }: TypedExpr): boolean {
@@ -72,17 +100,26 @@ export function isNumber(value: TypedExpr): boolean {
   return isExactNumber(value) || value.kind === 'real';
 }
 
+export function mayBeInteger({ kind, hasIntegers }: TypedExpr): boolean {
+  return hasIntegers || kind === 'integer' || kind === 'unknown' || kind === 'text';
+}
+
 export function columnType({
   type,
   notation,
   isWide,
-}: TypedColumn): Pick<TypedExpr, 'kind' | 'isTime' | 'order'> {
-  if (type === 'decimal') return { kind: isWide ? 'exact' : 'decimal' };
+}: TypedColumn): Omit<TypedExpr, 'text' | 'origins'> {
+  if (type === 'decimal')
+    return { kind: isWide ? 'exact' : 'decimal', isInferred: notation !== 'declared' };
   if (type === 'boolean')
-    return { kind: notation === 'digits' ? 'integer' : notation === 'letters' ? 'flag' : type };
+    return {
+      kind: notation === 'digits' ? 'integer' : notation === 'letters' ? 'flag' : type,
+      isTruth: notation === 'digits',
+    };
   if (type === 'integer' || type === 'real' || type === 'text') return { kind: type };
   return {
     kind: 'moment',
+    isDate: type === 'date',
     isTime: type === 'time',
     order: dateOrders.find((one) => one === notation),
   };
@@ -141,25 +178,34 @@ export function asCondition(value: TypedExpr, context: TypeContext): string {
 
 /** An operand of arithmetic. @throws SqlError SQL_CELL for a date */
 export function numberOperand(value: TypedExpr, span: Span, context: TypeContext): TypedExpr {
-  if (value.kind === 'moment' || value.kind === 'iso')
+  if (isMoment(value))
     typeError(
       span,
-      "a date or time is used as a number: write date(day, '+1 day') to add days, or julianday(b) - julianday(a) for the days between two dates",
+      "a date or time is used as a number: write day + INTERVAL 1 DAY to add days, date_diff('day', a, b) for the days between two dates, or epoch(day) or julianday(day) for a number",
     );
+  if (value.kind === 'interval')
+    typeError(span, 'an interval is used as a number: write epoch(…) for its seconds');
   context.demand(value, value.isCleaned ? 'cast' : 'arithmetic');
   return withTruth(value);
 }
 
 /** The type of an expression that gives one of several values, as CASE and UNION do. */
 export function commonType(values: readonly TypedExpr[]): TypedExpr {
-  const { isTime, order } = values.find(({ kind }) => kind === 'moment' || kind === 'iso') ?? {};
+  const { isTime, order } = values.find(isMoment) ?? {};
+  const present = values.filter(({ kind }) => kind !== 'null');
   return {
-    kind: commonKind(values.filter(({ kind }) => kind !== 'null')),
+    kind: commonKind(present),
     text: '',
     origins: [...new Set(values.flatMap(({ origins }) => origins))],
     isCleaned: values.every(({ isCleaned, origins }) => isCleaned || origins.length === 0),
     isTime,
     order,
+    isDate: values.some(isMoment) && values.filter(isMoment).every(({ isDate }) => isDate),
+    isTruth: present.every(({ isTruth, kind }) => isTruth || kind === 'boolean'),
+    hasIntegers: present.some(
+      (one) => mayBeInteger(one) && (one.isVariable || Number(one.text) !== 0),
+    ),
+    isInferred: values.some(({ isInferred }) => isInferred),
   };
 }
 
@@ -169,6 +215,8 @@ function commonKind(values: readonly TypedExpr[]): ValueKind {
   if (values.every((one) => one.kind === kind)) return kind;
   if (values.every(isNumber)) return (['real', 'exact', 'decimal', 'constant'] as const).find(has)!;
   if (has('moment') && !values.some(isDecimal)) return 'moment';
+  if (values.every((one) => one.kind === 'iso' || /^\d{4}-\d\d-\d\d/.test(one.literal ?? '')))
+    return 'iso';
   const isWord = (one: TypedExpr): boolean => one.kind === 'boolean' || one.kind === 'flag';
   if (values.every((one) => isWord(one) || one.kind === 'integer')) return 'integer';
   if (values.some(isWord) && values.every((one) => isWord(one) || one.literal !== undefined))

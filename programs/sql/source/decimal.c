@@ -25,8 +25,7 @@ void trimDecimal(Decimal *number) {
   if (number->low + number->count > LIMB_PLACE_MAX) failForRange();
 }
 
-/* Sets a number to `whole` / 10^`places`. */
-static void setScaled(Decimal *to, i64 whole, int places) {
+void setScaled(Decimal *to, i64 whole, int places) {
   int below = (places + 8) / 9;
   u64 rest = whole < 0 ? -(u64)whole : (u64)whole, carry = 0;
   to->isNegative = whole < 0;

@@ -14,6 +14,8 @@ typedef struct {
 
 /* Keeps the highest LIMBS_MAX limbs, which are more than 200 digits. */
 void trimDecimal(Decimal *number);
+/* Sets a number to `whole` / 10^`places`. */
+void setScaled(Decimal *to, i64 whole, int places);
 /* Reads a cell that is not NULL. A real is the shortest decimal that rounds to it. */
 void readDecimal(Decimal *to, const Cell *cell);
 /* Reads a text that `parseNumber` accepts. */

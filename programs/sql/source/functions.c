@@ -1,13 +1,11 @@
-/* Conversions to and from tagged cells, and decimal arithmetic. node/sql/types/ writes the calls.
- * Each function gives NULL if an argument is NULL. */
+/* Conversions to and from tagged cells, and the registration of all functions. */
 #include "functions.h"
-#include "database.h"
 #include "decimal.h"
 #include "moment.h"
 #include "notation.h"
 
 static Bytes buffer;
-static Decimal first, second, third;
+static Decimal first;
 
 /* The value for a function that does not know tags: the spelling, or the nearest number. */
 static Cell plain(const Cell *given) {
@@ -99,25 +97,30 @@ static Cell rounded(const Cell *given) {
   return decimalCell(&buffer, &first);
 }
 
-static Cell arithmetic(const Cell *given, char operator) {
-  readDecimal(&first, given);
-  readDecimal(&second, given + 1);
-  second.isNegative ^= operator == '-';
-  (operator == '*' ? multiplyDecimals : addDecimals)(&third, &first, &second);
-  return decimalCell(&buffer, &third);
+Bytes *resultBuffer(void) {
+  buffer.length = 0;
+  roomFor(&buffer, 1);
+  return &buffer;
 }
 
-static Cell add(const Cell *given) { return arithmetic(given, '+'); }
-static Cell subtract(const Cell *given) { return arithmetic(given, '-'); }
-static Cell multiply(const Cell *given) { return arithmetic(given, '*'); }
-
-typedef Cell (*Function)(const Cell *);
-
 static void call(sqlite3_context *context, int count, sqlite3_value **values) {
-  Cell given[2];
-  for (int at = 0; at < count; at++)
-    if ((given[at] = cellOf(values[at])).type == NONE) return;
-  Cell result = ((Function)sqlite3_user_data(context))(given);
+  const Scalar *scalar = sqlite3_user_data(context);
+  Cell given[8];
+  for (int at = 0; at < count; at++) {
+    Cell *cell = given + at;
+    if ((*cell = cellOf(values[at])).type == NONE) return;
+    char wanted = scalar->arguments[at];
+    if (wanted == 'a') continue;
+    if (wanted == 'i' && cell->type != INTEGER) {
+      if (sqlite3_value_numeric_type(values[at]) > SQLITE_FLOAT) failAt(cell, "is not a number");
+      *cell = integerCell(sqlite3_value_int64(values[at]));
+    } else if (wanted == 'r') *cell = realCell(sqlite3_value_double(values[at]));
+    else if (wanted == 's' && cell->type != TEXT) {
+      const u8 *text = (const u8 *)sqlite3_value_text(values[at]);
+      *cell = sliceCell(text, text + sqlite3_value_bytes(values[at]));
+    }
+  }
+  Cell result = scalar->compute(given);
   returnCell(context, &result);
 }
 
@@ -126,17 +129,28 @@ static int compareKeys(void *data, int aLength, const void *a, int bLength, cons
   return compareBytes(&left, &right);
 }
 
+static void install(const char *name, int count, Step function, const void *data) {
+  if (sqlite3_create_function(db, name, count, SQLITE_UTF8 | SQLITE_DETERMINISTIC, (void *)data, function, 0, 0))
+    failForMemory();
+}
+
+void installVariadic(const char *name, Step function, int data) { install(name, -1, function, (void *)data); }
+
+static const Scalar conversions[] = {
+    {"to_plain", "a", plain},       {"to_digits", "a", digits},       {"to_truth", "a", truth},
+    {"to_moment", "aa", moment},    {"to_iso", "a", iso},             {"to_decimal", "a", decimal},
+    {"cast_date", "a", castDate},   {"cast_time", "a", castTime},     {"cast_timestamp", "a", castTimestamp},
+    {"decimal_abs", "a", absolute}, {"decimal_round", "aa", rounded}, {"cast_boolean", "a", castBoolean},
+    {0},
+};
+
 void installFunctions(sqlite3 *db) {
-  static const struct { const char *name; int count; Function function; } all[] = {
-      {"to_plain", 1, plain},       {"to_digits", 1, digits},       {"to_truth", 1, truth},
-      {"to_moment", 2, moment},     {"to_iso", 1, iso},             {"to_decimal", 1, decimal},
-      {"cast_date", 1, castDate},   {"cast_time", 1, castTime},     {"cast_timestamp", 1, castTimestamp},
-      {"decimal_abs", 1, absolute}, {"decimal_round", 2, rounded},  {"cast_boolean", 1, castBoolean},
-      {"decimal_add", 2, add},      {"decimal_sub", 2, subtract},   {"decimal_mul", 2, multiply},
-  };
-  for (u32 at = 0; at < sizeof all / sizeof *all; at++)
-    if (sqlite3_create_function(db, all[at].name, all[at].count, SQLITE_UTF8 | SQLITE_DETERMINISTIC,
-                                all[at].function, call, 0, 0))
-      failForMemory();
+  const Scalar *lists[] = {conversions,     castScalars,  dateScalars,       dateFormatScalars,
+                           intervalScalars, regexScalars, statisticsScalars, stringScalars};
+  for (u32 at = 0; at < sizeof lists / sizeof *lists; at++)
+    for (const Scalar *scalar = lists[at]; scalar->name; scalar++)
+      install(scalar->name, lengthOf(scalar->arguments), call, scalar);
+  installOrdered();
+  installFormulas();
   if (sqlite3_create_collation(db, "typed", SQLITE_UTF8, 0, compareKeys)) failForMemory();
 }

@@ -81,7 +81,7 @@ static bool takeParts(Parts *parts, char order) {
   return parts->hour < 24 && parts->minute < 60 && parts->second < 60;
 }
 
-static int daysIn(int year, int month) {
+int daysIn(int year, int month) {
   if (month != 2) return 30 + ((month + month / 8) & 1);
   return 28 + (year % 4 == 0 && (year % 100 != 0 || year % 400 == 0));
 }

@@ -69,7 +69,7 @@ static Cell numberCell(Bytes *buffer, const Cell *text, char type, char notation
 /* NULL if the text is not of the type. */
 static Cell typedCell(Bytes *buffer, Cell text, char type, char notation) {
   u8 key[KEY_BYTES_MAX + PADDING];
-  if (type == 'D' || type == 'C') {
+  if (type == 'D' || type == 'S' || type == 'C') {
     // Most dates are their own key.
     if (text.length == DATE_BYTES && text.bytes[4] == '-' && text.bytes[7] == '-' && *text.bytes > '0' &&
         isDigit(text.bytes[3]) && isDigit(text.bytes[9]))

@@ -32,7 +32,7 @@ test.for([
   ['select n\nfrom t wher n > 1', 'SQL_SYNTAX', 'line 2, column 13'],
   ['select * from data/a.csv', 'SQL_SYNTAX', 'in single quotes'],
   ['selct 1', 'SQL_SYNTAX', 'a query begins with SELECT or WITH (line 1, column 1 '],
-  ['-- all\nfrom t', 'SQL_SYNTAX', 'a query begins with SELECT or WITH (line 2, column 1 '],
+  ['-- all\nshow t', 'SQL_SYNTAX', 'a query begins with SELECT or WITH (line 2, column 1 '],
   ['/* a */ with a as (select 1) selct 1', 'SQL_SYNTAX', 'a query is one SELECT'],
   ['select n from t union select w from u order by x.w', 'SQL_UNKNOWN_NAME', 'no table x'],
   ['select n from t union select w from u order by z', 'SQL_UNKNOWN_NAME', 'no column z'],
@@ -47,7 +47,7 @@ test.for([
   ['select current_date', 'SQL_UNSUPPORTED', 'present time'],
   ["select date(s, 'localtime') from t", 'SQL_UNSUPPORTED', 'time zone'],
   ['select * from t where n = ?', 'SQL_UNSUPPORTED', 'has no value'],
-  ["select * from read_csv('a.csv')", 'SQL_UNSUPPORTED', 'not a supported table function'],
+  ["select * from read_text('a.csv')", 'SQL_UNSUPPORTED', 'not a supported table function'],
   ['select dealy from t', 'SQL_UNKNOWN_NAME', 'did you mean delay?'],
   [
     'select * from t where s = "Amsterdam"',

@@ -68,7 +68,7 @@ test.each([
 
 test.each([
   ['day > 2024-01-01', /compared with a number/],
-  ['day + 1', /julianday/],
+  ['at + 1', /julianday/],
   ["day > 'yesterday'", /not clearly one/],
   ["at > '03/04/2024'", /not clearly one/],
   ["at > '09:00'", /time of day/],

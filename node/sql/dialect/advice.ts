@@ -1,0 +1,119 @@
+/** What to write instead of the constructs and functions that are not available. */
+
+const lists =
+  "write string_agg(x, ',') or json_group_array(x) to collect values, split_part(text, ',', n) for a part, x IN (1, 2) for a test, and one call for each quantile";
+const subtotals = 'write one GROUP BY for each level, and combine them with UNION ALL';
+const offsets = 'timestamps are in UTC, so add the offset, as in ts + INTERVAL 2 HOUR';
+
+export const noClock = 'the present time differs between validators; write the date into the query';
+
+export const constructAdvice = {
+  anti: 'ANTI JOIN is not available; write WHERE NOT EXISTS (SELECT 1 FROM … WHERE …)',
+  asof: 'ASOF JOIN is not available; write a JOIN with QUALIFY row_number() OVER (PARTITION BY … ORDER BY time DESC) = 1',
+  byName:
+    'UNION BY NAME is not available; list the columns in the same order, with NULL for missing ones',
+  exceptAll:
+    'INTERSECT ALL and EXCEPT ALL are not available; leave out ALL, and to keep duplicates, number them with row_number() OVER (PARTITION BY …)',
+  ignoreNulls:
+    'IGNORE NULLS is not available; write arg_max(x, time) OVER (…) for the last value that is not NULL, or arg_min for the first',
+  intersect:
+    'databases differ on whether INTERSECT comes before UNION and EXCEPT; put the first operation in parentheses',
+  lateral:
+    'LATERAL is not available; write a subquery in the select list, or a JOIN with QUALIFY row_number() OVER (…) <= n',
+  list: `lists are not available; ${lists}`,
+  method:
+    "a dot only follows the name of a table; write lower(x) for x.lower(), and x ->> 'field' for a field",
+  percent:
+    'LIMIT takes a number of rows; for a share, write QUALIFY cume_dist() OVER (ORDER BY …) <= 0.1',
+  pivot:
+    "PIVOT is not available; write a column for each value, as in sum(x) FILTER (WHERE key = 'a'), with GROUP BY",
+  positional: 'POSITIONAL JOIN is not available; join on row_number() OVER (ORDER BY …)',
+  quantifier:
+    'only = ANY (SELECT …) and <> ALL (SELECT …) are available; write IN (1, 2), EXISTS, or a comparison with (SELECT max(…) …)',
+  rollup: `ROLLUP, CUBE and GROUPING SETS are not available; ${subtotals}`,
+  sample:
+    'a random sample differs between validators; write a condition such as WHERE id % 100 = 0',
+  semi: 'SEMI JOIN is not available; write WHERE EXISTS (SELECT 1 FROM … WHERE …)',
+  struct: "structs are not available; write separate columns, or json_object('name', value)",
+  subscript:
+    "subscripts are not available; write substr(text, start, length), split_part(text, ',', n), or x ->> 0 for the first element of a JSON array",
+  summarize:
+    "SUMMARIZE is not available; write DESCRIBE 'file' for the types, and select min(), max(), avg() and count()",
+  symmetric: 'BETWEEN SYMMETRIC is not available; write BETWEEN least(a, b) AND greatest(a, b)',
+  ties: 'WITH TIES is not available; write QUALIFY rank() OVER (ORDER BY …) <= n',
+  timeZone: `AT TIME ZONE is not available; ${offsets}`,
+  unpivot:
+    'UNPIVOT is not available; write one SELECT for each column, and combine them with UNION ALL',
+} as const;
+
+const alternatives: readonly (readonly [names: string, advice: string])[] = [
+  ['rollup|cube|grouping(_id)?', subtotals],
+  ['(list|array)(_\\w+)?|(str(ing)?_)?split(_regex)?|string_to_array|regexp_split_to_\\w+', lists],
+  [
+    'regexp_(extract_all|substr|match)',
+    'write regexp_extract(text, pattern, group) for the first match',
+  ],
+  [
+    'unnest|explode|jsonb?_array_elements(_text)?',
+    'write FROM t, json_each(t.column) for the elements of a JSON array',
+  ],
+  [
+    'generate_series|range',
+    'write WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < 10)',
+  ],
+  [
+    'row|struct_\\w+|map(_\\w+)?|jsonb?_build_object',
+    "write separate columns, or json_object('name', value)",
+  ],
+  ['jsonb?_agg', 'write json_group_array(x)'],
+  ['json_keys', 'select key FROM t, json_each(t.column)'],
+  ['to_json', 'write json_quote(x)'],
+  ['columns', 'list the columns, or write * EXCLUDE (…)'],
+  ['approx_count_distinct', 'write count(DISTINCT x)'],
+  ['(approx|reservoir)_quantile', 'write quantile_cont(x, fraction)'],
+  ['histogram|approx_top_k|entropy', 'start from SELECT x, count(*) … GROUP BY x'],
+  ['width_bucket', 'write floor((x - low) / width) + 1'],
+  ['mad', 'write median(abs(x - (SELECT median(x) FROM …)))'],
+  ['product', 'write exp(sum(ln(x))) for positive numbers'],
+  ['bit_(and|or|xor)', 'write min(x & 1), max(x & 1) or sum(x & 1) % 2 for each bit'],
+  ['stdev|std|sd', 'write stddev(x)'],
+  ['var', 'write variance(x)'],
+  ['average', 'write avg(x)'],
+  [
+    'to_char|date_format|format_date',
+    "write strftime(day, '%Y-%m-%d'), or printf('%.2f', x) for a number",
+  ],
+  ['to_date|str_to_date|parse_date', "write strptime(text, '%d/%m/%Y')::date"],
+  ['to_number|convert|try', 'write try_cast(x AS double), or another type'],
+  [
+    'age|months_between|timestampdiff',
+    "write date_sub('year', earlier, later) for complete years or another unit",
+  ],
+  ['dateadd|add_months|make_interval', 'write day + INTERVAL (n) MONTH, or another unit'],
+  ['date_bin', 'write time_bucket(INTERVAL 15 MINUTE, ts)'],
+  ['timezone|convert_timezone', offsets],
+  ['nvl', 'write coalesce(a, b)'],
+  ['charindex|locate', 'write strpos(text, part)'],
+  ['regexp_like', 'write regexp_matches(text, pattern)'],
+  ['initcap', 'write upper(left(x, 1)) || lower(substr(x, 2)) for one word'],
+  ['overlay', 'write left(text, n) || part || substr(text, m)'],
+  ['strip_accents|unaccent', "write translate(text, 'áé', 'ae')"],
+  [
+    'md5|sha1|sha256|hash',
+    'group or join by the values themselves, or number them with dense_rank() OVER (ORDER BY x)',
+  ],
+  [
+    '(damerau_)?levenshtein|jaro\\w+|jaccard|similarity',
+    'compare strings with ILIKE or regexp_matches(text, pattern)',
+  ],
+  ['isnan', 'write x IS NULL, because NaN is read as NULL'],
+];
+const patterns = alternatives.map(([names]) => new RegExp(`^(${names})$`));
+
+/** The reason for refusing a function of other databases, if it is a known one. */
+export function functionAdvice(name: string): string | undefined {
+  if (/^(now|today|getdate|(get_)?current_(date|time|timestamp))$/.test(name)) return noClock;
+  if (/^(random|uuid|gen_random)/.test(name)) return `${name}() differs between validators`;
+  const advice = alternatives[patterns.findIndex((pattern) => pattern.test(name))]?.[1];
+  return advice && `the function ${name}() is not available; ${advice}`;
+}

@@ -1,0 +1,291 @@
+/** Translates a query: WITH, its SELECTs and their clauses, set operations, ORDER BY and LIMIT. */
+import { folded, quoted } from '../syntax.ts';
+import { constructAdvice } from './advice.ts';
+import { type OrderTerm, readDirection, readWindow } from './calls.ts';
+import { readExpression } from './expressions.ts';
+import {
+  commaList,
+  emit,
+  type FragmentPart,
+  type SqlFragment,
+  sequence,
+  termsOf,
+  withCommas,
+} from './fragment.ts';
+import { filterRows, type SelectCore } from './row-filters.ts';
+import {
+  type DialectScope,
+  type KnownColumns,
+  type TranslatedSelect,
+  withoutAliases,
+} from './scope.ts';
+import { impliedList, readSelectList, type SelectList } from './select-list.ts';
+import { completeNames, distinctNames, readNames, readSources } from './sources.ts';
+import { type TokenCursor, unquoted } from './tokens.ts';
+
+const setOperators = 'union|intersect|except';
+
+export function readSelect(outer: DialectScope): TranslatedSelect {
+  const { cursor } = outer;
+  return cursor.nested(() => {
+    const { scope, sql: withClause } = readWith({ ...outer, hasNullsLast: false });
+    let hasParentheses = cursor.sees('(');
+    const first = readPart(scope, true);
+    const parts: FragmentPart[] = [withClause, first.sql];
+    let isMixed = false;
+    while (cursor.sees(setOperators)) {
+      if (cursor.sees('intersect|except', 'all')) cursor.unsupported(constructAdvice.exceptAll);
+      const operator = cursor.next();
+      parts.push(operator, cursor.take('all') ?? (cursor.take('distinct') && ''));
+      if (cursor.sees('by', 'name')) cursor.unsupported(constructAdvice.byName);
+      hasParentheses ||= cursor.sees('(');
+      if (operator.key !== 'intersect') isMixed = true;
+      else if (isMixed && hasParentheses) cursor.refuse(constructAdvice.intersect, operator);
+      parts.push(readPart(scope, false).sql);
+    }
+    const order = readOrderBy(scope, first.columns).sql;
+    return { sql: sequence(parts, order, readLimit(scope)), columns: first.columns };
+  });
+}
+
+function readWith(outer: DialectScope): { scope: DialectScope; sql?: FragmentPart } {
+  const { cursor } = outer;
+  if (!cursor.sees('with')) return { scope: outer };
+  cursor.spend(outer.common.size);
+  const common = new Map(outer.common);
+  const scope = { ...outer, common };
+  const words = [cursor.next(), cursor.take('recursive')];
+  const tables = commaList(cursor, () => {
+    const name = cursor.name();
+    const key = folded(unquoted(name));
+    const list = cursor.sees('(') ? readNames(cursor) : undefined;
+    common.set(key, list?.names ?? null);
+    const head = [
+      cursor.expect('as'),
+      cursor.take('not'),
+      cursor.take('materialized'),
+      cursor.expect('('),
+    ];
+    const { sql, columns } = readSelect(scope);
+    let names = list?.sql;
+    if (list === undefined) common.set(key, columns && distinctNames(columns));
+    else if (columns === null && scope.files.length === 0) {
+      // The list may be incomplete, so the table stays open until its files are read.
+      common.set(key, null);
+      names = '';
+    } else if (columns !== null && columns.length > list.names.length) {
+      common.set(key, completeNames(cursor, list.names, columns));
+      names = `(${common.get(key)!.map(quoted).join(', ')})`;
+    }
+    return [name, names, head, sql, cursor.expect(')')];
+  });
+  return { scope, sql: [words, tables] };
+}
+
+/** Reads one operand of a set operation, or a single SELECT together with its ORDER BY. */
+function readPart(outer: DialectScope, isFirst: boolean): TranslatedSelect {
+  const { cursor } = outer;
+  if (cursor.sees('(')) {
+    const [open, { sql, columns }] = [cursor.next(), readSelect(outer)];
+    return { sql: emit` select * from ${open}${sql}${cursor.expect(')')}`, columns };
+  }
+  if (cursor.sees('values')) return readValues(outer);
+  if (cursor.sees('pivot|unpivot|summarize'))
+    cursor.unsupported(constructAdvice[cursor.peek().key as 'pivot' | 'unpivot' | 'summarize']);
+  const hasNullsLast = cursor.sees('select', 'distinct', 'on');
+  const scope: DialectScope = {
+    ...outer,
+    outer,
+    sources: [],
+    aliases: new Map(),
+    hasNullsLast: hasNullsLast || findClause(cursor, 'qualify') !== null,
+  };
+  const core = readCore(scope);
+  const { list } = core;
+  const columns = list.isOpen ? null : list.columns.map(({ name }) => name);
+  const order =
+    isFirst && !cursor.sees(setOperators)
+      ? readOrderBy(scope, columns)
+      : { sql: undefined, terms: [] };
+  if (order.sql && cursor.sees(`order|${setOperators}`)) cursor.mismatch();
+  if (core.qualify !== undefined || core.distinctOn.length > 0)
+    return { sql: filterRows(scope, core, order.terms), columns };
+  return { sql: sequence(core.head, list.sql, core.clauses, order.sql), columns };
+}
+
+function readValues(scope: DialectScope): TranslatedSelect {
+  const { cursor } = scope;
+  let columns: string[] = [];
+  const cell = (): SqlFragment => {
+    columns.push(`column${columns.length + 1}`);
+    return readExpression(scope);
+  };
+  const row = (): FragmentPart => {
+    columns = [];
+    return [cursor.expect('('), commaList(cursor, cell), cursor.expect(')')];
+  };
+  return { sql: sequence(cursor.next(), commaList(cursor, row)), columns };
+}
+
+/** The words after which `qualify` is a name, and `from` is part of an operator. */
+const beforeOperand =
+  /^([^\w'"`[)\x80-\uffff]+|select|distinct|all|as|from|join|on|where|by|having|and|or|not|is|in|between|like|glob|escape|case|when|then|else|over|window)$/;
+
+/** The index of the keyword that begins a clause of the current SELECT, or null. */
+function findClause(cursor: TokenCursor, keyword: 'from' | 'qualify'): number | null {
+  for (
+    let ahead = 0;
+    !/^(|\)|union|intersect|except)$/.test(cursor.peek(ahead).key);
+    ahead = cursor.after(ahead)
+  ) {
+    if (cursor.peek(ahead).key !== keyword) continue;
+    const before = cursor.peek(ahead - 1).key;
+    const isClause =
+      keyword === 'from'
+        ? ahead === 0 || before !== 'distinct'
+        : !beforeOperand.test(before) || cursor.peek(ahead - 2).key + before === 'byall';
+    if (isClause) return cursor.at + ahead;
+  }
+  return null;
+}
+
+function readCore(scope: DialectScope): SelectCore {
+  const { cursor } = scope;
+  if (!cursor.sees('select|from')) cursor.mismatch('SELECT');
+  // FROM is read first, because the select list depends on its columns.
+  const start = cursor.at;
+  const fromStart = findClause(cursor, 'from');
+  cursor.at = fromStart ?? start;
+  const from = fromStart === null ? [] : [cursor.next(), readSources(scope)];
+  const fromEnd = cursor.at;
+  const isFromFirst = fromStart === start;
+  if (!isFromFirst) cursor.at = start;
+  const select = cursor.take('select');
+  const distinctOn: SqlFragment[] = [];
+  if (cursor.take('distinct', 'on', '(')) {
+    commaList(cursor, () => void distinctOn.push(readExpression(scope)));
+    cursor.expect(')');
+  }
+  const head = [isFromFirst ? ' select' : select, cursor.take('distinct|all')];
+  const list = select ? readSelectList(scope) : impliedList(scope);
+  if (fromStart !== null && !isFromFirst) {
+    if (cursor.at !== fromStart) cursor.mismatch('a comma or FROM');
+    cursor.at = fromEnd;
+  }
+  const condition = (keyword: string): FragmentPart =>
+    cursor.sees(keyword) ? [cursor.next(), readExpression(scope)] : [];
+  const clauses = [
+    from,
+    condition('where'),
+    readGroupBy(scope, list),
+    condition('having'),
+    readWindows(scope),
+  ];
+  const qualify = cursor.take('qualify') && readExpression(scope);
+  if (cursor.sees('using', 'sample')) cursor.unsupported(constructAdvice.sample);
+  return { head, list, distinctOn, qualify, clauses: [clauses, readWindows(scope)] };
+}
+
+function readWindows(scope: DialectScope): FragmentPart {
+  const { cursor } = scope;
+  const definition = (): FragmentPart => [
+    cursor.name(),
+    cursor.expect('as'),
+    withoutAliases(sequence(readWindow(scope, readExpression)), scope),
+  ];
+  return cursor.sees('window') ? [cursor.next(), commaList(cursor, definition)] : [];
+}
+
+function readGroupBy(scope: DialectScope, list: SelectList): FragmentPart {
+  const { cursor } = scope;
+  const words = cursor.take('group', 'by');
+  if (words === undefined) return undefined;
+  if (cursor.take('(', ')')) return '';
+  if (cursor.take('all|*')) return groupByAll(scope, list);
+  const terms = commaList(cursor, () => {
+    if (cursor.sees('grouping', 'sets')) cursor.unsupported(constructAdvice.rollup);
+    const term = readExpression(scope);
+    const [open, , comma] = term.parts.map((part) =>
+      typeof part === 'object' && 'key' in part ? part.key : '',
+    );
+    return open === '(' && comma === ',' ? [' ', term.parts.slice(1, -1)] : term;
+  });
+  if (cursor.sees('with', 'rollup|cube')) cursor.unsupported(constructAdvice.rollup);
+  return [words, terms];
+}
+
+/** Groups by each result column that depends on the row and has no aggregate. */
+function groupByAll({ cursor, sources }: DialectScope, { columns }: SelectList): string {
+  const terms = columns.map(({ expr }) => termsOf(expr));
+  const isKey = (own: readonly SqlFragment[]): boolean =>
+    own.length > 0 && own.every(({ role }) => role !== 'aggregate' && role !== 'window');
+  const grouped = new Set(
+    terms
+      .filter(isKey)
+      .flat()
+      .map(({ column }) => column && folded(column.name)),
+  );
+  const loose = terms.flat().find(({ column }) => column && !grouped.has(folded(column.name)));
+  if (loose !== undefined && sources.every((source) => source.columns !== null))
+    cursor.refuse(
+      `GROUP BY ALL cannot tell whether to group by ${loose.column!.name}; select it as a column of its own, or list the keys`,
+      loose,
+    );
+  const positions = terms.flatMap((own, at) => (isKey(own) ? [at + 1] : []));
+  return positions.length === 0 ? '' : ` group by ${positions.join(', ')}`;
+}
+
+function readOrderBy(
+  scope: DialectScope,
+  columns: KnownColumns,
+): { sql: FragmentPart; terms: readonly OrderTerm[] } {
+  const { cursor } = scope;
+  const words = cursor.take('order', 'by');
+  const terms: OrderTerm[] = [];
+  if (words === undefined) return { sql: undefined, terms };
+  const add = (expr: SqlFragment, direction: FragmentPart): FragmentPart => {
+    terms.push({ expr, direction });
+    return [expr, direction];
+  };
+  if (cursor.take('all|*')) {
+    const direction = readDirection({ ...scope, hasNullsLast: true });
+    const all = (columns ?? ['']).map((_, at) => add(sequence(` ${at + 1}`), direction));
+    return { sql: [words, withCommas(all)], terms };
+  }
+  const keys = columns?.map(folded) ?? [];
+  const list = commaList(cursor, () => {
+    const expr = readExpression(scope);
+    // A name that several tables have means the column of the result.
+    const key = expr.column?.isQualified === false ? folded(expr.column.name) : '';
+    const isShared =
+      scope.sources.filter((one) => one.keys.has(key) && !one.merged.has(key)).length > 1;
+    if (isShared) cursor.spend(keys.length);
+    const at = isShared && !scope.aliases.has(key) ? keys.indexOf(key) : -1;
+    return add(
+      at < 0 || keys.lastIndexOf(key) > at ? expr : sequence(` ${at + 1}`),
+      readDirection(scope),
+    );
+  });
+  return { sql: [words, list], terms };
+}
+
+function readLimit(scope: DialectScope): FragmentPart {
+  const { cursor } = scope;
+  const readOffset = (): FragmentPart =>
+    cursor.sees('offset')
+      ? [cursor.next(), readExpression(scope), cursor.take('row|rows') && '']
+      : undefined;
+  const early = readOffset();
+  let limit: FragmentPart;
+  if (cursor.take('limit', 'all|null')) limit = ' limit -1';
+  else if (cursor.sees('limit')) {
+    if (/^(%|percent)$/.test(cursor.peek(2).key)) cursor.unsupported(constructAdvice.percent);
+    limit = [cursor.next(), commaList(cursor, () => readExpression(scope))];
+  } else if (cursor.take('fetch', 'first|next')) {
+    limit = [' limit', cursor.sees('row|rows') ? ' 1' : readExpression(scope)];
+    cursor.expect('rows|row');
+    if (cursor.sees('with', 'ties')) cursor.unsupported(constructAdvice.ties);
+    cursor.expect('only');
+  }
+  return early ? ['', limit ?? ' limit -1', early] : [limit, readOffset()];
+}

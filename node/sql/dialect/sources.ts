@@ -1,0 +1,189 @@
+/** Translates FROM, and makes its tables visible. */
+import { tableFunctionColumns, tableFunctions } from '../allowed-functions.ts';
+import { folded, quoted } from '../syntax.ts';
+import { constructAdvice, functionAdvice } from './advice.ts';
+import { readExpression, readLabel, seesSubquery } from './expressions.ts';
+import { isFileFunction, readFileFunction } from './file-functions.ts';
+import { commaList, emit, type FragmentPart, sequence } from './fragment.ts';
+import type { DialectScope, KnownColumns } from './scope.ts';
+import { isName, type TokenCursor, unquoted } from './tokens.ts';
+
+const joinWords = 'natural|left|right|full|inner|cross|outer';
+
+export function readAlias(cursor: TokenCursor): { sql: FragmentPart; name: string } | undefined {
+  const as = cursor.take('as');
+  if (
+    !as &&
+    (!isName(cursor.peek()) || cursor.sees(`${joinWords}|qualify|window|offset|fetch|indexed`))
+  )
+    return undefined;
+  return { name: unquoted(cursor.peek()), sql: [as, readLabel(cursor)] };
+}
+
+/** Reads names in parentheses. */
+export function readNames(cursor: TokenCursor): { sql: FragmentPart; names: readonly string[] } {
+  const names: string[] = [];
+  const open = cursor.expect('(');
+  const list = commaList(cursor, () => {
+    names.push(unquoted(cursor.peek()));
+    return readLabel(cursor);
+  });
+  return { sql: [open, list, cursor.expect(')')], names };
+}
+
+/** A list of names may be shorter than the table. The other columns keep their names. */
+export function completeNames(
+  cursor: TokenCursor,
+  names: readonly string[],
+  columns: readonly string[],
+): string[] {
+  if (names.length > columns.length)
+    cursor.refuse(
+      `${names.length} names are given for a table of ${columns.length} columns`,
+      cursor.peek(-1),
+      'SQL_UNKNOWN_NAME',
+    );
+  return distinctNames(columns.map((name, at) => names[at] ?? name));
+}
+
+/** SQLite adds a number to duplicate names in a subquery. */
+export function distinctNames(names: readonly string[]): string[] {
+  const seen = new Map<string, number>();
+  return names.map((name) => {
+    const count = seen.get(folded(name)) ?? 0;
+    seen.set(folded(name), count + 1);
+    return count === 0 ? name : `${name}:${count}`;
+  });
+}
+
+export function readSources(scope: DialectScope): FragmentPart {
+  const { cursor, sources } = scope;
+  const first = sources.length;
+  const parts = [readSource(scope)];
+  while (cursor.sees(`,|join|${joinWords}`)) {
+    const isNatural = cursor.sees('natural');
+    while (cursor.sees(joinWords)) parts.push(cursor.next());
+    refuseExtensions(cursor);
+    const start = sources.length;
+    parts.push(cursor.expect('join|,'), readSource(scope));
+    let merged = isNatural
+      ? sources.slice(first, start).flatMap(({ keys }) => [...keys.keys()])
+      : [];
+    if (cursor.sees('on')) parts.push(cursor.next(), readExpression(scope));
+    else if (cursor.sees('using')) {
+      const [word, { sql, names }] = [cursor.next(), readNames(cursor)];
+      parts.push(word, sql);
+      merged = names.map(folded);
+    }
+    const added = sources.slice(start);
+    cursor.spend(merged.length * added.length);
+    for (const key of merged) added.find(({ keys }) => keys.has(key))?.merged.add(key);
+    refuseExtensions(cursor);
+  }
+  return parts;
+}
+
+/** SQLite would take ANTI in `a ANTI JOIN b` as an alias, and run an inner join. */
+function refuseExtensions(cursor: TokenCursor): void {
+  const { key } = cursor.peek();
+  if (cursor.sees('semi|anti|asof|positional', 'join|left')) {
+    cursor.spend(cursor.text.length);
+    if (!folded(cursor.text).includes(`${key}.`))
+      cursor.refuse(constructAdvice[key as 'semi' | 'anti' | 'asof' | 'positional']);
+  }
+  if (cursor.sees('pivot|unpivot', '('))
+    cursor.unsupported(constructAdvice[key as 'pivot' | 'unpivot']);
+  if (cursor.sees('tablesample') || cursor.sees('using', 'sample'))
+    cursor.unsupported(constructAdvice.sample);
+}
+
+type SourceTable = { sql: FragmentPart; columns: KnownColumns; qualifiers: readonly string[] };
+
+function readSource(scope: DialectScope): FragmentPart {
+  const { cursor } = scope;
+  const { offset } = cursor.peek();
+  if (cursor.sees('(') && !seesSubquery(cursor) && !cursor.sees('(', 'pivot|unpivot'))
+    return cursor.nested(() => [
+      cursor.next(),
+      readSources(scope),
+      cursor.expect(')'),
+      readAlias(cursor)?.sql,
+    ]);
+  let { sql, columns, qualifiers } = readTable(scope);
+  refuseExtensions(cursor);
+  const alias = readAlias(cursor);
+  if (alias !== undefined && cursor.sees('(')) {
+    const { names } = readNames(cursor);
+    const own = quoted(`${alias.name} #${offset}`);
+    columns &&= completeNames(cursor, names, columns);
+    const list = columns ? `(${columns.map(quoted).join(', ')})` : '';
+    sql = emit` (with ${own}${list} as (select * from ${sql}) select * from ${own})`;
+  }
+  refuseExtensions(cursor);
+  cursor.spend(columns?.length ?? 0);
+  scope.sources.push({
+    qualifiers: alias ? [alias.name] : qualifiers,
+    columns,
+    keys: new Map(columns?.map((name) => [folded(name), name])),
+    merged: new Set(),
+  });
+  if (scope.sources.length > 64)
+    cursor.refuse('a query joins at most 64 tables', { offset }, 'SQL_TOO_LARGE');
+  return [sql, alias?.sql, cursor.take('not', 'indexed')];
+}
+
+function readTable(scope: DialectScope): SourceTable {
+  const { cursor } = scope;
+  if (cursor.sees('(')) {
+    const [open, { sql, columns }] = [cursor.next(), scope.readSelect(scope.outer!)];
+    return {
+      sql: [open, sql, cursor.expect(')')],
+      columns: columns && distinctNames(columns),
+      qualifiers: [],
+    };
+  }
+  if (cursor.sees('values'))
+    cursor.unsupported('write VALUES in parentheses: FROM (VALUES (1), (2)) AS t(x)');
+  const token = cursor.name();
+  if (token.key === 'lateral' && (cursor.sees('(') || cursor.peek(1).key === '('))
+    cursor.refuse(constructAdvice.lateral, token);
+  if (!cursor.sees('(')) {
+    const tokens = cursor.sees('.') ? [token, cursor.next(), cursor.name()] : [token];
+    const name = tokens.map(unquoted).join('');
+    const common = scope.common.get(folded(name));
+    if (common !== undefined) return { sql: tokens, columns: common, qualifiers: [name] };
+    if (!/\.(parquet|jsonl?)$/i.test(name))
+      scope.readings.push({ options: {}, offset: token.offset });
+    return fileTable(scope, name, tokens);
+  }
+  const name = folded(unquoted(token));
+  if (isFileFunction(name)) {
+    const path = readFileFunction(name, scope);
+    if (scope.common.has(folded(unquoted(path))))
+      cursor.refuse('a WITH table has the name of this file; rename the WITH table', path);
+    return fileTable(scope, unquoted(path), sequence(' ', path));
+  }
+  if (!tableFunctions.includes(name))
+    cursor.refuse(
+      functionAdvice(name) ??
+        `${name}() is not a supported table function; name a file as in FROM 'data.csv'`,
+      token,
+    );
+  const sql = [
+    token,
+    cursor.next(),
+    commaList(cursor, () => readExpression(scope)),
+    cursor.expect(')'),
+  ];
+  return { sql, columns: tableFunctionColumns, qualifiers: [name] };
+}
+
+function fileTable({ files }: DialectScope, name: string, sql: FragmentPart): SourceTable {
+  const columns =
+    files.find((file) => file.name === name)?.columns.map((column) => column.name) ?? null;
+  return {
+    sql,
+    columns,
+    qualifiers: [name, name.replace(/^.*[/\\]/s, '').replace(/(?<=.)\..*/s, '')],
+  };
+}

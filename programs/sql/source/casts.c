@@ -1,0 +1,88 @@
+/* The casts of `::` and `try_cast`, which round and check. The second argument says whether a value that
+ * does not fit gives NULL. */
+#include "decimal.h"
+#include "functions.h"
+#include "moment.h"
+#include "number.h"
+
+static Decimal exact;
+
+static Cell numberIn(const Cell *cell) {
+  if (cell->type < TEXT) return *cell;
+  if (isDecimal(cell)) return readDecimal(&exact, cell), nearestCell(&exact);
+  Cell text = trimmed(*cell);
+  if (infiniteSign(&text)) return realCell(infiniteSign(&text) * __builtin_inf());
+  return text.length ? parseNumber(text.bytes, text.bytes + text.length) : (Cell){0};
+}
+
+static Cell misfit(const Cell *given) {
+  if (given[1].integer) return (Cell){0};
+  Cell shown = isDecimal(given) ? numberIn(given) : *given;
+  const char *text = sqlite3_value_text(valueOf(&shown));
+  shown = (Cell){TEXT, lengthOf(text), .bytes = (const u8 *)text};
+  failAt(&shown, "does not fit the type of a cast; try_cast(… as …) gives NULL for such values");
+}
+
+static Cell castReal(const Cell *given) {
+  Cell number = numberIn(given);
+  return number.type == INTEGER ? realCell(number.integer) : number.type == REAL ? number : misfit(given);
+}
+
+/* Sets `exact`, unless the cell is not a number of at most 40 digits. */
+static bool readRounded(const Cell *cell, int places) {
+  Cell number = numberIn(cell);
+  if (number.type == NONE || (number.type == REAL && __builtin_fabs(number.real) > 1e40)) return false;
+  readDecimal(&exact, number.type == REAL && number.real == 0 ? &number : cell);
+  roundDecimal(&exact, places);
+  return true;
+}
+
+/* The last arguments are the range. A real rounds halves to even, and anything else away from zero. */
+static Cell castInteger(const Cell *given) {
+  Cell whole = *given;
+  if (given->type == REAL && __builtin_fabs(given->real) < 0x1p63) whole = integerCell(__builtin_rint(given->real));
+  else if (given->type >= TEXT && (whole = numberIn(given)).type == REAL && readRounded(given, 0)) {
+    exact.isInteger = true;
+    whole = nearestCell(&exact);
+  }
+  bool fits = whole.type == INTEGER && whole.integer >= given[2].integer && whole.integer <= given[3].integer;
+  return fits ? whole : misfit(given);
+}
+
+/* The last arguments are the precision and the scale. */
+static Cell castDecimal(const Cell *given) {
+  if (!readRounded(given, given[3].integer)) return misfit(given);
+  int digits = 9 * (exact.low + exact.count - 1);
+  for (u32 limb = exact.count ? exact.limbs[exact.count - 1] : 0; limb; limb /= 10) digits++;
+  return digits > given[2].integer - given[3].integer ? misfit(given) : decimalCell(resultBuffer(), &exact);
+}
+
+/* A decimal with all the places of its scale. */
+static Cell paddedDigits(const Cell *given) {
+  Bytes *out = resultBuffer();
+  readDecimal(&exact, given);
+  putDigits(out, &exact);
+  int places = 0;
+  while (out->at[out->length - 1 - places] != '.') places++;
+  if (given[1].integer == 0) out->length -= places + 1;
+  for (; places < given[1].integer; places++) putByte(out, '0');
+  return bufferCell(out);
+}
+
+/* The string if it is a moment with the year first, or else NULL. The second argument allows a time alone. */
+static Cell validMoment(const Cell *given) {
+  u8 key[KEY_BYTES_MAX + PADDING];
+  Cell text = trimmed(*given);
+  u32 digits = 0;
+  while (digits < text.length && isDigit(text.bytes[digits])) digits++;
+  if (digits + 1 >= text.length || !isDigit(text.bytes[digits + 1])) return (Cell){0};
+  u8 separator = text.bytes[digits];
+  bool isPossible = separator == ':' ? given[1].integer : digits == 4 && separator != '.';
+  return isPossible && momentKey(key, &text, 'y') ? text : (Cell){0};
+}
+
+const Scalar castScalars[] = {
+    {"cast_real", "ai", castReal},         {"cast_integer", "aiii", castInteger},
+    {"cast_decimal", "aiii", castDecimal}, {"padded_digits", "ai", paddedDigits},
+    {"valid_moment", "si", validMoment},   {0},
+};
