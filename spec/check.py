@@ -7,6 +7,7 @@
 Prints its findings and VERIFIED (exit code 0), REFUTED (4) or CANNOT TELL (5). It runs no program:
 the fold of the lanes' values and the rendering of the result are left to `anwansi verify`. So is
 the step in the proof of a machine's answer: such a file is REFUTED, or at best CANNOT TELL.
+Of a staged query it checks the jobs and the exchanges between them, but not the engine or the plan.
 Needs Python 3.11 and nothing else. It is slow, and made to be read: the product is checked against
 it, and both against the vectors.
 """
@@ -18,6 +19,7 @@ sys.dont_write_bytecode = True
 
 from checker.audit import audited, read_trust  # noqa: E402
 from checker.machine import audited_answer, is_of_answer  # noqa: E402
+from checker.stages import audited_stages, is_staged  # noqa: E402
 from checker.table import audited_table, is_of_table  # noqa: E402
 from checker.values import Refused  # noqa: E402
 from checker.vectors import differences  # noqa: E402
@@ -50,6 +52,7 @@ def main():
     verdicts = []
     for data in files:
         audit = (audited_table if is_of_table(data) else
+                 audited_stages if is_staged(data) else
                  audited_answer if is_of_answer(data) else audited)
         _, findings, verdict = audit(data, trust)
         for check, status, because in findings:

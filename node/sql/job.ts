@@ -103,7 +103,7 @@ function bytesOf(files: readonly InputFile[]): number {
   return files.reduce((sum, { bytes }) => sum + (bytes ?? Number.POSITIVE_INFINITY), 0);
 }
 
-async function readTable(
+export async function readTable(
   request: VersionedQuery,
   found: readonly InputFile[],
   job: Pick<InputOf, 'signal' | 'onRead'>,

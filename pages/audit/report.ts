@@ -54,7 +54,7 @@ const trustCodes = [
  */
 export function reportView(report: VerifyReport, file: string, howToGive: string): ReportView {
   const { code, result, facts, assumptions, warnings } = report;
-  const job = report.kind === 'receipt' || report.kind === 'bundle' ? report : null;
+  const job = 'outputs' in report ? report : null;
   const hashes = job?.proved?.hashesOnly ?? null;
   const paragraph = (text: string): HTMLElement => element('p', {}, visible(text));
   const sections = [
@@ -65,13 +65,22 @@ export function reportView(report: VerifyReport, file: string, howToGive: string
     code === null
       ? section('How sure it is', ...[...assumptions, ...warnings].map(paragraph))
       : null,
-    job?.audit.lanes ? seatsView(job.audit.lanes, job.audit.assurance!.seats) : null,
+    job && drawnView(job),
     findingsView(report.findings),
   ];
   return {
     sections: sections.filter((one) => one !== null),
     needsTrust: trustCodes.includes(code ?? ''),
   };
+}
+
+function drawnView({ audit, staged }: JobReport): HTMLElement | null {
+  const jobs = staged === undefined ? [audit] : audit.segments!;
+  // A seat's number has the same meaning only among jobs of one seat set.
+  const seatSets = new Set(jobs.map(({ record }) => record?.plan && hex(record.plan.seatSetHash)));
+  if (seatSets.size > 1 || jobs.some(({ lanes }) => lanes === null)) return null;
+  const lanes = jobs.flatMap((job) => job.lanes!).map((one, lane) => ({ ...one, lane }));
+  return seatsView(lanes, audit.assurance!.seats);
 }
 
 export function section(title: string, ...children: readonly (Node | string)[]): HTMLElement {

@@ -1,6 +1,7 @@
 """Compares this checker with the files of spec/vectors."""
 import json
 from fractions import Fraction
+from struct import pack
 from types import SimpleNamespace
 
 from .audit import audited, id_of
@@ -9,6 +10,8 @@ from .machine import account_for
 from .proofs import (Stream, blob_cid, dev_seat, expanded, in_list, in_map, list_root, map_leaf,
                      map_path, map_root, message, secret, sha256, signed_by, tagged, uint64,
                      vrf_output, vrf_prove)
+from .stages import (EMPTY, PARTITION, PIECE, SUM, added, digest_of, element, exchanged,
+                     partitions_sum)
 from .table import canonical, holders, pages_of, parsed
 from .values import Refused, encode, plain, types
 
@@ -119,6 +122,20 @@ def conservation(name, owner, received, update):
         return str(code)
 
 
+def exchange(name, sources, partitionsRead, lanes):
+    """Each character stands for a piece of one byte. `extra` is added to the count of a sum."""
+    def sum_of(pieces, partitions=(), extra=0):
+        return added([*(element(PIECE, piece.encode()) for piece in pieces), (*EMPTY[1:], extra),
+                      *(element(PARTITION, pack('<I', number)) for number in partitions)])
+
+    values = [b'\0' + pack(SUM, *sum_of(lane['read'], lane['partitions'], lane['extraRead']))
+              + pack(SUM, *sum_of(lane['written'], extra=lane['extraWritten'])) for lane in lanes]
+    try:
+        return digest_of(exchanged(map(sum_of, sources), [], partitionsRead, digest_of(EMPTY), values))
+    except Refused:
+        return None
+
+
 FUNCTIONS = {
     'crypto': {
         'hash': lambda domain, parts: tagged(domain, *(
@@ -159,6 +176,11 @@ FUNCTIONS = {
             raw(table), prefix, [dev_seat(index)[0] for index in range(seats)], adversarial),
     },
     'machine': {'conservation': conservation},
+    'stages': {
+        'elementDigest': lambda tag, content: digest_of(element(tag, raw(content))),
+        'partitionsDigest': lambda count: digest_of(partitions_sum(count)),
+        'exchange': exchange,
+    },
 }
 
 

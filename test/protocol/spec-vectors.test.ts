@@ -19,12 +19,19 @@ beforeAll(() => {
       writeFileSync(fileOf(name), `${JSON.stringify(vectors, null, 2)}\n`);
 });
 
-test.each(['types', 'crypto', 'merkle', 'sampling', 'algebra', 'receipt', 'table', 'machine'])(
-  'the %s vectors match this implementation',
-  (name) => {
-    expect(JSON.parse(readFileSync(fileOf(name), 'utf8'))).toEqual(found[name]);
-  },
-);
+test.each([
+  'types',
+  'crypto',
+  'merkle',
+  'sampling',
+  'algebra',
+  'receipt',
+  'table',
+  'machine',
+  'stages',
+])('the %s vectors match this implementation', (name) => {
+  expect(JSON.parse(readFileSync(fileOf(name), 'utf8'))).toEqual(found[name]);
+});
 
 test('the vectors match the worked example of the accept rule', () => {
   const { acceptTable } = found.sampling as Record<

@@ -57,7 +57,7 @@ function chainLines(
 
 function bodyLines(report: VerifyReport, out: string | null, output: Output): readonly string[] {
   const facts = report.facts.flatMap(factLines);
-  if (report.kind !== 'receipt' && report.kind !== 'bundle') return facts.map(withoutVerdict);
+  if (!('outputs' in report)) return facts.map(withoutVerdict);
   const { result, proved, outputs } = report;
   return [
     ...facts,

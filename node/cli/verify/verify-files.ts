@@ -81,7 +81,7 @@ export async function verifyAndPrint(
   });
   await beforePrinting(report);
   const job = report.kind === 'chain' ? report.steps[0]! : report;
-  if (job.kind === 'receipt' || job.kind === 'bundle') await saveProved(job, targets, output);
+  if ('outputs' in job) await saveProved(job, targets, output);
   printReport(report, targets.out, output);
   // Version 0.2 reported these findings as errors, and scripts may still look for the error codes.
   const refusal = report.findings.find(({ check }) => check === sideFileCheck);
@@ -105,6 +105,7 @@ async function checkTargets(
   // Without the program, it is not known yet whether the result is a folder.
   if (out !== null && claimed?.lacking === null)
     await (hasFiles(claimed.program) ? checkFolder(out) : checkTarget(out));
+  if (out !== null && fileKindOf(bytes) === 'staged') await checkTarget(out);
   if (source !== null) await checkTarget(source);
 }
 

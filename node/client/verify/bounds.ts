@@ -20,10 +20,18 @@ import { type CheckOutcome, untold } from '../../../protocol/receipt/verdict.ts'
 import type { ErrorBound } from './evidence.ts';
 import { sentence } from './text.ts';
 
+const attemptsSentence =
+  'That probability is the sum over all stages. Any attempt that the submitter discarded adds to it, and is not in the receipt.';
+
 export function boundSentences(bound: ErrorBound): readonly string[] {
   switch (bound.kind) {
     case 'job':
       return jobSentences(bound.assurance);
+    case 'stages':
+      return [
+        ...jobSentences(bound.assurance),
+        ...(bound.assurance.bound === null ? [] : [attemptsSentence]),
+      ];
     case 'chain':
       return [chainSentence(bound.steps, bound.hasOtherTables)];
     case 'state':
@@ -41,6 +49,7 @@ export function boundSentences(bound: ErrorBound): readonly string[] {
 export function checkBound(bound: ErrorBound, policy: Policy): CheckOutcome<true> | null {
   switch (bound.kind) {
     case 'job':
+    case 'stages':
       return checkPolicy(bound.assurance, policy);
     case 'chain':
       return checkChain(bound.steps, policy);

@@ -11,10 +11,11 @@ import { digestOf, type OutputFile, outputFiles } from '../../outputs/files.ts';
 import { type InputFile, memoryFile } from '../../program/input.ts';
 import { chainBound } from './bounds.ts';
 import { type FileEvidence, reportFinding } from './evidence.ts';
-import { type JobFields, jobEvidence } from './job.ts';
+import type { JobFields } from './job.ts';
 import { inputsByStep, queryAfterQuery, resultAsInput, tableNames } from './query-chain.ts';
 import { type CommonReport, conclude } from './report.ts';
 import type { FileContent, InputSource, SavedResult, VerifyRequest } from './request.ts';
+import { resultEvidence } from './result.ts';
 import { isSavedResult, savedResults } from './saved-result.ts';
 
 export type JobReport = CommonReport & JobFields;
@@ -37,7 +38,7 @@ export async function outputEvidence(
   bytes: Uint8Array,
   request: VerifyRequest,
 ): Promise<JobEvidence> {
-  const job = await jobEvidence(bytes, request);
+  const job = await resultEvidence(bytes, request);
   if ((request.copies.output ?? []).length === 0) return job;
   const outputs = outputsOf(job, request);
   if (outputs === null) {
@@ -98,7 +99,7 @@ async function linkedJobs(
     copies: { input },
   });
   const step = async (at: number, input?: InputSource): Promise<JobEvidence> => {
-    const job = await jobEvidence(files[at]!.bytes, requestOf(at, input));
+    const job = await resultEvidence(files[at]!.bytes, requestOf(at, input));
     // The reader's copies apply only to the first job, and to the tables of later queries.
     return { ...job, question: job.question.map(({ give: _, ...row }) => row) };
   };
@@ -115,7 +116,7 @@ async function linkedJobs(
         )
       : [given];
   const copies = { ...request.copies, input: inputs[0] };
-  jobs.unshift(await jobEvidence(files[0]!.bytes, { ...request, copies }));
+  jobs.unshift(await resultEvidence(files[0]!.bytes, { ...request, copies }));
   const outputs = jobs.map((job) => outputsOf(job, request));
   const saved = jobs.map((job, at) => savedOf(job, at, request));
   const compared = await comparisons(request, outputs, saved);

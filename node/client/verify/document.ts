@@ -12,6 +12,7 @@ import type { SqlQuestion } from '../../sql/question.ts';
 import { commandDocument } from '../../wasi/rows.ts';
 import type { ProvedAnswer } from './answer.ts';
 import type { JobReport } from './chain.ts';
+import type { StagedQuery } from './staged-audit.ts';
 import { entryDocument } from './state-entry.ts';
 import type { TableFields } from './table.ts';
 import { idText } from './table-facts.ts';
@@ -38,6 +39,7 @@ function kindDocument(report: VerifyReport, out: string | null): JsonFields {
   switch (report.kind) {
     case 'receipt':
     case 'bundle':
+    case 'staged':
       return jobDocument(report, out);
     case 'chain':
       return {
@@ -65,12 +67,12 @@ function signersDocument({ takeover, ...signers }: Signers): JsonFields {
 }
 
 function jobDocument(report: JobReport, out: string | null): JsonFields {
-  const { audit, result, proved, sql, outputs } = report;
+  const { audit, result, proved, sql, staged, outputs } = report;
   const question = report.verdict === 'refuted' ? null : audit.question;
   const command = question && commandDocument(audit.receipt!.program, question.parameters);
   const tables = proved?.tables ?? [];
   return {
-    // In JSON, a bundle has always been called a receipt.
+    // In JSON, bundles and staged receipts are called receipts too.
     kind: 'receipt',
     job: audit.jobId && hex(audit.jobId),
     findings: report.findings.map((finding) => ({ ...finding, lane: finding.lane ?? null })),
@@ -78,7 +80,7 @@ function jobDocument(report: JobReport, out: string | null): JsonFields {
     assurance: audit.assurance && assuranceSentence(audit.assurance),
     result: result && provedResult(result, out),
     question: question && questionDocument(question),
-    ...(question && sql && { sql: sqlDocument(sql) }),
+    ...(question && sql && { sql: { ...sqlDocument(sql), ...(staged && stagedDocument(staged)) } }),
     ...(command && { command }),
     ...(tables.length > 0 && { tables }),
     outputs: outputs.map((one) => ({ ...one, proved: one.proved.length })),
@@ -97,6 +99,20 @@ function sqlDocument({ linked, ...rest }: SqlQuestion): JsonFields {
   return {
     ...rest,
     linked: linked.map(({ rows, ...table }) => ({ ...table, bytes: rows.length })),
+  };
+}
+
+function stagedDocument({ tables, scans, stages, rowOrder }: StagedQuery): JsonFields {
+  return {
+    tables: tables.map((table) => ({
+      ...table,
+      scans: (scans.get(table.name) ?? []).map(({ items, root }) => ({ items, root: hex(root) })),
+    })),
+    stages: stages.map(({ label, jobs }) => ({
+      label,
+      jobs: jobs.map(({ jobId }) => hex(jobId!)),
+    })),
+    rowOrder,
   };
 }
 

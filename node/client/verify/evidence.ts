@@ -32,7 +32,7 @@ export type SignedPart = {
 
 /** Why the result can be believed. Each bound is printed and compared with the reader's policy. */
 export type ErrorBound =
-  | { readonly kind: 'job'; readonly assurance: Assurance }
+  | { readonly kind: 'job' | 'stages'; readonly assurance: Assurance }
   | {
       readonly kind: 'chain';
       readonly steps: readonly Assurance[];

@@ -6,6 +6,7 @@ import type { InputFile, JobInput } from '../../program/input.ts';
 import { takesFiles } from '../../program/output.ts';
 import { programInput } from '../../reader/program-input.ts';
 import { type SqlQuestion, sqlQuestionOf } from '../../sql/question.ts';
+import type { SqlTable } from '../../sql/table.ts';
 import { inputTableCountMax, isExportStart, pageFiles } from '../tables/input.ts';
 import { type CopyComparison, type Dependency, notCompared, reportFinding } from './evidence.ts';
 import { type ClaimedWork, claimedWork, compareInput, compareItems, mismatch } from './input.ts';
@@ -86,18 +87,18 @@ export async function compareJob(
     tables,
     linkedFiles,
     fromPrevious: [...results.keys()],
-    side: withUse(side, sql, tables),
+    side: withUse(side, sql && [sql.input, ...sql.linked], [tables.input, ...tables.linked]),
   };
 }
 
-async function hasExport(files: readonly InputFile[]): Promise<boolean> {
+export async function hasExport(files: readonly InputFile[]): Promise<boolean> {
   for (const { slice, bytes } of files.slice(0, inputTableCountMax))
     if (slice !== undefined && isExportStart(await slice(0, Math.min(bytes!, 4_096)))) return true;
   return false;
 }
 
 /** A receipt does not say that its job read a table, and a job does not read a table as it is exported. */
-function sideFileNeeded(copy: string): CopyComparison {
+export function sideFileNeeded(copy: string): CopyComparison {
   const reason =
     'that looks like the export of a table; if the job read one, give RECEIPT.table as the table and the export as its rows';
   return mismatch(copy, false, reason);
@@ -137,16 +138,16 @@ async function compareTables(
 }
 
 /** Marks the tables of the side file that the job did not read, and reports rows that are missing. */
-function withUse(
+export function withUse(
   side: SideFileEvidence,
-  sql: SqlQuestion | null,
-  { input, linked }: JobComparison['tables'],
+  queried: readonly SqlTable[] | null,
+  comparisons: readonly CopyComparison[],
 ): SideFileEvidence {
-  const read = sql && [sql.input, ...sql.linked].map(({ name }) => name.toLowerCase());
+  const read = queried?.map(({ name }) => name.toLowerCase());
   // A program other than a query reads one table.
   const isUsed = (at: number): boolean =>
     read?.includes(side.tables[at]!.name.toLowerCase()) ?? at === 0;
-  const missing = [input, ...linked].flatMap((one) =>
+  const missing = comparisons.flatMap((one) =>
     'code' in one && one.code === 'TABLE_ROWS_NEEDED'
       ? reportFinding(sideFileCheck, untold(one.code, one.reason))
       : [],

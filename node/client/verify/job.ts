@@ -19,7 +19,9 @@ import type { FileEvidence, ProvedOutcome, SignedPart } from './evidence.ts';
 import { compareJob, type JobComparison } from './job-copies.ts';
 import { questionRows } from './job-facts.ts';
 import type { VerifyRequest } from './request.ts';
+import type { StagedQuery } from './staged-audit.ts';
 import { idText } from './table-facts.ts';
+import type { SideFileEvidence } from './table-input.ts';
 import { sentence } from './text.ts';
 
 /** How one of the reader's folders or files compares with the outputs of a job. */
@@ -32,7 +34,7 @@ export type ComparedOutput = {
   readonly foreign: readonly string[];
 };
 
-export type ProvedJob = {
+export type ProvedResult = {
   readonly failure: JobFailure | null;
   /** The result as a table, if the job was a query. */
   readonly rows: SqlResult | null;
@@ -50,15 +52,17 @@ export type ProvedJob = {
 };
 
 export type JobFields = {
-  readonly kind: 'receipt' | 'bundle';
+  readonly kind: 'receipt' | 'bundle' | 'staged';
   /** Everything that the audit read and computed. Rely on it only if the report says `verified`. */
   readonly audit: Audit;
   /** The query, if the program is a released SQL engine. */
   readonly sql: SqlQuestion | null;
+  /** All tables and stages, if the query ran in stages. */
+  readonly staged?: StagedQuery;
   /** In a chain, the tables of the query that are the result of the previous query. */
   readonly fromPrevious: readonly string[];
   readonly outputs: readonly ComparedOutput[];
-  readonly proved: ProvedJob | null;
+  readonly proved: ProvedResult | null;
 };
 
 export async function jobEvidence(
@@ -114,7 +118,7 @@ function auditOptions(
   return { ...options, reexecute: { count: copies.reexecute.count, seed, cids } };
 }
 
-function jobParts({ jobId, signers, receipt }: Audit): readonly SignedPart[] {
+export function jobParts({ jobId, signers, receipt }: Audit): readonly SignedPart[] {
   if (signers === null) return [];
   const name = jobId === null ? 'a job' : `job ${hex(jobId)}`;
   // Without an id the receipt is not valid, and its findings say so.
@@ -126,7 +130,7 @@ function provedJob(
   audit: Audit,
   { result, failure }: Conclusion,
   { sql, side }: JobComparison,
-): ProvedJob {
+): ProvedResult {
   const isFiles = hasFiles(audit.receipt!.program);
   const hashes = result !== null && isFiles ? summedFiles(result) : null;
   return {
@@ -136,13 +140,17 @@ function provedJob(
     hashesOnly:
       hashes &&
       `The result has the SHA-256 of ${hashes.length} files, not the files. It proves what they contain, not that anybody still has them.`,
-    tables: side.tables.map(({ table, name, version, root }) => ({
-      table: hex(table),
-      name,
-      version,
-      root: idText(root),
-    })),
+    tables: provedTables(side),
   };
+}
+
+export function provedTables(side: SideFileEvidence): ProvedResult['tables'] {
+  return side.tables.map(({ table, name, version, root }) => ({
+    table: hex(table),
+    name,
+    version,
+    root: idText(root),
+  }));
 }
 
 function jobOutcome(

@@ -1,11 +1,18 @@
 /** The kinds of files that can be verified, and how to recognize each by its first bytes. */
 
 import { isBundle } from '../../../protocol/receipt/job/bundle.ts';
+import { isStaged } from '../../../protocol/receipt/job/staged.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
 import { isAnswerProof } from '../../../protocol/receipt/state/answer-proof.ts';
 import { isTableProof } from '../../../protocol/receipt/table/proof.ts';
 
-export type FileKind = 'receipt' | 'bundle' | 'state-proof' | 'table-proof' | 'answer-proof';
+export type FileKind =
+  | 'receipt'
+  | 'bundle'
+  | 'staged'
+  | 'state-proof'
+  | 'table-proof'
+  | 'answer-proof';
 
 /** What a reader can add to a file: a copy to compare, further receipts, or a re-execution. */
 export type CopyRole =
@@ -23,6 +30,8 @@ type KindDescription = {
   /** What messages call such a file. */
   readonly noun: string;
   readonly accepts: readonly CopyRole[];
+  /** Why it does not accept a copy that a reader may expect it to. */
+  readonly reasons?: Readonly<Partial<Record<CopyRole, string>>>;
   /** Whether it proves a result that can be saved as a file. */
   readonly hasResult: boolean;
 };
@@ -40,6 +49,17 @@ export const fileKinds: Readonly<Record<FileKind, KindDescription>> = {
     matches: isBundle,
     noun: 'a bundle with the receipts of several jobs',
     accepts: jobCopies,
+    hasResult: true,
+  },
+  staged: {
+    matches: isStaged,
+    noun: 'the receipt of a staged query',
+    accepts: ['input', 'table', 'rows', 'output', 'next'],
+    reasons: {
+      program: 'its program is always compared with the released SQL engines',
+      reexecute:
+        'the rows between its stages are not in the receipt; `anwansi sql --local` runs the whole query again',
+    },
     hasResult: true,
   },
   'state-proof': {

@@ -5,16 +5,17 @@ import type { InputFile } from '../../program/input.ts';
 import { filesNamed } from '../../sql/match-files.ts';
 import { oneLine } from '../../text.ts';
 import { type FileEvidence, reportFinding } from './evidence.ts';
-import { type JobFields, jobEvidence } from './job.ts';
+import type { JobFields } from './job.ts';
 import { compareJob } from './job-copies.ts';
 import type { InputSource, SavedResult, VerifyRequest } from './request.ts';
+import { resultEvidence } from './result.ts';
 import { findSaved, type SavedCopy } from './saved-result.ts';
 import { namedPaths } from './text.ts';
 
 /** The names of the tables that a job read; empty unless it is a query. */
-export function tableNames({ sql }: JobFields): readonly string[] {
+export function tableNames({ sql, staged }: JobFields): readonly string[] {
   if (sql === null || sql.query === null) return [];
-  return [sql.input, ...sql.linked].map(({ name }) => name);
+  return (staged?.tables ?? [sql.input, ...sql.linked]).map(({ name }) => name);
 }
 
 /**
@@ -45,7 +46,7 @@ export async function queryAfterQuery(
   previous: readonly SavedResult[],
 ): Promise<FileEvidence<JobFields>> {
   mark('O10');
-  const job = await jobEvidence(bytes, { ...request, previous });
+  const job = await resultEvidence(bytes, { ...request, previous });
   const tables = job.fields.fromPrevious.map(oneLine).join(', ');
   const link =
     tables === ''

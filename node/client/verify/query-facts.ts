@@ -6,20 +6,15 @@ import { type CopyComparison, type Dependency, type Fact, notCompared } from './
 import type { CopyRole } from './kinds.ts';
 
 /** The rows that take the place of the program and its parameters. */
-export function queryRows({
-  engine,
-  version,
-  input,
-  linked,
-  query,
-  statements,
-  options,
-}: SqlQuestion): readonly (Fact | Dependency)[] {
+export function queryRows(
+  { engine, version, input, linked, query, statements, options }: SqlQuestion,
+  tables: readonly SqlTable[] = [input, ...linked],
+): readonly (Fact | Dependency)[] {
   const reading = JSON.stringify(options ?? {});
   return [
     { role: 'engine', description: `${engine}, as Anwansi released it`, status: 'released' },
     query === null ? statementsRow(statements) : queryRow(query),
-    ...(version === legacySqlVersion ? [] : [readerRow(version, [input, ...linked])]),
+    ...(version === legacySqlVersion ? [] : [readerRow(version, tables)]),
     ...(reading === '{}' ? [] : [{ name: 'read with', text: oneLine(reading) }]),
   ];
 }
@@ -88,12 +83,17 @@ export function columnsRow(
   return [{ role: 'columns', description: oneLine(columnNames(input)), details, ...comparison }];
 }
 
+/** Quotes a name that could be mistaken for several, or for a remark of the verifier. */
+export function shownName(name: string): string {
+  return /^[^\s,;"]+$/.test(name) ? name : JSON.stringify(name);
+}
+
 /** A job over a very wide table has names only for the columns that its query reads. */
 function columnNames({ columns }: SqlTable): string {
   const isPartial = columns.some(({ name }) => name === '');
   return columns
     .flatMap(({ name }, at) => {
-      const shown = /^[^\s,;"]+$/.test(name) ? name : JSON.stringify(name);
+      const shown = shownName(name);
       return name === '' ? [] : isPartial ? `${shown} (column ${at + 1})` : shown;
     })
     .join(', ');

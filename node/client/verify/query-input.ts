@@ -48,9 +48,12 @@ export type ComparedQuery = {
 };
 
 /** One table of the query, and the copy that its name selects. */
-type NamedCopy = { readonly files: readonly InputFile[]; readonly label: string | null };
+export type NamedCopy = { readonly files: readonly InputFile[]; readonly label: string | null };
 
-export function namedCopy(name: string, { files, tables, results }: QueryCopies): NamedCopy {
+export function namedCopy(
+  name: string,
+  { files, tables, results }: Omit<QueryCopies, 'name'>,
+): NamedCopy {
   const table = tables.find((one) => one.name.toLowerCase() === name.toLowerCase());
   if (table !== undefined) return { files: [rowsFile(table)], label: table.label };
   const named = { files: filesNamed(name, files), label: null };
@@ -111,9 +114,10 @@ export async function compareQuery(
     const source = sqlInput(request, table, question.linked);
     const paths = namedPaths(files);
     const name = main.label ?? (files.length === given.length ? copies.name : paths.join(', '));
-    // One file of a pattern or folder may be right, and only lack the others.
-    const isPart = /[*]|[/\\]$/.test(table.name) && files.every(({ isFound }) => isFound !== true);
-    return compareInput({ name, source, isSingle: paths.length === 1 && !isPart }, work);
+    return compareInput(
+      { name, source, isSingle: paths.length === 1 && !mayBePart(table.name, files) },
+      work,
+    );
   };
   const everything = question.linked.length === 0 ? given : [...main.files, ...rest];
   let files = main.label === null ? everything : main.files;
@@ -142,8 +146,16 @@ export async function compareQuery(
   return { ...tables, copy: { ...copy, notes: (copy.notes ?? []).toSpliced(1, 0, ...matches) } };
 }
 
+/** One file of a pattern or folder may be right, and only lack the others. */
+export function mayBePart(table: string, files: readonly InputFile[]): boolean {
+  return /[*]|[/\\]$/.test(table) && files.every(({ isFound }) => isFound !== true);
+}
+
 /** Leaves out what the reader skips in each folder. A folder that it refuses is reported when it is read. */
-function dataAmong(files: readonly InputFile[], request: VersionedQuery): readonly InputFile[] {
+export function dataAmong(
+  files: readonly InputFile[],
+  request: VersionedQuery,
+): readonly InputFile[] {
   const { select } = openReader(request);
   const kept = new Set(
     foldersOf(files).flatMap((folder) => {
@@ -164,7 +176,7 @@ function foldersOf(files: readonly InputFile[]): InputFile[][] {
   );
 }
 
-function needed(table: string): CopyComparison {
+export function needed(table: string): CopyComparison {
   const reason = `your copy of the table ${table} is still needed`;
   return { status: 'needed', code: 'AUDIT_INPUT_NEEDED', reason };
 }
@@ -232,7 +244,7 @@ async function compareLinked(
 }
 
 /** Files that were named singly, and whole folders: a table never takes one file out of a folder. */
-function groupsOf(files: readonly InputFile[]): (readonly InputFile[])[] {
+export function groupsOf(files: readonly InputFile[]): (readonly InputFile[])[] {
   return [
     ...files.filter(({ isFound }) => isFound !== true).map((file) => [file]),
     ...foldersOf(files),

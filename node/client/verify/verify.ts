@@ -7,8 +7,8 @@
  * 1. `kinds.ts` recognizes the file.
  * 2. The reader of that kind runs the audits of `protocol/receipt/`, compares the reader's copies, and
  *    returns *evidence* (`evidence.ts`): findings, signed parts, error bounds and dependencies. The
- *    readers are `job.ts` (with `chain.ts` for outputs and later jobs), `state.ts`, `table.ts` and
- *    `answer.ts`.
+ *    readers are `job.ts` and `staged.ts` (with `chain.ts` for outputs and later jobs), `state.ts`,
+ *    `table.ts` and `answer.ts`.
  * 3. `report.ts` applies the rules that are common to all kinds, and gives the verdict.
  *
  * `document.ts` has the JSON form of a report. A new kind needs an entry in `kinds.ts`, a reader, and a
@@ -56,6 +56,7 @@ async function readEvidence(
   switch (kind) {
     case 'receipt':
     case 'bundle':
+    case 'staged':
       return isGiven(request.copies.next)
         ? chainEvidence(bytes, request)
         : outputEvidence(bytes, request);
@@ -76,10 +77,13 @@ function isGiven(copy: unknown): boolean {
 
 /** A copy that would be ignored must not pass for one that was compared. */
 function checkCopies(name: string, kind: FileKind, copies: ReaderCopies): void {
-  const { noun, accepts } = fileKinds[kind];
+  const { noun, accepts, reasons = {} } = fileKinds[kind];
   for (const role of Object.keys(copies) as CopyRole[])
     if (isGiven(copies[role]) && !accepts.includes(role))
-      throw new VerifyError(role, `${name} is ${noun}, so the option ${role} does not apply`);
+      throw new VerifyError(
+        role,
+        `${name} is ${noun}, so the option ${role} does not apply${role in reasons ? `: ${reasons[role]}` : ''}`,
+      );
   if (isGiven(copies.rows) && !isGiven(copies.table))
     throw new VerifyError('rows', 'the option rows needs the option table');
   for (const next of copies.next ?? []) {

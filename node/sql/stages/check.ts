@@ -1,4 +1,5 @@
 /** Checks that verified jobs are the stages of a query, and that each read what the others wrote. */
+import { mark } from '../../../protocol/assert.ts';
 import { type Hex, sameBytes } from '../../../protocol/bytes.ts';
 import { SqlError } from '../../reader/error.ts';
 import { parseQuery } from '../parse.ts';
@@ -33,10 +34,12 @@ export type CheckedStages = {
   readonly scans: ReadonlyMap<string, readonly ScannedInput[]>;
 };
 
+/** @see spec/protocol/stages.md I6 to I15 */
 export function checkStages(
   claim: Uint8Array,
   proved: readonly (readonly ProvedJob[])[],
 ): CheckedStages | { readonly fault: string } {
+  mark('I6');
   const claimed = readClaim(claim);
   const plan = claimed === null ? 'the description of the query is damaged' : replan(claimed);
   if (typeof plan === 'string') return { fault: plan };
@@ -63,6 +66,7 @@ function replan({ query: text, tables, options, choices }: StagedClaim): StagePl
       tables.some(({ name }, at) => name !== query.tables[at])
     )
       return 'the receipt lists other tables than the query reads';
+    mark('I7');
     let asked = 0;
     const plan = stagePlanner(query, tables, options).plan(() => choices[asked++] ?? -1);
     return asked === choices.length ? plan : 'the receipt has more choices than the plan';
@@ -84,23 +88,43 @@ function exchangeFault(
   if (jobs.length === 0) return 'has no job';
   const sumOf = (isBroadcast: boolean): PieceSum =>
     addSums(sourcesOf(stage, isBroadcast).map(({ id }) => written.get(id)!));
+  mark('I11');
   const parameters = stageParameters(stage, sumDigest(sumOf(true)), claim);
   if (!jobs.every((job) => sameBytes(job.parameters, parameters)))
     return 'did not run what the query needs';
   const values = jobs.flatMap((job) => job.values);
-  if (stage.kind === 'last')
-    return jobs.length === 1 && jobs[0]!.items === 1 && values.length === 1
-      ? null
-      : 'is the last one, but has more than one item';
+  if (stage.kind === 'last') {
+    mark('I14');
+    const isOneItem = jobs.length === 1 && jobs[0]!.items === 1 && values.length === 1;
+    return isOneItem ? null : 'is the last one, but has more than one item';
+  }
+  const own = checkExchange(sumOf(false), stage.partitionsRead, values);
+  if (typeof own === 'string') return own;
+  written.set(stage.id, own);
+  return null;
+}
+
+/**
+ * Returns the sum that a stage wrote, or what is wrong with the values of its lanes.
+ * @param sources - The sum that its sources wrote, except for those that are broadcast.
+ */
+export function checkExchange(
+  sources: PieceSum,
+  partitions: number,
+  values: readonly Uint8Array[],
+): PieceSum | string {
+  mark('I12');
   const sums = values.map(sumsOf);
   if (!sums.every((sum) => sum !== null)) return 'has a value without sums';
   const read = addSums(sums.map((sum) => sum.read));
-  const own = addSums(sums.map((sum) => sum.written));
-  if (own.count > pieceCountMax || read.count > pieceCountMax)
+  const written = addSums(sums.map((sum) => sum.written));
+  if (written.count > pieceCountMax || read.count > pieceCountMax)
     return 'has too many pieces, or lost rows that did not fit';
-  written.set(stage.id, own);
-  const expected = addSums([sumOf(false), partitionsSum(stage.partitionsRead)]);
-  return isSameSum(read, expected) ? null : 'did not read exactly what the stages before it wrote';
+  mark('I13');
+  const expected = addSums([sources, partitionsSum(partitions)]);
+  return isSameSum(read, expected)
+    ? written
+    : 'did not read exactly what the stages before it wrote';
 }
 
 /** Adds the input of the first scan of a table to `scans`. */
@@ -110,6 +134,7 @@ function scanFault(
   scans: Map<string, readonly ScannedInput[]>,
 ): string | null {
   if (stage.kind !== 'scan') return null;
+  mark('I15');
   const table = scannedTable(stage);
   const first = scans.get(table) ?? jobs.map(({ root, items }) => ({ root, items }));
   scans.set(table, first);

@@ -4,8 +4,11 @@
  * A sum is a multiset hash (LtHash): each element is expanded to 1,024 words, which are added modulo
  * 2^32. So the same elements have the same sum, however they were packed into items.
  * programs/sql/source/pieces.c is the engine's side. All numbers are little-endian.
+ *
+ * @see spec/protocol/stages.md
  */
 import { blake2b } from '@noble/hashes/blake2.js';
+import { mark } from '../../../protocol/assert.ts';
 import { type Hex, hex, utf8 } from '../../../protocol/bytes.ts';
 
 const sumWords = 1_024;
@@ -29,6 +32,7 @@ const viewOf = (bytes: Uint8Array): DataView =>
   new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
 export function addSums(sums: readonly PieceSum[]): PieceSum {
+  mark('I9');
   const words = new Uint32Array(sumWords);
   for (const sum of sums) for (let at = 0; at < sumWords; at++) words[at]! += sum.words[at]!;
   return { words, count: sums.reduce((total, { count }) => total + count, 0n) };
@@ -38,13 +42,20 @@ export function isSameSum(a: PieceSum, b: PieceSum): boolean {
   return a.count === b.count && a.words.every((word, at) => word === b.words[at]);
 }
 
+/** The words of every 64th result of `partitionsSum`, so that stages share most of the hashing. */
+const prefixWords = [new Uint32Array(sumWords)];
+const prefixStep = 64;
+
 /** The sum of the partition numbers below `count`. */
 export function partitionsSum(count: number): PieceSum {
-  const words = new Uint32Array(sumWords);
+  mark('I8');
+  const known = Math.min(Math.floor(count / prefixStep), prefixWords.length - 1);
+  const words = prefixWords[known]!.slice();
   const seed = new Uint8Array(digestBytes + 8);
   const view = viewOf(seed);
   view.setUint32(digestBytes, partitionTag, true);
-  for (let partition = 0; partition < count; partition++) {
+  for (let partition = known * prefixStep; partition < count; partition++) {
+    if (partition === prefixWords.length * prefixStep) prefixWords.push(words.slice());
     view.setUint32(0, partition, true);
     seed.set(blake2b(seed.subarray(0, 4)));
     for (let block = 0, at = 0; at < sumWords; block++) {
@@ -58,6 +69,7 @@ export function partitionsSum(count: number): PieceSum {
 }
 
 export function sumDigest({ words, count }: PieceSum): Hex {
+  mark('I10');
   const bytes = new Uint8Array(sumBytes);
   const view = viewOf(bytes);
   for (let at = 0; at < sumWords; at++) view.setUint32(4 * at, words[at]!, true);

@@ -2,6 +2,7 @@
  * Generates the vectors in spec/vectors: the outputs of the specification's functions for sample inputs.
  */
 
+import { partitionsSum, sumDigest } from '../../../node/sql/stages/exchange.ts';
 import {
   foldPlan,
   itemSalt,
@@ -59,6 +60,7 @@ import { devWorld } from '../ledger/world.ts';
 import { conservationCases, conservationVector } from '../machines/conservation-cases.ts';
 import { scene } from '../receipt/scene.ts';
 import { TableHost } from '../tables/model.ts';
+import { elementSum, exchangeCases, exchangeVector } from './stage-cases.ts';
 import { provedTableTypes } from './table-cases.ts';
 import { fourTypes, wireTypes } from './wire-cases.ts';
 
@@ -482,6 +484,21 @@ export function machineVectors(
   return { conservation: { lines: 'U1 to U9', cases } };
 }
 
+function stageVectors(): Readonly<Record<string, Vectors>> {
+  const elements = [1, 2].flatMap((tag) =>
+    [new Uint8Array(4), some('piece')].map((content) => ({ tag, content })),
+  );
+  return {
+    elementDigest: vectors('I8, I10', elements, ({ tag, content }) =>
+      sumDigest(elementSum(tag, content)),
+    ),
+    partitionsDigest: vectors('I8 to I10', [0, 1, 70, 3, 64, 65], (count) =>
+      sumDigest(partitionsSum(count)),
+    ),
+    exchange: vectors('I12, I13', exchangeCases, exchangeVector),
+  };
+}
+
 /** The files in spec/vectors that this module generates, by name. */
 export function makeSpecVectors(): Readonly<Record<string, unknown>> {
   return {
@@ -493,5 +510,6 @@ export function makeSpecVectors(): Readonly<Record<string, unknown>> {
     receipt: receiptVectors(),
     table: tableVectors(),
     machine: machineVectors(),
+    stages: stageVectors(),
   };
 }

@@ -15,6 +15,7 @@ import { voteMessage } from '../../../../protocol/consensus/message.ts';
 import { genesisCodec, seatSetHash } from '../../../../protocol/ledger/genesis.ts';
 import { headerHash } from '../../../../protocol/ledger/header.ts';
 import { encodeBundle, readBundle } from '../../../../protocol/receipt/job/bundle.ts';
+import { stagedCodec } from '../../../../protocol/receipt/job/staged.ts';
 import {
   type AnswerProof,
   answerProofCodec,
@@ -27,6 +28,8 @@ import { devTrust, parseTrust } from '../../../../protocol/receipt/trust/trust.t
 import { pagesOfList } from '../../../../protocol/table/page.ts';
 import { unpackRelease } from '../../../fixtures/released-3/unpack.ts';
 import { newPlace, packageRoot } from '../../../support/cli/anwansi-process.ts';
+import { devWorld } from '../../../support/ledger/world.ts';
+import { plannedQuery, runPlanned, stagedReceipt } from '../../../support/receipt/staged-scene.ts';
 
 const { directory, remove } = newPlace();
 afterAll(remove);
@@ -109,6 +112,23 @@ const withSideFile = (name: string, ...versions: ReturnType<typeof versionsIn>):
 const bankByFormerKeys = { ...bank!, proof: tableByFormerKeys(bank!.proof) };
 const logs = ['a.log', 'b.log'].map((name) => copy(`logs/${name}`, name));
 
+/** The released files have no staged receipt, so the original seats of their network sign one. */
+async function stagedJoin(): Promise<Uint8Array> {
+  const files = ['sales.csv', 'places.csv'].map((name) => [
+    name,
+    new TextDecoder().decode(read(name)),
+  ]);
+  const query = "select city, total from 'sales.csv' join 'places.csv' using (zip)";
+  const plan = await plannedQuery(query, Object.fromEntries(files));
+  const genesis = genesisCodec.decode(stateProofCodec.decode(read('seat.proof')).genesis);
+  const world = devWorld(genesis.seats.length, genesis.version, genesis);
+  return stagedReceipt(plan.claim, runPlanned(plan), { world, job: { fee: 10n ** 6n } });
+}
+
+const staged = await stagedJoin();
+const stagedContent = stagedCodec.decode(staged);
+const joinedFiles = [copy('sales.csv'), copy('places.csv')];
+
 const matrix: Record<Exclude<VerifyReport['kind'], 'unknown'>, Record<string, Row>> = {
   receipt: {
     program: {
@@ -178,6 +198,28 @@ const matrix: Record<Exclude<VerifyReport['kind'], 'unknown'>, Record<string, Ro
       copies: {
         right: { input: [copy('orders/1.csv'), copy('orders/2.csv')] },
         wrong: [{ input: text('orders', 'city,total\nAccra,11\n') }],
+      },
+    },
+  },
+  staged: {
+    join: {
+      hasLoss: true,
+      honest: [staged],
+      former: [staged],
+      duplicated: [
+        stagedCodec.encode({
+          ...stagedContent,
+          stages: stagedContent.stages.map((jobs) => [...jobs, ...jobs]),
+        }),
+      ],
+      unused: [staged, { table: saveVersions([frozen!]), input: joinedFiles }],
+      open: ['table', 'table'],
+      copies: {
+        right: { input: joinedFiles },
+        wrong: [
+          { input: joinedFiles.with(0, text('sales.csv', 'zip,total\na,2\n')) },
+          { input: joinedFiles.with(1, text('places.csv', 'zip,city\na,Tema\n')) },
+        ],
       },
     },
   },

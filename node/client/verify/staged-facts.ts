@@ -1,0 +1,96 @@
+/** The rows of a report that describe a staged query: its tables, its stages and its row order. */
+import { hex } from '../../../protocol/bytes.ts';
+import type { SqlQuestion } from '../../sql/question.ts';
+import type { SqlTable } from '../../sql/table.ts';
+import { oneLine } from '../../text.ts';
+import type { Dependency, Fact } from './evidence.ts';
+import { copyToGive, queryRows, shownName } from './query-facts.ts';
+import type { StagedQuery } from './staged-audit.ts';
+import type { ComparedTables } from './staged-input.ts';
+import { counted, dateText } from './text.ts';
+
+const rowOrders = {
+  file: 'where the query leaves the order open, rows are in the order of their files',
+  sorted: 'where the query leaves the order open, rows are sorted by their values',
+} as const;
+
+export function stagedRows(
+  query: StagedQuery,
+  sql: SqlQuestion,
+  compared: ComparedTables,
+  timeMs: number,
+): readonly (Fact | Dependency)[] {
+  const { tables, stages, rowOrder } = query;
+  return [
+    ...queryRows(sql, tables),
+    ...tables.map((_, at) => tableRow(query, at, compared)),
+    {
+      name: 'stages',
+      text: `${stages.length}, in ${counted(stages.flatMap(({ jobs }) => jobs).length, 'job')}`,
+      details: stages.map(({ label }, at) => `${at + 1}. ${oneLine(label)}`),
+    },
+    { name: 'row order', text: rowOrders[rowOrder] },
+    { name: 'date', text: dateText(timeMs) },
+  ];
+}
+
+function tableRow(
+  { tables, scans }: StagedQuery,
+  at: number,
+  { comparisons, notes }: ComparedTables,
+): Dependency {
+  const { name, columns } = tables[at]!;
+  const comparison = comparisons[at]!;
+  const roots = scans
+    .get(name)
+    ?.map(({ items, root }) => `${counted(items, 'item')} with the root ${hex(root)}`);
+  const isSame = comparison.status === 'same';
+  // A claim does not distinguish dates from timestamps, because the engine treats them alike.
+  const typed = columns
+    .map(
+      (column) =>
+        `${shownName(column.name)} ${column.type === 'timestamp' ? 'date/timestamp' : column.type}`,
+    )
+    .join(', ');
+  return {
+    role: roots === undefined ? 'columns' : 'table',
+    description: oneLine(shownName(name)),
+    details: [
+      `${isSame ? 'columns' : 'claimed columns'}: ${typed}`,
+      ...(roots ?? ['no stage reads the rows of this table']),
+      ...(isSame ? (notes.get(name) ?? []) : []),
+    ].map(oneLine),
+    give: copyToGive(comparison),
+    ...comparison,
+  };
+}
+
+export function scannedItems({ scans }: StagedQuery, { name }: SqlTable): number {
+  return (scans.get(name) ?? []).reduce((sum, { items }) => sum + items, 0);
+}
+
+/** A reader takes `sales.csv` and `./Sales.csv` for one table, although they can be two files. */
+export function stagedWarnings({ tables, scans }: StagedQuery): readonly string[] {
+  const first = new Map<string, SqlTable>();
+  const contentOf = ({ name, columns }: SqlTable): string =>
+    JSON.stringify([columns, scans.get(name)!.map(({ root }) => hex(root))]);
+  return tables
+    .filter(({ name }) => scans.has(name))
+    .flatMap((table) => {
+      const key = pathKey(table.name);
+      const other = first.get(key) ?? table;
+      first.set(key, other);
+      if (contentOf(other) === contentOf(table)) return [];
+      return oneLine(
+        `${other.name} and ${table.name} look like the same file, but the query read different content for them.`,
+      );
+    });
+}
+
+function pathKey(name: string): string {
+  const parts: string[] = [];
+  for (const part of name.normalize('NFKC').toLowerCase().split(/[/\\]/))
+    if (part === '..' && (parts.at(-1) ?? '..') !== '..') parts.pop();
+    else if (part !== '' && part !== '.') parts.push(part);
+  return parts.join('/');
+}

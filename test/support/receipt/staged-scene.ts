@@ -1,0 +1,172 @@
+/** Runs a staged query on the real engine as a submitter who may cheat, and issues its receipts. */
+import { combine, mapItem, openProgram } from '../../../node/executor/program.ts';
+import { memoryFile } from '../../../node/program/input.ts';
+import { sqlEngine } from '../../../node/sql/engine.ts';
+import { readTable } from '../../../node/sql/job.ts';
+import { parseQuery } from '../../../node/sql/parse.ts';
+import type { ProvedJob } from '../../../node/sql/stages/check.ts';
+import { stageProgram } from '../../../node/sql/stages/engine-program.ts';
+import {
+  addSums,
+  fillerItem,
+  itemHead,
+  piecesOf,
+  sumDigest,
+  sumsOf,
+} from '../../../node/sql/stages/exchange.ts';
+import { type StagePlan, stagePlanner } from '../../../node/sql/stages/plan.ts';
+import type { Choose } from '../../../node/sql/stages/planner/choices.ts';
+import {
+  type Stage,
+  scannedTable,
+  sourcesOf,
+  stageParameters,
+} from '../../../node/sql/stages/stage.ts';
+import { currentSqlVersion, type SqlTable } from '../../../node/sql/table.ts';
+import { type Hex, joinBytes, utf8 } from '../../../protocol/bytes.ts';
+import type { Job } from '../../../protocol/job/job.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { listRoot } from '../../../protocol/merkle/list.ts';
+import { fuelCallMax } from '../../../protocol/params.ts';
+import { issueReceipt } from '../../../protocol/receipt/job/issue.ts';
+import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
+import { encodeStaged } from '../../../protocol/receipt/job/staged.ts';
+import { returned } from '../../node/sql/run-query.ts';
+import { devWorld, type LedgerWorld, type WorldProgram } from '../ledger/world.ts';
+
+export const stageEngine = stageProgram(await sqlEngine());
+const engine = openProgram(stageEngine);
+
+/** @throws the engine's message if it traps */
+export function mapStage(parameters: Uint8Array, item: Uint8Array): Uint8Array {
+  return returned(mapItem(engine, parameters, item, fuelCallMax));
+}
+
+export type PlannedQuery = StagePlan & { readonly rows: ReadonlyMap<string, Uint8Array[]> };
+
+/** @param files - The content of each table, by name. */
+export async function plannedQuery(
+  text: string,
+  files: Readonly<Record<string, string>>,
+  choose: Choose = () => 0,
+): Promise<PlannedQuery> {
+  const query = parseQuery(text);
+  const rows = new Map<string, Uint8Array[]>();
+  const tables: SqlTable[] = [];
+  for (const name of query.tables) {
+    const items: Uint8Array[] = [];
+    const request = { query, version: currentSqlVersion, options: {} };
+    const { reader } = await readTable(
+      request,
+      [memoryFile(name, utf8(files[name]!))],
+      {},
+      async (item) => items.push(item),
+    );
+    rows.set(name, items);
+    tables.push({ name, ...reader.table() });
+  }
+  return { ...stagePlanner(query, tables, {}).plan(choose), rows };
+}
+
+export type LooseItem = { partitions: number[]; own: Uint8Array[]; broadcast: Uint8Array[] };
+
+/** The ways in which a submitter can deviate. Later stages are packed from whatever comes out. */
+export type Deviation = {
+  /** Changes the honest items in place. They have one partition each, or else one piece each. */
+  readonly pack?: (items: LooseItem[], stage: Stage) => unknown;
+  readonly items?: (items: Uint8Array[], stage: Stage) => Uint8Array[];
+  readonly parameters?: (parameters: Uint8Array, stage: Stage) => Uint8Array;
+};
+
+export function piecesIn(value: Uint8Array): Uint8Array[] {
+  return piecesOf(value).map(({ offset, length }) => value.slice(offset, offset + length));
+}
+
+export function packed({ partitions, own, broadcast }: LooseItem): Uint8Array {
+  return joinBytes([itemHead(partitions, joinBytes(own).length), ...own, ...broadcast]);
+}
+
+function looseItems(stage: Stage, valuesOf: (isBroadcast: boolean) => Uint8Array[]): LooseItem[] {
+  const pieces = valuesOf(false).flatMap(piecesIn);
+  const item = (partitions: number[], own: Uint8Array[]): LooseItem => ({
+    partitions,
+    own,
+    broadcast: valuesOf(true).flatMap(piecesIn),
+  });
+  if (stage.partitionsRead === 0)
+    return pieces.length === 0 ? [item([], [])] : pieces.map((piece) => item([], [piece]));
+  return Array.from({ length: stage.partitionsRead }, (_, at) =>
+    item(
+      [at],
+      pieces.filter((piece) => Buffer.from(piece).readUInt32LE(4) === at),
+    ),
+  );
+}
+
+/** Runs each stage as one job of one lane. @throws the engine's message if it traps */
+export function runPlanned(plan: PlannedQuery, deviation: Deviation = {}): ProvedJob[][] {
+  const written = new Map<Hex, Uint8Array[]>();
+  return plan.stages.map((stage) => {
+    const valuesOf = (isBroadcast: boolean): Uint8Array[] =>
+      sourcesOf(stage, isBroadcast).flatMap(({ id }) => written.get(id)!);
+    const digest = sumDigest(addSums(valuesOf(true).map((value) => sumsOf(value)!.written)));
+    const planned = stageParameters(stage, digest, plan.claim);
+    const parameters = deviation.parameters?.(planned, stage) ?? planned;
+    const loose = looseItems(stage, valuesOf);
+    if (stage.kind !== 'scan') deviation.pack?.(loose, stage);
+    const real = stage.kind === 'scan' ? plan.rows.get(scannedTable(stage))! : loose.map(packed);
+    const items = [
+      ...(deviation.items?.(real, stage) ?? real),
+      ...(stage.kind === 'last' ? [] : [fillerItem]),
+    ];
+    const values = items.map((item) => mapStage(parameters, item));
+    written.set(stage.id, values);
+    const fold = (a: Uint8Array, b: Uint8Array): Uint8Array =>
+      returned(combine(engine, a, b, fuelCallMax));
+    return [
+      {
+        parameters,
+        root: listRoot(items.map(blobCid)),
+        items: items.length,
+        values: stage.kind === 'last' ? values : [values.reduce(fold)],
+      },
+    ];
+  });
+}
+
+type Issuing = {
+  readonly world?: LedgerWorld;
+  readonly job?: Partial<Job>;
+  readonly program?: Partial<WorldProgram>;
+};
+
+/** Has the seats of a ledger sign these values, and returns the staged receipt. */
+export function stagedReceipt(
+  claim: Uint8Array,
+  stages: readonly (readonly ProvedJob[])[],
+  { world = devWorld(4), job, program }: Issuing = {},
+): Uint8Array {
+  const signed = stages
+    .flat()
+    .map(({ parameters, root, items, values }) =>
+      world.job(
+        {
+          program: stageEngine,
+          bend: ({ leaves, value }, lane) => ({ leaves, value: value && values[lane]! }),
+          ...program,
+        },
+        {
+          parameters,
+          input: { kind: 'list', root, items },
+          cut: 'lines',
+          subtasks: values.length,
+          lossExponent: 11,
+          ...job,
+        },
+      ),
+    );
+  const receipts = world
+    .run(signed)
+    .map((id) => receiptCodec.encode(issueReceipt(world.pieces(id))));
+  return encodeStaged({ claim, stages: stages.map(({ length }) => receipts.splice(0, length)) });
+}
