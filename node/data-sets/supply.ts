@@ -180,6 +180,7 @@ export async function openSupply(data: OpenDataSet, options: SupplyOptions): Pro
       lines: items.map(({ line }) => line),
       paths: items.map(({ file }) => file.path),
       list: await gateway.putList(cids, signal),
+      locations: places,
       places: places.some((place) => place !== null)
         ? await gateway.putPlaces(places, signal)
         : undefined,

@@ -7,6 +7,7 @@
  * - files, folders and patterns as inputs, and programs by their names;
  * - the user's data sets, and the copies of their items that seats need (`data-sets.ts`);
  * - the check of a program's laws, with its cache (`laws.ts`);
+ * - scratch space for the rows that pass between the stages of a query (`scratch.ts`);
  * - folders and object stores for output files, and the files of incremental runs.
  *
  * Commands import it directly. The library imports `#job-host`, which package.json resolves to this
@@ -48,6 +49,7 @@ export function openHost(options: HostOptions): JobHost {
     openSink,
     readFile: readBounded,
     writeFile: writeWhole,
+    openScratch: async () => (await import('./scratch.ts')).openScratch(),
     removeFile: (path) => rm(path, { force: true }),
   };
 }

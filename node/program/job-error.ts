@@ -1,5 +1,7 @@
 /** The error of a job that was refused before it was submitted, or that ended without a result. */
 import { ProtocolError } from '../../protocol/errors.ts';
+import type { JobFailure } from '../../protocol/receipt/job/audit.ts';
+import type { PredictedFailure } from './failure.ts';
 
 export type JobErrorDetail = {
   readonly code: string;
@@ -12,6 +14,11 @@ export type JobErrorDetail = {
   /** What `verify` needs beside that receipt, as in a verified result. */
   readonly supplied?: Uint8Array;
   readonly tableProof?: Uint8Array;
+  /** For work in stages: the ids of all submitted jobs, and the failure of an item, if any. */
+  readonly stopped?: {
+    readonly jobs: readonly string[];
+    readonly failure: JobFailure | PredictedFailure | null;
+  };
   /** The law that the program breaks, such as `commutative`. */
   readonly law?: string;
   /** For OUTPUTS_MISSING: whether the seats dropped the files, so that a retry cannot fetch them. */

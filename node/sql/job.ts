@@ -1,4 +1,4 @@
-/** Builds a job from a query and its files. */
+/** Builds a single job from a query and its files, with all tables but the largest linked into the program. */
 
 import { joinBytes, utf8 } from '../../protocol/bytes.ts';
 import { InputError } from '../../protocol/input/error.ts';
@@ -44,7 +44,7 @@ export type SqlJob = {
   readonly explanation: () => readonly string[];
 };
 
-type ReadTable = { readonly reader: QueryTableReader; readonly notes: readonly string[] };
+export type ReadTable = { readonly reader: QueryTableReader; readonly notes: readonly string[] };
 /** A verifier has the small tables from the program, and does not read them. */
 type SmallTable = LinkedTable & { readonly read?: ReadTable };
 
@@ -55,11 +55,13 @@ type SmallTable = LinkedTable & { readonly read?: ReadTable };
 export const sqlFuel = { combine: fuelCallMax, fold: fuelFoldMax, render: fuelCallMax } as const;
 
 /** The item of a table without rows. */
-const noRows = utf8('\\z\n');
+export const noRows = utf8('\\z\n');
 
 /**
  * The largest table becomes the input. The others are read immediately, and linked into the program.
  * @param sources - Those with `data` are data sets.
+ * @param obstacle - Why the query does not run in stages, for a user who would expect that. It is named
+ *   if the tables are too large, and a warning then says what the receipt reveals.
  * @throws SqlError, InputError, ClientError
  */
 export async function sqlJob(
@@ -68,12 +70,9 @@ export async function sqlJob(
   sources: readonly (SqlSource & { readonly data?: unknown })[],
   given: QueryReading,
   signal?: AbortSignal,
+  obstacle?: string,
 ): Promise<SqlJob> {
-  if (sources.length === 0)
-    throw new SqlError(
-      'SQL_TABLE',
-      "the query reads no table: name a file, as in FROM 'sales.csv'",
-    );
+  checkSources(sources);
   const version = knownEngine(engine)?.version ?? currentSqlVersion;
   const { select } = openReader({ query, version, options: given });
   const sizes = sources.map(({ files }) => bytesOf(select(files).files));
@@ -82,13 +81,14 @@ export async function sqlJob(
     large.data !== undefined && version !== legacySqlVersion
       ? { ...given, allColumns: true }
       : given;
-  const request = { query, version, options };
+  const request = { query, version, options, obstacle };
   const linked: SmallTable[] = [];
   for (const source of sources.filter((one) => one !== large))
     linked.push(await smallTable(request, source, signal));
   let plan: SqlPlan | null = null;
   const input = sqlInput(request, large, linked, (made) => {
     plan = made;
+    return obstacle === undefined ? [] : disclosureWarning(made);
   });
   return {
     program: withTables(engine, linked),
@@ -96,6 +96,26 @@ export async function sqlJob(
     inputName: large.name,
     explanation: () => plan?.explanation ?? [],
   };
+}
+
+/** @throws SqlError SQL_TABLE */
+export function checkSources(sources: readonly SqlSource[]): void {
+  if (sources.length > 0) return;
+  throw new SqlError('SQL_TABLE', "the query reads no table: name a file, as in FROM 'sales.csv'");
+}
+
+type SingleJobQuery = VersionedQuery & { readonly obstacle?: string | undefined };
+
+export function tooLargeForOneJob(reason: string, obstacle: string | undefined): SqlError {
+  const advice = obstacle === undefined ? '' : `; it can run in stages, but not with ${obstacle}`;
+  return new SqlError('SQL_TOO_LARGE', `${reason}${advice}`);
+}
+
+export function disclosureWarning({ disclosure }: SqlPlan): readonly string[] {
+  if (disclosure === null) return [];
+  return [
+    `the query runs as a single job, so its receipt reveals more than the result: ${disclosure}`,
+  ];
 }
 
 /** A stream counts as the largest. */
@@ -121,7 +141,7 @@ export async function readTable(
 }
 
 export async function smallTable(
-  request: VersionedQuery,
+  request: SingleJobQuery,
   { name, files }: SqlSource,
   signal: AbortSignal | undefined,
 ): Promise<SmallTable> {
@@ -130,17 +150,18 @@ export async function smallTable(
   const read = await readTable(request, files, { signal }, async (item) => {
     bytes += item.length;
     if (bytes <= programBytesMax) return items.push(item);
-    const reason = `a query can read one large table, and others of about 3 MB in all; ${pathsOf(files)} is a second large one`;
-    throw new SqlError('SQL_TOO_LARGE', reason);
+    const reason = `a single job can read one large table, and others of about 3 MB in all; ${pathsOf(files)} is a second large one`;
+    throw tooLargeForOneJob(reason, request.obstacle);
   });
   return { name, ...read.reader.table(), rows: joinBytes(items), read };
 }
 
+/** @param planned - Receives the plan, and returns further warnings. */
 export function sqlInput(
-  request: VersionedQuery,
+  request: SingleJobQuery,
   { name, files: found }: SqlSource,
   linked: readonly SmallTable[],
-  planned: (plan: SqlPlan) => void = () => {},
+  planned: (plan: SqlPlan) => readonly string[] = () => [],
 ): JobInput {
   const { query, options } = request;
   const { files, notes: skipped } = openReader(request).select(found);
@@ -151,11 +172,11 @@ export function sqlInput(
       query,
       [{ name, columns: names.map((one) => ({ name: one, type: 'text' })) }, ...linked],
       request.version,
-    );
+    ) ?? (options.oneItem ? 'it runs on one item' : null);
   const checkSplit = (why: string | null): void => {
     if (why === null) return;
     const reason = `the query cannot be split (${why}), and ${pathsOf(files)} has more than the ${itemBytesMax / 2 ** 20} MiB of rows that can run whole`;
-    throw new SqlError('SQL_TOO_LARGE', reason);
+    throw tooLargeForOneJob(reason, request.obstacle);
   };
   const whyWholeSoFar = (names: readonly string[]): string | null => {
     try {
@@ -168,10 +189,8 @@ export function sqlInput(
   };
   const concluded = (plan: SqlPlan, table: ReadTable, rows: number) => {
     const input = { name, ...table.reader.table(), read: table };
-    const notes = [...checkTables(plan, [input, ...linked], options), ...plan.warnings];
-    planned(plan);
-    const rest = table.reader.isPartial?.() ? '; other columns are not read' : '';
-    const reading = `${name}: ${rows} ${rows === 1 ? 'row' : 'rows'}${usedColumns(plan, input)}${rest}`;
+    const notes = [...checkTables(plan, [input, ...linked], options), ...planned(plan)];
+    const reading = readingLine(plan, input, rows);
     return { parameters: plan.parameters, notes, reading, isReformed: true };
   };
   const read: JobInput['read'] = async (job, keep) => {
@@ -245,7 +264,7 @@ export function sqlInput(
   return { files, read, cutter };
 }
 
-type TableSummary = {
+export type TableSummary = {
   readonly columns: unknown;
   readonly notes: readonly string[];
   readonly rows: number;
@@ -254,7 +273,20 @@ type TableSummary = {
 /** Maximum number of columns that a note lists. */
 const namedCountMax = 12;
 
-function usedColumns({ uses }: SqlPlan, { name: table, columns }: SqlTable): string {
+type PlannedUses = Pick<SqlPlan, 'uses' | 'warnings'>;
+
+/** One line with the number of rows of a table, and the columns that the query reads. */
+export function readingLine(
+  plan: PlannedUses,
+  table: SqlTable & { readonly read: ReadTable },
+  rows: number,
+): string {
+  const rest = table.read.reader.isPartial?.() ? '; other columns are not read' : '';
+  const line = `${table.name}: ${rows} ${rows === 1 ? 'row' : 'rows'}${usedColumns(plan, table)}${rest}`;
+  return line.replaceAll('\n', '\\n');
+}
+
+function usedColumns({ uses }: PlannedUses, { name: table, columns }: SqlTable): string {
   const used = columns.filter(({ name }) =>
     uses.some((one) => one.table === table && one.column === name),
   );
@@ -264,9 +296,9 @@ function usedColumns({ uses }: SqlPlan, { name: table, columns }: SqlTable): str
     : `; ${named.join(', ')}${used.length > namedCountMax ? ', …' : ''}`;
 }
 
-/** @returns The warnings about the tables. @throws SqlError */
-function checkTables(
-  { uses }: SqlPlan,
+/** @returns The warnings about the tables and the query. @throws SqlError */
+export function checkTables(
+  { uses, warnings: ofQuery }: PlannedUses,
   tables: readonly Omit<SmallTable, 'rows'>[],
   { types = {}, dateFormat = {} }: QueryReading,
 ): readonly string[] {
@@ -286,5 +318,5 @@ function checkTables(
   const warnings = tables.flatMap(
     ({ name, read }) => read?.reader.check(uses.filter(({ table }) => table === name)) ?? [],
   );
-  return [...tables.flatMap(({ read }) => fewNotes(read?.notes ?? [])), ...warnings];
+  return [...tables.flatMap(({ read }) => fewNotes(read?.notes ?? [])), ...warnings, ...ofQuery];
 }

@@ -2,7 +2,7 @@
 
 import { type RunEvent, runJob } from '../../node/client/jobs/generator.ts';
 import { fetchProgram } from '../../node/client/jobs/named-program.ts';
-import { runSql, type SqlRequest } from '../../node/client/jobs/sql/generator.ts';
+import { queryEvents, type SqlRequest } from '../../node/client/jobs/sql/generator.ts';
 import { executorHost } from '../../node/client/verify/host.ts';
 import { type VerifyReport, verifyFile } from '../../node/client/verify/verify.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';
@@ -81,7 +81,7 @@ async function perform(task: PageTask, post: (answer: TaskAnswer) => void): Prom
       };
       const events =
         'query' in work
-          ? runSql({ ...sqlRequest(work), name }, options)
+          ? queryEvents({ ...sqlRequest(work), name }, options)
           : runJob({ ...work, name }, options);
       for await (const event of events) post({ kind: 'event', event });
       return { kind: 'ran' };

@@ -5,7 +5,15 @@
 
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
@@ -333,8 +341,15 @@ test.each([
   ["select x from 'none.csv'", 3, /INPUT_NOT_FOUND/],
   ['select 1', 2, /reads no table/],
   ["select sum(big) from 'odd.csv'", 8, /SQL_FAILED .*integer overflow.*Nothing was submitted/s],
-  ["select k, rank() over (order by k) from 'large.csv'", 2, /cannot be split.*SQL_TOO_LARGE/s],
-  ["select count(*) from 'large.csv' a join 'large2.csv' b using (k)", 2, /second large one/],
+  [
+    "select k, rank() over (order by k) from 'large.csv'",
+    2,
+    /SQL_TOO_LARGE.*Nothing was submitted/s,
+  ],
+  ["select count(*) from 'large.csv' a join 'large2.csv' b using (k)", 2, /SQL_TOO_LARGE/],
+  ["select json('{' || a.x) from 'odd.csv' a, './odd.csv' b", 8, /SQL_FAILED .*malformed JSON/],
+  ["describe select x from 'odd.csv'", 2, /DESCRIBE takes one table/],
+  ["describe 'odd.csv' a, 'odd.csv' b", 2, /DESCRIBE takes one table/],
 ])('%s is refused', async (query, exitCode, message) => {
   put('odd.csv', `x,big\n1,${2n ** 62n}\n2,${2n ** 62n}\n3o,1\n`);
   if (query.includes('large'))
@@ -383,6 +398,92 @@ test('handles an empty table and standard input, and refuses an --out that overw
     '--explain',
   ]);
   expect(out).toMatch(/^bare\.csv: 0 rows; a text, b text; 1 item\n./);
+});
+
+describe('a query in stages', { timeout: 180_000 }, () => {
+  const query = "select count(*) as n from 'left.csv' join 'right.csv' using (id)";
+  beforeAll(() => {
+    const rows = Array.from({ length: 20_000 }, (_, at) => `${at},${'x'.repeat(220)}\n`).join('');
+    for (const name of ['left.csv', 'right.csv']) put(name, `id,note\n${rows}`);
+  });
+  const fieldsOf = (value: unknown, path = ''): string[] =>
+    value === null || typeof value !== 'object'
+      ? [path]
+      : Array.isArray(value)
+        ? fieldsOf(value[0], path)
+        : Object.entries(value).flatMap(([name, one]) => fieldsOf(one, `${path}.${name}`));
+
+  test('has the JSON fields of a single job, and costs about what --explain says', async () => {
+    const single = await anwansi([
+      'sql',
+      `select count(*) from '${put('one.csv', 'a\n1\n')}'`,
+      '--json',
+    ]);
+    const { document, err } = await anwansi([
+      'sql',
+      query,
+      '--json',
+      '--subtasks',
+      '2',
+      '--spare',
+      '0',
+    ]);
+    const { rows, stages, fuel } = document.data;
+    expect(rows).toEqual([[20_000]]);
+    expect(fieldsOf(document.data)).toEqual(expect.arrayContaining(fieldsOf(single.document.data)));
+    expect(err.match(/^stage: /gm)).toHaveLength(stages.length);
+    const explained = await anwansi(['sql', query, '--explain', '--nodes', '4', '--json']);
+    const { estimate } = explained.document.data;
+    expect(estimate).toMatchObject({
+      sampled: [],
+      stages: stages.map(({ label }: { label: string }) => ({ label })),
+    });
+    expect(Math.abs(Math.log2(estimate.tokens / fuel.total))).toBeLessThan(1);
+  });
+
+  test('is explained from a sample if its table is large', async () => {
+    put('many.csv', `k,note\n${`1,${'x'.repeat(9_997)}\n`.repeat(8_000)}`);
+    const around =
+      "with g as (select k, count(distinct substr(note, 1, 1)) n from 'many.csv' group by 1) select * from g where n > 0";
+    const { out } = await anwansi(['sql', around, '--explain']);
+    expect(out).toMatch(/^stage 1: .*; 77 items, .*64 of the 77 items of many\.csv/ms);
+    expect(await rowsOf("select k, count(*) from 'many.csv' group by 1", '--local')).toEqual([
+      [1, 8_000],
+    ]);
+  });
+
+  test.each([
+    "select l.id % 3, avg(l.id), group_concat(iif(l.id < 9, r.id, null)) from 'left.csv' l join 'right.csv' r using (id) group by 1",
+    "select id % 3, sum(id / 7.0) from 'left.csv' group by 1",
+    "select id from 'left.csv' limit 3",
+  ])('--local gives the rows of the network for %s', async (text) => {
+    expect(await rowsOf(text, '--local')).toEqual(await rowsOf(text));
+  });
+});
+
+test('--local, --file and DESCRIBE need no network, and save no receipt', async () => {
+  const unreachable = () => Promise.reject(new Error('a network was requested'));
+  const command = sqlOn({ start: unreachable, find: unreachable });
+  const folder = dirname(
+    join(directory, put('alone/t.csv', 'day,paid,total\n2024-01-31,true,1.50\n')),
+  );
+  put('alone/q.sql', "\ufeff-- A comment\r\nselect total from 't.csv';\r\n");
+  const run = (...words: string[]) => runWords([command], ['sql', ...words], { directory: folder });
+  expect((await run('--file', 'q.sql', '--local')).out).toBe('total\n1.5\n');
+  for (const text of ["describe 't.csv'", "DESCRIBE SELECT * FROM 't.csv';"])
+    expect((await run(text)).out).toBe(
+      'column_name,column_type\nday,date\npaid,boolean\ntotal,decimal\n',
+    );
+  expect(readdirSync(folder).sort()).toEqual(['q.sql', 't.csv']);
+  for (const [exitCode, ...words] of [
+    [1, '--file', 'q.sql'],
+    [2],
+    [2, 'select 1', '--file', 'q.sql'],
+    [2, '--file', 'q.sql', '--local', '--receipt', 'r'],
+    [3, '--file', 'missing.sql'],
+    [8, "select json('{' || total) from 't.csv'", '--local'],
+  ] as const)
+    expect((await run(...words)).exitCode, words.join(' ')).toBe(exitCode);
 });
 
 test.each(['README.md', 'docs/sql.md'])(

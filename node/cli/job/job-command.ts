@@ -1,7 +1,8 @@
 /** Runs `run`, `sql` or `exec`: opens a network, and passes the engine's work through the pipeline. */
 import { defaultRules, featuresOf } from '../../../protocol/versions.ts';
 import type { Client } from '../../client/http/http.ts';
-import type { EngineContext, JobWork } from '../../client/jobs/engine.ts';
+import type { EngineWork } from '../../client/jobs/arrangement.ts';
+import type { EngineContext } from '../../client/jobs/engine.ts';
 import type { Emit } from '../../client/jobs/events.ts';
 import { checkPlan, runPipeline } from '../../client/jobs/pipeline.ts';
 import type { JobPlan } from '../../client/jobs/plan.ts';
@@ -26,7 +27,7 @@ import { saveAndPrint } from './save-receipt.ts';
 export type JobCommand = {
   /** The job's arguments for `program check` and `program bench`, which are used in hints. */
   readonly named: NamedJob;
-  readonly prepare: (engine: EngineContext) => Promise<JobWork>;
+  readonly prepare: (engine: EngineContext) => Promise<EngineWork>;
   /** Converts the verified result to the output that is printed or written to `--out`. */
   readonly present?: Present;
 };
@@ -85,7 +86,12 @@ async function seatsOf({ url, status }: Client, { output, signal }: Context): Pr
   return seats;
 }
 
-function planOf(work: JobWork, values: JobValues, seats: number, context: Context): JobPlan {
+function planOf(
+  work: EngineWork,
+  values: JobValues,
+  seats: number,
+  context: Context,
+): JobPlan & EngineWork {
   const { since, receipt, feeMax } = values;
   return {
     ...work,
@@ -122,7 +128,7 @@ async function checkTargets(
 
 async function connectEmbedded(
   start: JobNetworks['start'],
-  { tier, data }: JobPlan,
+  { tier, data, stores = data?.stores ?? [] }: JobPlan,
   values: Pick<JobValues, 'seed' | 'rules' | 'unchecked'> & ReturnType<typeof checkFaults>,
   context: Context,
 ): Promise<JobConnection> {
@@ -134,7 +140,6 @@ async function connectEmbedded(
     );
   // Imported late, because only an embedded network needs the code of a node.
   const { embeddedConnection } = await import('./embedded-network.ts');
-  const stores = data?.stores ?? [];
   const network = await start({ seats, faulty, fault, seed, looking, rules, stores }, context);
   return embeddedConnection(network, context);
 }

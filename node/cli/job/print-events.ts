@@ -28,6 +28,7 @@ import {
   unlookedLine,
   untestedLines,
 } from './print-laws.ts';
+import { stagePrinter, stoppedStages } from './print-stages.ts';
 
 export type JobPrinter = {
   readonly emit: Emit;
@@ -75,6 +76,8 @@ export function jobPrinter(named: NamedJob, context: Context): JobPrinter {
       const hint = refutedHint(code, named);
       return new CliError({ code, message, hint, exitCode: exitCodes.refuted }, { cause: error });
     }
+    if (error instanceof JobError && error.detail.stopped !== undefined)
+      return stoppedStages(error, output);
     if (!(error instanceof ClientError)) return toldError(error);
     if (error.detail.code === 'JOB_REFUSED') return refused(error.detail.refusal);
     if (output.json && 'failure' in error.detail) {
@@ -102,6 +105,12 @@ type StepPrinter = {
 function stepPrinter(connection: JobConnection, context: Context): StepPrinter {
   const { output } = context;
   const leave = leaving(connection.url, context);
+  const stages = stagePrinter(connection, context);
+  const warned = new Set<string>();
+  const warnOnce = (text: string): void => {
+    if (!warned.has(text)) output.warn(text);
+    warned.add(text);
+  };
   /** The job that is being followed. `drawnMs` is the time at which it was first seen running. */
   let followed: { id: Uint8Array; drawnMs: number | null } | null = null;
   let progress: ReturnType<Output['progress']> | null = null;
@@ -111,6 +120,11 @@ function stepPrinter(connection: JobConnection, context: Context): StepPrinter {
   };
   const print: StepPrinter['print'] = (event) => {
     switch (event.kind) {
+      case 'stage':
+        if (event.step.kind === 'prepared')
+          printPrepared(event.step.prepared, connection, { ...output, warn: warnOnce });
+        if (event.step.kind === 'renewed') output.warn(renewalText(event.step.renewal));
+        return stages.print(event);
       case 'prepared':
         return printPrepared(event.prepared, connection, output);
       case 'submitting':
@@ -145,11 +159,11 @@ function stepPrinter(connection: JobConnection, context: Context): StepPrinter {
     }
   };
   const during: StepPrinter['during'] = async (running, refusal) => {
-    const advised = running.catch(async (error: unknown) => {
+    const advised = running.finally(stages.end).catch(async (error: unknown) => {
       endProgress();
-      throw followed === null
-        ? await refusal(error)
-        : lostSightOf(error, followed.id, connection, context);
+      if (followed !== null) throw lostSightOf(error, followed.id, connection, context);
+      const stage = stages.running();
+      throw await refusal(stage === null ? error : lostSightOf(error, stage, connection, context));
     });
     const outcome = await leave.during(advised);
     leave.over();
@@ -167,7 +181,7 @@ function printPrepared(
   output.detail(limitsText(job, gateway.genesis, gateway.seats));
   if (job.tier === 'none')
     output.warn('nothing is checked (--loss none): one validator runs each share of the job');
-  if (reading != null) output.note(reading);
+  reading?.split('\n').forEach(output.note);
   for (const note of notes) output.warn(note);
 }
 

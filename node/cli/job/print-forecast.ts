@@ -67,7 +67,7 @@ export function refusedJob(
   return failureError({ code, message: error.message, lines, isPaid: false }, explanation, error);
 }
 
-const unpaidLine = 'Nothing was submitted, and nothing is paid.';
+export const unpaidLine = 'Nothing was submitted, and nothing is paid.';
 
 /** The description of a failure for any program, with lines of advice. */
 type GeneralFailure = {

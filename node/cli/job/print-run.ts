@@ -14,6 +14,7 @@ import type { JobConnection } from './embedded-network.ts';
 import { tellDissent } from './print-dissent.ts';
 import type { NamedJob } from './print-forecast.ts';
 import {
+  type Bill,
   billOf,
   billText,
   escrowOf,
@@ -65,8 +66,9 @@ export async function tellRun(
   const { output } = context;
   const { conclusion, audit, prepared } = job;
   const { job: terms } = prepared.signed;
+  const printLane = job.staged === undefined ? output.note : output.detail;
   for (const finding of conclusion.findings.filter(({ check }) => check === 'lane'))
-    output.note(`lane ${finding.lane}: ${finding.because}`);
+    printLane(`lane ${finding.lane}: ${finding.because}`);
   if (conclusion.verdict !== 'verified') {
     const deciding = conclusion.findings.find(({ code }) => code === conclusion.code);
     throw new CliError({
@@ -84,9 +86,9 @@ export async function tellRun(
     audit.assurance === null || terms.tier === 'none'
       ? null
       : await tellDissent(job.node, terms, audit.assurance, context);
-  const bill = billOf(audit, job.genesis);
+  const bill = totalBill(job);
   if (bill !== null) output.note(billText(bill));
-  if (prepared.renewals > 0)
+  if (partsOf(job).some((part) => part.prepared.renewals > 0))
     output.note('not counted: what earlier submissions of the job cost, if a block included them');
   if (unkept === null)
     output.note(
@@ -137,6 +139,45 @@ export function failureOf(writing: Promise<void>, hint: string): Promise<CliErro
   );
 }
 
+type PaidJob = Pick<FinishedJob, 'prepared' | 'record' | 'audit'>;
+
+/** The job itself, or the jobs of all its stages. */
+function partsOf(job: FinishedJob): readonly PaidJob[] {
+  return job.staged?.paid.map((part) => ({ ...part, audit: part.audited!.audit })) ?? [job];
+}
+
+function totalBill(job: FinishedJob): Bill | null {
+  return partsOf(job)
+    .map(({ audit }) => billOf(audit, job.genesis))
+    .reduce(
+      (a, b) =>
+        a &&
+        b && {
+          mapFuel: a.mapFuel + b.mapFuel,
+          ...(b.paidFuel !== undefined && { paidFuel: (a.paidFuel ?? a.mapFuel) + b.paidFuel }),
+          paid: a.paid + b.paid,
+          entryFee: a.entryFee + b.entryFee,
+          total: a.total + b.total,
+          isExact: a.isExact && b.isExact,
+        },
+    );
+}
+
+/** The lanes of several jobs are numbered consecutively. */
+function workDocument(parts: readonly PaidJob[], executions: number | null) {
+  const counts = { items: 0, subtasks: 0, lanes: 0 };
+  const seats = parts.flatMap(({ record, audit }) => {
+    const first = counts.lanes;
+    counts.items += record.items;
+    counts.subtasks += record.subtasks;
+    counts.lanes += record.plan!.lanes;
+    return (audit.lanes ?? []).flatMap(({ lane, seats }) =>
+      seats.map((seat) => ({ lane: first + lane, ...seat })),
+    );
+  });
+  return { ...counts, executions, seats };
+}
+
 function document(
   job: FinishedJob,
   networkMs: number,
@@ -146,7 +187,8 @@ function document(
 ) {
   const { record, audit, prepared, conclusion, executedItems, timings } = job;
   const { assurance } = audit;
-  const plan = record.plan!;
+  const parts = partsOf(job);
+  const included = Math.min(...parts.map((part) => part.record.includedHeight));
   const { job: terms } = prepared.signed;
   return {
     job: hex(prepared.id),
@@ -166,19 +208,11 @@ function document(
             perLane: assurance.perLane,
             validators: assurance.validators,
           },
-    work: {
-      items: record.items,
-      subtasks: record.subtasks,
-      lanes: plan.lanes,
-      executions: executedItems,
-      seats: (audit.lanes ?? []).flatMap(({ lane, seats }) =>
-        seats.map((seat) => ({ lane, ...seat })),
-      ),
-    },
+    work: workDocument(parts, executedItems),
     fuel: {
       limits: limitsOf(terms),
       measured: measuredDocument(prepared.measured),
-      ...(billOf(audit, job.genesis) ?? {
+      ...(totalBill(job) ?? {
         mapFuel: null,
         paid: null,
         entryFee: null,
@@ -186,15 +220,26 @@ function document(
         isExact: null,
       }),
       fee: terms.fee,
-      escrow: escrowOf(terms, job.genesis, plan.seats),
+      escrow: parts.reduce(
+        (sum, part) =>
+          sum + escrowOf(part.prepared.signed.job, job.genesis, part.record.plan!.seats),
+        0n,
+      ),
     },
     failure: conclusion.failure,
     receipt: { file: receiptFile, bytes: job.receipt.length },
     heights: {
-      included: record.includedHeight,
-      drawn: record.includedHeight + 1,
+      included,
+      drawn: included + 1,
       settled: record.ended,
     },
     timings: { networkMs, ...timings },
+    ...(job.staged && {
+      stages: job.staged.stages.map(({ label, inputs, jobs }) => ({
+        label,
+        inputs,
+        jobs: jobs.map((one) => hex(one.prepared.id)),
+      })),
+    }),
   };
 }

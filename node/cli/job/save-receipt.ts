@@ -111,9 +111,11 @@ async function printEnded(
     tables = await saveTables(plan, receiptFile);
   });
   const again =
-    url === null
-      ? 'Its network ended with this command: run the job again for a receipt.'
-      : `The node has it: anwansi job receipt ${hex(id)} --out FILE --api ${url}`;
+    ended.staged !== undefined
+      ? 'No node has the receipt of all stages: run the query again for a receipt.'
+      : url === null
+        ? 'Its network ended with this command: run the job again for a receipt.'
+        : `The node has it: anwansi job receipt ${hex(id)} --out FILE --api ${url}`;
   const unkept = await failureOf(saving, again);
   const verify = verifyLine(receiptFile, trustWord(connection.trust, values.trust), audited.audit);
   const verifying = tables === null ? verify : `${verify} --table ${tables}`;
@@ -123,7 +125,12 @@ async function printEnded(
     node,
     url,
     genesis: gateway.genesis,
-    executedItems: executed?.(id).items ?? null,
+    executedItems:
+      executed &&
+      (ended.staged?.paid ?? [ended]).reduce(
+        (sum, { prepared }) => sum + executed(prepared.id).items,
+        0,
+      ),
     explanation: plan.explain && explanation,
   };
   const outFile = values.out ?? null;

@@ -1,55 +1,78 @@
-/** Converts the options of `sql` to a request for the engine of queries, and runs or explains it. */
+/** Converts the options of `sql` to a request for the engine of queries, and runs it where they say. */
 
+import { parameterBytesMax } from '../../../protocol/params.ts';
 import type { EngineContext } from '../../client/jobs/engine.ts';
-import { type QueryRequest, queryWork } from '../../client/jobs/sql/work.ts';
-import { oneLine } from '../../text.ts';
+import type { QueryRequest } from '../../client/jobs/sql/open-query.ts';
+import { queryWork } from '../../client/jobs/sql/work.ts';
+import { readBounded } from '../../files.ts';
+import { ClientError } from '../../program/error.ts';
+import { savedText } from '../../saved-text.ts';
+import { describedQuery } from '../../sql/describe.ts';
 import { toldError } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
-import { exitCodes } from '../frame/error.ts';
-import { type ReadValues, readOptionsOf } from '../frame/read-options.ts';
+import { usageError } from '../frame/error.ts';
+import { readOptionsOf } from '../frame/read-options.ts';
 import { engineContext, runJobCommand } from './job-command.ts';
-import type { JobNetworks, JobValues } from './job-options.ts';
+import type { JobNetworks } from './job-options.ts';
 import { jobPrinter } from './print-events.ts';
-import { type OutputValues, presenter } from './sql-output.ts';
+import type { SqlValues } from './sql-local.ts';
+import { presenter } from './sql-output.ts';
 import { sourcesOf } from './sql-sources.ts';
 
-export type SqlValues = JobValues &
-  ReadValues &
-  OutputValues & { readonly table: readonly string[] };
+type GivenValues = Omit<SqlValues, 'query'> & {
+  readonly query: string | undefined;
+  readonly file: string | undefined;
+  readonly local: boolean;
+  readonly explain: boolean;
+};
 
 const named = { program: 'sql', input: [], params: undefined };
 
 export async function runQuery(
-  values: SqlValues,
+  given: GivenValues,
   context: Context,
   networks: JobNetworks,
 ): Promise<number> {
-  const prepare = (engine: EngineContext) => queryWork(requestOf(values, context), engine);
-  const present = await presenter(values, context);
-  return runJobCommand(context, values, { named, prepare, present }, networks);
+  const values = { ...given, query: await queryText(given) };
+  const described = describedQuery(values.query);
+  const request = requestOf({ ...values, query: described ?? values.query }, context);
+  if (described === null && !values.local && !values.explain) {
+    const prepare = (engine: EngineContext) => queryWork(request, engine);
+    const present = await presenter(values, context);
+    return runJobCommand(context, values, { named, prepare, present }, networks);
+  }
+  const run =
+    described !== null
+      ? (await import('./sql-local.ts')).describeTable
+      : values.explain
+        ? (await import('./sql-explain.ts')).explainQuery
+        : (await import('./sql-local.ts')).runLocalQuery;
+  const engine = engineContext(values, jobPrinter(named, context).emit, context);
+  return run({ request, values, engine }, context).catch(async (error: unknown) => {
+    throw await toldError(error);
+  });
 }
 
-export async function explainQuery(values: SqlValues, context: Context): Promise<number> {
-  const { output, signal } = context;
-  const engine = engineContext(values, jobPrinter(named, context).emit, context);
-  const { program, input, explanation } = await queryWork(requestOf(values, context), engine).catch(
-    async (error: unknown) => {
-      throw await toldError(error);
-    },
+/** The longest query, at four bytes for each character. */
+const fileBytesMax = 4 * parameterBytesMax;
+
+async function queryText({ query, file }: GivenValues): Promise<string> {
+  if (file === undefined && query !== undefined) return query;
+  if (file === undefined || query !== undefined)
+    throw usageError(
+      file === undefined
+        ? "missing required argument 'query'"
+        : 'a query and --file exclude each other',
+      'Give the query as an argument, or its file with --file.',
+    );
+  const bytes = await readBounded(file, fileBytesMax);
+  if (bytes === null) throw new ClientError({ code: 'INPUT_NOT_FOUND', path: file });
+  const text = bytes === 'too-long' ? null : savedText(bytes);
+  if (text !== null) return text.trimEnd();
+  throw usageError(
+    `--file ${file}: expected a query of at most ${parameterBytesMax} characters, in UTF-8`,
+    "--file is the file with the query. Name data files in the query, as in FROM 'sales.csv'.",
   );
-  let items = 0;
-  const { notes, reading } = await input.read(
-    { program: program.bytes, parameters: new Uint8Array(), signal },
-    async () => ++items,
-  );
-  notes.forEach(output.warn);
-  const lines = [`${reading}; ${items} ${items === 1 ? 'item' : 'items'}`, ...explanation()];
-  output.result(
-    { query: values.query, items, explanation: lines },
-    lines.map(oneLine).join('\n'),
-    true,
-  );
-  return exitCodes.done;
 }
 
 function requestOf(values: SqlValues, context: Context): QueryRequest {

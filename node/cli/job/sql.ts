@@ -18,7 +18,7 @@ export function sqlOn(networks: JobNetworks) {
       ],
       [
         `anwansi sql "select c.name, sum(s.total) from 'sales/*.csv' s join 'cities.csv' c using (zip) group by 1"`,
-        'One large table, joined with small ones.',
+        'Joins, subqueries and windows over large tables run in stages, with one receipt.',
       ],
       [
         'anwansi sql "select count(*) from t" --table t=- < big.csv',
@@ -26,17 +26,28 @@ export function sqlOn(networks: JobNetworks) {
       ],
       [
         `anwansi sql "select max(x) from 'a.csv'" --explain`,
-        'Show how it is split, and run nothing.',
+        'Show the plan and an estimate of the cost, and submit nothing.',
       ],
+      [`anwansi sql "describe 'a.csv'"`, 'Show the columns of a file and their types.'],
+      ['anwansi sql --file report.sql --local', 'Try a query on this machine first.'],
     ],
     arguments: {
-      query: { kind: 'text', describe: 'One SELECT, as SQLite takes it; FROM names files.' },
+      query: {
+        kind: 'text',
+        optional: true,
+        describe: 'One SELECT, whose FROM names files; or DESCRIBE and a file.',
+      },
     },
     options: {
+      file: { kind: 'source', placeholder: 'FILE', describe: 'Read the query from this file.' },
       ...outputOptions,
+      local: {
+        kind: 'flag',
+        describe: 'Run on this machine, without a network, payment or receipt.',
+      },
       explain: {
         kind: 'flag',
-        describe: 'Read the files, show how the query is split, and run nothing.',
+        describe: 'Show the plan and an estimate of the cost, and submit nothing.',
       },
       table: {
         kind: 'repeated',
@@ -53,8 +64,8 @@ export function sqlOn(networks: JobNetworks) {
       '--input': "Name the file in the query, as in FROM 'sales.csv', or use --table NAME=PATH.",
     },
     run: async (context, values) => {
-      const { explainQuery, runQuery } = await import('./sql-request.ts');
-      return values.explain ? explainQuery(values, context) : runQuery(values, context, networks);
+      const { runQuery } = await import('./sql-request.ts');
+      return runQuery(values, context, networks);
     },
   });
 }

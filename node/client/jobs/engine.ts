@@ -16,6 +16,8 @@ export type JobWork = Pick<
 > & {
   /** The data set that `input` reads. */
   readonly data?: DataSetInput | undefined;
+  /** The object stores of further data sets, which the engine reads itself (`arrangement.ts`). */
+  readonly stores?: DataSetInput['stores'];
   /** The proof of the table versions that `input` reads. It belongs next to the receipt. */
   readonly tables?: Uint8Array | undefined;
   /** The folder or object store prefix that receives the files of the result. */

@@ -20,6 +20,13 @@ export type JobStep =
 
 export type PipelineEvent =
   | JobStep
+  /** A step of one of several jobs, which may run at the same time. They are numbered from 1. */
+  | {
+      readonly kind: 'stage';
+      readonly number: number;
+      readonly label: string;
+      readonly step: JobStep;
+    }
   /** A remark for the user. A `detail` is only of interest for debugging. */
   | { readonly kind: 'note' | 'warning' | 'detail'; readonly text: string }
   | { readonly kind: 'laws-skipped' }

@@ -25,14 +25,14 @@ export function explainRefusal({ explain }: JobWork, error: unknown): Explanatio
   return explain({ code: error.code, isPaid: false, said: error.detail.failure.said, item: null });
 }
 
-/** The items of a data set that a job ran. */
-type RunItems = { readonly items: DataSetItems; readonly indexes: readonly number[] };
+/** Reads one item of a job, without reading those before it. */
+type ItemReader = DataSetItems['readItem'];
 
 /** Explains a verified job that has no result; empty for other jobs. */
 export async function explainFailure(
   work: JobWork,
-  { audited }: EndedJob,
-  data: RunItems | null,
+  { audited, prepared }: EndedJob,
+  reader: ItemReader | undefined,
   session: JobSession,
 ): Promise<Explanation> {
   if (work.explain === undefined || audited === null) return {};
@@ -41,25 +41,22 @@ export async function explainFailure(
   const code = failure === null ? 'RESULT_UNRENDERABLE' : failureCode(failure);
   const index = code === 'JOB_ITEM_FAILED' && failure?.subtask != null ? failure.item : null;
   // The job is paid for, so a failure here, even an interruption, must not keep its receipt from the caller.
-  const again = index === null ? null : await runItem(index, work, data, session).catch(() => null);
+  const again =
+    index === null
+      ? null
+      : await (reader?.(index) ?? readItem(index, work, session.signal))
+          .then((item) => item && runItem(item, prepared.signed.job.parameters, work, session))
+          .catch(() => null);
   return work.explain({ code, isPaid: true, said: audited.foldReason, item: null, ...again });
 }
 
-/** Runs an item on this computer. Returns null if the input has no item with that index. */
+/** Runs an item on this computer. */
 async function runItem(
-  index: number,
+  item: ReadItem,
+  parameters: Uint8Array,
   work: JobWork,
-  data: RunItems | null,
   { executor, files, signal }: JobSession,
-): Promise<Pick<JobFault, 'item' | 'said'> | null> {
-  const { item, parameters } =
-    data === null
-      ? await readItem(index, work, signal)
-      : {
-          item: await data.items.readItem(data.indexes[index]!),
-          parameters: data.items.parameters,
-        };
-  if (item === null) return null;
+): Promise<Pick<JobFault, 'item' | 'said'>> {
   const programPath = await files.write(work.program.bytes);
   const path = await files.write(item.bytes);
   try {
@@ -78,16 +75,14 @@ async function readItem(
   index: number,
   { program, parameters: given, input }: JobWork,
   signal: AbortSignal,
-): Promise<{ readonly item: ReadItem | null; readonly parameters: Uint8Array }> {
+): Promise<ReadItem | null> {
   const job = { program: program.bytes, parameters: checkParameters(given), signal };
   // A stream cannot be read a second time.
-  if (input === null || input.files.some(({ bytes }) => bytes === null))
-    return { item: null, parameters: job.parameters };
+  if (input === null || input.files.some(({ bytes }) => bytes === null)) return null;
   let count = 0;
   let item: ReadItem | null = null;
-  // Read the whole input, because the job's parameters may depend on all of it.
-  const { parameters } = await input.read(job, async (one) => {
+  await input.read(job, async (one) => {
     if (count++ === index) item = one;
   });
-  return { item, parameters };
+  return item;
 }

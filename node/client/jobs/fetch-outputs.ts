@@ -2,7 +2,7 @@
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import { subtaskItems } from '../../../protocol/job/split.ts';
 import type { Receipt } from '../../../protocol/receipt/job/receipt.ts';
-import { mapLimit, poll } from '../../async.ts';
+import { backoffMs, mapLimit, poll } from '../../async.ts';
 import { digestOf, type FileSink, type OutputFile } from '../../outputs/files.ts';
 import { isWholeValue, keptFiles } from '../../program/kept-outputs.ts';
 import { isNotFound } from '../http/error.ts';
@@ -32,7 +32,8 @@ export type FileDelivery = {
 /** Number of values fetched concurrently. Each takes up to 16 MiB of memory. */
 const fetchedAtOnce = 3;
 const defaultLagMs = 10_000;
-const retryMs = 500;
+/** A seat usually learns that within milliseconds, so the first retries come quickly. */
+const retryMs = (misses: number): number => backoffMs(misses, 10, 500);
 
 /**
  * Each file is checked against its hash in the result before it is written.
@@ -103,7 +104,12 @@ function subtasksWith(
 }
 
 /** Returns a function that fetches a value from the node, or returns null if no seat provides it. */
-function valueFetcher({ job, node, retryPolicy, lagMs = defaultLagMs }: OutputSource) {
+export function valueFetcher({
+  job,
+  node,
+  retryPolicy,
+  lagMs = defaultLagMs,
+}: Omit<OutputSource, 'receipt'>): (hash: Hex) => Promise<Uint8Array | null> {
   const { signal } = retryPolicy;
   let until: number | null = null;
   const attempt = async (hash: Hex): Promise<Uint8Array | null | undefined> => {

@@ -5,7 +5,7 @@ import type { JobState } from '../../../protocol/ledger/job-record.ts';
 import { admittedProgram } from '../../program/admitted.ts';
 import { type InputData, memoryFile } from '../../program/input.ts';
 import { programInput } from '../../reader/program-input.ts';
-import type { JobWork } from './engine.ts';
+import type { EngineWork } from './arrangement.ts';
 import type { Emit } from './events.ts';
 import { openHost } from './page-host.ts';
 import {
@@ -54,7 +54,12 @@ export type RunEvent =
   /** Job `before` was lost, for example in an outage; `job` replaces it. */
   | { readonly kind: 'renewed'; readonly job: string; readonly before: string }
   /** Always the last event. */
-  | ({ readonly kind: 'ended'; readonly job: string } & JobOutcome);
+  | ({
+      readonly kind: 'ended';
+      readonly job: string;
+      /** Warnings that arose while the stages of a query ran; absent if there are none. */
+      readonly warnings?: readonly string[];
+    } & JobOutcome);
 
 export type RunProgress = Exclude<RunEvent, { readonly kind: 'ended' }>;
 
@@ -110,7 +115,7 @@ export async function* runJob(
 }
 
 export async function* jobEvents(
-  work: JobWork,
+  work: EngineWork,
   request: JobSettings,
   options: RunOptions,
 ): AsyncGenerator<RunEvent, void, undefined> {
@@ -149,27 +154,42 @@ export async function* jobEvents(
 
 /** Runs the steps of the pipeline that need no host: the generators take no paths and test no laws. */
 async function runToEnd(
-  work: JobWork,
+  work: EngineWork,
   request: JobSettings,
   options: RunOptions,
   signal: AbortSignal,
   onEvent: (event: RunEvent) => void,
 ): Promise<void> {
   const terms = termsOf(request);
-  const emit = stepEvents(onEvent);
+  const steps = stepEvents(onEvent);
+  const warnings: string[] = [];
+  const emit: Emit = (event) =>
+    event.kind === 'warning' ? void warnings.push(event.text) : steps(event);
   const context = { host: openHost({ signal, emit }), signal, emit, option: String };
   const session = await openJobSession(options, request.name, context);
   const adversary = adversaryOf(request.adversary, session.gateway.seats);
   const plan = { ...work, ...terms, adversary, subtasks: null, isLenient: true };
-  const ended = await finishJob(await submitJob(plan, session), session);
-  onEvent({ kind: 'ended', job: hex(ended.prepared.id), ...outcomeOf(ended) });
+  const arranged = await work.arrange?.(plan, session);
+  const ended =
+    arranged?.kind === 'stages'
+      ? await arranged.run()
+      : await finishJob(await submitJob({ ...plan, ...arranged?.changes }, session), session);
+  onEvent({
+    kind: 'ended',
+    job: hex(ended.prepared.id),
+    ...outcomeOf(ended),
+    ...(warnings.length > 0 && { warnings }),
+  });
 }
 
 /** Converts steps to events; progress is reported when it changes. */
 export function stepEvents(emit: (event: RunProgress) => void): Emit {
   let last = '';
+  const stages: Emit[] = [];
   return (step) => {
     switch (step.kind) {
+      case 'stage':
+        return (stages[step.number] ??= stepEvents(emit))(step.step);
       case 'prepared': {
         const { id, items, notes: own, reading, cutFault } = step.prepared;
         const notes = cutFault == null ? own : [cutFault, ...own];

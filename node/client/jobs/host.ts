@@ -34,6 +34,18 @@ export type JobHost = {
   /** Replaces a file atomically. */
   readonly writeFile: (path: string, bytes: Uint8Array) => Promise<void>;
   readonly removeFile: (path: string) => Promise<void>;
+  readonly openScratch: () => Promise<Scratch>;
+};
+
+/** Space for data that may not fit into memory. `close` frees all of it. */
+export type Scratch = {
+  readonly store: (bytes: Uint8Array) => Promise<StoredBytes>;
+  readonly close: () => Promise<void>;
+};
+
+export type StoredBytes = {
+  /** Fills `target` with the bytes from `offset` on. */
+  readonly read: (target: Uint8Array, offset: number) => void | Promise<void>;
 };
 
 export type HostOptions = {

@@ -13,6 +13,7 @@ import { threadExecutor } from '../../executor/thread.ts';
 import { checkLimits, type FuelLimits, fuelNames } from '../../program/fuel.ts';
 import { invalidOptions, JobError, type JobErrorDetail } from '../../program/job-error.ts';
 import { trackedFiles } from '../../program/tracked-files.ts';
+import type { EngineWork } from './arrangement.ts';
 import type { EngineContext, Explanation, JobWork } from './engine.ts';
 import type { Emit } from './events.ts';
 import { explainRefusal, failureCode } from './explain-failure.ts';
@@ -51,14 +52,19 @@ export type CallOptions = JobSettings &
 export type JobUpdate =
   | RunProgress
   /** The node has the job. If you abort now, it continues, and `anwansi job result` gets its result. */
-  | { readonly kind: 'submitted'; readonly job: string }
+  | {
+      readonly kind: 'submitted';
+      readonly job: string;
+      /** What the job does, if it is one stage of a query. Only your process starts the later stages. */
+      readonly stage?: string;
+    }
   | { readonly kind: 'note' | 'warning'; readonly text: string }
   | { readonly kind: 'reading'; readonly bytes: number; readonly total: number | null }
   | { readonly kind: 'writing'; readonly files: number; readonly total: number };
 
 export type VerifiedResult = {
   readonly verdict: 'verified';
-  /** The ids of the jobs that were paid for: one, or with `since` any number. */
+  /** The ids of the jobs that were paid for: one, or with `since` or stages any number. */
   readonly jobs: readonly string[];
   readonly result: Uint8Array;
   /** Decodes the result as UTF-8. */
@@ -85,7 +91,7 @@ export function listOf<T>(given: T | readonly T[] | undefined): readonly T[] {
 }
 
 type EngineOptions = CallOptions & { readonly out?: string | undefined; readonly data?: unknown };
-type PrepareWork = (context: EngineContext) => Promise<JobWork>;
+type PrepareWork = (context: EngineContext) => Promise<EngineWork>;
 
 const sharedOptions = [
   'node',
@@ -149,7 +155,7 @@ async function runSteps(
     throw invalidOptions('out: the result does not consist of files', 'Write `result` yourself.');
   const session = await openJobSession(options, options.name, context);
   const adversary = checked(() => adversaryOf(options.adversary, session.gateway.seats));
-  const plan: JobPlan = { ...work, ...settings, adversary };
+  const plan: JobPlan & EngineWork = { ...work, ...settings, adversary };
   await checkPlan(plan, session);
   const outcome = await runPipeline(plan, session).catch((error: unknown) => {
     const { instead } = explainRefusal(work, error);
@@ -257,7 +263,8 @@ function settingsOf(options: CallOptions & { readonly data?: unknown }) {
   };
 }
 
-async function contextOf(
+/** @param warnings - Receives the warnings among the updates. */
+export async function contextOf(
   options: CallOptions & { readonly signal: AbortSignal },
   warnings: string[],
 ): Promise<EngineContext> {
@@ -297,6 +304,10 @@ function updates(report: (update: JobUpdate) => void): Emit {
         return report(event);
       case 'submitted':
         return report({ kind: 'submitted', job: hex(event.prepared.id) });
+      case 'stage':
+        if (event.step.kind === 'submitted')
+          report({ kind: 'submitted', job: hex(event.step.prepared.id), stage: event.label });
+        return steps(event);
       case 'node-away':
         return report({ kind: 'note', text: 'the node does not answer: waiting for it' });
       case 'laws-skipped':
@@ -334,7 +345,8 @@ function verifiedOf(outcome: FollowedOutcome): Verified {
     const message = `the receipt of the job does not verify: ${because}`;
     throw new JobError({ code: code ?? 'RECEIPT_UNVERIFIED', message });
   }
-  if (result !== null) return { jobs: [job], result, receipt, audit };
+  const jobs = (outcome.job.staged?.paid ?? [outcome.job]).map((paid) => hex(paid.prepared.id));
+  if (result !== null) return { jobs, result, receipt, audit };
   const general =
     failure === null
       ? unrenderable(foldReason)

@@ -1,6 +1,6 @@
 /** The host of jobs in a web page, which has no files: `#job-host` resolves to it outside Node. */
 import { invalidOptions } from '../../program/job-error.ts';
-import type { HostOptions, JobHost } from './host.ts';
+import type { HostOptions, JobHost, StoredBytes } from './host.ts';
 
 export function openHost({ emit }: HostOptions): JobHost {
   const unavailable = async (): Promise<never> => {
@@ -22,5 +22,15 @@ export function openHost({ emit }: HostOptions): JobHost {
     readFile: unavailable,
     writeFile: unavailable,
     removeFile: unavailable,
+    openScratch: async () => ({ store: storeBlob, close: async () => undefined }),
+  };
+}
+
+/** Browsers move large blobs to disk, and free a blob when nothing refers to it. */
+async function storeBlob(bytes: Uint8Array): Promise<StoredBytes> {
+  const blob = new Blob([bytes as Uint8Array<ArrayBuffer>]);
+  return {
+    read: async (target, offset) =>
+      target.set(new Uint8Array(await blob.slice(offset, offset + target.length).arrayBuffer())),
   };
 }

@@ -13,6 +13,9 @@
  * 4. Verify (`submit.ts`): fetch the receipt and audit it here, because the node is not trusted. If
  *    the job failed, `explain-failure.ts` finds out why.
  *
+ * An engine may first *arrange* its work: it reads the input, and then either describes one job, or runs
+ * steps 2 to 4 for each of several *stages* and returns one receipt for all of them.
+ *
  * With `since`, steps 2 to 4 run for each part of a data set that earlier receipts do not cover
  * (`since.ts`). Callers save the receipt first, and then fetch output files (`outputs.ts`).
  *
@@ -20,6 +23,7 @@
  * `library.ts` wraps the pipeline in a promise, and `generator.ts` in a generator.
  */
 import { checkParameters } from '../../program/input.ts';
+import type { EngineWork } from './arrangement.ts';
 import type { Explanation } from './engine.ts';
 import { explainFailure } from './explain-failure.ts';
 import type { JobPlan, JobSession } from './plan.ts';
@@ -45,7 +49,16 @@ export async function checkPlan(
 }
 
 /** Runs a plan that has passed {@link checkPlan}. @throws an error with a code; the signal's reason */
-export async function runPipeline(plan: JobPlan, session: JobSession): Promise<PipelineOutcome> {
+export async function runPipeline(
+  given: JobPlan & EngineWork,
+  session: JobSession,
+): Promise<PipelineOutcome> {
+  const startedAt = Date.now();
+  const arranged = await given.arrange?.(given, session);
+  if (arranged?.kind === 'stages')
+    return { kind: 'ended', job: await arranged.run(), explanation: {} };
+  const arrangeMs = Date.now() - startedAt;
+  const plan = { ...given, ...arranged?.changes };
   if (!plan.isLawful) {
     // The check would consume a stream, which can be read only once.
     const isStream = plan.input?.files.some(({ bytes }) => bytes === null) ?? false;
@@ -54,7 +67,9 @@ export async function runPipeline(plan: JobPlan, session: JobSession): Promise<P
   }
   const items = (await plan.data?.listItems(plan, session)) ?? null;
   const ended = async (job: EndedJob, indexes: readonly number[]): Promise<PipelineOutcome> => {
-    const explanation = await explainFailure(plan, job, items && { items, indexes }, session);
+    const readItem =
+      items === null ? arranged?.readItem : (at: number) => items.readItem(indexes[at]!);
+    const explanation = await explainFailure(plan, job, readItem, session);
     return { kind: 'ended', job, explanation };
   };
   const noteOn = (result: Uint8Array | null | undefined): void => {
@@ -67,9 +82,13 @@ export async function runPipeline(plan: JobPlan, session: JobSession): Promise<P
     return end.kind === 'bundle' ? end : ended(end.job, end.indexes);
   }
   const indexes = items?.all.map((_, index) => index) ?? [];
-  const submitted = await submitJob({ ...plan, supplied: await items?.inputOf(indexes) }, session);
+  const supplied = plan.supplied ?? (await items?.inputOf(indexes));
+  const submitted = await submitJob({ ...plan, supplied }, session);
   if (plan.detach) return { kind: 'detached', prepared: submitted.prepared };
-  const job = await finishJob(submitted, session);
+  const job = await finishJob(
+    { ...submitted, prepareMs: arrangeMs + submitted.prepareMs },
+    session,
+  );
   noteOn(job.audited?.conclusion.result);
   return ended(job, indexes);
 }

@@ -43,7 +43,13 @@ import { trySmallerCut } from '../../program/smaller-cut.ts';
 import { fetcherCount, underLoad, withOpening } from './deadlines.ts';
 import { anchored, feeMaxOf, feeNotes } from './fee.ts';
 import type { Gateway } from './gateway.ts';
-import { type CutInput, jobItems, type SuppliedInput, storeInput } from './upload-input.ts';
+import {
+  type CutInput,
+  type ItemList,
+  jobItems,
+  type SuppliedInput,
+  storeInput,
+} from './upload-input.ts';
 
 /** The submitter's options for a job. */
 export type JobOptions = {
@@ -144,7 +150,8 @@ export async function prepareJob(
   const { program, input } = options;
   const generated = isGenerated(options);
   const given = checkParameters(options.parameters);
-  const ofRewriter = rewriterFields(program, gateway.rules);
+  // Refuse a program that the network cannot run, before anything is uploaded.
+  rewriterFields(program, gateway.rules);
   const programCid = await gateway.putBlob(program.bytes, signal);
   const programPath = await gateway.file(programCid, signal);
   const requested = { ...options.freeFuel, ...options.fuel };
@@ -175,14 +182,46 @@ export async function prepareJob(
           gateway,
           (read) => (measuring = measure(read)),
         )));
-  const { parameters, items, measured, cutFault, warnings } = await (measuring ?? measure(list));
+  const found = await (measuring ?? measure(list));
+  const uploaded = { ...found, programCid, list, places: options.supplied?.places };
+  return signUploaded(options, uploaded, { gateway, keys }, signal);
+}
+
+/** A program and an input that the node has, with their measurement. */
+export type UploadedJob = Pick<PreparedJob, 'measured' | 'places'> & {
+  readonly programCid: Cid;
+  readonly parameters: Uint8Array;
+  readonly items: Pick<JobItems, 'count' | 'bytes' | 'size'>;
+  /** Null if the program generates its items. */
+  readonly list: Pick<ItemList, 'list' | 'bytes' | 'notes' | 'reading'> | null;
+  readonly cutFault?: string | null;
+  readonly warnings?: readonly string[];
+};
+
+/** Derives the limits, the deadlines and the fee of a job, and signs it. */
+export async function signUploaded(
+  options: JobOptions,
+  uploaded: UploadedJob,
+  { gateway, keys }: Pick<Submitter, 'gateway' | 'keys'>,
+  signal: AbortSignal,
+): Promise<PreparedJob> {
+  const { program } = options;
+  const {
+    programCid,
+    parameters,
+    items,
+    list,
+    measured,
+    cutFault = null,
+    warnings = [],
+  } = uploaded;
   const anchor = await gateway.anchor(signal);
   const fees = { fee: options.fee, feeMax: feeMaxOf(options, gateway) };
-  const limits = chooseLimits(requested, measured);
+  const limits = chooseLimits({ ...options.freeFuel, ...options.fuel }, measured);
   const unpaid: Job = {
     version: protocolVersion,
     rewriter: rewriterVersion,
-    ...ofRewriter,
+    ...rewriterFields(program, gateway.rules),
     costTable: costTableVersion,
     network: gateway.network as Digest,
     submitter: keys.publicKey,
@@ -229,7 +268,7 @@ export async function prepareJob(
     feeMax: fees.feeMax,
     renewals: 0,
   };
-  return { ...named, items: items.count, inputBytes, places: options.supplied?.places, ...rest };
+  return { ...named, items: items.count, inputBytes, places: uploaded.places, ...rest };
 }
 
 /** Converts the job to version 2, with subtasks and limits that keep its price low. */

@@ -26,6 +26,20 @@ export type EndedJob = {
   };
   /** Null if the job expired or was voided: then there is no receipt. */
   readonly audited: (SettledReceipt & { readonly receipt: Uint8Array }) | null;
+  /** If this is the last job of work that ran in stages. `audited` and `timings` then cover all stages. */
+  readonly staged?: {
+    readonly stages: readonly EndedStage[];
+    /** All jobs, including those that had to run again. */
+    readonly paid: readonly EndedJob[];
+  };
+};
+
+export type EndedStage = {
+  readonly label: string;
+  /** The indexes of the stages whose output it reads. */
+  readonly inputs: readonly number[];
+  /** The jobs that the receipt contains. */
+  readonly jobs: readonly EndedJob[];
 };
 
 /**
@@ -51,6 +65,12 @@ export async function submitJob(plan: JobPlan, session: JobSession): Promise<Sub
     await refuseUnkept(options, { ...first, subtasks: first.signed.job.subtasks });
   }
   if (!plan.isLenient) refuseCutDependent(plan, first);
+  return { prepared: await sendJob(first, session), prepareMs };
+}
+
+/** Submits a prepared job, and returns the job that the node accepted. */
+export async function sendJob(first: PreparedJob, session: JobSession): Promise<PreparedJob> {
+  const { emit } = session;
   emit({ kind: 'submitting', prepared: first });
   const renewing = (renewal: Renewal): void => {
     emit({ kind: 'renewed', renewal });
@@ -58,13 +78,14 @@ export async function submitJob(plan: JobPlan, session: JobSession): Promise<Sub
   };
   const prepared = await submitRenewing(first, { ...session, renewing });
   emit({ kind: 'submitted', prepared });
-  return { prepared, prepareMs };
+  return prepared;
 }
 
 /** Follows a submitted job to its end and audits its receipt. @throws as {@link followJob} does */
 export async function finishJob(
   submitted: SubmittedJob,
   session: Omit<JobSession, 'host' | 'node' | 'option'>,
+  settle: typeof settleReceipt = settleReceipt,
 ): Promise<EndedJob> {
   const { gateway, keys, signal, emit } = session;
   let latest = submitted.prepared;
@@ -88,7 +109,7 @@ export async function finishJob(
     const receipt = await gateway.receipt(prepared.id, signal);
     const trust = trustFor(prepared.signed.job, session.trust);
     const programOf = async () => prepared.program ?? null;
-    audited = { ...(await settleReceipt(receipt, trust, { ...session, programOf })), receipt };
+    audited = { ...(await settle(receipt, trust, { ...session, programOf })), receipt };
     // A valid receipt of any other job would verify too.
     const { jobId } = audited.audit;
     if (jobId !== null && !sameBytes(jobId, prepared.id)) throw otherReceipt(jobId, prepared.id);

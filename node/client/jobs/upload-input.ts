@@ -2,7 +2,7 @@
 
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { smallBlobBytesMax } from '../../../protocol/params.ts';
-import type { Files } from '../../interfaces.ts';
+import type { Files, StoredPlace } from '../../interfaces.ts';
 import type { InputOf, JobInput, ReadInput } from '../../program/input.ts';
 import { type JobItems, measuredCountMax } from '../../program/measure.ts';
 import type { Gateway } from './gateway.ts';
@@ -17,6 +17,8 @@ export type ItemList = CutInput & {
 /** An input whose items the node already has, or can locate through the `places` blob. */
 export type SuppliedInput = ItemList & {
   readonly places?: Cid | undefined;
+  /** The content of that blob: where each item is stored, or null if it was uploaded. */
+  readonly locations?: readonly (StoredPlace | null)[] | undefined;
   /** Whether the input has further items, which other jobs run. */
   readonly isPart: boolean;
 };

@@ -17,6 +17,11 @@ export type TpchQuery = {
 /** A Python with the generator: `micromamba create -p FOLDER -c conda-forge python-duckdb=1.0.0`. */
 export const tpchPython: string | undefined = process.env.TPCH_PYTHON;
 
+/** Whether to skip the tests that need it. In CI they run, and fail without it. */
+export const lacksTpch: boolean = tpchPython === undefined && !process.env.CI;
+
+export const tpchNumbers: readonly number[] = Array.from({ length: 22 }, (_, at) => at + 1);
+
 /** Writes the eight tables to a folder as `NAME.csv`, and returns the 22 queries. */
 export async function generateTpch(scale: number, folder: string): Promise<readonly TpchQuery[]> {
   if (tpchPython === undefined)

@@ -1,11 +1,12 @@
 /** Runs a SQL query on a network, from its tables to the verified rows: `runSql`. */
 
-import { admittedProgram } from '../../../program/admitted.ts';
 import { type InputData, memoryFile } from '../../../program/input.ts';
 import { SqlError } from '../../../reader/error.ts';
 import { pickReadOptions, type ReadOptions } from '../../../reader/options.ts';
+import type { SqlSource } from '../../../sql/job.ts';
 import type { SqlResult } from '../../../sql/result.ts';
 import { type JobSettings, jobEvents, type RunEvent, type RunOptions } from '../generator.ts';
+import type { QueryPreference } from './arrange.ts';
 
 export type SqlRequest = JobSettings &
   ReadOptions & {
@@ -30,20 +31,32 @@ export async function sqlEngine(): Promise<Uint8Array> {
   return (await import('../../../sql/engine.ts')).sqlEngine();
 }
 
-/** @throws SqlError with a code; the errors of `runJob` */
-export async function* runSql(
+/**
+ * A query that fits one job runs as one, and the `notes` of `prepared` say what its receipt reveals. A
+ * larger query runs in stages: each job has its events, and `ended` has the receipt of all of them.
+ * @throws SqlError with a code; JobError if a stage fails; the errors of `runJob`
+ */
+export function runSql(
   request: SqlRequest,
   options: RunOptions,
 ): AsyncGenerator<SqlEvent, void, undefined> {
+  return queryEvents(request, options, { prefersOneJob: true });
+}
+
+/** Like `runSql`, but by default the receipt reveals only the result. */
+export async function* queryEvents(
+  request: SqlRequest,
+  options: RunOptions,
+  preference: QueryPreference = {},
+): AsyncGenerator<SqlEvent, void, undefined> {
   // Loaded on demand: most users of this package never parse a query.
-  const [{ sqlFuel, sqlJob }, { parseQuery }, { readSqlResult }] = await Promise.all([
-    import('../../../sql/job.ts'),
-    import('../../../sql/parse.ts'),
+  const [{ queryWork }, { readSqlResult }, { contextOf }] = await Promise.all([
+    import('./work.ts'),
     import('../../../sql/result.ts'),
+    import('../library.ts'),
   ]);
-  const { tables } = request;
-  const query = parseQuery(request.query);
-  const sources = query.tables.map((name) => {
+  const { query, tables, engine } = request;
+  const sourceOf = (name: string): SqlSource => {
     const files = Object.hasOwn(tables, name) ? [tables[name]!].flat() : [];
     if (files.length === 0)
       throw new SqlError('SQL_TABLE', `the query reads ${name}, for which no file is given`);
@@ -54,19 +67,16 @@ export async function* runSql(
         memoryFile(data instanceof File ? data.name : nameAt(at), data),
       ),
     };
-  });
+  };
   const reading = pickReadOptions(request, (name, expected) => {
     throw new RangeError(`${name}: expected ${expected}`);
   });
-  const engine = request.engine ?? (await sqlEngine());
-  const { program, input } = await sqlJob(engine, query, sources, reading, options.signal);
-  const work = {
-    program: admittedProgram(program),
-    parameters: '',
-    input,
-    isLawful: true,
-    freeFuel: sqlFuel,
-  };
+  const filesOf = async (names: readonly string[]) => names.map(sourceOf);
+  const { signal = new AbortController().signal } = options;
+  const work = await queryWork(
+    { ...preference, query, reading, engine, filesOf, data: [], networkTables: [] },
+    await contextOf({ ...options, signal }, []),
+  );
   for await (const event of jobEvents(work, request, options))
     if (event.kind !== 'ended') yield event;
     else if (event.result === null) yield { ...event, table: null };

@@ -1,0 +1,113 @@
+/** Answers `sql --local` and DESCRIBE on this computer, without a job or a receipt. */
+import { availableParallelism } from 'node:os';
+import type { EngineContext } from '../../client/jobs/engine.ts';
+import { type LocalSession, localTables, runLocally } from '../../client/jobs/sql/local.ts';
+import { openQuery, type QueryRequest } from '../../client/jobs/sql/open-query.ts';
+import { readReported } from '../../client/jobs/sql/upload-tables.ts';
+import { resultDocument } from '../../client/verify/document.ts';
+import { createExecutor } from '../../executor/pool.ts';
+import { folderFiles } from '../../program/files.ts';
+import { privateJob, stagedPlan } from '../../sql/choose-run.ts';
+import { describedColumns } from '../../sql/describe.ts';
+import { checkTables, readingLine } from '../../sql/job.ts';
+import { tableInputs } from '../../sql/load-tables.ts';
+import { scratchFolder } from '../connection/connect.ts';
+import type { Context } from '../frame/command.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
+import type { ReadValues } from '../frame/read-options.ts';
+import { checkTarget, writeTarget } from '../frame/write-files.ts';
+import type { JobValues } from './job-options.ts';
+import { type OutputValues, presenter } from './sql-output.ts';
+
+export type SqlValues = JobValues &
+  ReadValues &
+  OutputValues & { readonly table: readonly string[] };
+
+export type LocalCommand = {
+  readonly request: QueryRequest;
+  readonly values: SqlValues;
+  readonly engine: EngineContext;
+};
+
+/** Starts a sandbox and scratch space, which end with the command. */
+export async function localSession(
+  { host, emit, signal }: EngineContext,
+  context: Context,
+): Promise<LocalSession> {
+  const folder = scratchFolder(context);
+  const scratch = await host.openScratch();
+  context.onExit(scratch.close);
+  const executor = await createExecutor({ readable: [folder] });
+  context.onExit(() => executor.close());
+  // One more item than cores, so that no core waits for the next item to be written.
+  return {
+    executor,
+    files: folderFiles(folder),
+    scratch,
+    emit,
+    signal,
+    width: availableParallelism() + 1,
+  };
+}
+
+export async function runLocalQuery(
+  { request, values, engine }: LocalCommand,
+  context: Context,
+): Promise<number> {
+  const { output } = context;
+  const print = await resultPrinter('--local', values, context);
+  const opened = await openQuery(request, engine);
+  const session = await localSession(engine, context);
+  const query = { ...opened, tables: await localTables(opened, session) };
+  const run = (await privateJob(query)) ?? stagedPlan(query);
+  run.reading.split('\n').forEach(output.note);
+  run.notes.forEach(output.warn);
+  const { result } = await runLocally(run, query, session);
+  output.note('computed on this machine only: not verified, and there is no receipt');
+  return print(result);
+}
+
+export async function describeTable(
+  { request, values, engine }: LocalCommand,
+  context: Context,
+): Promise<number> {
+  const { output } = context;
+  const print = await resultPrinter('DESCRIBE', values, context);
+  const opened = await openQuery(request, engine);
+  const input = tableInputs(opened, opened.sources)[0]!;
+  await readReported([[input, async () => undefined]], engine);
+  const table = input.described();
+  const unused = { uses: [], warnings: [] };
+  output.note(readingLine(unused, table, table.rowCount));
+  checkTables(unused, [table], opened.options).forEach(output.warn);
+  return print(describedColumns(table));
+}
+
+/** Checks the options before anything is read, and returns the function that prints the result. */
+async function resultPrinter(
+  mode: string,
+  values: SqlValues,
+  context: Context,
+): Promise<(result: Uint8Array) => Promise<number>> {
+  const needsJob = (['receipt', 'since', 'detach', 'upload'] as const).find((name) => values[name]);
+  if (needsJob !== undefined)
+    throw usageError(
+      `--${needsJob} needs a job, and ${mode} submits none`,
+      `Leave out --${needsJob}.`,
+    );
+  const { out = null } = values;
+  const present = await presenter(values, context);
+  if (out !== null) await checkTarget(out);
+  return async (result) => {
+    const { shown, fields } = await present(result, null);
+    if (out !== null) await writeTarget(out, shown);
+    const document = {
+      job: null,
+      state: 'local',
+      result: resultDocument(shown, out),
+      receipt: null,
+    };
+    context.output.result({ ...document, ...fields }, out === null ? shown : `result ${out}`);
+    return exitCodes.done;
+  };
+}

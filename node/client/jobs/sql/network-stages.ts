@@ -1,0 +1,177 @@
+/** Runs the stages of a query as jobs of a network, and joins their receipts into one. */
+import { hex } from '../../../../protocol/bytes.ts';
+import { concludeAudit, nothingRun } from '../../../../protocol/receipt/job/audit.ts';
+import { segmentLossDigits } from '../../../../protocol/receipt/job/bundle.ts';
+import { encodeStaged, stageAuditor } from '../../../../protocol/receipt/job/staged.ts';
+import type { PredictedFailure } from '../../../program/failure.ts';
+import { JobError } from '../../../program/job-error.ts';
+import { SqlError } from '../../../reader/error.ts';
+import type { StagedPlan } from '../../../sql/choose-run.ts';
+import { stageProgram } from '../../../sql/stages/engine-program.ts';
+import type { StageHost } from '../../../sql/stages/run.ts';
+import { auditStaged } from '../../verify/staged-audit.ts';
+import type { Emit } from '../events.ts';
+import { limit } from '../limited-gateway.ts';
+import type { JobPlan, JobSession } from '../plan.ts';
+import { type EndedJob, trustFor } from '../submit.ts';
+import { hostStages } from './host-stages.ts';
+import { mapItem, QueryFailure, valueOrFailure } from './sandbox.ts';
+import { paddedItemCount } from './stage-input.ts';
+import { fetchedAtOnce, runStageJob, type StageContext } from './stage-job.ts';
+import type { UploadedTable } from './upload-tables.ts';
+
+export type NetworkQuery = {
+  readonly staged: StagedPlan;
+  readonly tables: readonly UploadedTable[];
+  /** The time that reading the tables took. */
+  readonly prepareMs: number;
+  readonly shrink?: number | undefined;
+};
+
+/** Bounds the memory of uploads, and the tokens that are held in escrow together. */
+const jobsAtOnce = 8;
+
+/**
+ * Returns the last job with the receipt of all stages, or a job that ended without a receipt.
+ * @throws JobError; errors of the node
+ */
+export async function runOnNetwork(
+  query: NetworkQuery,
+  plan: JobPlan,
+  session: JobSession,
+): Promise<EndedJob> {
+  const { staged, tables, prepareMs, shrink } = query;
+  const startedAt = Date.now();
+  const shared = await sharedContext(query, plan, session);
+  const scratch = await session.host.openScratch();
+  const running = limit(jobsAtOnce);
+  const ended: EndedJob[] = [];
+  const submitted: Uint8Array[] = [];
+  let count = 0;
+  const hostFor = (signal: AbortSignal): StageHost<EndedJob> => {
+    const sandbox = { ...shared.sandbox, signal };
+    return {
+      store: scratch.store,
+      tryItem: async (parameters, item) => {
+        const mapped = await mapItem(sandbox, parameters, item);
+        const key = hex(parameters);
+        shared.sampled.set(key, [...(shared.sampled.get(key) ?? []), mapped.measured]);
+        return valueOrFailure(mapped);
+      },
+      runJob: (job, keep) => {
+        const emit = stageEvents(++count, job.label, session.emit, submitted);
+        const onEnded = (one: EndedJob): void => void ended.push(one);
+        const context = { ...shared, sandbox, onEnded, session: { ...session, signal, emit } };
+        return running(signal, () => runStageJob(job, keep, context));
+      },
+    };
+  };
+  try {
+    const { signal } = session;
+    const { claim, stages } = await hostStages(staged, tables, hostFor, {
+      signal,
+      shrink,
+      warn: (text) => session.emit({ kind: 'warning', text }),
+    });
+    const settledAt = Date.now();
+    const each = stages.map(({ jobs }) => jobs.map(({ audited }) => audited!));
+    const receipt = encodeStaged({
+      claim,
+      stages: each.map((jobs) => jobs.map((job) => job.receipt)),
+    });
+    const { audit, conclusion } = auditStaged(receipt, trustFor(plan, session.trust), {
+      audited: each.map((jobs) => jobs.map((job) => job.audit)),
+    });
+    const last = stages.at(-1)!.jobs[0]!;
+    return {
+      ...last,
+      audited: { ...last.audited!, audit, conclusion, receipt },
+      timings: { prepareMs, settleMs: settledAt - startedAt, receiptMs: Date.now() - settledAt },
+      staged: { stages, paid: ended },
+    };
+  } catch (error) {
+    const unsettled = ended.find(({ audited }) => audited === null);
+    if (unsettled !== undefined) return unsettled;
+    throw withPayment(error, ended, submitted);
+  } finally {
+    await Promise.all([scratch.close(), session.files.remove(shared.sandbox.programPath)]);
+  }
+}
+
+/** Uploads the engine, once for all jobs. */
+async function sharedContext(
+  { staged, tables }: NetworkQuery,
+  given: JobPlan,
+  { gateway, executor, files, signal, suite }: JobSession,
+): Promise<Omit<StageContext, 'session' | 'onEnded'>> {
+  // It differs from the admitted engine only by a custom section.
+  const program = { ...given.program, bytes: stageProgram(given.program.bytes) };
+  const lossExponent = given.lossExponent + (given.tier === 'none' ? 0 : segmentLossDigits);
+  const plan = { ...given, program, lossExponent };
+  const auditJob = stageAuditor(program.bytes);
+  const notes = [...staged.notes];
+  const readings = [staged.reading];
+  return {
+    plan,
+    tables,
+    programCid: await gateway.putBlob(program.bytes, signal),
+    sandbox: { executor, files, signal, programPath: await files.write(program.bytes) },
+    paddedCount: paddedItemCount(plan, gateway),
+    fetching: limit(fetchedAtOnce),
+    sampled: new Map(),
+    takeRemarks: () => ({ notes: notes.splice(0), reading: readings.pop() ?? null }),
+    settle: async (receipt, trust) => {
+      const audit = auditJob(receipt, trust, { suite, nowMs: Date.now() });
+      return {
+        ...nothingRun,
+        audit,
+        foldReason: null,
+        conclusion: concludeAudit(audit, nothingRun),
+      };
+    },
+  };
+}
+
+/** Marks the steps of a job as those of a stage, and adds its id to `submitted`. */
+function stageEvents(number: number, label: string, emit: Emit, submitted: Uint8Array[]): Emit {
+  return (step) => {
+    if (step.kind === 'submitting') submitted.push(step.prepared.id);
+    const isStep = 'prepared' in step || step.kind === 'renewed' || step.kind === 'finished';
+    emit(isStep ? { kind: 'stage', number, label, step } : step);
+  };
+}
+
+/** Adds to an error whether anything was paid for. A failed job's receipt may contain rows, so it is left out. */
+function withPayment(
+  error: unknown,
+  ended: readonly EndedJob[],
+  submitted: readonly Uint8Array[],
+): unknown {
+  if (!(error instanceof JobError || error instanceof SqlError)) return error;
+  const failed = ended.findLast(({ audited }) => audited!.audit.failure !== null);
+  const job = failed?.prepared.id ?? submitted.at(-1);
+  const stopped = {
+    jobs: submitted.map(hex),
+    failure:
+      failed?.audited?.audit.failure ?? (error instanceof QueryFailure ? predicted(error) : null),
+  };
+  return new JobError(
+    { ...error.detail, message: error.message, ...(job && { job: hex(job) }), stopped },
+    { cause: error },
+  );
+}
+
+function predicted({ call }: QueryFailure): PredictedFailure {
+  const { index: item = 0, said, fuel: limit } = call;
+  return {
+    what: 'item',
+    item,
+    class: call.class!,
+    said,
+    limit,
+    place: null,
+    lines: null,
+    tried: 1,
+    failed: 1,
+  };
+}

@@ -1,0 +1,104 @@
+/** Decides whether a query runs as one job or in stages, once its tables have been read. */
+import { joinBytes } from '../../protocol/bytes.ts';
+import { itemBytesMax, programBytesMax } from '../../protocol/params.ts';
+import { SqlError } from '../reader/error.ts';
+import { checkTables, disclosureWarning, noRows, readingLine } from './job.ts';
+import { withTables } from './linked-tables.ts';
+import type { LoadedTable } from './load-tables.ts';
+import { planQuery, type SqlPlan } from './plan.ts';
+import { stagePlanner } from './stages/plan.ts';
+import type { SqlTable } from './table.ts';
+import type { VersionedQuery } from './versions.ts';
+
+/** What the user is told about the tables: warnings, and a line with the rows and columns of each. */
+export type TableRemarks = { readonly notes: readonly string[]; readonly reading: string };
+
+export type SingleRun<Table extends LoadedTable = LoadedTable> = TableRemarks & {
+  readonly kind: 'job';
+  readonly program: Uint8Array;
+  readonly plan: SqlPlan;
+  readonly input: Table;
+  /** The job's only item, if it does not run on the items of `input`. */
+  readonly onlyItem: Uint8Array | null;
+};
+
+export type StagedPlan = TableRemarks & {
+  readonly kind: 'stages';
+  readonly planner: ReturnType<typeof stagePlanner>;
+};
+
+export type QueryTables<Table extends LoadedTable> = VersionedQuery & {
+  readonly engine: Uint8Array;
+  readonly tables: readonly Table[];
+};
+
+/** One job whose receipt reveals only the result; null if the query needs stages for that. @throws SqlError */
+export async function privateJob<Table extends LoadedTable>(
+  request: QueryTables<Table>,
+): Promise<SingleRun<Table> | null> {
+  const { query, tables, options } = request;
+  if (tables.length > 1) return null;
+  const { whyWhole, disclosure } = planQuery(query, { ...request, input: tables[0]!, linked: [] });
+  if (disclosure === null)
+    return whyWhole === null || fitsOneItem(tables[0]!) ? singleJob(request) : null;
+  return fitsOneItem(tables[0]!)
+    ? singleJob({ ...request, options: { ...options, oneItem: true } })
+    : null;
+}
+
+function fitsOneItem({ bytes }: LoadedTable): boolean {
+  return bytes <= itemBytesMax;
+}
+
+/**
+ * One job over the largest table, with the others linked into its program. Its notes say what its receipt
+ * reveals. Null if the tables are too large for that.
+ * @throws SqlError
+ */
+export async function singleJob<Table extends LoadedTable>(
+  request: QueryTables<Table>,
+): Promise<SingleRun<Table> | null> {
+  const { query, tables, options, engine } = request;
+  const input = tables.reduce((most, one) => (one.bytes > most.bytes ? one : most));
+  const others = tables.filter((table) => table !== input);
+  if (others.reduce((sum, { bytes }) => sum + bytes, 0) > programBytesMax) return null;
+  const linked = await Promise.all(
+    others.map(async (one) => ({ ...one, rows: await rowsOf(one) })),
+  );
+  const plan = planQuery(query, { ...request, input, linked });
+  if (plan.whyWhole !== null && !fitsOneItem(input)) return null;
+  let program: Uint8Array;
+  try {
+    program = withTables(engine, linked);
+  } catch (error) {
+    if (error instanceof SqlError && error.code === 'SQL_TOO_LARGE') return null;
+    throw error;
+  }
+  return {
+    kind: 'job',
+    program,
+    plan,
+    input,
+    onlyItem: input.items === 0 ? noRows : plan.whyWhole === null ? null : await rowsOf(input),
+    notes: [...checkTables(plan, [input, ...others], options), ...disclosureWarning(plan)],
+    reading: readingLine(plan, input, input.rowCount),
+  };
+}
+
+async function rowsOf({ items, item }: LoadedTable): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  for (let index = 0; index < items; index++) parts.push(await item(index));
+  return joinBytes(parts);
+}
+
+/** @throws SqlError */
+export function stagedPlan({ query, tables, options }: QueryTables<LoadedTable>): StagedPlan {
+  const described = tables.map(({ name, columns, nulls }): SqlTable => ({ name, columns, nulls }));
+  const planner = stagePlanner(query, described, options);
+  return {
+    kind: 'stages',
+    planner,
+    notes: checkTables(planner, tables, options),
+    reading: tables.map((table) => readingLine(planner, table, table.rowCount)).join('\n'),
+  };
+}
