@@ -63,7 +63,7 @@ export function storeCells(
   return { stages: [stageOf(planning, fragment, { cells })], cells, columns: columnsFor(cells) };
 }
 
-export type StoreRequest = {
+export type CellRequest = {
   readonly needed: readonly Term[];
   /** Terms that become cells too. */
   readonly keys?: readonly Term[];
@@ -74,7 +74,7 @@ export type StoreRequest = {
 export function store(
   planning: Planning,
   fragment: Fragment,
-  { needed, keys = [], order }: StoreRequest,
+  { needed, keys = [], order }: CellRequest,
 ): StoredRows {
   const stored = order === undefined && keys.every(isColumn) ? alreadyStored(fragment) : null;
   if (stored !== null) return stored;
@@ -182,7 +182,7 @@ export function partitioned(
 export function collected(
   planning: Planning,
   fragment: Fragment,
-  request: Required<StoreRequest>,
+  request: Required<CellRequest>,
   purpose: string,
 ): Fragment {
   const keys = request.keys.map(byteKey).filter(isHashable);

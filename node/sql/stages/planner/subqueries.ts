@@ -1,5 +1,7 @@
 /**
- * Plans subqueries in expressions. What does not depend on the outer row runs first and becomes a
+ * Plans subqueries in expressions.
+ *
+ * What does not depend on the outer row runs first and becomes a
  * table. The rest stays in the outer statement, as a query of that table.
  */
 import { blockOf, isLimited, limitOf, type RowLimit, type SelectBlock, tailOf } from './block.ts';
