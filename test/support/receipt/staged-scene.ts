@@ -9,7 +9,6 @@ import { stageProgram } from '../../../node/sql/stages/engine-program.ts';
 import {
   addSums,
   fillerItem,
-  itemHead,
   piecesOf,
   sumDigest,
   sumsOf,
@@ -23,7 +22,7 @@ import {
   stageParameters,
 } from '../../../node/sql/stages/stage.ts';
 import { currentSqlVersion, type SqlTable } from '../../../node/sql/table.ts';
-import { type Hex, joinBytes, utf8 } from '../../../protocol/bytes.ts';
+import { type Hex, utf8 } from '../../../protocol/bytes.ts';
 import type { Job } from '../../../protocol/job/job.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
@@ -32,14 +31,15 @@ import { issueReceipt } from '../../../protocol/receipt/job/issue.ts';
 import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { encodeStaged } from '../../../protocol/receipt/job/staged.ts';
 import { returned } from '../../node/sql/run-query.ts';
+import { closeItem, type OpenItem } from '../../node/sql/stages/local.ts';
 import { devWorld, type LedgerWorld, type WorldProgram } from '../ledger/world.ts';
 
 export const stageEngine = stageProgram(await sqlEngine());
 const engine = openProgram(stageEngine);
 
 /** @throws the engine's message if it traps */
-export function mapStage(parameters: Uint8Array, item: Uint8Array): Uint8Array {
-  return returned(mapItem(engine, parameters, item, fuelCallMax));
+export function mapStage(parameters: Uint8Array, item: Uint8Array, fuel = fuelCallMax): Uint8Array {
+  return returned(mapItem(engine, parameters, item, fuel));
 }
 
 export type PlannedQuery = StagePlan & { readonly rows: ReadonlyMap<string, Uint8Array[]> };
@@ -68,12 +68,10 @@ export async function plannedQuery(
   return { ...stagePlanner(query, tables, {}).plan(choose), rows };
 }
 
-export type LooseItem = { partitions: number[]; own: Uint8Array[]; broadcast: Uint8Array[] };
-
 /** The ways in which a submitter can deviate. Later stages are packed from whatever comes out. */
 export type Deviation = {
   /** Changes the honest items in place. They have one partition each, or else one piece each. */
-  readonly pack?: (items: LooseItem[], stage: Stage) => unknown;
+  readonly pack?: (items: OpenItem[], stage: Stage) => unknown;
   readonly items?: (items: Uint8Array[], stage: Stage) => Uint8Array[];
   readonly parameters?: (parameters: Uint8Array, stage: Stage) => Uint8Array;
 };
@@ -82,13 +80,9 @@ export function piecesIn(value: Uint8Array): Uint8Array[] {
   return piecesOf(value).map(({ offset, length }) => value.slice(offset, offset + length));
 }
 
-export function packed({ partitions, own, broadcast }: LooseItem): Uint8Array {
-  return joinBytes([itemHead(partitions, joinBytes(own).length), ...own, ...broadcast]);
-}
-
-function looseItems(stage: Stage, valuesOf: (isBroadcast: boolean) => Uint8Array[]): LooseItem[] {
+function honestItems(stage: Stage, valuesOf: (isBroadcast: boolean) => Uint8Array[]): OpenItem[] {
   const pieces = valuesOf(false).flatMap(piecesIn);
-  const item = (partitions: number[], own: Uint8Array[]): LooseItem => ({
+  const item = (partitions: number[], own: Uint8Array[]): OpenItem => ({
     partitions,
     own,
     broadcast: valuesOf(true).flatMap(piecesIn),
@@ -112,9 +106,10 @@ export function runPlanned(plan: PlannedQuery, deviation: Deviation = {}): Prove
     const digest = sumDigest(addSums(valuesOf(true).map((value) => sumsOf(value)!.written)));
     const planned = stageParameters(stage, digest, plan.claim);
     const parameters = deviation.parameters?.(planned, stage) ?? planned;
-    const loose = looseItems(stage, valuesOf);
-    if (stage.kind !== 'scan') deviation.pack?.(loose, stage);
-    const real = stage.kind === 'scan' ? plan.rows.get(scannedTable(stage))! : loose.map(packed);
+    const honest = honestItems(stage, valuesOf);
+    if (stage.kind !== 'scan') deviation.pack?.(honest, stage);
+    const real =
+      stage.kind === 'scan' ? plan.rows.get(scannedTable(stage))! : honest.map(closeItem);
     const items = [
       ...(deviation.items?.(real, stage) ?? real),
       ...(stage.kind === 'last' ? [] : [fillerItem]),
@@ -146,25 +141,23 @@ export function stagedReceipt(
   stages: readonly (readonly ProvedJob[])[],
   { world = devWorld(4), job, program }: Issuing = {},
 ): Uint8Array {
-  const signed = stages
-    .flat()
-    .map(({ parameters, root, items, values }) =>
-      world.job(
-        {
-          program: stageEngine,
-          bend: ({ leaves, value }, lane) => ({ leaves, value: value && values[lane]! }),
-          ...program,
-        },
-        {
-          parameters,
-          input: { kind: 'list', root, items },
-          cut: 'lines',
-          subtasks: values.length,
-          lossExponent: 11,
-          ...job,
-        },
-      ),
-    );
+  const signed = stages.flat().map(({ parameters, root, items, values }) =>
+    world.job(
+      {
+        program: stageEngine,
+        bend: ({ leaves, value }, lane) => ({ leaves, value: value && values[lane]! }),
+        ...program,
+      },
+      {
+        parameters,
+        input: { kind: 'list', root, items },
+        cut: 'lines',
+        subtasks: values.length,
+        lossExponent: 11,
+        ...job,
+      },
+    ),
+  );
   const receipts = world
     .run(signed)
     .map((id) => receiptCodec.encode(issueReceipt(world.pieces(id))));
