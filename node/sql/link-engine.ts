@@ -216,6 +216,12 @@ function merge(sqlite: ParsedModule, side: ParsedModule, dataAt: number) {
   return { bytes: out.written.slice(), exported };
 }
 
+/**
+ * The entries of SQLite's table with the methods of FTS5, R*Tree, `dbstat`, `sqlite_dbpage`, `sqlite_stmt`
+ * and `bytecode`. No query can name these virtual tables.
+ */
+const unusedSlots = { first: 495, count: 138, of: 640 } as const;
+
 /** Empties the functions that neither the roots nor the table can reach, to leave room for linked tables. */
 function pruned(engine: LinkableEngine, roots: readonly number[]): LinkableEngine {
   const { bytes, bodies, stubs } = engine;
@@ -225,7 +231,11 @@ function pruned(engine: LinkableEngine, roots: readonly number[]): LinkableEngin
     segment.skip(1);
     return segment.list((entry) => entry.u32());
   });
-  const reached = new Set([...roots, ...slots.flat()]);
+  expect(slots[0]!.length === unusedSlots.of, 'the known table');
+  const reached = new Set([
+    ...roots,
+    ...slots.flat().toSpliced(unusedSlots.first, unusedSlots.count),
+  ]);
   for (const index of reached) {
     const code = stubs[index] ?? bodies[index - stubs.length] ?? [];
     // Every byte that could be a call counts as one. That keeps a little more, and saves parsing.

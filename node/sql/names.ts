@@ -112,7 +112,7 @@ export function fileName({ dbName, objName }: QualifiedName): string {
 }
 
 /** SQLite's limit. */
-const columnCountMax = 2_000;
+export const columnCountMax = 2_000;
 /** Maximum nesting of expressions and queries, including through WITH. It bounds this code's stack. */
 export const depthMax = 500;
 /** Maximum column and table lookups. A short query can cause very many, which would stall verifiers. */
@@ -609,7 +609,11 @@ function unknownColumn(
 function unknownTable(scope: NameScope, qualifier: string, span: Span): SqlError {
   const known = (scope.sources ?? []).flatMap(({ qualifiers }) => qualifiers.slice(-1));
   const advice = known.length > 0 ? `, only ${known.join(', ')}` : '';
-  return errorAt('SQL_UNKNOWN_NAME', span, `FROM has no table ${qualifier}${advice}`);
+  return errorAt(
+    'SQL_UNKNOWN_NAME',
+    span,
+    `FROM has no table ${qualifier}${advice}; for a field of a nested column, write column ->> 'field'`,
+  );
 }
 
 const arithmetic = ['Add', 'Subtract', 'Multiply', 'Divide', 'Modulus'];

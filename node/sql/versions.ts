@@ -17,7 +17,7 @@ export const knownEngines: ReadonlyMap<string, KnownEngine> = new Map([
     { name: 'SQLite 3.55.0', version: 1 },
   ],
   [
-    'bafyreifdn3cunsjog677yrfedolqqorygtbcgjg6ybxb7eodv3sqxjknli',
+    'bafyreihyzid5x4wrkg46tdyzbvfqdvu4icul55vilksapvpisd4ipogc44',
     { name: 'SQLite 3.55.0', version: 2 },
   ],
 ]);

@@ -14,15 +14,10 @@ export const sqlSidePath = fileURLToPath(new URL('side.wasm', import.meta.url));
 const flags = [
   // Clang 14 writes position-independent code only for this target; nothing of Emscripten is used.
   ...['--target=wasm32-unknown-emscripten', '-fPIC', '-fvisibility=hidden', '-flto'],
-  ...['-std=gnu11', '-Wall', '-Werror', '-nostdlibinc', '-fno-ident'],
+  ...['-std=gnu11', '-O2', '-Wall', '-Werror', '-nostdlibinc', '-fno-ident'],
   ...['-mmutable-globals', '-msign-ext', '-mnontrapping-fptoint', '-msimd128'],
   ...['-fno-vectorize', '-fno-slp-vectorize', '-fno-builtin'],
 ];
-
-/** Every receipt contains the engine, so the functions that few queries spend time in are kept small. */
-const compactFiles = 'casts date-formats intervals ordered regex-compile statistics strings'
-  .split(' ')
-  .map((name) => `${name}.c`);
 
 /** The same sources and tools give the same bytes. */
 export async function buildSqlSide(): Promise<Uint8Array> {
@@ -31,13 +26,7 @@ export async function buildSqlSide(): Promise<Uint8Array> {
   const cwd = temporaryFolder('program');
   try {
     const files = (await readdir(source)).filter((name) => name.endsWith('.c')).sort();
-    const compile = (names: readonly string[], level: string) =>
-      run(clang, [...flags, level, '-c', ...names.map((name) => join(source, name))], { cwd });
-    await compile(
-      files.filter((name) => !compactFiles.includes(name)),
-      '-O2',
-    );
-    await compile(compactFiles, '-Oz');
+    await run(clang, [...flags, '-c', ...files.map((name) => join(source, name))], { cwd });
     const objects = files.map((name) => name.replace(/c$/, 'o'));
     const options = ['--experimental-pic', '-shared', '-Bsymbolic', '--gc-sections', '--strip-all'];
     await run(linker, [...options, ...objects, '-o', 'side.wasm'], { cwd });

@@ -12,6 +12,8 @@ export const constructAdvice = {
   asof: 'ASOF JOIN is not available; write a JOIN with QUALIFY row_number() OVER (PARTITION BY … ORDER BY time DESC) = 1',
   byName:
     'UNION BY NAME is not available; list the columns in the same order, with NULL for missing ones',
+  distinctWindow:
+    'a window function does not take DISTINCT; compute the aggregate with GROUP BY in a subquery, and join that',
   exceptAll:
     'INTERSECT ALL and EXCEPT ALL are not available; leave out ALL, and to keep duplicates, number them with row_number() OVER (PARTITION BY …)',
   ignoreNulls:

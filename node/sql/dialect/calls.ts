@@ -1,7 +1,7 @@
 /** Translates function calls, including those with keywords between their arguments, and windows. */
 
 import { folded } from '../syntax.ts';
-import { isWrittenAggregate } from '../types/dialect-functions.ts';
+import { dialectFunctions, isWrittenAggregate } from '../types/dialect-functions.ts';
 import { stringLiteral } from '../types/typed.ts';
 import { constructAdvice, functionAdvice } from './advice.ts';
 import { commaList, emit, type FragmentPart, type SqlFragment, sequence } from './fragment.ts';
@@ -169,7 +169,9 @@ export function readCall(scope: DialectScope, read: ExpressionReader): SqlFragme
     : isWrittenAggregate(name, args.length > 1)
       ? 'aggregate'
       : undefined;
-  return { ...sequence(call, condition, over), offset: token.offset, role };
+  if (isWindow && isDistinct) cursor.refuse(constructAdvice.distinctWindow, token);
+  const mark = dialectFunctions.has(name) ? '' : undefined;
+  return { ...sequence(call, condition, over, mark), offset: token.offset, role };
 }
 
 function readOrderedSet(

@@ -3,7 +3,14 @@ import { quoted } from '../syntax.ts';
 import { stringLiteral } from '../types/typed.ts';
 import { constructAdvice } from './advice.ts';
 import { readCall, readTypeName } from './calls.ts';
-import { commaList, emit, type FragmentPart, type SqlFragment, sequence } from './fragment.ts';
+import {
+  commaList,
+  emit,
+  type FragmentPart,
+  keyAt,
+  type SqlFragment,
+  sequence,
+} from './fragment.ts';
 import { type DialectScope, mayBeColumn } from './scope.ts';
 import { isName, type TokenCursor, unquoted } from './tokens.ts';
 
@@ -44,6 +51,12 @@ function readFromLevel(scope: DialectScope, least: number): SqlFragment {
       const { key, gap } = cursor.peek();
       // SQLite would take a subscript as an alias in brackets.
       if (gap === '' && /^\[([-\d: ]+|'.*')\]$/.test(key)) cursor.refuse(constructAdvice.subscript);
+      if (
+        gap === '' &&
+        key[0] === '[' &&
+        scope.sources.some(({ keys }) => keys.has(key.slice(1, -1)))
+      )
+        cursor.refuse(constructAdvice.subscript);
       if (cursor.sees('at', 'time', 'zone')) cursor.unsupported(constructAdvice.timeZone);
       if (key === '.') cursor.unsupported(constructAdvice.method);
       const level = precedence.get(key) ?? -1;
@@ -78,6 +91,17 @@ function readOperation(scope: DialectScope, left: SqlFragment, level: number): S
   switch (key) {
     case '::':
       return emit` cast(${left} as strict ${readTypeName(cursor)})`;
+    case '||': {
+      const parts = [left, operator, right()];
+      while (cursor.sees('||')) parts.push(cursor.next(), right());
+      // SQLite concatenates before it adds. That stays so only for operands in its own dialect.
+      if (!sequence(parts).isChanged) return sequence(parts);
+      return sequence(
+        parts.map((part) =>
+          'parts' in part && /^[-+*/%]$/.test(keyAt(part, 1)) ? emit` (${part})` : part,
+        ),
+      );
+    }
     case 'null':
     case 'isnull':
     case 'notnull':
@@ -150,8 +174,11 @@ function readOperand(scope: DialectScope): SqlFragment {
   )
     return sequence(cursor.next());
   if (!isName(cursor.peek())) cursor.mismatch('an expression');
-  const isList = listPattern.test(key) || (key === 'array' && following.key[0] === '[');
-  if (isList && !mayBeColumn(scope, unquoted(cursor.peek()))) cursor.refuse(constructAdvice.list);
+  const isList =
+    key === 'array'
+      ? /^\[[-\d']/.test(following.key)
+      : listPattern.test(key) && !mayBeColumn(scope, unquoted(cursor.peek()));
+  if (isList) cursor.refuse(constructAdvice.list);
   return (
     readInterval(scope) ??
     readTypedLiteral(scope) ??

@@ -10,7 +10,7 @@ export type SqlFragment = {
   readonly offset: number;
   readonly size: number;
   readonly depth: number;
-  /** Whether it contains a generated string. An empty string stands for tokens that were left out. */
+  /** Whether it contains a generated string. An empty one marks omitted tokens, or a function that SQLite lacks. */
   readonly isChanged: boolean;
   readonly role?: 'aggregate' | 'window' | 'subquery' | undefined;
   /** Set if it is a reference to a column. */
@@ -51,6 +51,12 @@ export function emit(
   ...parts: readonly FragmentPart[]
 ): SqlFragment {
   return sequence(strings.map((text, at) => [text, parts[at]]));
+}
+
+/** The text of a token or of a generated string among the direct parts; empty for any other part. */
+export function keyAt({ parts }: SqlFragment, at: number): string {
+  const part = parts[at] ?? '';
+  return typeof part === 'string' ? part.trim() : 'key' in part ? part.key : '';
 }
 
 export function withCommas(parts: readonly FragmentPart[]): FragmentPart {

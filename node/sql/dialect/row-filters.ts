@@ -1,13 +1,7 @@
 /** Translates QUALIFY and DISTINCT ON, which filter the rows of a SELECT, to queries around that SELECT. */
 import { folded, quoted } from '../syntax.ts';
 import type { OrderTerm } from './calls.ts';
-import {
-  emit,
-  type FragmentPart,
-  printFragment,
-  type SqlFragment,
-  withCommas,
-} from './fragment.ts';
+import { emit, type FragmentPart, keyAt, type SqlFragment, withCommas } from './fragment.ts';
 import { type DialectScope, withoutAliases } from './scope.ts';
 import type { SelectList } from './select-list.ts';
 
@@ -49,11 +43,8 @@ export function filterRows(
     return select(expr, isFirst ? name : undefined);
   });
   const reference = (expr: SqlFragment): string => {
-    cursor.spend(expr.size);
-    const position = /^\s*(\d+)$/.exec(
-      printFragment(expr).text.replace(/--.*\n|\/\*.*?\*\//g, ''),
-    )?.[1];
-    if (position !== undefined)
+    const position = expr.parts.length === 1 ? keyAt(expr, 0) : '';
+    if (/^\d+$/.test(position))
       return (
         shown[Number(position) - 1] ??
         cursor.refuse(`the result has no column ${position}`, expr, 'SQL_UNKNOWN_NAME')

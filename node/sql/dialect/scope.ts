@@ -11,6 +11,7 @@ export type KnownColumns = readonly string[] | null;
 export type TranslatedSelect = { readonly sql: SqlFragment; readonly columns: KnownColumns };
 
 export type VisibleTable = {
+  /** The names for it, in lower case. */
   readonly qualifiers: readonly string[];
   readonly columns: KnownColumns;
   /** The columns by their names in lower case. */
@@ -42,6 +43,11 @@ export function mayBeColumn(scope: DialectScope, name: string): boolean {
     if (at !== scope && at.aliases.has(key)) return true;
   }
   return key === 'true' || key === 'false';
+}
+
+/** @param key - A name in lower case; undefined for any table. */
+export function isCalled({ qualifiers }: VisibleTable, key: string | undefined): boolean {
+  return key === undefined || qualifiers.includes(key);
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Translates the list after SELECT, including `*` with EXCLUDE, REPLACE and RENAME. */
+import { columnCountMax } from '../names.ts';
 import { folded, quoted } from '../syntax.ts';
 import { readExpression, readLabel } from './expressions.ts';
 import {
@@ -8,7 +9,7 @@ import {
   sequence,
   withCommas,
 } from './fragment.ts';
-import { type DialectScope, type VisibleTable, withoutAliases } from './scope.ts';
+import { type DialectScope, isCalled, type VisibleTable, withoutAliases } from './scope.ts';
 import { readAlias } from './sources.ts';
 import { isName, unquoted } from './tokens.ts';
 
@@ -64,11 +65,10 @@ function declaredName({ cursor, sources }: DialectScope, name: string): string {
   return sources.find(({ keys }) => keys.has(key))?.keys.get(key) ?? name;
 }
 
-type StarColumn = ListedColumn & { readonly source: VisibleTable };
+/** Listing a column takes about as long as so many lookups. */
+const columnSteps = 16;
 
-function isCalled({ qualifiers }: VisibleTable, qualifier: string | undefined): boolean {
-  return qualifier === undefined || qualifiers.map(folded).includes(folded(qualifier));
-}
+type StarColumn = ListedColumn & { readonly source: VisibleTable };
 
 function starColumns(
   { cursor, sources }: DialectScope,
@@ -78,7 +78,9 @@ function starColumns(
   if (meant.length === 0 || meant.some(({ columns }) => columns === null)) return null;
   return meant.flatMap((source) =>
     source.columns!.flatMap((name) => {
-      cursor.spend(sources.length + name.length);
+      cursor.spend(
+        columnSteps + sources.length + ((name.length + (source.qualifiers[0]?.length ?? 0)) >> 3),
+      );
       const key = folded(name);
       if (qualifier === undefined && source.merged.has(key)) return [];
       const owners = sources.filter(
@@ -94,7 +96,7 @@ function starColumns(
 function readStar(scope: DialectScope, list: SelectList): FragmentPart {
   const { cursor } = scope;
   const tokens = cursor.take('*') ?? [cursor.name(), cursor.next(), cursor.next()];
-  let columns = starColumns(scope, tokens.length > 1 ? unquoted(tokens[0]!) : undefined);
+  let columns = starColumns(scope, tokens.length > 1 ? folded(unquoted(tokens[0]!)) : undefined);
   if (cursor.sees('like|ilike|similar|glob'))
     cursor.unsupported('* takes no pattern; list the columns, or write * EXCLUDE (…)');
   if (cursor.sees('except', '(')) cursor.unsupported('write * EXCLUDE (…) instead of EXCEPT');
@@ -105,7 +107,7 @@ function readStar(scope: DialectScope, list: SelectList): FragmentPart {
     const modify = (): undefined => {
       const expr = key === 'replace' ? readExpression(scope) : undefined;
       if (expr) replacements.push(cursor.expect('as') && [',', expr]);
-      const table = cursor.peek(1).key === '.' ? unquoted(cursor.name()) : undefined;
+      const table = cursor.peek(1).key === '.' ? folded(unquoted(cursor.name())) : undefined;
       cursor.take('.');
       const token = cursor.peek();
       readLabel(cursor);
@@ -113,7 +115,7 @@ function readStar(scope: DialectScope, list: SelectList): FragmentPart {
       if (columns === null) return;
       const wanted = folded(unquoted(token));
       const isMeant = ({ name, source }: StarColumn): boolean => {
-        cursor.spend(1 + (name.length >> 3));
+        cursor.spend(4 + (name.length >> 3));
         return folded(name) === wanted && isCalled(source, table);
       };
       if (!columns.some(isMeant))
@@ -132,6 +134,8 @@ function readStar(scope: DialectScope, list: SelectList): FragmentPart {
   }
   list.isOpen ||= columns === null;
   for (const column of columns ?? []) list.columns.push(column);
+  if (list.columns.length > columnCountMax)
+    cursor.refuse(`a result has at most ${columnCountMax} columns`, tokens[0], 'SQL_TOO_LARGE');
   if (!isModified) return tokens;
   if (columns === null) return ['', tokens, replacements];
   if (columns.length === 0) cursor.refuse('EXCLUDE leaves no column; remove this *', tokens[0]);

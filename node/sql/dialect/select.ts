@@ -7,6 +7,7 @@ import {
   commaList,
   emit,
   type FragmentPart,
+  keyAt,
   type SqlFragment,
   sequence,
   termsOf,
@@ -205,17 +206,14 @@ function readGroupBy(scope: DialectScope, list: SelectList): FragmentPart {
   const terms = commaList(cursor, () => {
     if (cursor.sees('grouping', 'sets')) cursor.unsupported(constructAdvice.rollup);
     const term = readExpression(scope);
-    const [open, , comma] = term.parts.map((part) =>
-      typeof part === 'object' && 'key' in part ? part.key : '',
-    );
-    return open === '(' && comma === ',' ? [' ', term.parts.slice(1, -1)] : term;
+    return keyAt(term, 0) === '(' && keyAt(term, 2) === ',' ? [' ', term.parts.slice(1, -1)] : term;
   });
   if (cursor.sees('with', 'rollup|cube')) cursor.unsupported(constructAdvice.rollup);
   return [words, terms];
 }
 
 /** Groups by each result column that depends on the row and has no aggregate. */
-function groupByAll({ cursor, sources }: DialectScope, { columns }: SelectList): string {
+function groupByAll({ cursor, sources }: DialectScope, { columns, isOpen }: SelectList): string {
   const terms = columns.map(({ expr }) => termsOf(expr));
   const isKey = (own: readonly SqlFragment[]): boolean =>
     own.length > 0 && own.every(({ role }) => role !== 'aggregate' && role !== 'window');
@@ -230,6 +228,11 @@ function groupByAll({ cursor, sources }: DialectScope, { columns }: SelectList):
     cursor.refuse(
       `GROUP BY ALL cannot tell whether to group by ${loose.column!.name}; select it as a column of its own, or list the keys`,
       loose,
+    );
+  if (grouped.size === 1 && grouped.has(undefined) && !isOpen)
+    cursor.refuse(
+      'GROUP BY ALL cannot tell whether to group by a subquery; list the keys, or leave out GROUP BY',
+      cursor.peek(-1),
     );
   const positions = terms.flatMap((own, at) => (isKey(own) ? [at + 1] : []));
   return positions.length === 0 ? '' : ` group by ${positions.join(', ')}`;

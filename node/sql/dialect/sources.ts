@@ -120,9 +120,9 @@ function readSource(scope: DialectScope): FragmentPart {
     sql = emit` (with ${own}${list} as (select * from ${sql}) select * from ${own})`;
   }
   refuseExtensions(cursor);
-  cursor.spend(columns?.length ?? 0);
+  for (const name of columns ?? []) cursor.spend(4 + (name.length >> 3));
   scope.sources.push({
-    qualifiers: alias ? [alias.name] : qualifiers,
+    qualifiers: (alias ? [alias.name] : qualifiers).map(folded),
     columns,
     keys: new Map(columns?.map((name) => [folded(name), name])),
     merged: new Set(),
@@ -150,6 +150,7 @@ function readTable(scope: DialectScope): SourceTable {
   if (!cursor.sees('(')) {
     const tokens = cursor.sees('.') ? [token, cursor.next(), cursor.name()] : [token];
     const name = tokens.map(unquoted).join('');
+    if (cursor.sees('/|-')) cursor.mismatch("a file's name in single quotes");
     const common = scope.common.get(folded(name));
     if (common !== undefined) return { sql: tokens, columns: common, qualifiers: [name] };
     if (!/\.(parquet|jsonl?)$/i.test(name))

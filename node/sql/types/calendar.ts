@@ -102,7 +102,12 @@ export function momentType({ isDate, isTime }: TypedExpr): MomentType {
 }
 
 export function isoValue(type: MomentType, text: string, rest: Partial<TypedExpr> = {}): TypedExpr {
-  return computed('iso', text, { ...rest, isDate: type === 'date', isTime: type === 'time' });
+  return computed('iso', text, {
+    ...rest,
+    isDate: type === 'date',
+    isTime: type === 'time',
+    isTimestamp: type === 'timestamp',
+  });
 }
 
 export function fromMicros(type: MomentType, micros: string): TypedExpr {

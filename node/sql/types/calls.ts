@@ -21,7 +21,6 @@ import {
   numberOperand,
   type TypeContext,
   type TypedExpr,
-  typeError,
   type ValueKind,
   withTruth,
 } from './typed.ts';
@@ -42,12 +41,6 @@ export function typeCall(name: string, args: readonly TypedExpr[], site: CallSit
   const [first, second] = args;
   if (name === 'count') return computed('integer', site.print(args.map(({ text }) => text)));
   if (name === 'nullif' && first && second && args.length === 2) return nullIf(first, second, site);
-  if (
-    /^(greatest|least)$/.test(name) &&
-    args.some(isNumber) &&
-    args.some(({ kind }) => kind === 'text')
-  )
-    typeError(site.span, `${name}() compares a number with a string: cast one of them`);
   if (name === 'format' && /^[^%]*\{[^%]*$/.test(first?.literal?.slice(0, 200) ?? ''))
     site.warn(site.span, 'format() does not replace {}; write %s, %d or %.2f');
   if (/^(min|max|greatest|least)$/.test(name))

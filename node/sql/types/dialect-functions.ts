@@ -6,11 +6,22 @@ import {
   mergeableDefinitions,
   temporalAggregate,
 } from './aggregates.ts';
+import { momentType } from './calendar.ts';
 import { typeCall } from './calls.ts';
+import { momentCast } from './casts.ts';
 import { dateDefinitions, formattedMoment } from './dates.ts';
 import { asNumber, type DialectCall, type FunctionDefinition, fromTemplate } from './definition.ts';
 import { stringDefinitions } from './strings.ts';
-import { computed, isNumber, type TypedExpr } from './typed.ts';
+import {
+  commonType,
+  computed,
+  isDecimal,
+  isMoment,
+  isNumber,
+  mayBeInteger,
+  type TypedExpr,
+  typeError,
+} from './typed.ts';
 
 /** Treats a call as one of another function of SQLite. */
 const synonymOf =
@@ -21,16 +32,34 @@ const synonymOf =
 function quotient(call: DialectCall): TypedExpr {
   const [left, right] = call.args.map((value) => asNumber(value, call));
   const isWhole = call.args.every(({ kind }) => kind === 'integer');
-  // A mix of types, as from CASE, may be an integer in some rows.
-  const isReal = !isWhole && call.args.every(isNumber);
+  // A mix of types, as from CASE, is an integer in some rows.
+  const isReal = call.args.some(
+    (one) => !mayBeInteger(one) || isDecimal(one) || one.kind === 'constant',
+  );
   return computed(
     isWhole ? 'integer' : 'real',
     `(${isReal ? '1.0 * ' : ''}(${left}) / (${right}))`,
   );
 }
 
+/** Moments are compared as one type, and shown in its ISO form. */
+function extremeValue(call: DialectCall): TypedExpr {
+  const { name, args } = call;
+  if (args.some(isNumber) && args.some((one) => one.kind === 'text' || isMoment(one)))
+    typeError(call.span, `${name}() compares a number with a string or date: cast one of them`);
+  const type = momentType(commonType(args));
+  const result = typeCall(
+    name,
+    args.some(isMoment) ? args.map((one) => momentCast(one, type, call)) : args,
+    call,
+  );
+  // SQLite would keep an integer among reals, and divide it as one.
+  if (!/real|decimal|constant/.test(result.kind) || args.every(mayBeInteger)) return result;
+  return { ...result, text: `(1.0 * ${result.text})`, hasIntegers: false };
+}
+
 const numberDefinitions: readonly FunctionDefinition[] = [
-  ['greatest least', 'x, …', (call) => typeCall(call.name, call.args, call)],
+  ['greatest least', 'x, …', extremeValue],
   ['divide', 'a, b', quotient],
   ['cbrt', 'x', fromTemplate('real', '(sign(#0) * pow(abs(#0), 1.0 / 3))')],
   ['isfinite', 'x', fromTemplate('truth', '(abs(#0) < 9e999)')],

@@ -264,6 +264,8 @@ function binary({ left, op, right, span }: BinaryExpr, typer: QueryTyper): Typed
   if (op === 'Concat') return concatenation(given[0]!, given[1]!, print(given.map(asString)));
   if (op.startsWith('Arrow'))
     return computed('unknown', print(given.map(asPlain)), { isJson: true });
+  if ([left, right].some((one) => one.type === 'BinaryExpr' && one.op === 'Concat'))
+    typer.warn(span, "|| is applied before arithmetic; write parentheses, as in 'Q' || (n + 1)");
   const temporal = dateArithmetic(op, given[0]!, given[1]!, { ...typer, span });
   if (temporal !== undefined) return temporal;
   const values = given.map((value) => numberOperand(value, span, typer));

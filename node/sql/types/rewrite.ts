@@ -236,6 +236,13 @@ class TypeRewriter implements QueryTyper {
     for (const sides of this.#names.joinedFields) {
       const values = sides.map((field) => referenceTo(this.#fieldType(field), 'column'));
       const [left, right] = values.map(({ kind }) => kind);
+      // A computed timestamp is a string with 00:00:00, which the key of a midnight lacks.
+      const haveClocks = values.map((one) => one.kind === 'iso' && !one.isDate && !one.isTime);
+      if (values.every(isMoment) && haveClocks[0] !== haveClocks[1])
+        typeError(
+          span,
+          `only one table has a computed timestamp in the column ${quoted(sides[0].name)}: join them with ON instead of USING or NATURAL, or cast both with ::date`,
+        );
       if (left === right) continue;
       const texts = comparable(values, {
         demand: this.demand,
@@ -328,7 +335,7 @@ class TypeRewriter implements QueryTyper {
       const type = commonType(
         core.values.flatMap(({ values }) => values[at] ?? []).map(this.typeOf),
       );
-      return type.kind === 'iso' ? type : computed('unknown', '');
+      return type.kind === 'iso' ? { ...type, isTimestamp: false } : computed('unknown', '');
     });
   }
 

@@ -49,6 +49,8 @@ export type TypedExpr = {
   readonly order?: DateOrder | undefined;
   /** For a moment: whether it is a date without a time. */
   readonly isDate?: boolean | undefined;
+  /** Whether it is a timestamp from a cast or a function of DuckDB. Dates beside it become timestamps. */
+  readonly isTimestamp?: boolean | undefined;
   /** For an integer: whether it is a boolean. */
   readonly isTruth?: boolean | undefined;
   /** For a decimal: whether its file does not declare that type, so that DuckDB has a double. */
@@ -193,8 +195,12 @@ export function numberOperand(value: TypedExpr, span: Span, context: TypeContext
 export function commonType(values: readonly TypedExpr[]): TypedExpr {
   const { isTime, order } = values.find(isMoment) ?? {};
   const present = values.filter(({ kind }) => kind !== 'null');
+  const isTimestamp =
+    present.some((one) => one.isTimestamp) &&
+    present.every((one) => (isMoment(one) && !one.isTime) || isDateLiteral(one));
   return {
-    kind: commonKind(present),
+    kind: isTimestamp ? 'iso' : commonKind(present),
+    isTimestamp,
     text: '',
     origins: [...new Set(values.flatMap(({ origins }) => origins))],
     isCleaned: values.every(({ isCleaned, origins }) => isCleaned || origins.length === 0),
@@ -209,14 +215,17 @@ export function commonType(values: readonly TypedExpr[]): TypedExpr {
   };
 }
 
+function isDateLiteral({ literal = '' }: TypedExpr): boolean {
+  return /^\d{4}-\d\d-\d\d/.test(literal);
+}
+
 function commonKind(values: readonly TypedExpr[]): ValueKind {
   const has = (kind: ValueKind): boolean => values.some((one) => one.kind === kind);
   const [{ kind } = { kind: 'null' as const }] = values;
   if (values.every((one) => one.kind === kind)) return kind;
   if (values.every(isNumber)) return (['real', 'exact', 'decimal', 'constant'] as const).find(has)!;
   if (has('moment') && !values.some(isDecimal)) return 'moment';
-  if (values.every((one) => one.kind === 'iso' || /^\d{4}-\d\d-\d\d/.test(one.literal ?? '')))
-    return 'iso';
+  if (values.every((one) => one.kind === 'iso' || isDateLiteral(one))) return 'iso';
   const isWord = (one: TypedExpr): boolean => one.kind === 'boolean' || one.kind === 'flag';
   if (values.every((one) => isWord(one) || one.kind === 'integer')) return 'integer';
   if (values.some(isWord) && values.every((one) => isWord(one) || one.literal !== undefined))
@@ -224,11 +233,15 @@ function commonKind(values: readonly TypedExpr[]): ValueKind {
   return values.some((one) => isNumber(one) || one.kind === 'unknown') ? 'unknown' : 'text';
 }
 
-/** Gives a value the representation of another type, without changing how it is shown. */
+/** Gives a value the representation of another type. */
 export function converted(
   value: TypedExpr,
-  { kind, order }: Pick<TypedExpr, 'kind' | 'order'>,
+  { kind, order, isDate, isTimestamp }: Omit<TypedExpr, 'text' | 'origins'>,
 ): string {
+  if (isTimestamp && !value.isTimestamp) return `cast_timestamp(${value.text})`;
+  // The first part of a recursive query decides its types.
+  if (isDate && value.isTimestamp && (kind === 'iso' || kind === 'moment'))
+    return computed(kind, `cast_date(${value.text})`).text;
   if (value.kind === kind) return value.text;
   if (value.kind === 'null') return computed(kind, value.text).text;
   if (kind === 'exact') return computed(kind, `to_decimal(${asDecimal(value)})`).text;

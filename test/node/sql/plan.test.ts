@@ -7,6 +7,7 @@ import { SqlError } from '../../../node/reader/error.ts';
 import { allowedFunctions } from '../../../node/sql/allowed-functions.ts';
 import { parseQuery } from '../../../node/sql/parse.ts';
 import { planQuery, type SqlPlan } from '../../../node/sql/plan.ts';
+import { dialectFunctions } from '../../../node/sql/types/dialect-functions.ts';
 import { hex, joinBytes } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { drawing, generatedPlan, linkedTables } from './generated.ts';
@@ -124,6 +125,10 @@ test('the reference lists the allowed functions', () => {
   const page = readFileSync(new URL('../../../docs/reference/sql.md', import.meta.url), 'utf8');
   const rows = page.split('## Functions')[1]!.split('\n\n')[1]!;
   expect([...rows.matchAll(/`(\w+)`/g)].map(([, name]) => name)).toEqual(allowedFunctions);
+  const added = page.split('### Functions of DuckDB')[1]!.split('\n\n')[1]!;
+  expect([...added.matchAll(/`(\w+)`/g)].map(([, name]) => name)).toEqual([
+    ...dialectFunctions.keys(),
+  ]);
 });
 
 test('plans of version 1 are frozen', () => {

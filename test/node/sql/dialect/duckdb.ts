@@ -2,19 +2,14 @@
 import { DuckDBDecimalValue, DuckDBInstance } from '@duckdb/node-api';
 import { parseQuery } from '../../../../node/sql/parse.ts';
 import { planQuery } from '../../../../node/sql/plan.ts';
+import { drawing } from '../generated.ts';
 import { openEngine, type Rows, rowBytes, runItems, type Table, table } from '../run-query.ts';
-
-export function seededDraw(seed: number): (count: number) => number {
-  let state = Math.imul(seed + 1, 0x9e3779b1);
-  return (count) => {
-    state = (Math.imul(state ^ (state >>> 15), 0x2c1b3c6d) + 1) >>> 0;
-    return Math.floor((state / 2 ** 32) * count);
-  };
-}
+import { runRandom, scanned } from '../stages/local.ts';
+import { dialectQuery } from './grammar.ts';
 
 /** `m` is a decimal as a CSV file has it, which is a double for DuckDB. `p` is a declared one. */
 function sampleTable(seed: number): Table {
-  const below = seededDraw(seed);
+  const below = drawing(seed);
   const pick = <T>(...list: T[]): T => list[below(list.length)]!;
   const stamp = (): string =>
     new Date(
@@ -133,5 +128,17 @@ export async function openComparison(seed: number) {
     const expected = await ask(query);
     return answer().then((rows) => firstDifference(rows, expected), String);
   };
-  return { input, run, difference, close };
+  /** The differences for generated queries, each as one job or as a random plan of stages. */
+  const faults = async (first: number, count: number, isStaged = false): Promise<string[]> => {
+    const found: string[] = [];
+    for (let at = first; at < first + count; at++) {
+      const draw = drawing(at);
+      const query = dialectQuery(draw);
+      const staged = async () => (await runRandom(query, [scanned(input, 2, draw)], draw)).rows;
+      const fault = await difference(query, isStaged ? staged : undefined);
+      if (fault !== null) found.push(`${query}\n${fault}`);
+    }
+    return found;
+  };
+  return { faults, run, difference, close };
 }

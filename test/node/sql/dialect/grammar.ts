@@ -47,6 +47,7 @@ const rules: Readonly<Record<string, string>> = {
     (<span> + <moment>)
     date_trunc('<unit>', <moment>)
     <date>::timestamp
+    {greatest(<date>, <stamp>)¦coalesce(<date>, <stamp>::timestamp)}
     (<date> + ts::time)
     time_bucket(interval {15 minute¦2 day¦1 year}, <stamp>)
     strptime(strftime(<moment>, '%d %b %y, %-I:%M %p'), '%d %b %y, %I:%M %p')
@@ -70,6 +71,7 @@ const rules: Readonly<Record<string, string>> = {
     translate(<text>, 'aé,', 'üb')
     {<int>¦<date>¦<stamp>¦<span>¦<bool>¦p::decimal(9, 3)}::varchar
     strftime(<moment>, '{%Y-%m¦%a %-d %B %y¦%j %U %W %V %G %u %w¦%c.%f¦%I%p %g%%}')
+    ('Q' || <int> // 10 * 10 + 1 || <text>)
     {dayname¦monthname}(<moment>)
     regexp_extract(<text>, '<pattern>'{¦, 1¦, 0, 'i'})
     regexp_replace(<text>, '(<pattern>)', '{¦[\\1]¦\\0\\0}'{¦, 'g'¦, 'gi'})`,
