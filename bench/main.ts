@@ -15,6 +15,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   traffic: async () => (await import('./traffic.ts')).traffic,
   receipt: async () => (await import('./receipts.ts')).receipts,
   wordcount: async () => (await import('./wordcount.ts')).wordcount,
+  tpch: async () => (await import('./tpch.ts')).tpch,
   sqlJob: async () => (await import('./sql-job.ts')).sqlJob,
   since: async () => (await import('./since.ts')).since,
   items: async () => (await import('./items.ts')).items,

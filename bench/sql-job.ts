@@ -1,28 +1,22 @@
 /** Measure `anwansi sql` on a large CSV file, as a process, against the `sqlite3` shell. */
-import { spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
-import { readdirSync, readFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { growthRow, paired, processor, spread, type Taken, take, wall } from './measure.ts';
+import { command, type Ended } from './watched-command.ts';
 
 const megabyte = 1_000_000;
 const sizesMb = [30, 300];
 const groupCount = 50;
-const commandMsMax = 900_000;
-/** Milliseconds between two looks at the memory of a command. */
-const lookMs = 100;
 const main = fileURLToPath(new URL('../node/anwansi.mjs', import.meta.url));
 /** An installed checkout of an earlier release, to compare with. */
 const released = process.env.BENCH_RELEASED;
 
 export const queryOf = (table: string): string =>
   `select g, count(*), avg(x) from ${table} group by g order by g`;
-
-type Ended = { readonly output: string; readonly peakMb: number };
 
 async function run(effort: Effort): Promise<readonly Row[]> {
   if (spawnSync('sqlite3', ['-version']).status !== 0)
@@ -90,33 +84,6 @@ export async function writeTable(path: string, bytes: number, seed = 1): Promise
     }
   } finally {
     await file.close();
-  }
-}
-
-async function command(program: string, words: readonly string[], cwd: string): Promise<Ended> {
-  const child = spawn(program, words, { cwd, timeout: commandMsMax });
-  let [output, errors, peakBytes] = ['', '', 0];
-  child.stdout.on('data', (text: Buffer) => (output += text));
-  child.stderr.on('data', (text: Buffer) => (errors += text));
-  const looks = setInterval(() => {
-    peakBytes = Math.max(peakBytes, residentBytes(String(child.pid)));
-  }, lookMs);
-  const [code] = await once(child, 'close').finally(() => clearInterval(looks));
-  if (code !== 0) throw new Error(`${program} ended with ${code}: ${errors}`);
-  return { output, peakMb: peakBytes / megabyte };
-}
-
-/** Of a process and all its descendants, on Linux. Pages that they share count for each. */
-function residentBytes(pid: string): number {
-  try {
-    const own = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'));
-    return readdirSync(`/proc/${pid}/task`)
-      .flatMap(
-        (task) => readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8').match(/\d+/g) ?? [],
-      )
-      .reduce((sum, child) => sum + residentBytes(child), Number(own?.[1] ?? 0) * 1024);
-  } catch {
-    return 0; // It has just ended.
   }
 }
 
