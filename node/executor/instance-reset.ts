@@ -6,7 +6,7 @@ import { Writer } from '../../protocol/wasm/writer.ts';
 import type { Exports, Global, Memory, Module } from './engine.ts';
 
 /** Above this many memory pages, creating a new instance is cheaper than overwriting an old one. */
-const pageCountMax = 32;
+const pageCountMax = 64;
 const globalCountMax = 256;
 /** Prefix of the exports that expose a program's mutable globals to the host. */
 const globalPrefix = `${reservedPrefix}global_`;

@@ -14,7 +14,7 @@ import { SqlError } from '../reader/error.ts';
 import { columnCode, columnOfCode } from './planned-table.ts';
 import { type LinkedTable, type SqlTable, sqlTypes } from './table.ts';
 
-/** Pages of the engine's memory. With more, the executor would not reuse its instances. */
+/** Pages of the engine's memory: enough for an item and a few groups. */
 export const enginePages = 32;
 /** The address of the segment, above all of the engine's initial data. */
 export const tablesAddress = 14 * 65_536;
@@ -120,6 +120,11 @@ function readSegment(reader: Reader): { address: number; content: Uint8Array } {
   reader.skip(1);
   const { bytes, at, end } = reader.part(reader.u32());
   return { address, content: bytes.subarray(at, end) };
+}
+
+/** The engine with another initial size of its memory. */
+export function withPages(engine: Uint8Array, pages: number): Uint8Array {
+  return rewritten(engine, pages, (segments) => segments);
 }
 
 /** Rewrites a module with a different memory size and different data segments. */

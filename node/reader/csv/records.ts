@@ -136,7 +136,33 @@ export class RecordSplitter {
     let record = start;
     let end = this.#end;
     let opened = -1;
-    for (let at = start; at < text.length; at++) {
+    const from = new DataView(text.buffer, text.byteOffset, text.length);
+    const to = new DataView(out.buffer, out.byteOffset, out.length);
+    const delimiters = Math.imul(delimiter, 0x01010101);
+    const { length } = text;
+    for (let at = start; at < length; at++) {
+      // Copy four bytes at a time, up to the next control character, quote or backslash.
+      const change = opened < 0 ? delimiter ^ tab : 0;
+      while (at + 4 < length) {
+        const word = from.getInt32(at, true);
+        const others = word ^ delimiters;
+        const found = ~(((others & 0x7f7f7f7f) + 0x7f7f7f7f) | others) & 0x80808080;
+        to.setInt32(end, word ^ Math.imul(found >>> 7, change), true);
+        const special =
+          ((word - 0x0e0e0e0e) |
+            ((word ^ 0x22222222) - 0x01010101) |
+            ((word ^ 0x5c5c5c5c) - 0x01010101)) &
+          ~word &
+          0x80808080;
+        if (special !== 0) {
+          const ordinary = (31 - Math.clz32(special & -special)) >> 3;
+          at += ordinary;
+          end += ordinary;
+          break;
+        }
+        at += 4;
+        end += 4;
+      }
       const byte = text[at]!;
       if (byte > hash && byte !== delimiter && byte !== backslash) out[end++] = byte;
       else if (byte === delimiter && opened < 0) out[end++] = tab;

@@ -107,7 +107,9 @@ function joinCost({ rows: stages, keys }: JoinCandidate, known: PlanKnowledge): 
   const bytes = sizeOf(known, stages);
   if (keys.length === 0) return 1e12 + bytes;
   const { rows, kept } = known.estimates(stages)[0]!;
-  const distinct = new Set(rows.map((row) => keys.map((key) => row[key]).join())).size;
+  const distinct = new Set(
+    rows.map((row) => keys.reduce((hash, key) => (hash * 31 + row[key]!) | 0, 0)),
+  ).size;
   const matches = Math.max(1, rows.length / Math.max(1, distinct));
   return matches ** 2 * kept * (bytes > known.sizes.broadcast ? 10 : 1) + bytes / 1e10;
 }

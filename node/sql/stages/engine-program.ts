@@ -2,16 +2,27 @@
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { moduleMagic } from '../../../protocol/wasm/sections.ts';
 import { packOutput } from '../../program/output.ts';
+import { enginePages, withPages } from '../linked-tables.ts';
 import { legacySqlVersion } from '../table.ts';
 import { type KnownEngine, knownEngine } from '../versions.ts';
 
+/** Room for an item of a file and its pieces. The executor reuses an instance only if it has not grown. */
+const stagePages = 64;
+
 export function stageProgram(engine: Uint8Array): Uint8Array {
-  return packOutput(engine, 'kept');
+  return packOutput(withPages(engine, stagePages), 'kept');
 }
 
 export function knownStageEngine(program: Uint8Array): KnownEngine | undefined {
-  const mark = stageProgram(moduleMagic).subarray(moduleMagic.length);
-  if (!sameBytes(program.subarray(-mark.length), mark)) return undefined;
-  const engine = knownEngine(program.subarray(0, -mark.length));
-  return engine?.version === legacySqlVersion ? undefined : engine;
+  const markBytes = packOutput(moduleMagic, 'kept').length - moduleMagic.length;
+  try {
+    const bytes = withPages(program.subarray(0, -markBytes), enginePages);
+    const engine = knownEngine(bytes);
+    return engine?.version !== legacySqlVersion && sameBytes(stageProgram(bytes), program)
+      ? engine
+      : undefined;
+  } catch {
+    // It is not even a module.
+    return undefined;
+  }
 }
