@@ -32,6 +32,15 @@ export function filesNamed(table: string, files: readonly InputFile[]): readonly
   return [...new Map(found.map((file) => [file.path, file])).values()];
 }
 
+/** A file of the user, with the name of its data set if it is from one. */
+export type GivenFile = InputFile & { readonly dataSet?: string };
+
+/** The files of the data set with the table's name, or else those whose path matches that name. */
+export function filesOfTable(table: string, files: readonly GivenFile[]): readonly InputFile[] {
+  const own = files.filter(({ dataSet }) => dataSet?.toLowerCase() === table.toLowerCase());
+  return own.length > 0 ? own : filesNamed(table, files);
+}
+
 /** Names files that were given one by one, as by a shell, by their path below the table's folder. */
 export function namedBelow(table: string, files: readonly InputFile[]): readonly InputFile[] {
   const parts = partsOf(table);

@@ -16,7 +16,7 @@ import {
   type SqlVersion,
   sqlTypes,
 } from './table.ts';
-import { knownEngine, knownOptions } from './versions.ts';
+import { knownEngine, knownOptions, openReader } from './versions.ts';
 
 export type SqlQuestion = {
   readonly engine: string;
@@ -66,6 +66,8 @@ function replanned(
     const input = tableOfPlan(tables[0]!);
     if (![input, ...linked].every((table) => isOfReader(table, options, version))) return null;
     const parsed = parseQuery(String(query));
+    // This throws if the options contradict those in the query.
+    openReader({ query: parsed, version, options: knownOptions(options, version) ?? {} });
     // Reject a table that is listed but never read, or shadowed by one with the same name. It would
     // mislead.
     const given = [input, ...linked].map((table) => table.name);

@@ -10,7 +10,7 @@ import type { FileContent, InputSource, ProgramSource } from '../../client/verif
 import type { VerifyReport } from '../../client/verify/verify.ts';
 import { writeWhole } from '../../files.ts';
 import { findFiles } from '../../program/find-files.ts';
-import type { InputFile } from '../../program/input.ts';
+import type { GivenFile } from '../../sql/match-files.ts';
 import { nodeOptions } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -180,13 +180,14 @@ function inputSource(
   return {
     name: [...paths, ...dataSets.map((name) => `the data set ${name}`)].join(', '),
     files: async (mayBeEmpty) => {
-      const files: (readonly InputFile[])[] = [
+      const files: (readonly GivenFile[])[] = [
         paths.length === 0 ? [] : await findFiles(paths, { mayBeEmpty }),
       ];
       for (const name of dataSets) {
         const { openData } = await import('../../data-sets/open.ts');
         const { dataUser } = await import('../data/user.ts');
-        files.push((await openData(name, dataUser(context))).files);
+        const opened = await openData(name, dataUser(context));
+        files.push(opened.files.map((file) => ({ ...file, dataSet: name })));
       }
       return files.flat();
     },

@@ -2,7 +2,7 @@
 import { mark } from '../../../protocol/assert.ts';
 import { holds, untold } from '../../../protocol/receipt/verdict.ts';
 import type { InputFile } from '../../program/input.ts';
-import { filesNamed } from '../../sql/match-files.ts';
+import { filesOfTable } from '../../sql/match-files.ts';
 import { oneLine } from '../../text.ts';
 import { type FileEvidence, reportFinding } from './evidence.ts';
 import type { JobFields } from './job.ts';
@@ -29,7 +29,9 @@ export async function inputsByStep(
   const files = await input.files(false);
   const named = steps.map((step, at) => {
     const followsQuery = at === 0 || steps[at - 1]!.proved?.rows;
-    return new Set(followsQuery ? tableNames(step).flatMap((name) => filesNamed(name, files)) : []);
+    return new Set(
+      followsQuery ? tableNames(step).flatMap((name) => filesOfTable(name, files)) : [],
+    );
   });
   const isUnnamed = (file: InputFile): boolean => !named.some((some) => some.has(file));
   return named.map((some, at) => {

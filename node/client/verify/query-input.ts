@@ -9,7 +9,7 @@ import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
 import { type InputFile, pathsOf } from '../../program/input.ts';
 import { smallTable, sqlInput } from '../../sql/job.ts';
 import { describeTable } from '../../sql/linked-tables.ts';
-import { filesNamed, namedBelow, rootOf } from '../../sql/match-files.ts';
+import { filesOfTable, namedBelow, rootOf } from '../../sql/match-files.ts';
 import { parseQuery } from '../../sql/parse.ts';
 import type { SqlQuestion } from '../../sql/question.ts';
 import type { LinkedTable } from '../../sql/table.ts';
@@ -56,7 +56,7 @@ export function namedCopy(
 ): NamedCopy {
   const table = tables.find((one) => one.name.toLowerCase() === name.toLowerCase());
   if (table !== undefined) return { files: [rowsFile(table)], label: table.label };
-  const named = { files: filesNamed(name, files), label: null };
+  const named = { files: filesOfTable(name, files), label: null };
   return named.files.length > 0 ? named : (results.get(name) ?? named);
 }
 

@@ -10,6 +10,7 @@ import type { OutputCopy } from '../../outputs/compare.ts';
 import type { InputFile } from '../../program/input.ts';
 import type { Shims } from '../../program/linked-modules.ts';
 import type { StepExecutor } from '../../program/machine.ts';
+import type { GivenFile } from '../../sql/match-files.ts';
 import type { SqlResult } from '../../sql/result.ts';
 import type { SavedVersion } from '../tables/input.ts';
 
@@ -35,7 +36,7 @@ export type InputSource = {
   /** What the report calls all of it. */
   readonly name: string;
   /** @param mayBeEmpty - Whether the program accepts empty files. */
-  readonly files: (mayBeEmpty: boolean) => Promise<readonly InputFile[]>;
+  readonly files: (mayBeEmpty: boolean) => Promise<readonly GivenFile[]>;
 };
 
 /** The result of a query in one of the formats of `sql --out`. It is encoded when first needed. */

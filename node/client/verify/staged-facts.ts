@@ -45,13 +45,7 @@ function tableRow(
     .get(name)
     ?.map(({ items, root }) => `${counted(items, 'item')} with the root ${hex(root)}`);
   const isSame = comparison.status === 'same';
-  // A claim does not distinguish dates from timestamps, because the engine treats them alike.
-  const typed = columns
-    .map(
-      (column) =>
-        `${shownName(column.name)} ${column.type === 'timestamp' ? 'date/timestamp' : column.type}`,
-    )
-    .join(', ');
+  const typed = columns.map((column) => `${shownName(column.name)} ${column.type}`).join(', ');
   return {
     role: roots === undefined ? 'columns' : 'table',
     description: oneLine(shownName(name)),
@@ -67,30 +61,4 @@ function tableRow(
 
 export function scannedItems({ scans }: StagedQuery, { name }: SqlTable): number {
   return (scans.get(name) ?? []).reduce((sum, { items }) => sum + items, 0);
-}
-
-/** A reader takes `sales.csv` and `./Sales.csv` for one table, although they can be two files. */
-export function stagedWarnings({ tables, scans }: StagedQuery): readonly string[] {
-  const first = new Map<string, SqlTable>();
-  const contentOf = ({ name, columns }: SqlTable): string =>
-    JSON.stringify([columns, scans.get(name)!.map(({ root }) => hex(root))]);
-  return tables
-    .filter(({ name }) => scans.has(name))
-    .flatMap((table) => {
-      const key = pathKey(table.name);
-      const other = first.get(key) ?? table;
-      first.set(key, other);
-      if (contentOf(other) === contentOf(table)) return [];
-      return oneLine(
-        `${other.name} and ${table.name} look like the same file, but the query read different content for them.`,
-      );
-    });
-}
-
-function pathKey(name: string): string {
-  const parts: string[] = [];
-  for (const part of name.normalize('NFKC').toLowerCase().split(/[/\\]/))
-    if (part === '..' && (parts.at(-1) ?? '..') !== '..') parts.pop();
-    else if (part !== '' && part !== '.') parts.push(part);
-  return parts.join('/');
 }

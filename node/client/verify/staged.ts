@@ -9,8 +9,9 @@ import { type FileEvidence, notCompared, reportFinding } from './evidence.ts';
 import { type JobFields, jobParts, provedTables } from './job.ts';
 import { hasExport, sideFileNeeded, withUse } from './job-copies.ts';
 import type { VerifyRequest } from './request.ts';
+import { spellingFindings } from './spellings.ts';
 import { auditStaged, type StagedQuery } from './staged-audit.ts';
-import { scannedItems, stagedRows, stagedWarnings } from './staged-facts.ts';
+import { scannedItems, stagedRows } from './staged-facts.ts';
 import type { ComparedTables } from './staged-input.ts';
 import { noSideFile, type SideFileEvidence, sideFileEvidence } from './table-input.ts';
 import { counted } from './text.ts';
@@ -74,6 +75,7 @@ export async function stagedEvidence(
       ...conclusion.findings,
       ...side.findings,
       ...(unused.length > 0 ? [reportFinding('same-input', extra())] : []),
+      ...spellingFindings(query, comparisons),
     ],
     parts: [...parts, ...side.parts],
     bounds:
@@ -84,7 +86,6 @@ export async function stagedEvidence(
     outcome: result && {
       summary: 'The network ran the query below in stages, and this is its result.',
       result,
-      warnings: stagedWarnings(query),
     },
   };
 }

@@ -3,6 +3,7 @@ import { mark } from '../../../protocol/assert.ts';
 import { type Hex, sameBytes } from '../../../protocol/bytes.ts';
 import { SqlError } from '../../reader/error.ts';
 import { parseQuery } from '../parse.ts';
+import { tableReader } from '../table-reader.ts';
 import { readClaim, type StagedClaim } from './claim.ts';
 import {
   addSums,
@@ -66,6 +67,8 @@ function replan({ query: text, tables, options, choices }: StagedClaim): StagePl
       tables.some(({ name }, at) => name !== query.tables[at])
     )
       return 'the receipt lists other tables than the query reads';
+    // This throws if the options contradict those in the query.
+    tableReader(query, options);
     mark('I7');
     let asked = 0;
     const plan = stagePlanner(query, tables, options).plan(() => choices[asked++] ?? -1);
