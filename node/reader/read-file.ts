@@ -23,6 +23,7 @@ import { settleDecimalSigns } from './decimal-sign.ts';
 import { decoded } from './decode.ts';
 import { SqlError } from './error.ts';
 import { jsonRows, jsonTestBytes, startsLikeJson } from './json.ts';
+import { narrowed } from './narrow.ts';
 import type { ReadOptions } from './options.ts';
 import { pathColumns, withCells } from './path-columns.ts';
 import type { FormatContext, RowChunks, SeekableFile } from './source.ts';
@@ -35,7 +36,7 @@ export type FileRequest = Pick<InputOf, 'signal' | 'onRead'> & {
   readonly receiver: CsvRequest['receiver'];
   /** The names that the user refers to, as keys. They select optional columns such as `filename`. */
   readonly named?: ReadonlySet<string>;
-  /** Whether a columnar format may leave the columns NULL that are not `named`. */
+  /** Whether the columns that are not `named` may be left out. */
   readonly isProjected?: boolean;
   /** Column names that help to recognize the header row. */
   readonly expected?: readonly string[];
@@ -60,15 +61,15 @@ export function readFile(file: InputFile, layout: ColumnLayout, request: FileReq
   const columns = new FileColumns(path, layout, options, pathColumns(file, named));
   const notes: string[] = [];
   const note = (text: string): void => void notes.push(`${path}: ${text}`);
+  const isNeeded = (index: number): boolean =>
+    request.isProjected !== true || named.has(nameKey(columns.names.all[index]!));
   const source: FormatContext = {
     path,
     note,
     writersOf: (names) => columns.indexesOf(names).map((index) => columns.writer(index)),
     isNeeded: (index) => {
-      const isNeeded =
-        request.isProjected !== true || named.has(nameKey(columns.names.all[index]!));
-      columns.isPartial ||= !isNeeded;
-      return isNeeded;
+      columns.isPartial ||= !isNeeded(index);
+      return isNeeded(index);
     },
     startRow: (position) => {
       columns.position = position;
@@ -84,6 +85,7 @@ export function readFile(file: InputFile, layout: ColumnLayout, request: FileReq
       expected,
       receiver,
       onRow,
+      isNeeded,
     });
     const own = columns.evidence().columns;
     settleDecimalSigns(
@@ -104,7 +106,12 @@ export function readFile(file: InputFile, layout: ColumnLayout, request: FileReq
       yield withCells(chunk, columns.pathCells);
     }
   }
-  return { rows: rows(), columns, notes };
+  // Parquet has left the columns out already, and those of JSON are known only at its end.
+  const needed = (): boolean[] | null =>
+    columns.isPartial || columns.mayGrow
+      ? null
+      : columns.names.all.map((_, index) => isNeeded(index));
+  return { rows: request.isProjected ? narrowed(rows(), needed) : rows(), columns, notes };
 }
 
 /** Yields the rows of a file in any format. Returns the delimiter, or null if it is not delimited text. */

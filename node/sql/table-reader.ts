@@ -1,4 +1,6 @@
 /** Reads the files of one table of a query, behind an interface that both versions of the reader have. */
+
+import type { AstNode, FromClause } from 'sqlite3-parser';
 import { type InputFile, type InputOf, naming } from '../program/input.ts';
 import { type ColumnDemand, checkColumn } from '../reader/check-column.ts';
 import { nameKey } from '../reader/column-names.ts';
@@ -9,7 +11,7 @@ import { pathColumns } from '../reader/path-columns.ts';
 import { readFile } from '../reader/read-file.ts';
 import { cutItems } from '../reader/rows.ts';
 import { tableFiles } from '../reader/table-files.ts';
-import { joinBits, joinType, type SqlColumnUse } from './names.ts';
+import { fileName, joinBits, joinType, type SqlColumnUse } from './names.ts';
 import type { SqlQuery } from './parse.ts';
 import { findNode } from './syntax.ts';
 import type { SqlTable } from './table.ts';
@@ -108,19 +110,32 @@ export function tableReader(query: SqlQuery, given: QueryReading): QueryTableRea
 }
 
 /** Every name in a query that may be a column, and whether it reads columns without naming them. */
-function namesIn({ select }: SqlQuery): {
+function namesIn({ select, tables }: SqlQuery): {
   readonly named: ReadonlySet<string>;
   readonly readsAll: boolean;
 } {
   const named = new Set<string>();
   let readsAll = false;
+  /** The SELECTs after EXISTS whose columns do not matter. */
+  const unread = new Set<AstNode>();
+  const hasFile = ({ select: first, joins = [] }: FromClause): boolean =>
+    [first, ...joins.map(({ table }) => table)].some(
+      (table) =>
+        table?.type === 'SubSelectTable' ||
+        (table?.type === 'TableSelectTable' && tables.includes(fileName(table.tblName))),
+    );
   findNode(select, (node) => {
+    if (node.type === 'ExistsExpr' && !node.select.compounds && !node.select.limit)
+      unread.add(node.select.select);
+    if (node.type === 'SelectFrom' && node.from && (node.groupBy || !unread.has(node)))
+      readsAll ||=
+        hasFile(node.from) && node.columns.some(({ type }) => type !== 'ExprResultColumn');
     if (node.type === 'Id') named.add(nameKey(node.name));
     if (node.type === 'QualifiedExpr') named.add(nameKey(node.column.text));
     if (node.type === 'UsingJoinConstraint')
       for (const { text } of node.columns) named.add(nameKey(text));
     readsAll ||=
-      /StarResultColumn|InTableExpr/.test(node.type) ||
+      node.type === 'InTableExpr' ||
       (node.type === 'JoinedSelectTable' && (joinType(node) & joinBits.natural) !== 0);
     return false;
   });
