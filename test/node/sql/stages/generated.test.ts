@@ -1,0 +1,24 @@
+/** Generated queries give the same result under every plan and packing, and that of SQLite. */
+import { expect, test } from 'vitest';
+import { tryMany } from './generated.ts';
+
+test.each([
+  ['flat', 100],
+  ['nested', 150],
+  ['open', 50],
+] as const)(
+  '%s queries with random plans and shuffled pieces',
+  async (kind, count) => {
+    const { faults, withRows } = await tryMany(kind, 0, count);
+    expect(faults).toEqual([]);
+    expect(withRows).toBeGreaterThan(0.45 * count);
+  },
+  60_000,
+);
+
+test.each(['flat', 'nested', 'open'] as const)(
+  'the comparison of %s queries notices a lost row',
+  async (kind) => {
+    expect((await tryMany(kind, 0, 8, true)).faults).not.toEqual([]);
+  },
+);
