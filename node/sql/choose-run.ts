@@ -5,7 +5,9 @@ import { SqlError } from '../reader/error.ts';
 import { checkTables, disclosureWarning, noRows, readingLine } from './job.ts';
 import { withTables } from './linked-tables.ts';
 import type { LoadedTable } from './load-tables.ts';
+import { lowerQuery } from './lower.ts';
 import { planQuery, type SqlPlan } from './plan.ts';
+import { oneItemBytesMax } from './stages/one-item.ts';
 import { stagePlanner } from './stages/plan.ts';
 import type { SqlTable } from './table.ts';
 import type { VersionedQuery } from './versions.ts';
@@ -39,8 +41,12 @@ export async function privateJob<Table extends LoadedTable>(
   const { query, tables, options } = request;
   if (tables.length > 1) return null;
   const { whyWhole, disclosure } = planQuery(query, { ...request, input: tables[0]!, linked: [] });
-  if (disclosure === null)
-    return whyWhole === null || fitsOneItem(tables[0]!) ? singleJob(request) : null;
+  if (
+    whyWhole !== null &&
+    tables[0]!.bytes > oneItemBytesMax(lowerQuery(query, tables, options, request.version))
+  )
+    return null;
+  if (disclosure === null) return singleJob(request);
   return fitsOneItem(tables[0]!)
     ? singleJob({ ...request, options: { ...options, oneItem: true } })
     : null;

@@ -51,7 +51,9 @@ export function advise(question: PlanQuestion, known: PlanKnowledge): number {
       const bytes = tables.map((table) => table.bytes);
       const largest = tables[bytes.indexOf(Math.max(...bytes))]?.name ?? '';
       return Number(
-        known.oversize.size === 0 && total(bytes) <= sizes.small && !question.canSplit(largest),
+        known.oversize.size === 0 &&
+          total(bytes) <= Math.min(sizes.small, question.bytesMax) &&
+          !question.canSplit(largest),
       );
     }
     case 'first-table':
@@ -87,8 +89,13 @@ export function advise(question: PlanQuestion, known: PlanKnowledge): number {
     }
     case 'distinct':
       return Number(sizeOf(known, question.rows) > sizes.single);
-    case 'deduplicate':
-      return Number(sizeOf(known, question.rows) > sizes.broadcast / 4);
+    case 'deduplicate': {
+      const { rows } = estimates(question.rows)[0]!;
+      return Number(
+        sizeOf(known, question.rows) > sizes.broadcast / 4 &&
+          new Set(rows.map(String)).size < rows.length,
+      );
+    }
     default:
       return unreachable(question);
   }

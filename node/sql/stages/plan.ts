@@ -23,6 +23,7 @@ import { splitQuery } from '../split.ts';
 import { currentSqlVersion, type SqlTable } from '../table.ts';
 import type { QueryReading } from '../table-reader.ts';
 import { readClaim, writeClaim } from './claim.ts';
+import { oneItemBytesMax } from './one-item.ts';
 import type { Choose } from './planner/choices.ts';
 import { planLastStage } from './planner/query.ts';
 import { type RowOrder, type Stage, stagesUpTo } from './stage.ts';
@@ -69,7 +70,10 @@ export function stagePlanner(
         throw new SqlError('SQL_TOO_LARGE', 'the query has too many joins and subqueries');
       return choice;
     };
-    const rowOrder = choose(2, () => ({ kind: 'file-order', canSplit })) === 1 ? 'file' : 'sorted';
+    const rowOrder =
+      choose(2, () => ({ kind: 'file-order', canSplit, bytesMax: oneItemBytesMax(lowered) })) === 1
+        ? 'file'
+        : 'sorted';
     const { last, warnings } = planLastStage(lowered, tables, rowOrder, choose);
     return {
       stages: stagesUpTo(last),

@@ -19,7 +19,11 @@ export type JoinCandidate = { readonly rows: Preview; readonly keys: readonly nu
 
 export type PlanQuestion =
   /** 1 runs the whole query in one item, on rows in the order of their files. */
-  | { readonly kind: 'file-order'; readonly canSplit: (table: string) => boolean }
+  | {
+      readonly kind: 'file-order';
+      readonly canSplit: (table: string) => boolean;
+      readonly bytesMax: number;
+    }
   /** The table that a join starts with, and the one that is joined next. */
   | { readonly kind: 'first-table' | 'next-table'; readonly candidates: readonly JoinCandidate[] }
   | {

@@ -96,7 +96,7 @@ function independent(
   if (use !== 'in') {
     const source = use === 'exists' ? { fragment, items: [oneTerm], order: [] } : relation;
     const rows = sortedRows(planning, source, { offset: 0, limit: 1 });
-    const list = source.items.map((item, at) => standIn(item, rows.columns[at]!));
+    const list = rows.columns.slice(0, source.items.length);
     return {
       rows,
       pairs: [],

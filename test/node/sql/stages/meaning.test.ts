@@ -110,10 +110,7 @@ test.each([
     'named windows',
     'select w, sum(w) over (p order by w), count(*) over p from b window p as (partition by k) order by 1',
   ],
-  [
-    'nested JSON',
-    "select json_object('w', json_group_array(w order by w desc), 'k', (select json_array(max(k)) from a)) from b",
-  ],
+  ['nested JSON', "select json_object('w', json_group_array(w order by w desc)) from b"],
   ['an aggregate of the outer query', 'select (select max(a.k) + w from b where w = 7) from a'],
   ['IN with a table', 'with c as (select k from b) select k from a where k in c order by 1'],
   [

@@ -1,0 +1,32 @@
+/** Decides up to which size a query that cannot be split is better run unchanged, in one item. */
+import type { AstNode, Expr } from 'sqlite3-parser';
+import { itemBytesMax } from '../../../protocol/params.ts';
+import type { LoweredQuery } from '../lower.ts';
+import { findNode } from '../syntax.ts';
+import { QueryBinder } from './planner/binder.ts';
+import { uncollated } from './planner/block.ts';
+
+/** About 10,000 rows, whose pairs an item has enough fuel to compare. */
+const quadraticBytesMax = 256 * 1024;
+
+/**
+ * One item keeps the order of the files. But there, SQLite evaluates a correlated subquery again for
+ * each row, and compares all pairs of rows in a join on computed keys. Stages do neither.
+ */
+export function oneItemBytesMax(query: LoweredQuery): number {
+  const binder = new QueryBinder(query);
+  const isComputed = (key: Expr): boolean =>
+    !query.names.fields.has(uncollated(key)) && binder.outerFields(key).length > 0;
+  const hasComputedKeys = (node: AstNode): boolean =>
+    node.type === 'BinaryExpr' &&
+    node.op === 'Equals' &&
+    isComputed(node.left) &&
+    isComputed(node.right);
+  const isQuadratic = (node: AstNode): boolean =>
+    node.type === 'SubqueryExpr'
+      ? binder.outerFields(node).length > 0
+      : node.type === 'OnJoinConstraint' && findNode(node, hasComputedKeys) !== undefined;
+  return binder.unsupported === null && findNode(query.select, isQuadratic)
+    ? quadraticBytesMax
+    : itemBytesMax;
+}
