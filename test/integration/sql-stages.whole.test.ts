@@ -211,18 +211,18 @@ describe('stages', { timeout }, () => {
     expect([always.code, always.detail.stopped.jobs.length]).toEqual(['OUTPUTS_MISSING', 3]);
   });
 
-  /** Twelve items. No sample has the second one, in which one row has a different `n`. */
+  /** Twelve items. No sample has the third one, in which one row has a different `n`. */
   const oneOddRow = (n: string) => ({
     t: csv(
       'n,note',
       12_000,
-      (at) => `${at === 1_500 ? n : '1'.repeat(n.length)},${'x'.repeat(999)}`,
+      (at) => `${at === 2_500 ? n : '1'.repeat(n.length)},${'x'.repeat(999)}`,
     ),
   });
 
   test('run again with more fuel if an item costs far more than the sample', async () => {
     const query =
-      "select sum(instr(printf('%.*c', (n - 1) * 60000, 'x'), printf('%.*c', (n - 1) * 30000, 'x') || 'y')) from t";
+      "select sum(instr(printf('%.*c', (n - 1) * 24000, 'x'), printf('%.*c', (n - 1) * 12000, 'x') || 'y')) from t";
     const options = { ...network, tables: oneOddRow('2') };
     const { rows, warnings } = await sqlInStages(query, options, 1);
     expect([rows, warnings]).toEqual([[[0n]], [expect.stringContaining('more fuel')]]);

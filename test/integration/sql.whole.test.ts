@@ -201,38 +201,48 @@ describe('real files', () => {
     expect(near(rows)).not.toEqual(near(bySqlite(query, { t: weather.slice(1) })));
   });
 
-  test('the receipt of a join names its small table, and verify compares both tables', async () => {
-    const query =
-      'select state, count(*), avg(delay) from f join a on origin = iata group by 1 order by 2 desc, 1 limit 5';
-    const [flights, airports] = [vega('flights-20k.json'), vega('airports.csv')];
-    const rows = await rowsOf(
-      query,
-      '--table',
-      `f=${flights}`,
-      '--table',
-      `a=${airports}`,
-      '--receipt',
-      'join.receipt',
-    );
-    const tables = { f: parsed('flights-20k.json', []), a: parsed('airports.csv', []) };
-    expect(near(rows)).toEqual(near(bySqlite(query, tables)));
-    const told = (...files: string[]) =>
-      anwansi(['verify', 'join.receipt', '--trust', 'dev', '--input', ...files]);
-    const both = await told(airports, flights);
-    expect(both.out).toMatch(
+  test.each([
+    ['in stages', '1e-9', /^query +select state, .*^table +a; .*columns: iata text, .*^stages /ms],
+    [
+      'as one job',
+      '1e-15',
       /^engine +.*SQLite.*\nquery +select state, .*\nreader +version 2\ntable +a, within the program: iata, .*\n.*SHA-256 \w{64}\n/m,
-    );
-    expect([both.exitCode, both.out]).toEqual([
-      0,
-      expect.stringContaining(`; the same as ${airports}\n`),
-    ]);
-    expect(await told(flights)).toMatchObject({
-      exitCode: 5,
-      out: expect.stringContaining('the table a is still needed'),
-    });
-    const moved = put('moved.csv', readFileSync(airports, 'utf8').replace(',TX,', ',CA,'));
-    expect((await told(moved, flights)).exitCode).toBe(5);
-  });
+    ],
+  ])(
+    'the receipt of a join %s names its tables, and verify compares both',
+    async (_, loss, report) => {
+      const query =
+        'select state, count(*), avg(delay) from f join a on origin = iata group by 1 order by 2 desc, 1 limit 5';
+      const [flights, airports] = [vega('flights-20k.json'), vega('airports.csv')];
+      const rows = await rowsOf(
+        query,
+        '--table',
+        `f=${flights}`,
+        '--table',
+        `a=${airports}`,
+        '--receipt',
+        'join.receipt',
+        '--loss',
+        loss,
+      );
+      const tables = { f: parsed('flights-20k.json', []), a: parsed('airports.csv', []) };
+      expect(near(rows)).toEqual(near(bySqlite(query, tables)));
+      const told = (...files: string[]) =>
+        anwansi(['verify', 'join.receipt', '--trust', 'dev', '--input', ...files]);
+      const both = await told(airports, flights);
+      expect(both.out).toMatch(report);
+      expect([both.exitCode, both.out]).toEqual([
+        0,
+        expect.stringContaining(`; the same as ${airports}\n`),
+      ]);
+      expect(await told(flights)).toMatchObject({
+        exitCode: 5,
+        out: expect.stringContaining('the table a is still needed'),
+      });
+      const moved = put('moved.csv', readFileSync(airports, 'utf8').replace(',TX,', ',CA,'));
+      expect((await told(moved, flights)).exitCode).toBe(5);
+    },
+  );
 });
 
 describe('a receipt', () => {
@@ -354,7 +364,7 @@ test.each([
   put('odd.csv', `x,big\n1,${2n ** 62n}\n2,${2n ** 62n}\n3o,1\n`);
   if (query.includes('large'))
     for (const name of ['large.csv', 'large2.csv'])
-      put(name, `k\n${`${'k'.repeat(999)}\n`.repeat(17_000)}`);
+      put(name, `k\n${`${'k'.repeat(999)}\n`.repeat(22_000)}`);
   const ended = await anwansi(['sql', query]);
   expect([ended.exitCode, ended.err]).toEqual([exitCode, expect.stringMatching(message)]);
   expect(ended.err).not.toContain('anwansi program');

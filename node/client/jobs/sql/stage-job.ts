@@ -151,13 +151,13 @@ async function submit(
   { plan, session, programCid, ...context }: StageContext,
 ): Promise<EndedJob> {
   const bytes = sizes.reduce((sum, size) => sum + size, 0);
-  // Combining only adds sums, and nothing is rendered, so neither is measured.
+  // Combining only adds sums, so it is not measured, and nothing is rendered.
   const measured: Measured = {
     limits: fuelMaxima,
     items: samples,
     combine: null,
     combineMs: 0,
-    render: null,
+    render: { fuel: 0n, class: null, said: null },
     unrun: null,
   };
   const { item } = chooseLimits({}, measured);
