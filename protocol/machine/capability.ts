@@ -12,7 +12,9 @@ export function builtInAddress(name: BuiltInName): Uint8Array {
   return hash('machine', name);
 }
 
-const builtIns = new Map(builtInNames.map((name) => [hex(builtInAddress(name)), name]));
+const builtIns = /* @__PURE__ */ new Map(
+  /* @__PURE__ */ builtInNames.map((name) => [hex(builtInAddress(name)), name]),
+);
 
 export function builtInAt(address: Uint8Array): BuiltInName | null {
   return builtIns.get(hex(address)) ?? null;

@@ -37,7 +37,9 @@ export const pageCodec: Codec<TablePage> = codec('table page', 320, pageShape);
 
 const emptyPage: TablePage = { prefix: '', cid: blobCid(new Uint8Array(0)), rows: 0, bytes: 0 };
 /** The page list of an empty table, which no seat has to store. */
-export const emptyTableList = listBlob([pageCodec.encode(emptyPage)]);
+export const emptyTableList = /* @__PURE__ */ listBlob([
+  /* @__PURE__ */ pageCodec.encode(emptyPage),
+]);
 
 export function bitOf(path: Uint8Array, depth: number): number {
   return (path[depth >> 3]! >> (7 - (depth & 7))) & 1;

@@ -15,6 +15,7 @@ import { hasFiles } from '../../program/output.ts';
 import { tableOf } from '../../sql/format.ts';
 import type { SqlQuestion } from '../../sql/question.ts';
 import type { SqlResult } from '../../sql/result.ts';
+import { knownStageEngine } from '../../sql/stages/engine-program.ts';
 import type { FileEvidence, ProvedOutcome, SignedPart } from './evidence.ts';
 import { compareJob, type JobComparison } from './job-copies.ts';
 import { questionRows } from './job-facts.ts';
@@ -79,6 +80,8 @@ export async function jobEvidence(
   const isSound = conclusion.verdict === 'verified';
   const { side } = compared;
   const job = audit.jobId === null ? '' : `job ${hex(audit.jobId)}`;
+  const isStage = isSound && knownStageEngine(audit.receipt!.program) !== undefined;
+  const warnings = (): readonly string[] => (isStage ? [loneStage] : overlapWarnings(bytes, audit));
   const sql = audit.question && compared.sql;
   return {
     fields: {
@@ -87,7 +90,7 @@ export async function jobEvidence(
       sql,
       fromPrevious: compared.fromPrevious,
       outputs: [],
-      proved: isSound ? provedJob(audit, conclusion, compared) : null,
+      proved: isSound ? provedJob(audit, conclusion, compared, isStage) : null,
     },
     // A bad side file says nothing against a true receipt.
     title:
@@ -99,10 +102,13 @@ export async function jobEvidence(
     bounds:
       audit.assurance === null ? [] : [{ kind: 'job', assurance: audit.assurance }, ...side.bounds],
     question: questionRows(audit, compared),
-    outcome: isSound ? jobOutcome(conclusion, overlapWarnings(bytes, audit)) : null,
+    outcome: isSound ? jobOutcome(conclusion, warnings()) : null,
     notes: isPlanned ? countNotes(audit, copies.reexecute!.count) : [],
   };
 }
+
+const loneStage =
+  'This job is only one stage of a query, so it does not prove the result of that query. Ask for the receipt that `anwansi sql` saved.';
 
 const nothingToFold: FoldOutcome = { kind: 'not-run', because: 'there is nothing to fold' };
 
@@ -130,8 +136,9 @@ function provedJob(
   audit: Audit,
   { result, failure }: Conclusion,
   { sql, side }: JobComparison,
+  isStage: boolean,
 ): ProvedResult {
-  const isFiles = hasFiles(audit.receipt!.program);
+  const isFiles = !isStage && hasFiles(audit.receipt!.program);
   const hashes = result !== null && isFiles ? summedFiles(result) : null;
   return {
     failure,

@@ -94,7 +94,7 @@ export const machineKeys = {
   inbox: (address: Uint8Array, page: number) => concatBytes(utf8('inbox/'), address, uint64(page)),
 };
 
-const revokedCodec = codec('deposit', 16, tokensShape);
+const revokedCodec = /* @__PURE__ */ codec('deposit', 16, tokensShape);
 const wakeCodec = codec('wakes', 4_096, list(serial, waitingCountMax));
 const randomCodec = codec(
   'random',

@@ -104,7 +104,7 @@ const placesCodec = codec(
   32,
   struct({ taken: uint(placeCountMax, 1), head: countShape, tail: countShape }),
 );
-const waitingCodec = codec('waiting task', 64, addressShape);
+const waitingCodec = /* @__PURE__ */ codec('waiting task', 64, addressShape);
 const bytesCodec = codec('table bytes', 16, uint(2 ** 52, 1));
 
 export const tableKeys = {

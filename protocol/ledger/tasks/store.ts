@@ -105,17 +105,21 @@ export const taskKeys = {
   earners: (id: Uint8Array) => concatBytes(utf8('earners/'), id),
 };
 
-const taskCodec = codec('task', 262_144, taskShape);
+const taskCodec = /* @__PURE__ */ codec('task', 262_144, taskShape);
 
-const resultCodec = codec('result', ledgerValueBytesMax + 8, bytesUpTo(ledgerValueBytesMax));
+const resultCodec = /* @__PURE__ */ codec(
+  'result',
+  ledgerValueBytesMax + 8,
+  bytesUpTo(ledgerValueBytesMax),
+);
 
-const queuedCodec = codec('queued', 64, addressShape);
+const queuedCodec = /* @__PURE__ */ codec('queued', 64, addressShape);
 
 const finishedCodec = codec('finished', 262_144, list(addressShape, openJobCountMax, 1));
 
 const earnersCodec = codec('earners', 1024 * 1024, list(addressShape, 4 * seatCountMax));
 
-const countersCodec = codec('counters', 64, countersShape);
+const countersCodec = /* @__PURE__ */ codec('counters', 64, countersShape);
 
 /** The serial number of the next inbox entry, read from the encoded counters. */
 export function nextSerialOf(counters: Uint8Array): number {

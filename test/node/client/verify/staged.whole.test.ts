@@ -12,6 +12,8 @@ import { checkStages } from '../../../../node/sql/stages/check.ts';
 import type { Choose } from '../../../../node/sql/stages/planner/choices.ts';
 import { verifierText } from '../../../../packaging/bundle.ts';
 import { joinBytes, utf8 } from '../../../../protocol/bytes.ts';
+import { receiptCodec } from '../../../../protocol/receipt/job/receipt.ts';
+import { stagedCodec } from '../../../../protocol/receipt/job/staged.ts';
 import { newPlace } from '../../../support/cli/anwansi-process.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 import { lacksChromium, pageReports } from '../../../support/pages/audit-page.ts';
@@ -92,6 +94,7 @@ test.skipIf(lacksChromium)(
       'Accra',
     ])
       expect(complete).toContain(text);
+    expect(complete).not.toContain('Show more rows');
     expect(partial).toMatch(/CANNOT TELL.*places\.csv is still needed/s);
   },
 );
@@ -144,7 +147,7 @@ test.for(['./t.csv', 'x/../t.csv', 'T.csv'])(
   },
 );
 
-test('a result that the next query names but never reads is no link of a chain', slow, async () => {
+test('a result that the next query names but never reads is not a link of a chain', slow, async () => {
   const tables = { r: 'city,sum(total)\nAccra,25\nTema,30\n', p: places };
   const chained = async (source: string) => {
     const next = await receiptOf(
@@ -154,6 +157,16 @@ test('a result that the next query names but never reads is no link of a chain',
     return (await verify(receipt, { trust: 'dev', next })).code;
   };
   expect([await chained('x'), await chained('y')]).toEqual([null, 'AUDIT_OTHER_INPUT']);
+});
+
+test('the receipt of the last job alone shows no query, and warns', slow, async () => {
+  const { stages, program } = stagedCodec.decode(receipt);
+  const last = receiptCodec.encode({ ...receiptCodec.decode(stages.at(-1)![0]!), program });
+  expect(await verify(last, { trust: 'dev' })).toMatchObject({
+    sql: null,
+    proved: { hasFiles: false, rows: null },
+    warnings: [expect.stringContaining('only one stage')],
+  });
 });
 
 test('refutes recorded options that contradict those in the query', async () => {
