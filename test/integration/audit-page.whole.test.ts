@@ -44,10 +44,10 @@ import { fixtures } from '../support/released/released.ts';
 import { tableScene } from '../support/tables/scene.ts';
 
 /**
- * Limit on the compressed page, which includes both table readers, Excel, the SQL parser, both linkers
- * and the rules for machines and tables.
+ * Limit on the compressed page, which includes both table readers, Excel, the SQL parser and
+ * planners, both linkers and the rules for machines and tables.
  */
-const pageBytesMax = 470 * 1000;
+const pageBytesMax = 520 * 1000;
 
 const patience = { timeout: 20_000 };
 

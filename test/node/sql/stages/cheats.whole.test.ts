@@ -2,7 +2,7 @@
 // Method: run one plan on the real engine, honestly and with each cheat. Either the engine traps, or
 // honest seats sign the jobs, and both our verifier and spec/check.py refute the receipt.
 import { spawnSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { verify } from '../../../../node/client/index.ts';
@@ -26,6 +26,7 @@ import { hash, installSha256 } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';
 import { stagedCodec } from '../../../../protocol/receipt/job/staged.ts';
 import { devTrust } from '../../../../protocol/receipt/trust/trust.ts';
+import { Reader } from '../../../../protocol/wasm/reader.ts';
 import { newPlace, packageRoot } from '../../../support/cli/anwansi-process.ts';
 import { devWorld } from '../../../support/ledger/world.ts';
 import {
@@ -410,6 +411,20 @@ test(
     }
   },
 );
+
+test('the compiler gave one function enough locals to hold the sum that was read', () => {
+  const module = new Reader(readFileSync(join(packageRoot, 'programs/sql/side.wasm')).subarray(8));
+  const codeSection = 10;
+  const vectorType = 123;
+  while (module.byte() !== codeSection) module.skip(module.u32());
+  module.u32();
+  const vectorCounts = Array.from({ length: module.u32() }, () => {
+    const body = module.part(module.u32());
+    const groups = Array.from({ length: body.u32() }, () => [body.u32(), body.byte()] as const);
+    return groups.reduce((sum, [count, type]) => sum + (type === vectorType ? count : 0), 0);
+  });
+  expect(16 * Math.max(...vectorCounts)).toBeGreaterThanOrEqual(addSums([]).words.byteLength);
+});
 
 function partitioningAll(...[count, ask]: Parameters<Choose>): number {
   return ask().kind === 'partitions' ? 1 : partitioning(2)(count, ask);
