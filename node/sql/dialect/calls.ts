@@ -90,7 +90,9 @@ function readKeywordCall(name: string, scope: DialectScope, read: ExpressionRead
         cursor.refuse(
           'SUBSTRING takes positions; for a pattern, write regexp_extract(text, pattern)',
         );
-      const [early, start, length = early] = [optional('for'), optional('from'), optional('for')];
+      const early = optional('for');
+      const start = optional('from');
+      const length = optional('for') ?? early;
       return emit` substr(${text},${start ?? '1'}${length && [',', length]})`;
     }
   }

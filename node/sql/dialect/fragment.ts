@@ -86,13 +86,13 @@ export function termsOf(fragment: SqlFragment, found: SqlFragment[] = []): SqlFr
 
 /** The text, and for each of its characters an offset in the user's text. */
 export function printFragment(root: SqlFragment): { text: string; origins: readonly number[] } {
-  const texts: string[] = [];
+  const pieces: string[] = [];
   const origins: number[] = [];
   const add = (text: string, origin: number): void => {
     if (text === '') return;
-    const touches = /^[\w$"'\x80-\uffff]{2}/.test(`${texts.at(-1)?.at(-1) ?? ' '}${text[0]}`);
-    texts.push(touches ? ` ${text}` : text);
-    for (let count = texts.at(-1)!.length; count > 0; count--) origins.push(origin);
+    const touches = /^[\w$"'\x80-\uffff]{2}/.test(`${pieces.at(-1)?.at(-1) ?? ' '}${text[0]}`);
+    pieces.push(touches ? ` ${text}` : text);
+    for (let count = pieces.at(-1)!.length; count > 0; count--) origins.push(origin);
   };
   const visit = ({ parts, offset }: SqlFragment, outer: number): void => {
     const origin = Number.isFinite(offset) ? offset : outer;
@@ -102,5 +102,5 @@ export function printFragment(root: SqlFragment): { text: string; origins: reado
       else add(part.gap + part.text, part.offset);
   };
   visit(root, 0);
-  return { text: texts.join(''), origins };
+  return { text: pieces.join(''), origins };
 }

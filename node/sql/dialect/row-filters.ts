@@ -38,6 +38,11 @@ export function filterRows(
   const places = new Map<string, number>();
   // Aliases stay, because WHERE, GROUP BY and HAVING may use them.
   const shown = list.columns.map(({ expr, name, isAliased }, at) => {
+    if (isAliased && /^#(\d+|rank)$/i.test(name))
+      cursor.refuse(
+        `the alias ${quoted(name)} is reserved with QUALIFY and DISTINCT ON; choose another`,
+        cursor.peek(-1),
+      );
     const isFirst = isAliased && !list.columns[places.get(folded(name)) ?? -1]?.isAliased;
     if (isFirst || !places.has(folded(name))) places.set(folded(name), at);
     return select(expr, isFirst ? name : undefined);

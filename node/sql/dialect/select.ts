@@ -87,7 +87,8 @@ function readWith(outer: DialectScope): { scope: DialectScope; sql?: FragmentPar
 function readPart(outer: DialectScope, isFirst: boolean): TranslatedSelect {
   const { cursor } = outer;
   if (cursor.sees('(')) {
-    const [open, { sql, columns }] = [cursor.next(), readSelect(outer)];
+    const open = cursor.next();
+    const { sql, columns } = readSelect(outer);
     return { sql: emit` select * from ${open}${sql}${cursor.expect(')')}`, columns };
   }
   if (cursor.sees('values')) return readValues(outer);

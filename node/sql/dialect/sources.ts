@@ -71,7 +71,8 @@ export function readSources(scope: DialectScope): FragmentPart {
       : [];
     if (cursor.sees('on')) parts.push(cursor.next(), readExpression(scope));
     else if (cursor.sees('using')) {
-      const [word, { sql, names }] = [cursor.next(), readNames(cursor)];
+      const word = cursor.next();
+      const { sql, names } = readNames(cursor);
       parts.push(word, sql);
       merged = names.map(folded);
     }
@@ -135,7 +136,8 @@ function readSource(scope: DialectScope): FragmentPart {
 function readTable(scope: DialectScope): SourceTable {
   const { cursor } = scope;
   if (cursor.sees('(')) {
-    const [open, { sql, columns }] = [cursor.next(), scope.readSelect(scope.outer!)];
+    const open = cursor.next();
+    const { sql, columns } = scope.readSelect(scope.outer!);
     return {
       sql: [open, sql, cursor.expect(')')],
       columns: columns && distinctNames(columns),

@@ -65,7 +65,9 @@ export function intervalLiteral(literal: string, { span }: TypeSite): TypedExpr 
       span,
       `${stringLiteral(literal.slice(0, 80))} is not an interval: write it as in INTERVAL '1 month 2 days 03:00:00'`,
     );
-  let [months, days, micros] = [0, 0, 0];
+  let months = 0;
+  let days = 0;
+  let micros = 0;
   const term =
     / *([+-]?)(?:(\d{1,6}):([0-5]?\d)(?::([0-5]?\d(?:\.\d+)?))?|(\d{1,15}(?:\.\d+)?) *([a-z]+))/giy;
   const rest = literal.replace(term, (_, minus, hours, minutes, seconds = 0, count, unit) => {

@@ -85,7 +85,8 @@ export function dateArithmetic(
     );
   if (isNumber(right)) return undefined;
   const other = momentOperand(right, site);
-  const [first, second] = [start, other].map(({ text }) => `moment_micros(${text})`);
+  const first = microsOf(start, site);
+  const second = microsOf(other, site);
   if (op === 'Add')
     return (start.isDate && other.isTime) || (start.isTime && other.isDate)
       ? fromMicros('timestamp', `${first} + ${second}`)

@@ -236,8 +236,8 @@ function call(expr: SqlCall, typer: QueryTyper): TypedExpr {
     isDistinct: distinctness === 'Distinct',
     isWindow: tail?.overClause !== undefined,
     order: terms.map((term) => ({ ...term, value: typer.typeOf(term.expr) })),
-    aggregate: (other, texts) =>
-      `${other}(${texts})${tail ? ` ${typer.print(tail.span, edits)}` : ''}`,
+    aggregate: (other, list) =>
+      `${other}(${list})${tail ? ` ${typer.print(tail.span, edits)}` : ''}`,
   });
 }
 

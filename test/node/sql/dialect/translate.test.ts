@@ -89,6 +89,7 @@ test.each([
   ['select * from t anti join t u using (n)', /NOT EXISTS/],
   ['select quantile_cont(x, [0.1, 0.9]) from t', /one call for each quantile/],
   ['select g.city from t', /->> 'field'/],
+  ['select n as "#2" from t qualify rank() over () = 1', /reserved/],
   ['select first(n) from t', /ORDER BY y/],
   ['select n + sum(x) from t group by all', /list the keys/],
   ["select to_char(date, 'YYYY') from t", /strftime/],
