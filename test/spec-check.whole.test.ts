@@ -485,6 +485,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       'receipt',
       'table',
       'machine',
+      'stages',
     ];
     for (const name of names) {
       const text = readFileSync(join(vectors, `${name}.json`), 'utf8');

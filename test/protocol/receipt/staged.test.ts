@@ -34,7 +34,8 @@ function receipt(changes: Partial<Job> = {}, program = smallProgram, on = world)
   return receiptCodec.encode(issueReceipt(on.pieces(id!)));
 }
 
-const [first, second] = [receipt(), receipt()];
+const first = receipt();
+const second = receipt();
 const staged = (...stages: Uint8Array[][]) => encodeStaged({ claim: utf8('{}'), stages });
 const honest = staged([first], [second]);
 const audit = (bytes: Uint8Array, options: StagedAuditOptions = {}) =>
@@ -43,9 +44,9 @@ const codeOf = (bytes: Uint8Array, options: StagedAuditOptions = {}) =>
   verdictOf(audit(bytes, options).findings).code;
 
 test('adds the bounds of all jobs, and compares the sum with the policy', () => {
-  const [a, b] = [first, second].map((one) => auditReceipt(one, trust, { suite }).assurance!);
+  const boundOf = (one: Uint8Array) => auditReceipt(one, trust, { suite }).assurance!.bound!;
   expect(codeOf(honest)).toBeNull();
-  expect(audit(honest).assurance!.bound).toEqual(add(a!.bound!, b!.bound!));
+  expect(audit(honest).assurance!.bound).toEqual(add(boundOf(first), boundOf(second)));
   const weak = receipt({ lossExponent: 3 });
   expect(codeOf(staged([weak]))).toBeNull();
   expect(codeOf(staged([weak], [second]))).toBe('AUDIT_POLICY');

@@ -489,13 +489,13 @@ function stageVectors(): Readonly<Record<string, Vectors>> {
     [new Uint8Array(4), some('piece')].map((content) => ({ tag, content })),
   );
   return {
+    exchange: vectors('I12, I13', exchangeCases, exchangeVector),
     elementDigest: vectors('I8, I10', elements, ({ tag, content }) =>
       sumDigest(elementSum(tag, content)),
     ),
     partitionsDigest: vectors('I8 to I10', [0, 1, 70, 3, 64, 65], (count) =>
       sumDigest(partitionsSum(count)),
     ),
-    exchange: vectors('I12, I13', exchangeCases, exchangeVector),
   };
 }
 

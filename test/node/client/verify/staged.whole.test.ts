@@ -147,7 +147,7 @@ test.for(['./t.csv', 'x/../t.csv', 'T.csv'])(
   },
 );
 
-test('a result that the next query names but never reads is not a link of a chain', slow, async () => {
+test('a result that is named but never read does not link a chain', slow, async () => {
   const tables = { r: 'city,sum(total)\nAccra,25\nTema,30\n', p: places };
   const chained = async (source: string) => {
     const next = await receiptOf(

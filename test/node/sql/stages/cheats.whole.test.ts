@@ -190,10 +190,9 @@ function inTwoJobs(...groups: number[][]) {
 }
 
 function ofTwoNetworks(): Uint8Array {
-  const [own, other] = [4, 5].map((seats) =>
-    stagedCodec.decode(stagedReceipt(plan.claim, honest, { world: devWorld(seats) })),
-  );
-  return stagedCodec.encode({ ...own!, stages: own!.stages.with(1, other!.stages[1]!) });
+  const own = stagedCodec.decode(stagedReceipt(plan.claim, honest));
+  const other = stagedCodec.decode(stagedReceipt(plan.claim, honest, { world: devWorld(5) }));
+  return stagedCodec.encode({ ...own, stages: own.stages.with(1, other.stages[1]!) });
 }
 
 /** A name, a receipt, and a part of the reason why it is refuted; null for the honest twins. */
