@@ -196,6 +196,8 @@ export type UploadedJob = Pick<PreparedJob, 'measured' | 'places'> & {
   readonly list: Pick<ItemList, 'list' | 'bytes' | 'notes' | 'reading'> | null;
   readonly cutFault?: string | null;
   readonly warnings?: readonly string[];
+  /** Milliseconds of other work for the seats that the node may not know of yet. */
+  readonly backlogMs?: number;
 };
 
 /** Derives the limits, the deadlines and the fee of a job, and signs it. */
@@ -256,7 +258,12 @@ export async function signUploaded(
   const job = featuresOf(gateway.rules).paidCombines
     ? withPaidCombines(unpaid, options, { measured, items }, gateway.seats)
     : unpaid;
-  const named = signJob(underLoad(withOpening(job, gateway), anchor, gateway), gateway, keys);
+  const backlogMs = Math.max(anchor.backlogMs ?? 0, uploaded.backlogMs ?? 0);
+  const named = signJob(
+    underLoad(withOpening(job, gateway), { backlogMs }, gateway),
+    gateway,
+    keys,
+  );
   const inputBytes = list?.bytes ?? 0;
   const notes = [...(list?.notes ?? []), ...warnings, ...feeNotes(job.fee, options.fee)];
   const remarks = { notes, reading: list?.reading ?? null, cutFault };

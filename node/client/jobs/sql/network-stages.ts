@@ -30,6 +30,11 @@ export type NetworkQuery = {
 
 /** Bounds the memory of uploads, and the tokens that are held in escrow together. */
 const jobsAtOnce = 8;
+/**
+ * The time that a job allows for each other running stage, and for compiling the engine. Without it, the
+ * seats of a small stage would count as silent while they are only busy, and more seats would be paid.
+ */
+const turnMs = 1_000;
 
 /**
  * Returns the last job with the receipt of all stages, or a job that ended without a receipt.
@@ -48,6 +53,8 @@ export async function runOnNetwork(
   const ended: EndedJob[] = [];
   const submitted: Uint8Array[] = [];
   let count = 0;
+  const backlogMs = (): number =>
+    turnMs * (Math.max(count - ended.length - 1, 0) + (ended.length === 0 ? 1 : 0));
   const hostFor = (signal: AbortSignal): StageHost<EndedJob> => {
     const sandbox = { ...shared.sandbox, signal };
     return {
@@ -61,7 +68,13 @@ export async function runOnNetwork(
       runJob: (job, keep) => {
         const emit = stageEvents(++count, job.label, session.emit, submitted);
         const onEnded = (one: EndedJob): void => void ended.push(one);
-        const context = { ...shared, sandbox, onEnded, session: { ...session, signal, emit } };
+        const context = {
+          ...shared,
+          sandbox,
+          onEnded,
+          backlogMs,
+          session: { ...session, signal, emit },
+        };
         return running(signal, () => runStageJob(job, keep, context));
       },
     };
@@ -103,7 +116,7 @@ async function sharedContext(
   { staged, tables }: NetworkQuery,
   given: JobPlan,
   { gateway, executor, files, signal, suite }: JobSession,
-): Promise<Omit<StageContext, 'session' | 'onEnded'>> {
+): Promise<Omit<StageContext, 'session' | 'onEnded' | 'backlogMs'>> {
   // It differs from the admitted engine only by a custom section.
   const program = { ...given.program, bytes: stageProgram(given.program.bytes) };
   const lossExponent = given.lossExponent + (given.tier === 'none' ? 0 : segmentLossDigits);

@@ -38,6 +38,8 @@ export type StageContext = {
   readonly sampled: Map<Hex, readonly MeasuredItem[]>;
   /** Returns the remarks that no job has reported yet. */
   readonly takeRemarks: () => Pick<TableRemarks, 'notes'> & { readonly reading: string | null };
+  /** How long a job that is submitted now may have to wait for a sandbox. */
+  readonly backlogMs: () => number;
   /** Receives each job that has ended, whether or not the receipt will contain it. */
   readonly onEnded: (job: EndedJob) => void;
 };
@@ -172,6 +174,7 @@ async function submit(
     parameters,
     measured,
     places,
+    backlogMs: context.backlogMs(),
     items: { count, bytes },
     list: { list, bytes, ...context.takeRemarks() },
   };
