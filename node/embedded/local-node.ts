@@ -1,5 +1,5 @@
 /** An HTTP client of a node in the same process: its API is called without a socket. */
-import { type Hex, hex } from '../../protocol/bytes.ts';
+import { type Hex, hex, unhex } from '../../protocol/bytes.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { createApi } from '../api/app.ts';
 import type { ApiParts } from '../api/dependencies.ts';
@@ -40,7 +40,16 @@ export function localNode({
     stateProof: node.stateProof,
   });
   const fetch = async (url: string, init: RequestInit) => app.request(url, uncopied(init));
-  return { node: createClient({ url: 'http://localhost', fetch }), failed: failure.signal };
+  const client = createClient({ url: 'http://localhost', fetch });
+  // The seats are in this process, so their outputs need not pass through a connection.
+  const output: Client['output'] = async (job, hash, options) => {
+    for (const { outputs } of nodes) {
+      const value = await outputs.stored(unhex(job)!, unhex(hash)!);
+      if (value !== null) return value;
+    }
+    return client.output(job, hash, options);
+  };
+  return { node: { ...client, output }, failed: failure.signal };
 }
 
 /** Wraps a byte body in a stream, because `Request` copies bytes twice but does not copy a stream. */

@@ -13,15 +13,19 @@
  * Commands import it directly. The library imports `#job-host`, which package.json resolves to this
  * file in Node, and elsewhere to a host without files. Parts that few jobs need are loaded on demand.
  */
+
 import { rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { installSha256 } from '../../protocol/crypto/hash.ts';
 import type { HostOptions, JobHost } from '../client/jobs/host.ts';
+import { nativeSha256 } from '../crypto.ts';
 import { readBounded, writeWhole } from '../files.ts';
 import { type FileSink, isPrefix } from '../outputs/files.ts';
 import { checkFolder, folderSink } from '../outputs/folder.ts';
 import { findFiles, findLinkedFiles } from '../program/find-files.ts';
 
 export function openHost(options: HostOptions): JobHost {
+  installSha256(nativeSha256);
   const { signal, emit, environment = process.env, resolvePath = resolve } = options;
   const named = options.dataDir ?? environment.ANWANSI_DATA_DIR?.trim() ?? '';
   const user = {

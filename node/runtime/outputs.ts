@@ -78,6 +78,8 @@ export type NodeOutputs = {
     valueHash: Uint8Array,
     signal: AbortSignal,
   ) => Promise<Uint8Array | null>;
+  /** Like `value`, but only from this node's own store, and without hashing it again. */
+  readonly stored: (job: Uint8Array, valueHash: Uint8Array) => Promise<Uint8Array | null>;
   /** False if at least a third of the peers run a version too old to keep outputs. */
   readonly areKept: (signal: AbortSignal) => Promise<boolean>;
 };
@@ -126,15 +128,19 @@ export function nodeOutputs(
       yield* doubted;
     }
   }
+  const stored: NodeOutputs['stored'] = async (job, valueHash) => {
+    const cid = await settledBlob(parts, outputKey(job, valueHash));
+    const blob = cid && (await blobs.read(cid).catch(() => null));
+    return blob?.subarray(outputTag.length) ?? null;
+  };
   const value: NodeOutputs['value'] = async (job, valueHash, signal) => {
     const key = outputKey(job, valueHash);
     const checked = (blob: Uint8Array | null): Uint8Array | null => {
       const bytes = blob?.subarray(outputTag.length);
       return bytes !== undefined && sameBytes(nativeSha256(bytes), valueHash) ? bytes : null;
     };
-    const own = await settledBlob(parts, key);
-    const here = own && checked(await blobs.read(own).catch(() => null));
-    if (here !== null) return here;
+    const here = await stored(job, valueHash);
+    if (here !== null && sameBytes(nativeSha256(here), valueHash)) return here;
     for await (const { peer, party, cid } of holders(key, signal)) {
       const bytes = checked(await blobFrom(network, peer, cid, signal));
       if (bytes === null && signal.aborted) return null;
@@ -151,7 +157,7 @@ export function nodeOutputs(
     const oldCount = answers.filter((answer) => answer?.kind === 'absent').length;
     return oldCount === 0 || 3 * oldCount < peers.length;
   };
-  return { value, areKept };
+  return { value, stored, areKept };
 }
 
 /** Fetches a blob from one peer without storing it; null if the peer does not provide it. */

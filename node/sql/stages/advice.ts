@@ -2,7 +2,7 @@
 import { unreachable } from '../../../protocol/assert.ts';
 import { total } from './packing.ts';
 import type { JoinCandidate, JoinMethod, PlanQuestion, Preview } from './planner/choices.ts';
-import type { StageEstimate } from './sample.ts';
+import type { OutputEstimate } from './sample.ts';
 import { partitionCountMax, type Stage, sourcesOf } from './stage.ts';
 
 const mebibyte = 2 ** 20;
@@ -30,7 +30,7 @@ export type PlanKnowledge = {
   readonly sizes: StageSizes;
   readonly tables: readonly { readonly name: string; readonly bytes: number }[];
   /** Throws if it has to sample the stages first. The planner then starts again. */
-  readonly estimates: (stages: Preview) => readonly StageEstimate[];
+  readonly estimates: (stages: Preview) => readonly OutputEstimate[];
   /** The ids, without partitioning, of stages whose output did not fit in an earlier plan. */
   readonly oversize: ReadonlySet<string>;
 };

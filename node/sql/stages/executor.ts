@@ -13,7 +13,7 @@ import {
   sumDigest,
   sumsOf,
 } from './exchange.ts';
-import type { ScannedTable, StageHost, StageItems } from './host.ts';
+import type { ReadableItems, ScannedTable, StageHost } from './host.ts';
 import {
   bytesOf,
   checkRoom,
@@ -27,7 +27,7 @@ import {
   type StoredPiece,
   total,
 } from './packing.ts';
-import { estimateOf, hasOverflowed, type StageEstimate, spaced } from './sample.ts';
+import { estimateOf, hasOverflowed, type OutputEstimate, spaced } from './sample.ts';
 import {
   type RowOrder,
   type Stage,
@@ -54,9 +54,9 @@ const noClaim = new Uint8Array();
 export class StageExecutor<Proof> {
   readonly finished = new Map<Hex, FinishedStage<Proof>>();
   /** By the id without partitioning. */
-  readonly estimates = new Map<Hex, StageEstimate>();
+  readonly estimates = new Map<Hex, OutputEstimate>();
   readonly #runs = new Map<Hex, Promise<FinishedStage<Proof>>>();
-  readonly #samples = new Map<Hex, Promise<StageEstimate>>();
+  readonly #samples = new Map<Hex, Promise<OutputEstimate>>();
   readonly #host: StageHost<Proof>;
   readonly #tables: readonly ScannedTable[];
   readonly #sizes: StageSizes;
@@ -125,7 +125,7 @@ export class StageExecutor<Proof> {
   }
 
   /** `name` is set if these are the table's own items. */
-  #scanItems(stage: Stage): StageItems & { readonly name?: string } {
+  #scanItems(stage: Stage): ReadableItems & { readonly name?: string } {
     const table = this.#tables.find(({ name }) => name === scannedTable(stage))!;
     if (table.items === 0)
       return { items: 1, bytes: fillerItem.length, item: async () => fillerItem };
@@ -135,7 +135,7 @@ export class StageExecutor<Proof> {
     return { items: 1, bytes: table.bytes, item };
   }
 
-  #sample(stage: Stage): Promise<StageEstimate> {
+  #sample(stage: Stage): Promise<OutputEstimate> {
     if (!this.#samples.has(stage.id))
       this.#samples.set(
         stage.id,
@@ -144,7 +144,7 @@ export class StageExecutor<Proof> {
     return this.#samples.get(stage.id)!;
   }
 
-  async #sampleScan(stage: Stage): Promise<StageEstimate> {
+  async #sampleScan(stage: Stage): Promise<OutputEstimate> {
     const parameters = await this.#prepare(stage);
     const input = this.#scanItems(stage);
     const samples = spaced(input.items, sampledItemCount).map(async (index) => {
@@ -158,7 +158,7 @@ export class StageExecutor<Proof> {
     return estimateOf(stage, await Promise.all(samples), input);
   }
 
-  async #sampleExchange(stage: Stage): Promise<StageEstimate> {
+  async #sampleExchange(stage: Stage): Promise<OutputEstimate> {
     const parameters = await this.#prepare(stage);
     const units = packItems(stage, this.#piecesOf, 0);
     const bytes = total(units.map(({ own }) => bytesOf(own)));
@@ -220,7 +220,7 @@ export class StageExecutor<Proof> {
   async #runJobs(
     stage: Stage,
     parameters: Uint8Array,
-    input: StageItems & { readonly name?: string },
+    input: ReadableItems & { readonly name?: string },
   ): Promise<FinishedStage<Proof> | null> {
     const isLast = stage.kind === 'last';
     const pieces: StoredPiece[][] = [];
@@ -255,7 +255,7 @@ export class StageExecutor<Proof> {
   }
 }
 
-function itemsOf(items: readonly PackedItem[]): StageItems {
+function itemsOf(items: readonly PackedItem[]): ReadableItems {
   return {
     items: items.length,
     bytes: total(items.map(itemBytes)),

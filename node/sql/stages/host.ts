@@ -2,16 +2,16 @@
 import type { SqlTable } from '../table.ts';
 import type { StoredValue } from './packing.ts';
 
-export type StageItems = {
+export type ReadableItems = {
   readonly items: number;
   readonly bytes: number;
   readonly item: (index: number) => Promise<Uint8Array>;
 };
 
 /** A table with the items that the reader made of it. */
-export type ScannedTable = SqlTable & StageItems;
+export type ScannedTable = SqlTable & ReadableItems;
 
-export type StageJob = StageItems & {
+export type StageJob = ReadableItems & {
   readonly label: string;
   readonly parameters: Uint8Array;
   readonly isLast: boolean;

@@ -2,7 +2,7 @@
 import { itemBytesMax } from '../../../protocol/params.ts';
 import { SqlError } from '../../reader/error.ts';
 import { itemHead, type PieceRange } from './exchange.ts';
-import { type Stage, type StageInput, sourcesOf } from './stage.ts';
+import { type ExchangedTable, type Stage, sourcesOf } from './stage.ts';
 
 /** A value in the submitter's scratch space. */
 export type StoredValue = { read(target: Uint8Array, offset: number): void | Promise<void> };
@@ -61,7 +61,7 @@ export function checkRoom(
     );
   const bytes = all(sourcesOf(stage, true)) + largest(sourcesOf(stage, false));
   if (bytes <= room) return;
-  const share = ({ isBroadcast, sources }: StageInput): number =>
+  const share = ({ isBroadcast, sources }: ExchangedTable): number =>
     (isBroadcast ? all : largest)(sources);
   const { purpose, sources } = stage.inputs.reduce((a, b) => (share(b) > share(a) ? b : a));
   throw new OversizeError(

@@ -11,7 +11,7 @@ export type SampledItem = {
   readonly rows?: number;
 };
 
-export type StageEstimate = {
+export type OutputEstimate = {
   readonly bytes: number;
   /** For each partition, a size that most of the sampled items support. */
   readonly partitions: readonly number[];
@@ -39,7 +39,7 @@ export function estimateOf(
   stage: Stage,
   samples: readonly SampledItem[],
   input: { readonly items: number; readonly bytes: number },
-): StageEstimate {
+): OutputEstimate {
   const read = total(samples.map(({ bytes }) => bytes));
   const written = total(
     samples.map(({ value }) =>

@@ -16,7 +16,7 @@ export const partitionCountMax = 16_384;
 export type RowOrder = 'file' | 'sorted';
 
 /** A table of a statement that consists of the pieces of earlier stages. */
-export type StageInput = {
+export type ExchangedTable = {
   readonly sources: readonly Stage[];
   /** Whether every item has all pieces. Otherwise each piece is in exactly one item. */
   readonly isBroadcast: boolean;
@@ -40,7 +40,7 @@ export type StageWork = {
   readonly kind: 'scan' | 'exchange' | 'merge' | 'last';
   readonly label: string;
   readonly tables: readonly SqlPlannedTable[];
-  readonly inputs: readonly StageInput[];
+  readonly inputs: readonly ExchangedTable[];
   /** Each of these partitions is in exactly one item. With 0, the pieces may be packed in any way. */
   readonly partitionsRead: number;
   /** By the mode of its shape, it writes rows as they come, its first rows, or partial groups. */

@@ -1,4 +1,5 @@
-/** Large files lose the cells that a query does not name, but their items still depend on every cell. */
+// Goal: large files lose the cells that a query does not name, but their items still depend on every cell.
+// Method: read generated files of more than 16 MiB, and compare their rows.
 import { expect, test } from 'vitest';
 import { memoryFile } from '../../../node/program/input.ts';
 import { completeBytes, narrowed } from '../../../node/reader/narrow.ts';
@@ -21,7 +22,8 @@ test('keeps every needed cell of ragged rows', async () => {
       yield start;
       yield utf8(rows.map((row) => `${row.join('\t')}\n`).join(''));
     }
-    const [, block] = await Array.fromAsync(narrowed(chunks(), () => needed));
+    let block: Uint8Array | undefined;
+    for await (const one of narrowed(chunks(), () => needed)) block = one;
     const cells = (all: string[][], isNeeded: boolean) =>
       all.map((row) => needed.map((one, at) => (one === isNeeded ? (row[at] ?? '') : '')));
     expect(cells(splitRows(block!), true)).toEqual(cells(rows, true));

@@ -1,11 +1,11 @@
 /** Ends a stage by storing a fragment's rows, and begins the next one by reading them. */
 import type { SqlShape } from '../../parameters.ts';
 import {
+  type ExchangedTable,
   newStage,
   type Partitioning,
   partitionCountMax,
   type Stage,
-  type StageInput,
 } from '../stage.ts';
 import { type Fragment, fragmentOf, neededColumns, type Planning } from './fragment.ts';
 import { stageOf } from './statements.ts';
@@ -99,7 +99,7 @@ export function storedColumn({ cells, columns }: StoredRows, term: Term): Term {
   return columns[indexOfTerm(cells, term)]!;
 }
 
-type StoredTable = Omit<TermTable, 'from'> & { readonly from: StageInput };
+type StoredTable = Omit<TermTable, 'from'> & { readonly from: ExchangedTable };
 
 function tableOf(
   { stages, columns, sort }: StoredRows,

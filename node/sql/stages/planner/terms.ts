@@ -3,7 +3,7 @@ import type { Expr, Select } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../../../protocol/params.ts';
 import { functionName } from '../../allowed-functions.ts';
 import { isCall } from '../../syntax.ts';
-import { type StageInput, statementTooLong } from '../stage.ts';
+import { type ExchangedTable, statementTooLong } from '../stage.ts';
 
 /** How SQLite compares a value. A computed value has no affinity, which differs from `blob`. */
 export type TermType = {
@@ -17,7 +17,7 @@ export type TermTable = {
   /** The names of the columns, where the user's own text refers to them. */
   readonly names?: readonly string[] | undefined;
   /** The index of the file, or the stages. */
-  readonly from: number | StageInput;
+  readonly from: number | ExchangedTable;
 };
 
 export type TermPart = string | Term;

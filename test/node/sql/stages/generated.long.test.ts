@@ -1,4 +1,5 @@
-/** More than 20,000 generated queries in stages against SQLite, and 4,000 against a second plan. */
+// Goal: more than 20,000 generated queries in stages against SQLite, and 4,000 against a second plan.
+// Method: as in generated.test.ts, with other seeds.
 import { expect, test } from 'vitest';
 import { tryMany } from './generated.ts';
 

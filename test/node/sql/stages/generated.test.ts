@@ -1,4 +1,5 @@
-/** Generated queries give the same result under every plan and packing, and that of SQLite. */
+// Goal: generated queries give the same result under every plan and packing, and that of SQLite.
+// Method: compare random plans, run in this process, with node:sqlite or with a second plan.
 import { expect, test } from 'vitest';
 import { tryMany } from './generated.ts';
 

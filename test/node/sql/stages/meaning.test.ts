@@ -1,4 +1,5 @@
-/** Queries whose meaning is easily lost between stages. Each runs under several random plans. */
+// Goal: queries whose meaning is easily lost between stages. Each runs under several random plans.
+// Method: compare with node:sqlite, or with the documented result.
 import { expect, test } from 'vitest';
 import { drawing } from '../generated.ts';
 import { sqliteAnswer } from '../oracle.ts';

@@ -1,4 +1,5 @@
-/** Tables beyond one item: skewed keys, misleading samples, and what has to be refused. */
+// Goal: tables beyond one item: skewed keys, misleading samples, and what has to be refused.
+// Method: run queries over 30 MB in this process, and count their jobs.
 import { expect, test } from 'vitest';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { table } from '../run-query.ts';
