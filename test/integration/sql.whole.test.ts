@@ -24,6 +24,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { sqlOn } from '../../node/cli/job/sql.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
 import { jobEvents, runJob } from '../../node/client/jobs/generator.ts';
+import { engineProgram } from '../../node/client/jobs/sql/open-query.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
 import { admittedProgram } from '../../node/program/admitted.ts';
 import { memoryFile } from '../../node/program/input.ts';
@@ -471,6 +472,20 @@ describe('a query in stages', { timeout: 180_000 }, () => {
   });
 });
 
+test.each([1, 2] as const)(
+  'engine %i skips admission only because it would pass',
+  async (version) => {
+    const engine = await sqlEngine(version);
+    expect({ ...engineProgram(engine), bytes: null }).toEqual({
+      ...admittedProgram(engine),
+      bytes: null,
+    });
+    expect(() => engineProgram(engine.subarray(0, 9_999))).toThrow(
+      expect.objectContaining({ code: 'PROGRAM_REJECTED' }),
+    );
+  },
+);
+
 test('--local, --file and DESCRIBE need no network, and save no receipt', async () => {
   const unreachable = () => Promise.reject(new Error('a network was requested'));
   const command = sqlOn({ start: unreachable, find: unreachable });
@@ -490,6 +505,7 @@ test('--local, --file and DESCRIBE need no network, and save no receipt', async 
     [2],
     [2, 'select 1', '--file', 'q.sql'],
     [2, '--file', 'q.sql', '--local', '--receipt', 'r'],
+    [2, '--file', '.'],
     [3, '--file', 'missing.sql'],
     [8, "select json('{' || total) from 't.csv'", '--local'],
   ] as const)

@@ -112,7 +112,7 @@ function costLines({
 }: QueryCost): readonly string[] {
   const samples = sampled.map(({ table, items, of }) => `${items} of the ${of} items of ${table}`);
   return [
-    `estimated cost: ${formatFuel(fuel)} units of fuel, about ${tokens} tokens on ${seats} validators at the default fee`,
+    `estimated cost: ${formatFuel(fuel)} units of fuel, about ${tokens} ${tokens === 1n ? 'token' : 'tokens'} on ${seats} validators at the default fee`,
     `estimated data moved: ${sizeText(uploadedBytes)} uploaded, ${sizeText(downloadedBytes)} downloaded`,
     samples.length === 0
       ? 'measured by running the query on this machine'

@@ -1,5 +1,6 @@
 /** Converts the options of `sql` to a request for the engine of queries, and runs it where they say. */
 
+import { stat } from 'node:fs/promises';
 import { parameterBytesMax } from '../../../protocol/params.ts';
 import type { EngineContext } from '../../client/jobs/engine.ts';
 import type { QueryRequest } from '../../client/jobs/sql/open-query.ts';
@@ -65,6 +66,8 @@ async function queryText({ query, file }: GivenValues): Promise<string> {
         : 'a query and --file exclude each other',
       'Give the query as an argument, or its file with --file.',
     );
+  const isFolder = (await stat(file).catch(() => null))?.isDirectory();
+  if (isFolder) throw usageError(`--file ${file} is a folder`, 'Name the file with the query.');
   const bytes = await readBounded(file, fileBytesMax);
   if (bytes === null) throw new ClientError({ code: 'INPUT_NOT_FOUND', path: file });
   const text = bytes === 'too-long' ? null : savedText(bytes);

@@ -1,6 +1,8 @@
 /** Parses a query, finds its tables, and selects the version of the engine. */
 import { bundleBytesMax, claimedJob } from '../../../../protocol/receipt/job/bundle.ts';
+import { programManifest } from '../../../../protocol/wasm/manifest.ts';
 import { admittedProgram } from '../../../program/admitted.ts';
+import type { Program } from '../../../program/program.ts';
 import type { ReadOptions } from '../../../reader/options.ts';
 import { sqlEngine } from '../../../sql/engine.ts';
 import { checkSources, type SqlJob, sqlJob } from '../../../sql/job.ts';
@@ -37,6 +39,14 @@ export async function openQuery(
   return { query, version, options, sources, proof, engine };
 }
 
+/** Admitting a program rewrites all its code. A released engine is known to pass, so it skips that. */
+export function engineProgram(bytes: Uint8Array): Program {
+  if (knownEngine(bytes) === undefined) return admittedProgram(bytes);
+  const manifest = programManifest(bytes);
+  const exports = { generates: false, render: true, check: false, sample: false };
+  return { name: manifest.name, bundled: false, bytes, exports, manifest };
+}
+
 /**
  * One job with linked tables, for a query that cannot run in stages.
  * @param obstacle - What rules out stages, such as `--detach`.
@@ -49,7 +59,7 @@ export async function linkedWork(
   const job = await sqlJob(engine, query, sources, options, signal, obstacle);
   return {
     ...job,
-    program: admittedProgram(job.program),
+    program: engineProgram(job.program),
     data: sources.find(({ name }) => name === job.inputName)?.data,
   };
 }

@@ -78,7 +78,13 @@ export async function runStageJob(
       const sample = await reproduce(job, failure, context);
       const isFold = failure.subtask === null;
       if (isLastAttempt || (isFold ? fuel.fold !== undefined : failure.class !== 'out-of-fuel'))
-        throw new JobError({ code: failureCode(failure), message: failureSentence(failure) });
+        throw new JobError({
+          code: failureCode(failure),
+          message: failureSentence(failure),
+          hint: isFold
+            ? 'If you set a fuel limit for combines or folds, raise it or leave it out.'
+            : 'The item does not fail on this computer, so run the query again.',
+        });
       if (sample !== null) samples.push(sample);
       if (isFold) fuel = { ...fuel, fold: fuelFoldMax };
       // The network reports only the first item that failed, and a later one may cost even more.

@@ -20,7 +20,6 @@
  * The program is Anwansi's own, so a failure is reported as a failure of the query, with SQLite's message.
  */
 
-import { admittedProgram } from '../../../program/admitted.ts';
 import { sqlFuel } from '../../../sql/job.ts';
 import { tableInputs } from '../../../sql/load-tables.ts';
 import { legacySqlVersion } from '../../../sql/table.ts';
@@ -28,7 +27,7 @@ import type { EngineWork } from '../arrangement.ts';
 import type { EngineContext, Explanation, JobFault } from '../engine.ts';
 import { trapOf } from '../explain-failure.ts';
 import { arrangeQuery, type QueryPreference } from './arrange.ts';
-import { linkedWork, openQuery, type QueryRequest } from './open-query.ts';
+import { engineProgram, linkedWork, openQuery, type QueryRequest } from './open-query.ts';
 
 /** @throws SqlError, JobError, InputError, ClientError */
 export async function queryWork(
@@ -46,7 +45,7 @@ export async function queryWork(
   const inputs = tableInputs(opened, sources);
   return {
     ...common,
-    program: admittedProgram(engine),
+    program: engineProgram(engine),
     input: inputs[0]!,
     stores: sources.flatMap(({ data }) => data?.stores ?? []),
     arrange: (plan, session) =>
