@@ -5,13 +5,13 @@ import type { SingleRun, StagedPlan } from '../../../sql/choose-run.ts';
 import type { ScannedTable } from '../../../sql/stages/run.ts';
 import { type JobUsage, type LocalSession, runLocally } from './local.ts';
 
-export type StageEstimate = Omit<JobUsage, 'table'> & {
+export type StageCost = Omit<JobUsage, 'table'> & {
   readonly label: string;
   readonly inputs: readonly number[];
 };
 
 export type QueryEstimate = {
-  readonly stages: readonly StageEstimate[];
+  readonly stages: readonly StageCost[];
   /** The tables of which only some items ran. */
   readonly sampled: readonly {
     readonly table: string;
@@ -54,7 +54,7 @@ export async function estimateQuery(
   const factors: number[] = [];
   let uploadedBytes = tables.reduce((sum, { bytes }) => sum + bytes, engine.length);
   let downloadedBytes = ran.result.length;
-  const stages = ran.stages.map(({ label, inputs, jobs }, at): StageEstimate => {
+  const stages = ran.stages.map(({ label, inputs, jobs }, at): StageCost => {
     const { table } = jobs[0]!;
     const sample = sampled.find((one) => one.table === table);
     const isLast = at === ran.stages.length - 1;

@@ -11,9 +11,11 @@ import type { JobPlan, JobSession } from '../plan.ts';
 import type { SuppliedInput } from '../upload-input.ts';
 import type { UploadedTable } from './upload-tables.ts';
 
-type StageItems = Pick<SuppliedInput, 'cids' | 'locations'> & { readonly sizes: readonly number[] };
+type UploadedItems = Pick<SuppliedInput, 'cids' | 'locations'> & {
+  readonly sizes: readonly number[];
+};
 
-export type StageInput = Pick<SuppliedInput, 'list' | 'places'> & {
+export type PaddedInput = Pick<SuppliedInput, 'list' | 'places'> & {
   /** The number of items, with the fillers. */
   readonly count: number;
   /** The size of each item before the fillers. */
@@ -38,7 +40,7 @@ export async function stageInput(
   tables: readonly UploadedTable[],
   countMin: number,
   session: JobSession,
-): Promise<StageInput> {
+): Promise<PaddedInput> {
   const { gateway, signal } = session;
   const table = tables.find(({ name, items }) => name === job.scan?.table && items > 0);
   const { cids, sizes, locations } =
@@ -57,7 +59,10 @@ export async function stageInput(
   };
 }
 
-async function scannedItems({ scan, items }: StageJob, table: UploadedTable): Promise<StageItems> {
+async function scannedItems(
+  { scan, items }: StageJob,
+  table: UploadedTable,
+): Promise<UploadedItems> {
   const { cids, starts, locations } = await table.supplied();
   const { first } = scan!;
   return {
@@ -67,7 +72,7 @@ async function scannedItems({ scan, items }: StageJob, table: UploadedTable): Pr
   };
 }
 
-async function uploadItems(job: StageJob, { gateway, signal }: JobSession): Promise<StageItems> {
+async function uploadItems(job: StageJob, { gateway, signal }: JobSession): Promise<UploadedItems> {
   // These items have up to 16 MiB each, and several stages upload at the same time.
   const uploads = itemUploads({ ...gateway, putsAtOnce: 2 }, signal);
   const cids: Cid[] = [];

@@ -20,7 +20,7 @@ import type { JobPlan, JobSession } from '../plan.ts';
 import { signUploaded } from '../prepare.ts';
 import { type EndedJob, finishJob, sendJob } from '../submit.ts';
 import { mapItem, QueryFailure, type QuerySandbox } from './sandbox.ts';
-import { type StageInput, stageInput } from './stage-input.ts';
+import { type PaddedInput, stageInput } from './stage-input.ts';
 import type { UploadedTable } from './upload-tables.ts';
 
 /** What all jobs of a query share. */
@@ -98,7 +98,7 @@ export async function runStageJob(
 /** Measures the largest item, unless the planner has run a similar one. @throws if the item fails */
 async function firstSamples(
   job: StageJob,
-  { sizes }: StageInput,
+  { sizes }: PaddedInput,
   context: StageContext,
 ): Promise<MeasuredItem[]> {
   const { plan, sampled } = context;
@@ -154,7 +154,7 @@ function valuesLost({ label }: StageJob, reason: string): JobError {
 /** Returns a job whose receipt proves its values or its failure. @throws JobError for any other end */
 async function submit(
   { parameters }: StageJob,
-  { list, places, count, sizes }: StageInput,
+  { list, places, count, sizes }: PaddedInput,
   samples: readonly MeasuredItem[],
   { plan, session, programCid, ...context }: StageContext,
 ): Promise<EndedJob> {
