@@ -214,7 +214,8 @@ describe('real files', () => {
     async (_, loss, report) => {
       const query =
         'select state, count(*), avg(delay) from f join a on origin = iata group by 1 order by 2 desc, 1 limit 5';
-      const [flights, airports] = [vega('flights-20k.json'), vega('airports.csv')];
+      const flights = vega('flights-20k.json');
+      const airports = vega('airports.csv');
       const rows = await rowsOf(
         query,
         '--table',

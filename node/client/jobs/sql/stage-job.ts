@@ -137,7 +137,7 @@ async function reproduce(
   throw itemFailure(sample, 'JOB_ITEM_FAILED');
 }
 
-/** @param code - For an item that exceeded the submitter's own limit, which is no fault of the query. */
+/** @param code - For an item that exceeded the submitter's own limit, which is not a fault of the query. */
 function itemFailure(item: MeasuredItem, code: string): QueryFailure {
   const isOwnLimit = item.class === 'out-of-fuel' && item.fuel < fuelCallMax;
   return new QueryFailure(item, isOwnLimit ? code : 'SQL_FAILED');
