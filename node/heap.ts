@@ -15,3 +15,12 @@ export function tuneHeap(): void {
   for (const [name, flag] of Object.entries(flags))
     if (!process.execArgv.some((given) => given.includes(name))) setFlagsFromString(flag);
 }
+
+/**
+ * For a command that streams large files. V8 would otherwise run a full collection after every 64 MB of
+ * buffers, which takes a third of a query's processor time. V8 complains of flags that it does not know.
+ */
+export function tuneHeapForStreaming(): void {
+  if (process.versions.v8.startsWith('13.6.'))
+    setFlagsFromString('--external-memory-accounted-in-global-limit');
+}
