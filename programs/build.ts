@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type BuildSettings, buildProgram as build } from '../node/authoring/build.ts';
 import { hasClang } from '../node/authoring/languages/c.ts';
+import { buildRowKernel, rowKernelPath } from './rows/build.ts';
 import { buildSqlSide, sqlSidePath } from './sql/build.ts';
 
 export { hasClang };
@@ -62,11 +63,15 @@ export function buildProgram(name: ProgramName): Promise<Uint8Array> {
   return build({ name, language, version, cut, input, sources, entry: `${name}.ts` });
 }
 
-/** Our part of the SQL engine, which is no program until it is linked. */
-const sql = 'sql';
+/** Modules that are not programs: our part of the SQL engine, and the inner loops of the reader. */
+const parts: Readonly<Record<string, { path: string; build: () => Promise<Uint8Array | string> }>> =
+  {
+    sql: { path: sqlSidePath, build: buildSqlSide },
+    rows: { path: rowKernelPath, build: buildRowKernel },
+  };
 
 async function main(names: readonly string[]): Promise<void> {
-  const all = [...Object.keys(builds), sql];
+  const all = [...Object.keys(builds), ...Object.keys(parts)];
   const unknown = names.filter((name) => !all.includes(name));
   if (unknown.length > 0)
     throw new Error(`no program ${unknown.join(', ')}; have ${all.join(', ')}`);
@@ -75,8 +80,8 @@ async function main(names: readonly string[]): Promise<void> {
       console.log(`${name}: not built, /usr/bin/clang or /usr/bin/wasm-ld is missing`);
       continue;
     }
-    const bytes = await (name === sql ? buildSqlSide() : buildProgram(name as ProgramName));
-    await writeFile(name === sql ? sqlSidePath : programPath(name as ProgramName), bytes);
+    const bytes = await (parts[name]?.build() ?? buildProgram(name as ProgramName));
+    await writeFile(parts[name]?.path ?? programPath(name as ProgramName), bytes);
     console.log(`${name}: ${bytes.length} bytes`);
   }
 }

@@ -24,6 +24,9 @@ const headBytes = 1024 * 1024;
 /** Rows of totals occur in spreadsheets, which are small. Looking for them triples the reading time. */
 const totalsBytesMax = 2 * 1024 * 1024;
 
+/** The memory of the kernel grows with its largest input, and never shrinks. */
+const chunkBytesMax = 4 * 1024 * 1024;
+
 export type CsvRequest = CsvReading & {
   readonly path: string;
   /** Column names that help to recognize the header row. */
@@ -60,7 +63,8 @@ export async function* csvRows(
   };
   let skipped = sample.skipped.bytes;
   for await (const text of texts) {
-    yield scan(splitter.push(text.subarray(skipped)));
+    for (let at = skipped; at < text.length; at += chunkBytesMax)
+      yield scan(splitter.push(text.subarray(at, at + chunkBytesMax)));
     skipped = Math.max(0, skipped - text.length);
   }
   yield scan(splitter.push(new Uint8Array(0), true));

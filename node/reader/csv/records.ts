@@ -1,9 +1,10 @@
 /** Splits delimited text of a known dialect into *records*: rows before the header row is known. */
+
 import { concatBytes, utf8 } from '../../../protocol/bytes.ts';
-import { withTabs } from '../../../protocol/input/csv.ts';
 import { InputError } from '../../../protocol/input/error.ts';
 import { lineEnds } from '../../../protocol/input/text.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
+import { simpleSplitter } from '../kernel.ts';
 import { decodeText } from '../rows.ts';
 
 export type CsvDialect = {
@@ -59,7 +60,7 @@ export class RecordSplitter {
   readonly #comment: Uint8Array;
   readonly #quote: number;
   readonly #escape: number;
-  readonly #hasFastPaths: boolean;
+  readonly #hasFastPath: boolean;
   readonly #isSample: boolean;
   #held: Uint8Array = new Uint8Array(0);
   #out: Uint8Array = new Uint8Array(0);
@@ -78,9 +79,10 @@ export class RecordSplitter {
     this.#comment = utf8(dialect.comment);
     this.#quote = dialect.quote.codePointAt(0) ?? -1;
     this.#escape = dialect.escape === dialect.quote ? -1 : (dialect.escape.codePointAt(0) ?? -1);
-    this.#hasFastPaths =
+    this.#hasFastPath =
       line !== null &&
       this.#delimiter.length === 1 &&
+      this.#delimiter[0] !== lineFeed &&
       dialect.comment === '' &&
       !(dialect.escapesAll && dialect.quote === '') &&
       /^["\\]*$/.test(dialect.quote + dialect.escape);
@@ -94,11 +96,20 @@ export class RecordSplitter {
     const text = all.subarray(0, all.lastIndexOf(lineFeed) + 1);
     this.#isLast = isLast;
     this.#end = 0;
-    let at = this.#hasFastPaths ? this.#plainRecords(text) : 0;
-    // No record grows to more than three times its size, or twice on the fast paths.
-    if (at === 0) this.#out = new Uint8Array((this.#hasFastPaths ? 2 : 3) * text.length);
+    // No record grows to more than three times its size.
+    const room = 3 * text.length;
+    const fast = this.#hasFastPath
+      ? simpleSplitter(text, room, this.#delimiter[0]!, this.#quote)
+      : null;
+    this.#out = fast?.out ?? new Uint8Array(room);
+    let at = 0;
     while (at < text.length) {
-      if (this.#hasFastPaths) at = this.#simpleRecords(text, at);
+      if (fast !== null) {
+        const done = fast.split(at, this.#end);
+        at = done.read;
+        this.#end = done.written;
+        this.#line += done.lines;
+      }
       const written = this.#end;
       const end = at < text.length ? this.#record(text, at) : incomplete;
       if (end === incomplete) {
@@ -113,75 +124,7 @@ export class RecordSplitter {
       if (at < text.length) this.#fault('broken', text, at, 0);
       throw new InputError({ code: 'INPUT_UNSPLITTABLE', offset: this.#offset, itemBytesMax });
     }
-    return this.#out.subarray(0, this.#end);
-  }
-
-  /** The fastest path, for a chunk in which only the delimiters change. Returns its length, or 0. */
-  #plainRecords(text: Uint8Array): number {
-    if (text.subarray(0, 1_024).includes(this.#quote) || hasByte(text, carriageReturn)) return 0;
-    const words = new Int32Array((text.length + 3) >> 2);
-    this.#out = new Uint8Array(words.buffer);
-    this.#out.set(text);
-    const lines = withTabs(words, this.#delimiter[0]!);
-    if (lines < 0) return 0;
-    this.#line += lines;
-    return (this.#end = text.length);
-  }
-
-  /** The fast path, for lines without escapes. Returns the start of the first other record. */
-  #simpleRecords(text: Uint8Array, start: number): number {
-    const out = this.#out;
-    const delimiter = this.#delimiter[0]!;
-    const quote = this.#quote;
-    let record = start;
-    let end = this.#end;
-    let opened = -1;
-    const from = new DataView(text.buffer, text.byteOffset, text.length);
-    const to = new DataView(out.buffer, out.byteOffset, out.length);
-    const delimiters = Math.imul(delimiter, 0x01010101);
-    const { length } = text;
-    for (let at = start; at < length; at++) {
-      // Copy four bytes at a time, up to the next control character, quote or backslash.
-      const change = opened < 0 ? delimiter ^ tab : 0;
-      while (at + 4 < length) {
-        const word = from.getInt32(at, true);
-        const others = word ^ delimiters;
-        const found = ~(((others & 0x7f7f7f7f) + 0x7f7f7f7f) | others) & 0x80808080;
-        to.setInt32(end, word ^ Math.imul(found >>> 7, change), true);
-        const special =
-          ((word - 0x0e0e0e0e) |
-            ((word ^ 0x22222222) - 0x01010101) |
-            ((word ^ 0x5c5c5c5c) - 0x01010101)) &
-          ~word &
-          0x80808080;
-        if (special !== 0) {
-          const ordinary = (31 - Math.clz32(special & -special)) >> 3;
-          at += ordinary;
-          end += ordinary;
-          break;
-        }
-        at += 4;
-        end += 4;
-      }
-      const byte = text[at]!;
-      if (byte > hash && byte !== delimiter && byte !== backslash) out[end++] = byte;
-      else if (byte === delimiter && opened < 0) out[end++] = tab;
-      else if (byte === lineFeed && opened < 0) {
-        out[end++] = byte;
-        record = at + 1;
-        this.#end = end;
-        this.#line++;
-      } else if (byte === quote && opened < 0) {
-        if (at > record && text[at - 1] !== delimiter) break;
-        opened = end;
-      } else if (byte === quote) {
-        if (text[at + 1] !== delimiter && text[at + 1] !== lineFeed) break;
-        end = this.#protect(opened, end);
-        opened = -1;
-      } else if (byte <= carriageReturn || byte === backslash) break;
-      else out[end++] = byte;
-    }
-    return record;
+    return this.#out.slice(0, this.#end);
   }
 
   /** Puts `\e` before a quoted cell that would otherwise be NULL, blank or a comment. Returns its new end. */

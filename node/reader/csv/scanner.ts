@@ -4,7 +4,8 @@ import { escapedLineEnds } from '../../../protocol/input/csv.ts';
 import { CellCounter } from '../cell-counter.ts';
 import type { FileColumns } from '../columns.ts';
 import { SqlError } from '../error.ts';
-import { completeBytes, skipCells, unneededRuns } from '../narrow.ts';
+import { locateCells } from '../kernel.ts';
+import { completeBytes } from '../narrow.ts';
 import type { ReadOptions } from '../options.ts';
 import { decodeText, splitRows } from '../rows.ts';
 import type { CsvHeader } from './header.ts';
@@ -25,7 +26,7 @@ export type CsvReading = {
   readonly options: ReadOptions;
   readonly note: (text: string) => void;
   readonly onRow: ((line: number) => void) | undefined;
-  /** Other columns are counted only at the start of the file. */
+  /** Other columns need to be counted only at the start of the file. */
   readonly isNeeded: (index: number) => boolean;
 };
 
@@ -45,7 +46,7 @@ export class RecordScanner {
   readonly #keepsEmptyRows: boolean;
   readonly #remarks = new Map<string, { readonly line: number; count: number }>();
   #header: Uint8Array | null = null;
-  readonly #unneeded: Int32Array;
+  readonly #needed: readonly boolean[];
   #bytes = 0;
   #index = 0;
   #emptyLines = 0;
@@ -56,7 +57,7 @@ export class RecordScanner {
     this.#reading = reading;
     this.#layout = layout;
     this.#counters = this.indexes.map((index) => new CellCounter(columns.tally(index), false));
-    this.#unneeded = unneededRuns(this.indexes.map(reading.isNeeded));
+    this.#needed = this.indexes.map(reading.isNeeded);
     this.#isPadded = names.length > 1 && names.slice(1).every((name) => name.startsWith(' '));
     this.#hasComments = hasComments;
     this.#keepsEmptyRows = options.nulls?.includes('') ?? false;
@@ -70,22 +71,31 @@ export class RecordScanner {
       : given;
     const hasEscapes = hasByte(records, backslash);
     const parts: Uint8Array[] = [];
-    const view = new DataView(records.buffer, records.byteOffset, records.length);
     const completeEnd = Math.max(0, completeBytes - this.#bytes);
     this.#bytes += records.length;
+    const counters = this.#counters.filter((_, at) => this.#needed[at]);
+    const skips = completeEnd < records.length && counters.length < this.#needed.length;
+    const located = skips ? locateCells(records, this.#needed) : new Int32Array();
+    let next = 0;
     let kept = 0;
     for (let start = 0; start < records.length; this.#index++) {
+      const isLocated = next < located.length && located[next] === start;
       let end = start;
       if (this.#isData(records, start)) {
         this.#emptyLines = 0;
         onRow?.(columns.position);
-        end = this.#countCells(records, start, start < completeEnd ? null : view);
+        if (isLocated && start >= completeEnd) {
+          for (let at = 0; at < counters.length; at++)
+            counters[at]!.count(records, located[next + 2 + at]!);
+          end = located[next + 1]!;
+        } else end = this.#countCells(records, start);
       } else {
         while (records[end] !== lineFeed) end++;
         if (kept < start) parts.push(records.subarray(kept, start));
         kept = end + 1;
       }
       columns.position += hasEscapes ? 1 + escapedLineEnds(records.subarray(start, end)) : 1;
+      if (isLocated) next += 2 + counters.length;
       start = end + 1;
     }
     return this.#reordered(kept === 0 ? records : joinBytes([...parts, records.subarray(kept)]));
@@ -96,18 +106,12 @@ export class RecordScanner {
       this.#reading.note(`line ${line}${count > 1 ? ` (and ${count - 1} more)` : ''} ${what}`);
   }
 
-  /** Returns the offset of the record's line feed. With `view`, it skips unneeded columns. */
-  #countCells(records: Uint8Array, start: number, view: DataView | null): number {
+  /** Returns the offset of the record's line feed. */
+  #countCells(records: Uint8Array, start: number): number {
     const counters = this.#counters;
     let at = start - 1;
     for (let column = 0; column < counters.length; column++) {
-      const run = view === null ? 0 : this.#unneeded[column]!;
-      if (run === 0) at = counters[column]!.count(records, at + 1);
-      else {
-        at = skipCells(view!, records.length, at + 1, run);
-        if (at < 0) at = ~at;
-        else column += run - 1;
-      }
+      at = counters[column]!.count(records, at + 1);
       if (records[at] !== lineFeed) continue;
       if (column + 1 < counters.length)
         this.#remark('has fewer cells than the header row; the missing cells are NULL');
