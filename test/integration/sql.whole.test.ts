@@ -507,6 +507,8 @@ test('--local, --file and DESCRIBE need no network, and save no receipt', async 
     [2, 'select 1', '--file', 'q.sql'],
     [2, '--file', 'q.sql', '--local', '--receipt', 'r'],
     [2, '--file', '.'],
+    [2, '--file', 'q.sql', '--local', '--out', 'q.sql', '--format', 'csv'],
+    [2, '--file', '-', '--table', 't=-'],
     [3, '--file', 'missing.sql'],
     [8, "select json('{' || total) from 't.csv'", '--local'],
   ] as const)

@@ -12,17 +12,17 @@ import { describedQuery } from '../../sql/describe.ts';
 import { toldError } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
+import { checkApart, readableFiles, standardInput } from '../frame/files.ts';
 import { readOptionsOf } from '../frame/read-options.ts';
 import { engineContext, runJobCommand } from './job-command.ts';
 import type { JobNetworks } from './job-options.ts';
 import { jobPrinter } from './print-events.ts';
 import type { SqlValues } from './sql-local.ts';
 import { presenter } from './sql-output.ts';
-import { sourcesOf } from './sql-sources.ts';
+import { sourcesOf, targetsOf } from './sql-sources.ts';
 
-type GivenValues = Omit<SqlValues, 'query'> & {
-  readonly query: string | undefined;
-  readonly file: string | undefined;
+type GivenValues = SqlValues & {
+  readonly file: boolean;
   readonly local: boolean;
   readonly explain: boolean;
 };
@@ -34,7 +34,7 @@ export async function runQuery(
   context: Context,
   networks: JobNetworks,
 ): Promise<number> {
-  const values = { ...given, query: await queryText(given) };
+  const values = given.file ? { ...given, query: await readQuery(given, context) } : given;
   const described = describedQuery(values.query);
   const request = requestOf({ ...values, query: described ?? values.query }, context);
   if (described === null && !values.local && !values.explain) {
@@ -57,15 +57,16 @@ export async function runQuery(
 /** The longest query, at four bytes for each character. */
 const fileBytesMax = 4 * parameterBytesMax;
 
-async function queryText({ query, file }: GivenValues): Promise<string> {
-  if (file === undefined && query !== undefined) return query;
-  if (file === undefined || query !== undefined)
+async function readQuery(values: SqlValues, context: Context): Promise<string> {
+  const { query: name, table } = values;
+  if (name === standardInput && table.some((pair) => pair.endsWith(`=${standardInput}`)))
     throw usageError(
-      file === undefined
-        ? "missing required argument 'query'"
-        : 'a query and --file exclude each other',
-      'Give the query as an argument, or its file with --file.',
+      '--file and --table both name standard input, which can be read once',
+      'Put one of them into a file.',
     );
+  const path = name === standardInput ? name : context.resolvePath(name);
+  const file = (await readableFiles([{ what: '--file', path }], context))[0]!;
+  await checkApart(targetsOf(values), [{ what: '--file', path: file }]);
   const isFolder = (await stat(file).catch(() => null))?.isDirectory();
   if (isFolder) throw usageError(`--file ${file} is a folder`, 'Name the file with the query.');
   const bytes = await readBounded(file, fileBytesMax);

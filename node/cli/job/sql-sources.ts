@@ -5,7 +5,7 @@ import { findTable, isS3Name } from '../../job-host/find-table.ts';
 import type { SqlSource } from '../../sql/job.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { checkApart, readableFiles, standardInput } from '../frame/files.ts';
+import { checkApart, type NamedFile, readableFiles, standardInput } from '../frame/files.ts';
 import type { JobValues } from './job-options.ts';
 
 export async function sourcesOf(
@@ -30,9 +30,7 @@ export async function sourcesOf(
     }));
   });
   const readable = await readableFiles(paths, context);
-  const targets = (['out', 'receipt'] as const).flatMap((name) =>
-    values[name] === undefined ? [] : [{ what: `--${name}`, path: values[name] }],
-  );
+  const targets = targetsOf(values);
   const { environment, signal, output } = context;
   for (const name of tables) {
     const own = readable.filter((_, at) => paths[at]!.name === name);
@@ -44,6 +42,13 @@ export async function sourcesOf(
     sources.push({ name, files });
   }
   return sources;
+}
+
+/** The files that the command writes. */
+export function targetsOf(values: JobValues): readonly NamedFile[] {
+  return (['out', 'receipt'] as const).flatMap((name) =>
+    values[name] === undefined ? [] : [{ what: `--${name}`, path: values[name] }],
+  );
 }
 
 /** Resolves a path and expands `~`, because the shell does not expand it inside a query. */

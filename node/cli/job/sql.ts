@@ -34,12 +34,14 @@ export function sqlOn(networks: JobNetworks) {
     arguments: {
       query: {
         kind: 'text',
-        optional: true,
         describe: 'One SELECT, whose FROM names files; or DESCRIBE and a file.',
       },
     },
     options: {
-      file: { kind: 'source', placeholder: 'FILE', describe: 'Read the query from this file.' },
+      file: {
+        kind: 'flag',
+        describe: 'Read the query from the file that the argument names; `-` is standard input.',
+      },
       ...outputOptions,
       local: {
         kind: 'flag',
