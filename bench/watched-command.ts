@@ -16,7 +16,9 @@ export async function command(
   cwd: string,
 ): Promise<Ended> {
   const child = spawn(program, words, { cwd, timeout: commandMsMax });
-  let [output, errors, peakBytes] = ['', '', 0];
+  let output = '';
+  let errors = '';
+  let peakBytes = 0;
   child.stdout.on('data', (text: Buffer) => (output += text));
   child.stderr.on('data', (text: Buffer) => (errors += text));
   const looks = setInterval(() => {

@@ -128,6 +128,10 @@ function endWithShell() {
 
 endWithShell();
 if (runs) {
+  // Removing the types takes a second at each start. The cache is as trusted as the modules beside it.
+  const modules = join(root, 'node_modules');
+  if (isClone && existsSync(modules))
+    process.getBuiltinModule('node:module').enableCompileCache(join(modules, '.cache', 'anwansi'));
   const main = isClone ? import('./main.ts') : import('../dist/node/main.js');
   main.catch((error) => {
     if (error.code === 'ERR_MODULE_NOT_FOUND' && isClone)

@@ -53,6 +53,7 @@ test('the fast path gives the records and line numbers of the general path', () 
   }
 });
 
-test.skipIf(!hasClang())('kernel-bytes.ts is built from its source', async () => {
+test('kernel-bytes.ts is built from its source', async (context) => {
+  if (!hasClang()) context.skip('clang is missing');
   expect(readFileSync(rowKernelPath, 'utf8')).toBe(await buildRowKernel());
 });

@@ -58,7 +58,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
   return {
     rules,
     blobs: {} as AnwansiNode['blobs'],
-    outputs: { value: async () => null, areKept: async () => true },
+    outputs: { value: async () => null, stored: async () => null, areKept: async () => true },
     seat,
     readyFor: notForViews,
     failure: () => options.failure ?? null,

@@ -117,7 +117,7 @@ async function sharedContext(
   given: JobPlan,
   { gateway, executor, files, signal, suite }: JobSession,
 ): Promise<Omit<StageContext, 'session' | 'onEnded' | 'backlogMs'>> {
-  // It differs from the admitted engine only by a custom section.
+  // It differs from the admitted engine only by its initial memory and a custom section.
   const program = { ...given.program, bytes: stageProgram(given.program.bytes) };
   const lossExponent = given.lossExponent + (given.tier === 'none' ? 0 : segmentLossDigits);
   const plan = { ...given, program, lossExponent };

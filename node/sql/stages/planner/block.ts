@@ -94,9 +94,8 @@ export function referredTerm(binder: QueryBinder, given: Expr, item: Term | unde
 
 /** Null unless LIMIT and OFFSET are plain integers. */
 export function limitOf(select: Select): RowLimit | null {
-  const [limit, offset] = [select.limit?.expr, select.limit?.offset].map((expr) =>
-    expr ? integerOf(expr) : -1,
-  );
+  const limit = select.limit ? integerOf(select.limit.expr) : -1;
+  const offset = select.limit?.offset ? integerOf(select.limit.offset) : 0;
   if (limit == null || offset == null) return null;
   return {
     offset: Math.min(Math.max(offset, 0), noLimit),
