@@ -1,6 +1,7 @@
 /** Lowers a query to the statement that the planners work with: SQLite's syntax and the engine's functions. */
 import type { Select } from 'sqlite3-parser';
 import { missingWord } from '../reader/cells/words.ts';
+import { SqlError } from '../reader/error.ts';
 import { escapeCell } from '../reader/rows.ts';
 import { functionName } from './allowed-functions.ts';
 import { resolveNames, type SqlNames, type SqlOrigin } from './names.ts';
@@ -23,6 +24,9 @@ export type LoweredQuery = {
   readonly warnings: readonly string[];
 };
 
+/** A short query can compare very many, which would stall verifiers. */
+const joinedColumnsMax = 2_000;
+
 /** @throws SqlError SQL_UNKNOWN_NAME, SQL_UNSUPPORTED, SQL_TOO_LARGE, SQL_CELL */
 export function lowerQuery(
   query: SqlQuery,
@@ -32,6 +36,11 @@ export function lowerQuery(
 ): LoweredQuery {
   const statement = parseStatement(query.text, tables, version);
   const written = resolveNames(statement.text, statement.select, tables);
+  if (version !== legacySqlVersion && written.joinedFields.length > joinedColumnsMax)
+    throw new SqlError(
+      'SQL_TOO_LARGE',
+      `USING and NATURAL compare more than ${joinedColumnsMax} columns`,
+    );
   const typed = version === legacySqlVersion ? undefined : rewriteTypes(statement, written);
   const { text } = typed ?? statement;
   const select = text === statement.text ? statement.select : parseSelect(text);

@@ -241,6 +241,14 @@ function hiddenByOrder({
   return width > shown ? 'the values that ORDER BY sorts by' : null;
 }
 
+/** False for `case when count(*) > 4 then avg(x) end`, which hides the values of small groups. */
+function showsItsAggregate(given: Expr): boolean {
+  const expr = bare(given);
+  if (!hasAggregate(expr) || (isCall(expr) && isAggregate(expr))) return true;
+  const isRounded = isCall(expr) && /^(decimal_)?round$/.test(functionName(expr));
+  return (isRounded || expr.type === 'CollateExpr') && operandsOf(expr).every(showsItsAggregate);
+}
+
 function hiddenInGroups(
   { core, names, identity }: Splitter,
   keys: readonly Expr[],
@@ -249,6 +257,8 @@ function hiddenInGroups(
   if (/[A-Z]/.test(states)) return 'the values behind DISTINCT aggregates';
   if (core.having !== undefined) return 'the groups that HAVING removes';
   if (/[lg]/.test(states)) return 'the smallest or largest values of parts of the input';
+  if (!names.outputs.all.every(({ expr }) => showsItsAggregate(expr!)))
+    return 'the counts and sums behind its computed columns';
   const shown = names.outputs.all.map(({ expr }) => identity(expr!));
   return keys.every((key) => shown.includes(identity(key))) ? null : 'the keys of its groups';
 }

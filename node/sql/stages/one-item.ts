@@ -15,17 +15,23 @@ const quadraticBytesMax = 256 * 1024;
  */
 export function oneItemBytesMax(query: LoweredQuery): number {
   const binder = new QueryBinder(query);
-  const isComputed = (key: Expr): boolean =>
-    !query.names.fields.has(uncollated(key)) && binder.outerFields(key).length > 0;
-  const hasComputedKeys = (node: AstNode): boolean =>
+  const readsColumns = (key: Expr): boolean => binder.outerFields(key).length > 0;
+  const isComputed = (key: Expr): boolean => !query.names.fields.has(uncollated(key));
+  const hasComputedKey = (node: AstNode): boolean =>
     node.type === 'BinaryExpr' &&
     node.op === 'Equals' &&
-    isComputed(node.left) &&
-    isComputed(node.right);
-  const isQuadratic = (node: AstNode): boolean =>
-    node.type === 'SubqueryExpr'
-      ? binder.outerFields(node).length > 0
-      : node.type === 'OnJoinConstraint' && findNode(node, hasComputedKeys) !== undefined;
+    [node.left, node.right].every(readsColumns) &&
+    [node.left, node.right].some(isComputed);
+  const isQuadratic = (node: AstNode): boolean => {
+    if (node.type === 'SubqueryExpr') return readsColumns(node);
+    const conditions =
+      node.type === 'ExistsExpr'
+        ? [node]
+        : node.type === 'SelectFrom' && node.from?.joins
+          ? [node.from, node.whereClause]
+          : [];
+    return conditions.some((one) => one && findNode(one, hasComputedKey));
+  };
   return binder.unsupported === null && findNode(query.select, isQuadratic)
     ? quadraticBytesMax
     : itemBytesMax;

@@ -214,5 +214,6 @@ export function typeCast({ typeName }: CastExpr, value: TypedExpr, site: CallSit
     );
   return computed(kind, site.print([kind === 'integer' ? asString(number) : asPlain(number)]), {
     isColumn: number.isColumn,
+    hasIntegers: name === 'numeric',
   });
 }

@@ -26,7 +26,14 @@ import type {
 import { parameterBytesMax } from '../../../protocol/params.ts';
 import type { ColumnDemand } from '../../reader/check-column.ts';
 import { SqlError } from '../../reader/error.ts';
-import type { SqlField, SqlNames, SqlOrigin, SqlOutput } from '../names.ts';
+import {
+  depthMax,
+  type SqlField,
+  type SqlNames,
+  type SqlOrigin,
+  type SqlOutput,
+  tooDeep,
+} from '../names.ts';
 import {
   bare,
   childrenOf,
@@ -43,6 +50,7 @@ import { dayMicros, fieldsOf, intervalOperand } from './calendar.ts';
 import { comparable } from './compare.ts';
 import { microsOf } from './dates.ts';
 import { type QueryTyper, typeExpr, type ValueRow } from './expressions.ts';
+import { shadowedAliases } from './having.ts';
 import {
   asCondition,
   asPlain,
@@ -118,9 +126,13 @@ class TypeRewriter implements QueryTyper {
   /** Result columns that are converted to the type of their UNION. */
   readonly #converted = new Map<Expr, TypedExpr>();
   readonly #edits = new Map<Select, readonly SqlEdit[]>();
+  readonly #shadowed: ReadonlyMap<AstNode, Expr>;
   #steps = 0;
+  /** Of expressions, also through the columns of subqueries. */
+  #depth = 0;
 
   constructor(text: string, select: Select, names: SqlNames) {
+    this.#shadowed = shadowedAliases(select, names);
     findNode(select, (node) => {
       if (
         node.type === 'Select' &&
@@ -169,14 +181,18 @@ class TypeRewriter implements QueryTyper {
   };
 
   readonly typeOf = (expr: Expr): TypedExpr => {
+    if (++this.#depth > depthMax) throw tooDeep(expr.span);
     const value = this.#types.get(expr) ?? typeExpr(expr, this);
     const { length } = value.text;
     this.#spend(length > 4 * parameterBytesMax ? stepCountMax : length + value.origins.length);
     this.#types.set(expr, value);
+    this.#depth--;
     return value;
   };
 
   readonly column: QueryTyper['column'] = (name) => {
+    const meant = this.#shadowed.get(name);
+    if (meant !== undefined) return { ...this.typeOf(meant), text: `(${this.typeOf(meant).text})` };
     const text = textOf(this.#text, name.span);
     const aliased = this.#names.aliases.get(name);
     if (aliased !== undefined)

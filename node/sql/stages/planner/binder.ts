@@ -1,6 +1,7 @@
 /** Gives each column of a query its term, and finds what a SELECT uses of the queries around it. */
 import type { AstNode, Expr, OneSelect, Over, Select, SelectFrom, Window } from 'sqlite3-parser';
 import type { TypedColumn } from '../../../reader/column-type.ts';
+import { SqlError } from '../../../reader/error.ts';
 import { isAggregate } from '../../allowed-functions.ts';
 import type { LoweredQuery } from '../../lower.ts';
 import type { SqlField, SqlNames, SqlOutput } from '../../names.ts';
@@ -42,6 +43,8 @@ export class QueryBinder implements TermScope {
   readonly #outerFields = new Map<AstNode, readonly SqlField[]>();
   /** The SELECT that has a field in its FROM, or a window in its expressions. */
   readonly #owners = new Map<SqlField | Over, SelectFrom | undefined>();
+  /** For the column `value` of each `json_each`, its column `type`. */
+  readonly #jsonTypes = new Map<SqlField | undefined, SqlField>();
   readonly #used: ReadonlySet<SqlField>;
 
   constructor({ text, select, names }: LoweredQuery) {
@@ -55,6 +58,10 @@ export class QueryBinder implements TermScope {
       const core = first.type === 'SelectFrom' ? first : outer;
       for (const field of names.sources.get(node)?.fields ?? []) this.#owners.set(field, core);
       if (node.type === 'NameOver' || node.type === 'WindowOver') this.#owners.set(node, core);
+      if (node.type === 'TableCallSelectTable') {
+        const [, value, type] = names.sources.get(node)!.fields;
+        this.#jsonTypes.set(value, type!);
+      }
       if (node.type === 'InTableExpr') this.unsupported = 'IN followed by the name of a table';
       if (isCall(node) && isAggregate(node) && !node.filterOver?.overClause)
         aggregates.set(node, core);
@@ -79,6 +86,14 @@ export class QueryBinder implements TermScope {
     return this.#terms.get(node)!;
   };
 
+  readonly json = (argument: Expr): Term => {
+    const value = this.term(argument);
+    const type = this.#jsonTypes.get(this.names.fields.get(bare(argument)));
+    return type === undefined
+      ? value
+      : sql`case when ${this.field(type)} in ('array','object') then json(${value}) else ${value} end`;
+  };
+
   readonly field = (field: SqlOutput): Term => {
     if (field.expr !== undefined) return this.term(field.expr);
     if (!this.#terms.has(field)) this.#terms.set(field, this.#newField(field));
@@ -100,6 +115,11 @@ export class QueryBinder implements TermScope {
       const window = defined.findLast(({ name }) => folded(name.text) === folded(text))?.window;
       if (window === undefined || chain.includes(window))
         throw errorAt('SQL_UNKNOWN_NAME', span, `there is no window ${text}`);
+      if (findNode(window, ({ type }) => type === 'NameOver' || type === 'WindowOver'))
+        throw new SqlError(
+          'SQL_UNSUPPORTED',
+          `the window ${text} contains a window function; compute that in a subquery`,
+        );
       chain.push(window);
       base = window.base;
     }

@@ -37,6 +37,8 @@ import {
 export type TermScope = {
   readonly text: string;
   readonly term: (expr: Expr) => Term;
+  /** An argument that becomes part of a JSON value, with the mark that SQLite gives nested JSON. */
+  readonly json: (argument: Expr) => Term;
   readonly subquery: (select: Select, use: 'exists' | 'in' | 'value') => Term;
   /** A window, followed by the named windows that it extends. */
   readonly windows: (over: Over) => readonly Window[];
@@ -147,7 +149,7 @@ export function sortTerm({ order, nulls }: SortedColumn, term: Term): SortTerm {
 }
 
 /** The arguments are its first operands. In an aggregate, the filter is the last one. */
-function callTerm(call: SqlCall, { term, windows }: TermScope): Term {
+function callTerm(call: SqlCall, { term, json, windows }: TermScope): Term {
   const sorted = (columns: readonly SortedColumn[] = []): TermPart[] =>
     orderClause(columns.map((column) => sortTerm(column, term(column.expr))));
   const { distinctness, orderBy } =
@@ -156,7 +158,11 @@ function callTerm(call: SqlCall, { term, windows }: TermScope): Term {
   if (orderBy?.type === 'WithinGroupFunctionCallOrder')
     throw errorAt('SQL_UNSUPPORTED', call.span, 'this function has no WITHIN GROUP');
   const name = functionName(call);
-  const list = separated(argumentsOf(call).map(term));
+  const list = separated(
+    argumentsOf(call).map(
+      /^json_((group_)?(array|object)|set|insert|replace|quote)$/.test(name) ? json : term,
+    ),
+  );
   const start = `${/^\w*_\w*$/.test(name) ? name : quoted(name)}(${distinctness === 'Distinct' ? 'distinct ' : ''}`;
   const { collation, isCollated } = newTerm(list);
   const parts = [start, ...list, ...sorted(orderBy?.columns), ')'];

@@ -105,7 +105,8 @@ function planBlock(planning: Planning, given: SelectBlock, isNeeded: IsNeeded): 
     const grouped = groupBy(planning, { fragment, order }, keys, calls, tailOf(block));
     block = rewritten(block, grouped.results);
     fragment = grouped.fragment;
-    order = [];
+    // DISTINCT keeps the order of a subquery if it selects the columns of that order.
+    if (given.isGrouped || !termsOf(order).every((column) => keys.includes(column))) order = [];
   };
   if (block.isGrouped) {
     group(block.keys, aggregatesOf(tailOf(block)));

@@ -193,7 +193,9 @@ export function calledName({ node }: Term): string {
 
 /** Reads a computed term back from a column. SQLite marks JSON in a way that a column loses. */
 export function standIn(term: Term, column: Term): Term {
-  if (/^json(_(group_)?(array|object))?$/.test(calledName(term))) return sql`json(${column})`;
+  const isArrow = term.node?.type === 'BinaryExpr' && term.node.op === 'ArrowRight';
+  if (isArrow || /^json(_(group_)?(array|object))?$/.test(calledName(term)))
+    return sql`json(${column})`;
   return term.isCollated ? collated(column, term.collation) : column;
 }
 

@@ -122,11 +122,25 @@ test.each([
     'a column named like those of the planner',
     'select w, (select max(v) from (select c1 + w v from a where k = b.k)) from b order by 1',
   ],
+  [
+    'JSON from json_each',
+    "select json_group_array(value) from a, json_each('[[' || k || ']]') where k = 2",
+  ],
+  [
+    'JSON as a key',
+    "select json_array(j -> 0) from (select '[[' || k || ']]' j from a) group by j -> 0 order by 1",
+  ],
+  [
+    'the order of a subquery under DISTINCT',
+    'select distinct k from (select k from b order by k desc) limit 2',
+  ],
   ['no FROM', 'select (select count(*) from a), exists (select * from e) where 1'],
 ])('equals SQLite: %s', (_, text) => expectUnderAllPlans(text, sqliteAnswer(tables, text).rows));
 
 test.each([
   ['select g / 2 from (select iif(k = 2, 1, 1.0) g from a) group by g', [[0n]]],
+  ['select k, sum(w) w from b group by k having w > 350 and min(w) = 100', [[1n, 400n]]],
+  ['select count(*) k from b group by b.k having k = 1', [[2n]]],
   ['select group_concat(w) from b', [['7,50,100,200,300']]],
   ['select (select w from b), k from a limit 1', [[7n, null]]],
   ['select w from b where k = 1 group by k', [[100n]]],
@@ -170,6 +184,7 @@ test('small tables keep the order of their files, and large ones warn that they 
 test.each([
   'select k from a where count(*) > 1',
   'select sum(max(k)) from a',
+  'select sum(k) over w from a window w as (order by sum(k) over w)',
   'select k from a where rank() over () = 1',
   'select k from a union select k, w from b',
 ])('refuses what SQLite refuses: %s', async (text) => {

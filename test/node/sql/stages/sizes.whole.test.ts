@@ -101,3 +101,26 @@ test.each([
 ])('refuses %s before any job', async (what, text) => {
   expect(await run(text)).toMatch(new RegExp(`^SQL_TOO_LARGE after 0 jobs: .*${what}`));
 });
+
+test('a scan of more than 65,536 items takes two jobs, and needs both', async () => {
+  const item = utf8('3\n');
+  const many = withItems(table('many', 'n integer', []), Array(65_540).fill(item));
+  const local = localHost();
+  // All items are equal, so one execution gives the value of each.
+  const runJob: typeof local.runJob = async (job, keep) => {
+    if (job.scan === undefined) return local.runJob(job, keep);
+    const value = await local.tryItem(job.parameters, item);
+    for (let at = 0; at < job.items; at++) await keep(at, value);
+    return { ...job, root: Uint8Array.of(0), values: Array(job.items).fill(value) };
+  };
+  const done = await runAdvised(
+    'select sum(n), max(n), avg(n) from many',
+    [many],
+    {},
+    { ...local, runJob },
+  );
+  expect(done.stages[0]!.jobs.map(({ items }) => items)).toEqual([65_536, 4]);
+  expect(verified(done).rows).toEqual([[196_620n, 3n, 3]]);
+  const stages = done.stages.map((stage) => ({ ...stage, jobs: stage.jobs.slice(-1) }));
+  expect(() => verified({ ...done, stages })).toThrow('stage 2');
+});
