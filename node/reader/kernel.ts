@@ -3,7 +3,7 @@ import { engine } from '../executor/engine.ts';
 import { kernelBase64 } from './kernel-bytes.ts';
 
 type RowKernel = Readonly<
-  Record<'split' | 'locate' | 'narrow', (...numbers: number[]) => number>
+  Record<'lines' | 'split' | 'locate' | 'narrow', (...numbers: number[]) => number>
 > & {
   readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): number };
 };
@@ -97,4 +97,18 @@ export function locateCells(rows: Uint8Array, needed: readonly boolean[]): Int32
 /** The rows with only their needed cells filled. */
 export function narrowRows(rows: Uint8Array, needed: readonly boolean[]): Uint8Array {
   return select('narrow', rows, needed, rows.length);
+}
+
+/** The memory grows with the largest input, and never shrinks. */
+export const chunkBytesMax = 4 * 1024 * 1024;
+
+/** Counts line feeds. */
+export function countLines(text: Uint8Array): number {
+  let count = 0;
+  for (let at = 0; at < text.length; at += chunkBytesMax) {
+    const chunk = text.subarray(at, at + chunkBytesMax);
+    const { kernel, inputAt } = load(chunk, 0, 0);
+    count += kernel.lines(inputAt, inputAt + chunk.length);
+  }
+  return count;
 }

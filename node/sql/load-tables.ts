@@ -1,5 +1,5 @@
 /** Reads each table of a query once, before it is known whether the query runs as one job or in stages. */
-import { lineEnds } from '../../protocol/input/text.ts';
+
 import { boundedWork } from '../async.ts';
 import {
   cutterInput,
@@ -8,6 +8,7 @@ import {
   type JobInput,
   type ReadItem,
 } from '../program/input.ts';
+import { countLines } from '../reader/kernel.ts';
 import type { ReadTable, SqlSource, TableSummary } from './job.ts';
 import { checkNames } from './plan.ts';
 import type { ScannedTable } from './stages/run.ts';
@@ -66,7 +67,7 @@ function tableInput(
         const summary = await reader.cut(file, job, async (bytes, names, mayGrow) => {
           if (files.length === 1 && !mayGrow) onNames(names);
           await keep(bytes, rows + 1);
-          rows += lineEnds(bytes);
+          rows += countLines(bytes);
         });
         return { ...summary, rows };
       },

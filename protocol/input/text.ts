@@ -30,6 +30,8 @@ export type TextOptions = {
   readonly keepsReturns?: boolean;
   /** Accepts any number of control characters, because one of them may be a delimiter. */
   readonly allowsControls?: boolean;
+  /** A faster equivalent of {@link lineEnds}. */
+  readonly countLines?: (text: Uint8Array) => number;
 };
 
 /**
@@ -99,7 +101,7 @@ export class TextReader {
     this.#rest = bytes.slice(whole);
     const lines = this.#withLineFeeds(this.#decoded(bytes.subarray(0, whole)));
     if (this.#oddLine === null) this.#look(lines);
-    this.#line += lineEnds(lines);
+    this.#line += (this.#options.countLines ?? lineEnds)(lines);
     return lines;
   }
 

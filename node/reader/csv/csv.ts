@@ -14,6 +14,7 @@ import { RecordFilter } from '../../../protocol/input/records.ts';
 import { peeked } from '../../program/decompress.ts';
 import { writersMarkers } from '../columns.ts';
 import { SqlError } from '../error.ts';
+import { chunkBytesMax } from '../kernel.ts';
 import { type DetectedCsv, detectDialect } from './dialect.ts';
 import { findHeader } from './header.ts';
 import { type QuoteFault, RecordSplitter } from './records.ts';
@@ -23,9 +24,6 @@ import { type CsvReading, RecordScanner } from './scanner.ts';
 const headBytes = 1024 * 1024;
 /** Rows of totals occur in spreadsheets, which are small. Looking for them triples the reading time. */
 const totalsBytesMax = 2 * 1024 * 1024;
-
-/** The memory of the kernel grows with its largest input, and never shrinks. */
-const chunkBytesMax = 4 * 1024 * 1024;
 
 export type CsvRequest = CsvReading & {
   readonly path: string;

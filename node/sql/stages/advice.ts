@@ -18,7 +18,7 @@ export const defaultSizes = {
   broadcastMax: 13 * mebibyte,
   partition: 4 * mebibyte,
   /** An item's own pieces, and those of a sample. */
-  item: 10 * mebibyte,
+  item: 8 * mebibyte,
   sample: mebibyte,
 };
 export type StageSizes = Readonly<typeof defaultSizes>;

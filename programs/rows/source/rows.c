@@ -99,3 +99,11 @@ EXPORT(narrow) u8 *narrow(Selection *selection, const u8 *next, const u8 *end, u
   }
   return to;
 }
+
+/* Its input may end anywhere. */
+EXPORT(lines) u32 lines(const u8 *at, const u8 *end) {
+  u32 count = 0;
+  for (; at + 16 <= end; at += 16) count += __builtin_popcount(BITS(*(const Vector *)at == '\n'));
+  for (; at < end; at++) count += *at == '\n';
+  return count;
+}

@@ -1,10 +1,11 @@
 /** Reads the tables of a query into a network, and arranges one job or stages for it. */
-import { lossExponentMax } from '../../../../protocol/params.ts';
+import { lossExponentMax, rewriterVersion } from '../../../../protocol/params.ts';
 import { segmentLossDigits } from '../../../../protocol/receipt/job/bundle.ts';
 import { admittedProgram } from '../../../program/admitted.ts';
 import { SqlError } from '../../../reader/error.ts';
 import { privateJob, type SingleRun, singleJob, stagedPlan } from '../../../sql/choose-run.ts';
 import type { TableInput } from '../../../sql/load-tables.ts';
+import { stageProgram } from '../../../sql/stages/engine-program.ts';
 import type { Arrangement } from '../arrangement.ts';
 import { limitedGateway } from '../limited-gateway.ts';
 import type { JobPlan, JobSession } from '../plan.ts';
@@ -32,12 +33,13 @@ export async function arrangeQuery(
   const startedAt = Date.now();
   const session = { ...given, gateway: limitedGateway(given.gateway) };
   const { sources, prefersOneJob, shrink } = opened;
+  const warming = inputs.length > 1 && !prefersOneJob ? warmUp(opened.engine, session) : null;
   const tables = await uploadTables(
     inputs,
     sources.map(({ data }) => data),
     plan,
     session,
-  );
+  ).finally(() => warming);
   const request = { ...opened, tables };
   const single =
     shrink === undefined ? await (prefersOneJob ? singleJob : privateJob)(request) : null;
@@ -58,6 +60,19 @@ export async function arrangeQuery(
   const query = { staged: stagedPlan(request), tables, shrink, prepareMs: Date.now() - startedAt };
   const { runOnNetwork } = await import('./network-stages.ts');
   return { kind: 'stages', run: () => runOnNetwork(query, plan, session) };
+}
+
+/** Lets two sandboxes compile the engine while the tables are read. Any failure recurs in the first stage. */
+async function warmUp(engine: Uint8Array, { executor, files, signal }: JobSession): Promise<void> {
+  const admit = async (): Promise<void> => {
+    const path = await files.write(stageProgram(engine));
+    try {
+      await executor.admit?.(path, rewriterVersion, signal);
+    } finally {
+      await files.remove(path);
+    }
+  };
+  await Promise.allSettled([admit(), admit()]);
 }
 
 /** The setting that rules out stages; null if there is none. */
