@@ -1,9 +1,10 @@
 /** Calls the loops of programs/rows/, which use SIMD. A view of their memory is valid until the next call. */
+import type { TextSurvey } from '../../protocol/input/text.ts';
 import { engine } from '../executor/engine.ts';
 import { kernelBase64 } from './kernel-bytes.ts';
 
 type RowKernel = Readonly<
-  Record<'lines' | 'split' | 'locate' | 'narrow', (...numbers: number[]) => number>
+  Record<'survey' | 'split' | 'locate' | 'narrow', (...numbers: number[]) => number>
 > & {
   readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): number };
 };
@@ -102,13 +103,15 @@ export function narrowRows(rows: Uint8Array, needed: readonly boolean[]): Uint8A
 /** The memory grows with the largest input, and never shrinks. */
 export const chunkBytesMax = 4 * 1024 * 1024;
 
-/** Counts line feeds. */
-export function countLines(text: Uint8Array): number {
-  let count = 0;
+export function surveyText(text: Uint8Array): TextSurvey {
+  let lines = 0;
+  let isAscii = true;
   for (let at = 0; at < text.length; at += chunkBytesMax) {
     const chunk = text.subarray(at, at + chunkBytesMax);
     const { kernel, inputAt } = load(chunk, 0, 0);
-    count += kernel.lines(inputAt, inputAt + chunk.length);
+    const found = kernel.survey(inputAt, inputAt + chunk.length);
+    lines += found >> 1;
+    isAscii &&= found % 2 === 0;
   }
-  return count;
+  return { lines, isAscii };
 }

@@ -7,8 +7,6 @@ import { cutItems, splitRows } from './rows.ts';
 import type { RowChunks } from './source.ts';
 
 const lineFeed = 10;
-/** So many blocks are hashed while the next one is read. */
-const blocksAhead = 2;
 
 /** The first bytes of a file's rows stay complete, and are examined in all columns. */
 export const completeBytes: number = itemBytesMax;
@@ -23,26 +21,19 @@ export async function* narrowed(
   needed: () => readonly boolean[] | null,
 ): RowChunks {
   let bytes = 0;
-  const pending: (Uint8Array | Promise<Uint8Array>)[] = [];
   for await (const block of cutItems(rows)) {
     const columns = bytes < completeBytes ? null : needed();
     bytes += block.length;
-    pending.push(columns?.includes(false) ? narrowBlock(block, columns) : block);
-    if (bytes <= completeBytes || pending.length > blocksAhead) yield pending.shift()!;
+    yield columns?.includes(false) ? narrowBlock(block, columns) : block;
   }
-  yield* pending;
 }
 
-async function narrowBlock(block: Uint8Array, needed: readonly boolean[]): Promise<Uint8Array> {
-  // Web Crypto hashes on another thread, but insecure pages lack it.
-  const digest = new Uint8Array(
-    (await crypto.subtle?.digest('SHA-256', block as Uint8Array<ArrayBuffer>)) ?? sha256(block),
-  );
+function narrowBlock(block: Uint8Array, needed: readonly boolean[]): Uint8Array {
   const second = block.indexOf(lineFeed) + 1;
   const cells = splitRows(block.subarray(0, second))[0]!;
   const first = needed.map((isNeeded, at) => (isNeeded ? (cells[at] ?? '') : ''));
   // Without digits, the cell is NULL in a column of numbers or dates.
-  first[needed.indexOf(false)] = hex(digest).replace(
+  first[needed.indexOf(false)] = hex(sha256(block)).replace(
     /\d/g,
     (digit) => 'ghijklmnop'[Number(digit)]!,
   );

@@ -23,7 +23,7 @@ import { settleDecimalSigns } from './decimal-sign.ts';
 import { decoded } from './decode.ts';
 import { SqlError } from './error.ts';
 import { jsonRows, jsonTestBytes, startsLikeJson } from './json.ts';
-import { countLines } from './kernel.ts';
+import { surveyText } from './kernel.ts';
 import { narrowed } from './narrow.ts';
 import type { ReadOptions } from './options.ts';
 import { pathColumns, withCells } from './path-columns.ts';
@@ -127,7 +127,7 @@ async function* formatRows(
   if (content.format === 'text') {
     const [start, texts] = await peeked(
       decoded(content.chunks, source.note, {
-        countLines,
+        survey: surveyText,
         keepsReturns: content.hasBareLineFeeds,
         allowsControls: options.delimiter !== undefined,
       }),

@@ -8,7 +8,7 @@ import {
   type JobInput,
   type ReadItem,
 } from '../program/input.ts';
-import { countLines } from '../reader/kernel.ts';
+import { surveyText } from '../reader/kernel.ts';
 import type { ReadTable, SqlSource, TableSummary } from './job.ts';
 import { checkNames } from './plan.ts';
 import type { ScannedTable } from './stages/run.ts';
@@ -67,7 +67,7 @@ function tableInput(
         const summary = await reader.cut(file, job, async (bytes, names, mayGrow) => {
           if (files.length === 1 && !mayGrow) onNames(names);
           await keep(bytes, rows + 1);
-          rows += countLines(bytes);
+          rows += surveyText(bytes).lines;
         });
         return { ...summary, rows };
       },

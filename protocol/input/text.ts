@@ -25,13 +25,15 @@ const signatures: readonly (readonly [start: readonly (number | null)[], name: s
 
 type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
+export type TextSurvey = { readonly lines: number; readonly isAscii: boolean };
+
 export type TextOptions = {
   /** Leaves carriage returns to the caller, for which they may be data. */
   readonly keepsReturns?: boolean;
   /** Accepts any number of control characters, because one of them may be a delimiter. */
   readonly allowsControls?: boolean;
-  /** A faster equivalent of {@link lineEnds}. */
-  readonly countLines?: (text: Uint8Array) => number;
+  /** Spares two slower passes over the text. */
+  readonly survey?: (text: Uint8Array) => TextSurvey;
 };
 
 /**
@@ -100,8 +102,9 @@ export class TextReader {
     const whole = this.#isLast ? bytes.length : wholeLength(bytes, this.#encoding);
     this.#rest = bytes.slice(whole);
     const lines = this.#withLineFeeds(this.#decoded(bytes.subarray(0, whole)));
-    if (this.#oddLine === null) this.#look(lines);
-    this.#line += (this.#options.countLines ?? lineEnds)(lines);
+    const survey = this.#options.survey?.(lines);
+    if (this.#oddLine === null && !survey?.isAscii) this.#look(lines);
+    this.#line += survey?.lines ?? lineEnds(lines);
     return lines;
   }
 

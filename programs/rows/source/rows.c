@@ -100,10 +100,14 @@ EXPORT(narrow) u8 *narrow(Selection *selection, const u8 *next, const u8 *end, u
   return to;
 }
 
-/* Its input may end anywhere. */
-EXPORT(lines) u32 lines(const u8 *at, const u8 *end) {
+/* Returns twice the number of line feeds, plus 1 if a byte is not ASCII. Its input may end anywhere. */
+EXPORT(survey) u32 survey(const u8 *at, const u8 *end) {
   u32 count = 0;
-  for (; at + 16 <= end; at += 16) count += __builtin_popcount(BITS(*(const Vector *)at == '\n'));
-  for (; at < end; at++) count += *at == '\n';
-  return count;
+  Vector bits = {0};
+  for (; at + 16 <= end; at += 16) {
+    count += __builtin_popcount(BITS(*(const Vector *)at == '\n'));
+    bits |= *(const Vector *)at;
+  }
+  for (; at < end; at++) count += *at == '\n', bits |= *at;
+  return 2 * count + (BITS(bits) != 0);
 }

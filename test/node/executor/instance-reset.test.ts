@@ -104,8 +104,8 @@ describe('instances are reused', () => {
 
   test('only if everything that a call can change can be reset', () => {
     expect(judged(program())?.globals).toHaveLength(1);
-    expect(judged(program({}, [], { memory: [1, 64, 128] }))).not.toBeNull();
-    expect(judged(program({}, [], { memory: [1, 65, 128] }))).toBeNull();
+    expect(judged(program({}, [], { memory: [1, 64, 100] }))).not.toBeNull();
+    expect(judged(program({}, [], { memory: [1, 65, 100] }))).toBeNull();
     // A passive segment, which a call can drop.
     const passive = [
       { id: 12, content: [1] },

@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { RecordSplitter } from '../../../node/reader/csv/records.ts';
+import { surveyText } from '../../../node/reader/kernel.ts';
 import { decodeText } from '../../../node/reader/rows.ts';
 import { hasClang } from '../../../programs/build.ts';
 import { buildRowKernel, rowKernelPath } from '../../../programs/rows/build.ts';
@@ -51,6 +52,13 @@ test('the fast path gives the records and line numbers of the general path', () 
     };
     expect(split(1), `seed ${seed}`).toEqual(split(null));
   }
+});
+
+test('the survey sees a byte at every position', () => {
+  const text = new Uint8Array(40).fill(10);
+  expect(surveyText(text)).toEqual({ lines: 40, isAscii: true });
+  for (const at of text.keys())
+    expect(surveyText(text.with(at, 0x8a))).toEqual({ lines: 39, isAscii: false });
 });
 
 test('kernel-bytes.ts is built from its source', async (context) => {
