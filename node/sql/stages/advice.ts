@@ -142,7 +142,8 @@ function joinMethod(
   }
   if (!can('broadcast-both')) return can('align') ? 'align' : 'extend';
   const leftBytes = sizeOf(known, left);
-  if (leftBytes + rightBytes <= sizes.broadcast && can('partition') && !isRetry)
+  // One item saves a stage, but cannot be divided if each row has many matches.
+  if (leftBytes + rightBytes <= sizes.broadcast / 32 && can('partition') && !isRetry)
     return 'broadcast-both';
   const method =
     can('broadcast-left') && leftBytes < rightBytes ? 'broadcast-left' : 'broadcast-right';

@@ -1,7 +1,7 @@
 /** Runs and samples stages, each at most once, and as soon as its sources are done. */
 import { type Hex, joinBytes } from '../../../protocol/bytes.ts';
 import { lineEnds } from '../../../protocol/input/text.ts';
-import { valueBytesMax } from '../../../protocol/params.ts';
+import { fuelCallMax, valueBytesMax } from '../../../protocol/params.ts';
 import { SqlError } from '../../reader/error.ts';
 import type { StageSizes } from './advice.ts';
 import {
@@ -49,6 +49,8 @@ export type FinishedStage<Proof> = {
 const sampledItemCount = 5;
 /** A sample refuses a query only if it exceeds the limit by this factor. */
 const sampleMargin = 1.25;
+/** The fuel that an item should use. The rest is for rows that cost more than the sampled ones. */
+const itemFuelTarget = Number(fuelCallMax) / 4;
 const noClaim = new Uint8Array();
 
 export class StageExecutor<Proof> {
@@ -158,6 +160,35 @@ export class StageExecutor<Proof> {
     return estimateOf(stage, await Promise.all(samples), input);
   }
 
+  /**
+   * The bytes of its own pieces that an item has fuel for. Each row may be compared with many broadcast
+   * rows. One piece also pays for reading those, so the cost of a second piece decides.
+   */
+  async #affordableBytes(stage: Stage, parameters: Uint8Array): Promise<number> {
+    const { item } = this.#sizes;
+    const own = sourcesOf(stage, false).flatMap(this.#piecesOf);
+    const broadcast = sourcesOf(stage, true).flatMap(this.#piecesOf);
+    if (stage.partitionsRead > 0 || own.length < 2 || broadcast.length === 0) return item;
+    const piece = own.reduce((a, b) => (b.length > a.length ? b : a));
+    const fuelOf = async (pieces: readonly StoredPiece[]): Promise<number> => {
+      let fuel = 0;
+      await this.#host.tryItem(
+        parameters,
+        await readItem({ partitions: [], own: pieces, broadcast }),
+        (used) => {
+          fuel = Number(used);
+        },
+      );
+      return fuel;
+    };
+    const bytesAt = (fuel: number): number => (piece.length * itemFuelTarget) / Math.max(1, fuel);
+    const first = await fuelOf([piece]);
+    if (bytesAt(first) >= Math.min(item, bytesOf(own))) return item;
+    if (first > itemFuelTarget || 2 * piece.length + bytesOf(broadcast) > itemRoom)
+      return piece.length;
+    return Math.min(item, bytesAt((await fuelOf([piece, piece])) - first));
+  }
+
   async #sampleExchange(stage: Stage): Promise<OutputEstimate> {
     const parameters = await this.#prepare(stage);
     const units = packItems(stage, this.#piecesOf, 0);
@@ -167,7 +198,11 @@ export class StageExecutor<Proof> {
       stage.kind === 'merge' || stage.steps.shape.mode === 'rows'
         ? this.#sizes.item
         : this.#sizes.sample;
-    const room = Math.min(wanted, (itemRoom - bytesOf(units[0]!.broadcast)) * 0.7);
+    const room = Math.min(
+      wanted,
+      await this.#affordableBytes(stage, parameters),
+      (itemRoom - bytesOf(units[0]!.broadcast)) * 0.7,
+    );
     const some = spaced(
       units.length,
       Math.max(1, Math.floor((units.length * room) / (bytes + 1))),
@@ -192,9 +227,10 @@ export class StageExecutor<Proof> {
       stage.kind === 'scan' ? await this.#runJobs(stage, parameters, this.#scanItems(stage)) : null;
     const read = bytesOf(sourcesOf(stage, false).flatMap(this.#piecesOf));
     const growth = Math.max(1, (this.estimates.get(stage.contentId)?.bytes ?? 0) / (read + 1));
+    const affordable = await this.#affordableBytes(stage, parameters);
     let tried = 0;
     for (
-      let target = this.#sizes.item / growth;
+      let target = Math.min(affordable, this.#sizes.item / growth);
       stage.kind !== 'scan' && finished === null && target >= 1;
       target /= 8
     ) {

@@ -21,7 +21,11 @@ export type StageJob = ReadableItems & {
 
 export type StageHost<Proof> = {
   /** Runs one item on this computer, and returns its value. @throws SqlError SQL_FAILED */
-  readonly tryItem: (parameters: Uint8Array, item: Uint8Array) => Promise<Uint8Array>;
+  readonly tryItem: (
+    parameters: Uint8Array,
+    item: Uint8Array,
+    onFuel?: (fuel: bigint) => void,
+  ) => Promise<Uint8Array>;
   /** Passes the value of each item to `keep`, in any order, and again if the job had to be repeated. */
   readonly runJob: (
     job: StageJob,

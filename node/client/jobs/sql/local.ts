@@ -81,7 +81,11 @@ export async function runLocally(
     const sandbox = { ...session, programPath, signal: stop };
     return {
       store: scratch.store,
-      tryItem: async (parameters, item) => valueOrFailure(await mapItem(sandbox, parameters, item)),
+      tryItem: async (parameters, item, onFuel) => {
+        const mapped = await mapItem(sandbox, parameters, item);
+        onFuel?.(mapped.measured.fuel);
+        return valueOrFailure(mapped);
+      },
       runJob: async (job, keep) => {
         emit({ kind: 'detail', text: `stage: ${job.label}` });
         const usage = {

@@ -59,10 +59,12 @@ export async function runOnNetwork(
     const sandbox = { ...shared.sandbox, signal };
     return {
       store: scratch.store,
-      tryItem: async (parameters, item) => {
+      tryItem: async (parameters, item, onFuel) => {
         const mapped = await mapItem(sandbox, parameters, item);
         const key = hex(parameters);
-        shared.sampled.set(key, [...(shared.sampled.get(key) ?? []), mapped.measured]);
+        // An item that only probes the fuel has too few rows to stand for the job's items.
+        if (onFuel !== undefined) onFuel(mapped.measured.fuel);
+        else shared.sampled.set(key, [...(shared.sampled.get(key) ?? []), mapped.measured]);
         return valueOrFailure(mapped);
       },
       runJob: (job, keep) => {

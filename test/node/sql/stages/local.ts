@@ -37,8 +37,9 @@ export function openStageEngine(): Promise<OpenedProgram> {
 export type Tamper = (items: Uint8Array[], job: StageJob) => Uint8Array[];
 
 export function localHost(tamper: Tamper = (items) => items): StageHost<ProvedJob> {
-  const tryItem = async (parameters: Uint8Array, item: Uint8Array) => {
+  const tryItem: StageHost<ProvedJob>['tryItem'] = async (parameters, item, onFuel) => {
     const made = mapItem(await openStageEngine(), parameters, item, fuelCallMax);
+    if (made.ok) onFuel?.(made.fuel);
     if (made.ok) return made.value;
     throw new SqlError(
       'SQL_FAILED',

@@ -102,6 +102,28 @@ test.each([
   expect(await run(text)).toMatch(new RegExp(`^SQL_TOO_LARGE after 0 jobs: .*${what}`));
 });
 
+test('a join of all pairs gets items that its fuel suffices for', async () => {
+  const numbers = (name: string, items: number, length: number) =>
+    withItems(
+      table(name, 'n integer', []),
+      Array(items).fill(utf8(Array.from({ length }, (_, at) => `${at}\n`).join(''))),
+    );
+  const itemsWith = async (operator: string) => {
+    const local = localHost();
+    const runJob: typeof local.runJob = (job, keep) =>
+      job.scan ? local.runJob(job, keep) : Promise.reject(job.items);
+    const text = `select count(*) from a join b on a.n ${operator} b.n`;
+    return runAdvised(
+      text,
+      [numbers('a', 300, 2_000), numbers('b', 1, 1_000)],
+      {},
+      { ...local, runJob },
+    ).catch((items) => items);
+  };
+  expect(await itemsWith('<')).toBeGreaterThan(8);
+  expect(await itemsWith('=')).toBe(1);
+});
+
 test('a scan of more than 65,536 items takes two jobs, and needs both', async () => {
   const item = utf8('3\n');
   const many = withItems(table('many', 'n integer', []), Array(65_540).fill(item));
