@@ -163,6 +163,10 @@ function rowByRow(
     keys: pairs.map(([, key]) => key),
     order: isUnordered ? undefined : order,
   });
+  // SQLite may search once for each branch of an OR or an IN, which changes the order of the rows.
+  // Whether it does depends on the statement around it, so `+` hides such conditions from its planner.
+  const condition = (one: Term): Term =>
+    one.isEquality || isUnordered ? indexable(one, rows) : sql`+(${one})`;
   return {
     rows,
     pairs,
@@ -170,14 +174,7 @@ function rowByRow(
       pairs.length > 0
         ? 'the rows with one key of a correlated subquery'
         : 'the table of a correlated subquery without =',
-    statement: (table) =>
-      planning.resolve(
-        statementOf(
-          correlated,
-          table,
-          outer.map((one) => indexable(one, rows)),
-        ),
-      ),
+    statement: (table) => planning.resolve(statementOf(correlated, table, outer.map(condition))),
   };
 }
 

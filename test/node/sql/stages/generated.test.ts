@@ -23,3 +23,7 @@ test.each(['flat', 'nested', 'open'] as const)(
     expect((await tryMany(kind, 0, 8, true)).faults).not.toEqual([]);
   },
 );
+
+test('an OR in a scalar subquery does not let the plan choose its row', async () => {
+  expect(await tryMany('open', 4_270, 1)).toEqual({ faults: [], compared: 1, withRows: 1 });
+});
