@@ -10,11 +10,13 @@ import { nativeSha256 } from '../../../node/crypto.ts';
 import { concatBytes, hex, sameBytes } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { installSha256, sha256, uint64 } from '../../../protocol/crypto/hash.ts';
+import { stagedMagic } from '../../../protocol/receipt/job/receipt.ts';
+import { stagedCodec } from '../../../protocol/receipt/job/staged.ts';
 import { addressTypes } from '../../support/spec/address-cases.ts';
 import { replicationTypes } from '../../support/spec/collection-cases.ts';
 import { machineTypes } from '../../support/spec/machine-cases.ts';
 import { tableTypes } from '../../support/spec/table-cases.ts';
-import { fourTypes, wireTypes as sealedTypes } from '../../support/spec/wire-cases.ts';
+import { fourTypes, wireTypes as sealedTypes, wireType } from '../../support/spec/wire-cases.ts';
 
 installSha256(nativeSha256);
 
@@ -25,6 +27,13 @@ const wireTypes = [
   ...fourTypes,
   ...tableTypes,
   ...addressTypes,
+  wireType(stagedCodec, (d) => ({
+    magic: stagedMagic,
+    version: 1,
+    claim: d.bytes(8),
+    program: d.bytes(8),
+    stages: d.many(3, () => d.many(2, () => d.bytes(4), 1), 1),
+  })),
 ];
 const caseCount = 1_024;
 const root = fileURLToPath(new URL('../../..', import.meta.url));
