@@ -50,7 +50,7 @@ import { dayMicros, fieldsOf, intervalOperand } from './calendar.ts';
 import { comparable } from './compare.ts';
 import { microsOf } from './dates.ts';
 import { type QueryTyper, typeExpr, type ValueRow } from './expressions.ts';
-import { shadowedAliases } from './having.ts';
+import { shadowedAliases } from './shadowed-aliases.ts';
 import {
   asCondition,
   asPlain,

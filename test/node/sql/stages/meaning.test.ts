@@ -141,6 +141,7 @@ test.each([
   ['select g / 2 from (select iif(k = 2, 1, 1.0) g from a) group by g', [[0n]]],
   ['select k, sum(w) w from b group by k having w > 350 and min(w) = 100', [[1n, 400n]]],
   ['select count(*) k from b group by b.k having k = 1', [[2n]]],
+  ['select k, sum(w) w from b group by k order by -w limit 1', [[1n, 400n]]],
   ['select group_concat(w) from b', [['7,50,100,200,300']]],
   ['select (select w from b), k from a limit 1', [[7n, null]]],
   ['select w from b where k = 1 group by k', [[100n]]],

@@ -1,4 +1,4 @@
-/** Finds the names in HAVING that mean an alias although a column has the same name. */
+/** Finds the names in HAVING and ORDER BY that mean an alias although a column has the same name. */
 import type { AstNode, Expr, Select } from 'sqlite3-parser';
 import { functionName, isAggregate } from '../allowed-functions.ts';
 import { positionOf, type SqlField, type SqlNames } from '../names.ts';
@@ -18,8 +18,12 @@ function isAggregateCall(node: AstNode): boolean {
  */
 export function shadowedAliases(select: Select, names: SqlNames): ReadonlyMap<AstNode, Expr> {
   const found = new Map<AstNode, Expr>();
-  findNode(select, (core) => {
-    if (core.type !== 'SelectFrom' || core.having === undefined) return false;
+  findNode(select, (query) => {
+    const core = query.type === 'Select' && !query.compounds ? query.select : query;
+    if (core.type !== 'SelectFrom') return false;
+    const clauses =
+      query.type === 'Select' ? core.groupBy && query.orderBy : core.having && [core.having];
+    if (clauses === undefined) return false;
     const outputs = names.results.get(core)!;
     const aggregates = new Map(
       outputs
@@ -43,7 +47,7 @@ export function shadowedAliases(select: Select, names: SqlNames): ReadonlyMap<As
       if (aliased && field && !grouped.has(field)) found.set(node, aliased);
       if (node.type !== 'Select' && !isAggregateCall(node)) childrenOf(node).forEach(visit);
     };
-    visit(core.having);
+    for (const clause of clauses) visit(clause);
     return false;
   });
   return found;
