@@ -66,7 +66,9 @@ async function build() {
   const tsc = [compiler, '-p', at('packaging/tsconfig.json')];
   execFileSync(process.execPath, tsc, { stdio: 'inherit' });
   const isRead = (path) =>
-    !['', 'wasi/', 'outputs/'].some((folder) => path === at(`programs/${folder}build.ts`));
+    !['', 'wasi/', 'outputs/', 'python/'].some(
+      (folder) => path === at(`programs/${folder}build.ts`),
+    );
   for (const path of data)
     cpSync(at(path), at(`dist/${path}`), { recursive: true, filter: isRead });
   const { version, imports } = JSON.parse(readFileSync(at('package.json'), 'utf8'));

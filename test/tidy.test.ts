@@ -16,6 +16,7 @@ const nodeRows = [
   ['reader'],
   ['sql', 'wasi', 'fleet'],
   ['outputs'],
+  ['python'],
   ['runtime', 'client', 'authoring'],
   ['api', 'simulate'],
   ['operator', 'embedded'],

@@ -148,10 +148,10 @@ export function link(
 }
 
 /** The shortest run of zeros worth starting a new piece for. A piece has about this much overhead. */
-const gapMin = 16;
+const defaultGapMin = 16;
 
 /** The nonzero regions of a memory. */
-export function dataPieces(memory: Uint8Array): DataPiece[] {
+export function dataPieces(memory: Uint8Array, gapMin = defaultGapMin): DataPiece[] {
   const found: DataPiece[] = [];
   for (let at = 0; at < memory.length; ) {
     while (at < memory.length && memory[at] === 0) at++;

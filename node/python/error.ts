@@ -1,0 +1,13 @@
+/** The error for Python code that cannot be prepared, or an engine that cannot be built. */
+import { ProtocolError } from '../../protocol/errors.ts';
+
+export type PythonErrorDetail = Readonly<{
+  code: 'PYTHON_MISSING' | 'PYTHON_BUILD_FAILED';
+  message: string;
+}>;
+
+export class PythonError extends ProtocolError<PythonErrorDetail> {
+  constructor(detail: PythonErrorDetail) {
+    super(detail, detail.message);
+  }
+}
