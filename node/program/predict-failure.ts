@@ -9,6 +9,7 @@ import { summedBytes } from './kept-outputs.ts';
 import { shownBytes, wholeLetters } from './laws/property.ts';
 import type { Measured, MeasuredItem } from './measure.ts';
 import { programOutput } from './output.ts';
+import { splitReport } from './traceback.ts';
 
 const codes = {
   item: 'ITEM_FAILED',
@@ -99,9 +100,15 @@ export function openEnds(
   ];
 }
 
-/** Describes a failure, without a final period. */
-export function foreseenSentence(failure: PredictedFailure): string {
-  const said = failure.said === null ? '' : ` (${failure.said})`;
+/** Describes a failure, without a final period. A traceback follows on its own lines. */
+export function foreseenSentence(failure: PredictedFailure, ending = ''): string {
+  const { summary, lines } = splitReport(failure.said ?? '');
+  return [failureLine(failure, summary === '' ? '' : ` (${summary})`) + ending, ...lines].join(
+    '\n',
+  );
+}
+
+function failureLine(failure: PredictedFailure, said: string): string {
   const ranOut = failure.class === 'out-of-fuel';
   const units = `${formatFuel(failure.limit)} units of fuel`;
   const ended = (all: string): string =>

@@ -2,7 +2,7 @@
 import { ProtocolError } from '../../protocol/errors.ts';
 
 export type PythonErrorDetail = Readonly<{
-  code: 'PYTHON_MISSING' | 'PYTHON_BUILD_FAILED';
+  code: 'PYTHON_MISSING' | 'PYTHON_MODULE' | 'PYTHON_SOURCE' | 'PYTHON_BUILD_FAILED';
   message: string;
 }>;
 

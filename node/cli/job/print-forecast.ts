@@ -193,8 +193,8 @@ export function raiseText(
 export function measureWarnings(measured: Measured, limits: FuelLimits): readonly string[] {
   const { unrun } = measured;
   return [
-    ...foreseenFailures(measured, limits).map(
-      (failure) => `${foreseenSentence(failure)}: the job will fail`,
+    ...foreseenFailures(measured, limits).map((failure) =>
+      foreseenSentence(failure, ': the job will fail'),
     ),
     ...openEnds(measured, limits),
     ...(unrun === null ? [] : [`this machine could not run it: ${unrun.class}, ${unrun.reason}`]),

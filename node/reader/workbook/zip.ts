@@ -6,6 +6,7 @@ import { SqlError } from '../error.ts';
 import type { SeekableFile } from '../source.ts';
 
 export type ZipEntry = {
+  readonly name: string;
   /** The decompressed size. */
   readonly bytes: number;
   readonly read: () => Promise<Uint8Array>;
@@ -40,6 +41,11 @@ export async function zipEntries(
   file: SeekableFile,
   path: string,
 ): Promise<ReadonlyMap<string, ZipEntry>> {
+  return new Map((await listZip(file, path)).map((entry) => [entry.name.toLowerCase(), entry]));
+}
+
+/** Returns the entries in the order of the archive's directory. */
+export async function listZip(file: SeekableFile, path: string): Promise<readonly ZipEntry[]> {
   const tailBytes = Math.min(file.bytes, tailBytesMax);
   const tail = await rangeOf(file, path, file.bytes - tailBytes, tailBytes);
   let end = tailBytes - 22;
@@ -56,7 +62,7 @@ export async function zipEntries(
       `${path} exceeds the limit of ${directoryBytesMax / 2 ** 20} MiB for the directory of a zip archive: extract it first`,
     );
   const { bytes, integer } = await rangeOf(file, path, start, length);
-  const entries = new Map<string, ZipEntry>();
+  const entries: ZipEntry[] = [];
   for (let at = 0; at < length; ) {
     if (integer(at, 4) !== 0x0201_4b50) throw damaged(path, 'the directory is invalid');
     const nameEnd = at + 46 + integer(at + 28, 2);
@@ -75,7 +81,8 @@ export async function zipEntries(
       crc: integer(at + 16, 4),
     };
     const name = new TextDecoder().decode(bytes.subarray(at + 46, nameEnd));
-    entries.set(name.replaceAll('\\', '/').toLowerCase(), {
+    entries.push({
+      name: name.replaceAll('\\', '/'),
       bytes: stored.size,
       read: () => readEntry(file, path, stored),
     });

@@ -1,0 +1,82 @@
+/** Compiles Python sources to bytecode once, so that the items of a job do not each compile them. */
+import { readFile } from 'node:fs/promises';
+import { zipSync } from 'fflate';
+import { utf8 } from '../../protocol/bytes.ts';
+import { fuelCallMax } from '../../protocol/params.ts';
+import { packProgram } from '../../protocol/wasm/manifest.ts';
+import { cached } from '../cache.ts';
+import { threadExecutor } from '../executor/thread.ts';
+import { plainText } from '../text.ts';
+import type { SideFile } from '../wasi/origin.ts';
+import { type EngineOptions, programEngine } from './engine.ts';
+import { PythonError } from './error.ts';
+import { pythonRelease } from './release.ts';
+import { requireText, sourceText } from './source.ts';
+
+type CompileSourcesOptions = EngineOptions & {
+  /** The names of files that must compile. */
+  readonly required?: readonly string[];
+};
+
+/**
+ * Returns the content of a .pyc file for each .py file, by the name of the source. A file that does not
+ * compile has no entry: packages contain such files, and only importing one is an error.
+ * @param folder - Where the files will be when they are imported, for tracebacks.
+ * @throws PythonError
+ */
+export async function compileSources(
+  files: readonly SideFile[],
+  folder: string,
+  options: CompileSourcesOptions = {},
+): Promise<Map<string, Uint8Array>> {
+  const required = new Set(options.required);
+  const sources = files
+    .filter(({ name }) => name.endsWith('.py'))
+    .map(({ name, bytes }) => ({
+      name,
+      text: required.has(name) ? requireText(name, bytes) : sourceText(bytes),
+    }))
+    .filter(({ text }) => text !== null)
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  const compiled = new Map<string, Uint8Array>();
+  if (sources.length === 0) return compiled;
+  const prefix = folder.replace(/[^/]$/, '$&/');
+  const request = utf8(JSON.stringify(sources.map(({ name, text }) => [prefix + name, text])));
+  const compiler = await readFile(new URL('../../programs/python/compile.py', import.meta.url));
+  const output = await cached('python-bytecode', [pythonRelease.command, compiler, request], () =>
+    runCompiler(compiler, request, options),
+  );
+  const view = new DataView(output.buffer, output.byteOffset, output.length);
+  let end = 0;
+  for (const { name } of sources) {
+    const start = end + 4;
+    end = start + view.getUint32(end, true);
+    if (output[start] !== 0) compiled.set(name, output.subarray(start, end));
+    else if (required.has(name)) {
+      const reason = new TextDecoder().decode(output.subarray(start + 1, end));
+      const message = plainText(`${name} does not compile: ${reason}`, 500);
+      throw new PythonError({ code: 'PYTHON_SOURCE', message });
+    }
+  }
+  return compiled;
+}
+
+/** The compiler is a program with a fuel limit, because the sources may come from any receipt. */
+async function runCompiler(
+  compiler: Uint8Array,
+  request: Uint8Array,
+  options: EngineOptions,
+): Promise<Uint8Array> {
+  const { signal = new AbortController().signal } = options;
+  // A zip archive stores local time, so this date gives the same bytes in every time zone.
+  const mtime = new Date(2000, 0, 1, 12);
+  const archive = zipSync({ '_anwansi_program.py': compiler }, { level: 0, mtime });
+  const manifest = { abi: 1, name: 'compile', version: '', cut: { kind: 'whole' } } as const;
+  const { files, render } = threadExecutor();
+  const path = await files.write(packProgram(await programEngine(archive, options), manifest));
+  const outcome = await render(path, new Uint8Array(), request, fuelCallMax, signal);
+  signal.throwIfAborted();
+  if (outcome.kind === 'ok') return outcome.value;
+  const message = `the modules could not be compiled: ${outcome.reason}`;
+  throw new PythonError({ code: 'PYTHON_MODULE', message });
+}

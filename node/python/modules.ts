@@ -1,0 +1,84 @@
+/** Turns added modules, package folders and wheels into the files that Python imports from. */
+import { sameBytes } from '../../protocol/bytes.ts';
+import { ProtocolError } from '../../protocol/errors.ts';
+import { listZip, type ZipEntry } from '../reader/workbook/zip.ts';
+import { cutText, oneLine } from '../text.ts';
+import type { SideFile } from '../wasi/origin.ts';
+import { PythonError } from './error.ts';
+
+/** The engine fills about half of the largest program. */
+const unpackedBytesMax = 16 * 2 ** 20;
+/** Every item pays for listing the files. */
+const fileCountMax = 5_000;
+const pathLengthMax = 240;
+
+const nativeCode = /\.(so(\.\d+)*|pyd|dylib|dll)$/i;
+/** Given bytecode is left out, because it could differ from the source that a reader sees. */
+const bytecode = /(^|\/)__pycache__(\/|$)|\.pyc$/;
+
+/**
+ * Returns the files sorted by name. The added files may come from an untrusted receipt.
+ * @throws PythonError PYTHON_MODULE
+ */
+export async function unpackModules(added: readonly SideFile[]): Promise<SideFile[]> {
+  const files = new Map<string, Uint8Array>();
+  let totalBytes = 0;
+  let count = 0;
+  for (const file of added) {
+    const entries = (await entriesOf(file)).filter(({ name }) => !bytecode.test(name));
+    const native = entries.find(({ name }) => nativeCode.test(name));
+    if (native !== undefined)
+      throw refused(
+        file.name.split('/')[0]!,
+        `${shown(native.name)} is a native extension, and only pure Python is supported`,
+      );
+    for (const { name, bytes, read } of entries) {
+      if (!isSafe(name)) throw refused(file.name, `the path ${shown(name)} is not allowed`);
+      if ((totalBytes += bytes) > unpackedBytesMax || ++count > fileCountMax)
+        throw refused(
+          file.name,
+          `the added modules exceed ${unpackedBytesMax / 2 ** 20} MiB or ${fileCountMax} files`,
+        );
+      const content = await read().catch(unreadable(file));
+      if (!sameBytes(files.get(name) ?? content, content))
+        throw refused(file.name, `two different files are called ${shown(name)}`);
+      files.set(name, content);
+    }
+  }
+  for (const name of files.keys())
+    for (const { index } of name.matchAll(/\//g))
+      if (files.has(name.slice(0, index)))
+        throw refused(name, `${shown(name.slice(0, index))} is both a file and a folder`);
+  return [...files.keys()].sort().map((name) => ({ name, bytes: files.get(name)! }));
+}
+
+async function entriesOf(file: SideFile): Promise<readonly ZipEntry[]> {
+  const { name, bytes } = file;
+  if (!name.endsWith('.whl')) return [{ name, bytes: bytes.length, read: async () => bytes }];
+  const slice = async (start: number, end: number): Promise<Uint8Array> =>
+    bytes.subarray(start, end);
+  const entries = await listZip({ bytes: bytes.length, slice }, name).catch(unreadable(file));
+  // A wheel's `.data` folder may have modules, but also scripts and headers, which nothing imports.
+  return entries
+    .filter((entry) => !/\/$|^[^/]+\.data\/(?!(pure|plat)lib\/)/.test(entry.name))
+    .map((entry) => ({ ...entry, name: entry.name.replace(/^[^/]+\.data\/\w+\//, '') }));
+}
+
+function isSafe(path: string): boolean {
+  return path.length <= pathLengthMax && !/(^|\/)\.{0,2}(\/|$)|[\\\p{Cc}\p{Cs}]/u.test(path);
+}
+
+function unreadable({ name }: SideFile): (error: unknown) => never {
+  return (error) => {
+    throw error instanceof ProtocolError ? refused(name, 'it is damaged or not a wheel') : error;
+  };
+}
+
+function shown(path: string): string {
+  return oneLine(cutText(path, pathLengthMax));
+}
+
+function refused(name: string, reason: string): PythonError {
+  const message = `${shown(name)} cannot be added: ${reason}`;
+  return new PythonError({ code: 'PYTHON_MODULE', message });
+}
