@@ -15,6 +15,13 @@ export function readKeeper(): Promise<Uint8Array> {
   return readPackaged(new URL('../../programs/outputs/keeper-1.wasm', import.meta.url));
 }
 
+/** The modules that `exec` and output files link into a program. */
+export type LinkedModules = { readonly shims: Shims; readonly keeper: Uint8Array };
+
+export async function readLinkedModules(): Promise<LinkedModules> {
+  return { shims: await readShims(), keeper: await readKeeper() };
+}
+
 /** Bundlers such as Vite and webpack copy the file at such a URL next to the page's script. */
 async function readPackaged(url: URL): Promise<Uint8Array> {
   // Not an import, so that browser bundlers ignore it.

@@ -4,8 +4,8 @@ import { foldAndRender } from '../../browser/executor.ts';
 import { type PageSandbox, workerSteps } from '../../browser/worker-call.ts';
 import type { FiledExecutor } from '../../executor/thread.ts';
 import { foldWork } from '../../program/audit-result.ts';
-import { readKeeper, readShims } from '../../program/linked-modules.ts';
-import type { LinkedModules, VerifyHost } from './request.ts';
+import { type LinkedModules, readLinkedModules } from '../../program/linked-modules.ts';
+import type { VerifyHost } from './request.ts';
 
 /** @param executor - Called only if a program has to run. */
 export function executorHost(
@@ -21,14 +21,10 @@ export function executorHost(
       return foldWork({ work }, { executor: sandbox, files: sandbox.files, signal });
     },
     stepExecutor: executor,
-    linkedModules,
+    linkedModules: readLinkedModules,
     parquetOf: async (result) =>
       (await import('../../sql/format-parquet.ts')).parquetOf(result, () => {}),
   };
-}
-
-async function linkedModules(): Promise<LinkedModules> {
-  return { shims: await readShims(), keeper: await readKeeper() };
 }
 
 export type WorkerHost = VerifyHost & { readonly close: () => void };

@@ -8,7 +8,7 @@ import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { CheckOutcome } from '../../../protocol/receipt/verdict.ts';
 import type { OutputCopy } from '../../outputs/compare.ts';
 import type { InputFile } from '../../program/input.ts';
-import type { Shims } from '../../program/linked-modules.ts';
+import type { LinkedModules } from '../../program/linked-modules.ts';
 import type { StepExecutor } from '../../program/machine.ts';
 import type { GivenFile } from '../../sql/match-files.ts';
 import type { SqlResult } from '../../sql/result.ts';
@@ -71,9 +71,6 @@ export type ReaderCopies = {
   readonly next?: readonly FileContent[] | undefined;
   readonly reexecute?: Reexecution | undefined;
 };
-
-/** The modules that `exec` and output files link into a program. */
-export type LinkedModules = { readonly shims: Shims; readonly keeper: Uint8Array };
 
 /** What differs between Node, a web page and the standalone verifier. */
 export type VerifyHost = {

@@ -1,0 +1,83 @@
+/** Makes the program and the parameters of a job that runs a Python script. */
+import { largeProgramBytesMax, programBytesMax } from '../../protocol/params.ts';
+import { cached } from '../cache.ts';
+import { admittedParts } from '../program/admitted.ts';
+import { readLinkedModules } from '../program/linked-modules.ts';
+import type { Program } from '../program/program.ts';
+import { tooLarge } from '../wasi/error.ts';
+import { type CommandSetting, commandParameters, type SideFile } from '../wasi/origin.ts';
+import { commandEngine, type EngineOptions } from './engine.ts';
+import { unpackModules } from './modules.ts';
+import { addedFolder, pythonRelease, sourceVariable } from './release.ts';
+import {
+  commandName,
+  linkScript,
+  linkStandIn,
+  type ScriptVariant,
+  scriptSetting,
+  scriptVariants,
+  variantOf,
+  withEngine,
+} from './script-layout.ts';
+
+export type ScriptJob = {
+  /** The script's file name. */
+  readonly name: string;
+  readonly source: string;
+  readonly args: readonly string[];
+  /** Each as `NAME=VALUE`. The source replaces a variable that has its name. */
+  readonly env: readonly string[];
+  readonly setting: CommandSetting;
+  /** The files of `--file`. */
+  readonly files: readonly SideFile[];
+  /** The files of `--with`, as they were given. */
+  readonly added: readonly SideFile[];
+  /** Whether seats keep output files that do not fit into the result. */
+  readonly keepsFiles?: boolean;
+};
+
+/** The caller checks the size of the parameters. @throws PythonError, CommandError */
+export async function scriptProgram(
+  job: ScriptJob,
+  options: EngineOptions = {},
+): Promise<{ readonly program: Program; readonly parameters: string }> {
+  const { files, added, keepsFiles = false } = job;
+  const setting = scriptSetting(job.setting);
+  const isKept = keepsFiles && setting.cut === 'each' && setting.combine === 'files';
+  const parts = { setting, isKept, files, added, bytecode: await compileAdded(added, options) };
+  const standIn = await linkStandIn(parts, await readLinkedModules());
+  const bytes = withEngine(standIn, await linkedEngine(variantOf(parts), options));
+  if (bytes.length > largeProgramBytesMax)
+    throw tooLarge(
+      `Python and the files have ${bytes.length} bytes; a program may have ${largeProgramBytesMax}`,
+    );
+  // The released engine is admissible, and the stand-in has everything else.
+  const { exports, manifest } = admittedParts(standIn.bytes, ({ reason }) => tooLarge(reason));
+  const firstRefusal = (advice: string): Error =>
+    tooLarge(`Python has more than ${programBytesMax} bytes; ${advice}`);
+  const variables = [...job.env, `${sourceVariable}=${job.source}`];
+  const env = [...new Map(variables.map((one) => [one.split('=', 1)[0], one])).values()];
+  return {
+    program: { name: commandName, bundled: false, bytes, exports, manifest, firstRefusal },
+    parameters: commandParameters({ args: [commandName, job.name, ...job.args], env }),
+  };
+}
+
+/** The bytecode of the added modules, in the order of their names. @throws PythonError */
+export async function compileAdded(
+  added: readonly SideFile[],
+  options: EngineOptions,
+): Promise<SideFile[]> {
+  if (added.length === 0) return [];
+  const { compileSources } = await import('./compile.ts');
+  const compiled = await compileSources(await unpackModules(added), `/${addedFolder}`, options);
+  return [...compiled].map(([name, bytes]) => ({ name, bytes }));
+}
+
+/** The engine, linked with the example of a variant. @throws PythonError */
+export function linkedEngine(variant: ScriptVariant, options: EngineOptions): Promise<Uint8Array> {
+  return cached('python-linked', [pythonRelease.command, variant], async () => {
+    const engine = await commandEngine(options);
+    return (await linkScript(engine, scriptVariants[variant], await readLinkedModules())).bytes;
+  });
+}
