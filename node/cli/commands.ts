@@ -27,6 +27,7 @@ const firstWords: readonly FirstWord[] = [
   { word: 'sql', load: async () => [(await import('./job/sql.ts')).sql] },
   { word: 'run', load: async () => [(await import('./job/run.ts')).run] },
   { word: 'exec', load: async () => [(await import('./job/exec.ts')).exec] },
+  { word: 'python', load: async () => [(await import('./job/python.ts')).python] },
   {
     word: 'job',
     summary: 'List, show, watch and cancel jobs; fetch results and receipts.',

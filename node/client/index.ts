@@ -4,7 +4,7 @@
  * A client does not trust its node: it verifies each result and each proof on its own machine.
  *
  * - `http/` is the HTTP client of a node. All other folders use it.
- * - `jobs/` runs programs, queries and commands: `run`, `sql`, `exec`.
+ * - `jobs/` runs programs, queries, commands and scripts: `run`, `sql`, `exec`, `python`.
  * - `tables/` creates tables, applies batches and reads rows with proofs.
  * - `machines/` creates machines and sends them messages.
  * - `accounts/` signs and follows transactions.
@@ -18,6 +18,7 @@ export { InputError } from '../../protocol/input/error.ts';
 export type { FiledExecutor } from '../executor/thread.ts';
 export { JobError } from '../program/job-error.ts';
 export { type Adapter, type Delivery, MachineError } from '../program/machine.ts';
+export { PythonError } from '../python/error.ts';
 export { SqlError } from '../reader/error.ts';
 export { formatResult } from '../sql/format.ts';
 export type { SqlResult } from '../sql/result.ts';
@@ -47,6 +48,7 @@ export {
 export type { CallOptions, JobUpdate, VerifiedResult } from './jobs/library.ts';
 export type { JobFile } from './jobs/open-files.ts';
 export { type ProgramOptions, run } from './jobs/program/library.ts';
+export { type PythonOptions, python } from './jobs/python/library.ts';
 export { runSql, type SqlEvent, type SqlRequest, sqlEngine } from './jobs/sql/generator.ts';
 export { type QueryOptions, type QueryResult, type QueryRow, sql } from './jobs/sql/library.ts';
 export { type MachineAccount, openAccount } from './machines/machines.ts';

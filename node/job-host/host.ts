@@ -47,6 +47,11 @@ export function openHost(options: HostOptions): JobHost {
       (await import('../authoring/load-program.ts')).loadProgram(name, resolvePath),
     readCommand: async (path) =>
       (await import('../wasi/read-command.ts')).readCommand(resolvePath(path), path),
+    linkScript: async (job) =>
+      (await import('../python/script.ts')).scriptProgram(job, {
+        signal,
+        tell: (text) => emit({ kind: 'note', text }),
+      }),
     openDataSet: async (name) => (await import('./data-sets.ts')).dataSetInput(name, user),
     checkLaws: async (job, sandbox) => (await import('./laws.ts')).checkJobLaws(job, sandbox, user),
     checkSink: async (out) => void (await (isPrefix(out) ? openSink(out) : checkFolder(out))),

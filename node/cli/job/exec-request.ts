@@ -1,48 +1,74 @@
-/** Converts the options of `exec` to a request for the engine of WASI commands, and runs it. */
+/** Converts the options of `exec` and `python` to requests for their engines, and runs them. */
 import type { EngineContext } from '../../client/jobs/engine.ts';
-import { commandWork } from '../../client/jobs/exec/work.ts';
+import { commandWork, type InvocationRequest } from '../../client/jobs/exec/work.ts';
+import { scriptWork } from '../../client/jobs/python/work.ts';
 import { memoryMiBRange } from '../../wasi/origin.ts';
 import type { Context, Values } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
+import { checkApart } from '../frame/files.ts';
 import type { execOptions } from './exec-options.ts';
 import { runJobCommand } from './job-command.ts';
 import type { JobNetworks } from './job-options.ts';
 
 type ExecValues = Values<object, typeof execOptions> & {
-  readonly module: string;
   readonly args: readonly string[];
+  readonly with?: readonly string[];
 };
 
 /** Runs the command as a job; returns the exit code. */
 export async function runCommandJob(
   context: Context,
-  given: ExecValues,
+  given: ExecValues & { readonly module: string },
   networks: JobNetworks,
 ): Promise<number> {
-  const values = withModuleFirst(given);
-  const request = {
-    ...values,
-    memoryMiB: memoryOf(values.memory),
-    okStatuses: statusesOf(values.okStatus),
-  };
-  const named = { program: values.module, input: [], params: undefined };
+  const [module, values] = withProgramFirst(given.module, '.wasm', given);
+  const request = { ...requestOf(values), module };
+  const named = { program: module, input: [], params: undefined };
   const prepare = (engine: EngineContext) => commandWork(request, engine);
   return runJobCommand(context, values, { named, prepare }, networks);
+}
+
+/** Runs the script as a job; returns the exit code. */
+export async function runScriptJob(
+  context: Context,
+  given: ExecValues & { readonly script: string },
+  networks: JobNetworks,
+): Promise<number> {
+  const [program, values] = withProgramFirst(given.script, '.py', given);
+  const script = context.resolvePath(program);
+  for (const [what, path] of [
+    ['--out', values.out],
+    ['--receipt', values.receipt],
+  ] as const)
+    if (path !== undefined)
+      await checkApart([{ what, path }], [{ what: 'the script', path: script }]);
+  const request = { ...requestOf(values), script, with: values.with ?? [] };
+  const named = { program, input: [], params: undefined };
+  const prepare = (engine: EngineContext) => scriptWork(request, engine);
+  return runJobCommand(context, values, { named, prepare }, networks);
+}
+
+function requestOf(values: ExecValues): InvocationRequest {
+  return { ...values, memoryMiB: memoryOf(values.memory), okStatuses: statusesOf(values.okStatus) };
 }
 
 /**
  * Fixes `exec --input a tool.wasm -- -x`, where the parser treats the module as an input and `-x` as
  * the module.
  */
-function withModuleFirst(values: ExecValues): ExecValues {
-  if (values.module.endsWith('.wasm')) return values;
+function withProgramFirst(
+  program: string,
+  extension: string,
+  values: ExecValues,
+): readonly [string, ExecValues] {
+  if (program.endsWith(extension)) return [program, values];
   for (const name of ['input', 'each', 'file', 'env'] as const) {
     const last = values[name].at(-1);
     const others = values[name].slice(0, -1);
-    if (others.length > 0 && last!.endsWith('.wasm'))
-      return { ...values, [name]: others, module: last!, args: [values.module, ...values.args] };
+    if (others.length > 0 && last!.endsWith(extension))
+      return [last!, { ...values, [name]: others, args: [program, ...values.args] }];
   }
-  return values;
+  return [program, values];
 }
 
 function memoryOf(text: string): number {

@@ -1,4 +1,4 @@
-/** Runs `run`, `sql` or `exec`: opens a network, and passes the engine's work through the pipeline. */
+/** Runs `run`, `sql`, `exec` or `python`: opens a network, and passes the work through the pipeline. */
 import { defaultRules, featuresOf } from '../../../protocol/versions.ts';
 import type { Client } from '../../client/http/http.ts';
 import type { EngineWork } from '../../client/jobs/arrangement.ts';

@@ -87,6 +87,7 @@ export function failureError(
   const paidLine = general.isPaid ? 'The job was paid for.' : unpaidLine;
   const hint = [
     ...(instead === undefined ? general.lines : [paidLine]),
+    ...(instead?.hint === undefined ? [] : [instead.hint]),
     ...(exitStatus === undefined
       ? []
       : [`If that status is not a failure: --ok-status 0,${exitStatus}.`]),

@@ -1,9 +1,10 @@
 /**
- * The interface between the pipeline and its engines: programs, queries and WASI commands.
+ * The interface between the pipeline and its engines: programs, queries, WASI commands and scripts.
  *
  * An engine is a folder with a `work.ts`, which turns a request into a {@link JobWork}, and a
  * `library.ts`, which has its function of `anwansi/client`. The pipeline knows no engine by name.
  */
+import type { PredictedFailure } from '../../program/failure.ts';
 import type { TableSession } from '../tables/session.ts';
 import type { Emit } from './events.ts';
 import type { DataSetInput, JobHost } from './host.ts';
@@ -36,12 +37,14 @@ export type JobFault = {
   readonly said: string | null;
   /** Where the failed item of a submitted job starts. Line 0 means the whole file. */
   readonly item: { readonly line: number; readonly file?: string | undefined } | null;
+  /** The failure that kept the job from being submitted. */
+  readonly predicted?: PredictedFailure;
 };
 
 /** How the general description of a failure changes. An empty object leaves it as it is. */
 export type Explanation = {
   /** Replaces the general code and message. */
-  readonly instead?: { readonly code: string; readonly message: string };
+  readonly instead?: { readonly code: string; readonly message: string; readonly hint?: string };
   /** Is appended to the general message. */
   readonly suffix?: string;
   /** The exit status of a command that failed. */

@@ -22,7 +22,8 @@ export function trapOf(said: string | null): string | null {
 export function explainRefusal({ explain }: JobWork, error: unknown): Explanation {
   if (explain === undefined || !(error instanceof ClientError) || !('failure' in error.detail))
     return {};
-  return explain({ code: error.code, isPaid: false, said: error.detail.failure.said, item: null });
+  const predicted = error.detail.failure;
+  return explain({ code: error.code, isPaid: false, said: predicted.said, item: null, predicted });
 }
 
 /** Reads one item of a job, without reading those before it. */

@@ -3,6 +3,7 @@ import type { StoreAccess } from '../../object-store/access.ts';
 import type { FileSink } from '../../outputs/files.ts';
 import type { InputFile, ReadInput, ReadItem } from '../../program/input.ts';
 import type { Program } from '../../program/program.ts';
+import type { ScriptJob } from '../../python/script.ts';
 import type { Emit } from './events.ts';
 import type { JobOptions, Submitter } from './prepare.ts';
 import type { SuppliedInput } from './upload-input.ts';
@@ -20,6 +21,8 @@ export type JobHost = {
   /** Loads an example program by its name, a project's folder, or a .wasm file. */
   readonly loadProgram: (name: string) => Promise<Program>;
   readonly readCommand: (path: string) => Promise<Uint8Array>;
+  /** Links a Python script with the engine, which is built on first use. */
+  readonly linkScript: (job: ScriptJob) => Promise<Pick<JobOptions, 'program' | 'parameters'>>;
   readonly openDataSet: (name: string) => Promise<DataSetInput>;
   /** Tests the program on a few items of the job. @throws JobError if it breaks a law */
   readonly checkLaws: (

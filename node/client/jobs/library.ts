@@ -190,7 +190,11 @@ async function runSteps(
   } catch (cause) {
     if (!(cause instanceof ProtocolError)) throw cause;
     // The job is paid for, so its receipt must not get lost.
-    throw new JobError({ code: cause.code, message: cause.message, ...evidence }, { cause });
+    const hint = cause instanceof JobError ? cause.detail.hint : undefined;
+    throw new JobError(
+      { code: cause.code, message: cause.message, ...(hint && { hint }), ...evidence },
+      { cause },
+    );
   }
 }
 

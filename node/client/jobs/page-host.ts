@@ -15,6 +15,12 @@ export function openHost({ emit }: HostOptions): JobHost {
     findLinkedFiles: unavailable,
     loadProgram: unavailable,
     readCommand: unavailable,
+    linkScript: async () => {
+      throw invalidOptions(
+        'Python scripts need Node, where their engine is built',
+        'Call python() on a server, and verify its receipt in the web page.',
+      );
+    },
     openDataSet: unavailable,
     checkLaws: async () => emit({ kind: 'laws-skipped' }),
     checkSink: unavailable,

@@ -1,7 +1,7 @@
 /**
  * The pipeline that every job goes through, whether a command, the library or a web page runs it.
  *
- * An *engine* (`program/`, `sql/`, `exec/`; see `engine.ts`) turns a request into *work*: a program
+ * An *engine* (`program/`, `sql/`, `exec/`, `python/`; see `engine.ts`) turns a request into *work*: a program
  * and its input. The caller adds the settings and opens a *session* with a node. Then the steps are:
  *
  * 1. Check that the program's `combine` obeys the laws, and list the items of a data set. Both need

@@ -10,13 +10,31 @@ import type { CommandSetting } from '../../../wasi/origin.ts';
 
 const lineFeed = 0x0a;
 
-/** Runs the largest item as one item and as several. Returns a warning if the results differ. */
+/** Returns a warning if the result depends on the cut. */
 export async function checkCut(
-  { name, header = false, combine }: CommandSetting,
+  setting: CommandSetting,
   sandboxed: SandboxedProgram,
   items: JobItems,
   measured: Measured,
 ): Promise<string | null> {
+  if (setting.cut !== 'lines' || (await compareCuts(setting, sandboxed, items, measured)) === null)
+    return null;
+  const { name, combine } = setting;
+  const remedy = combine === 'concat' ? 'Use --combine sum or json for totals, or give' : 'Give';
+  return (
+    `the result of ${name} depends on where the input is cut: a sample gave different results as ` +
+    'one item and as several, so this job may differ from one run over the whole input. ' +
+    `${remedy} the input as one file with --cut whole`
+  );
+}
+
+/** Runs the largest item as one item and as several. Returns the results if they differ. */
+export async function compareCuts(
+  { header = false }: CommandSetting,
+  sandboxed: SandboxedProgram,
+  items: JobItems,
+  measured: Measured,
+): Promise<Readonly<Record<'whole' | 'cut', Uint8Array>> | null> {
   if (measured.unrun !== null || measured.items.some((item) => item.class !== null)) return null;
   const source = await items.source(items.largest ?? 0);
   if (source.kind !== 'file') return null;
@@ -35,12 +53,7 @@ export async function checkCut(
   // A command that fails on a part fails the job, which needs no warning.
   if (!(whole instanceof Uint8Array && cut instanceof Uint8Array) || sameBytes(whole, cut))
     return null;
-  const remedy = combine === 'concat' ? 'Use --combine sum or json for totals, or give' : 'Give';
-  return (
-    `the result of ${name} depends on where the input is cut: a sample gave different results as ` +
-    'one item and as several, so this job may differ from one run over the whole input. ' +
-    `${remedy} the input as one file with --cut whole`
-  );
+  return { whole, cut };
 }
 
 /**

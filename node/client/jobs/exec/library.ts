@@ -9,6 +9,7 @@ import {
   type VerifiedResult,
 } from '../library.ts';
 import type { JobFile } from '../open-files.ts';
+import type { InvocationRequest } from './work.ts';
 
 export type ExecOptions = CallOptions & {
   readonly args?: readonly string[] | undefined;
@@ -39,7 +40,7 @@ export type ExecOptions = CallOptions & {
   readonly out?: string | undefined;
 };
 
-const optionNames = [
+export const execOptionNames = [
   'args',
   'env',
   'input',
@@ -62,42 +63,46 @@ const optionNames = [
  * @throws an AnwansiError, which has a `code`; the signal's reason
  */
 export function exec(module: string | Uint8Array, options: ExecOptions): Promise<VerifiedResult> {
-  return runVerified(options, optionNames, async (context) => {
-    const { memoryMiB = memoryMiBRange.max, okStatus = [0], args = [], env = {} } = options;
-    checkInteger('memoryMiB', memoryMiB, memoryMiBRange.min, memoryMiBRange.max);
-    for (const status of okStatus) checkInteger('okStatus', status, 0, 255);
-    checkChoice('combine', options.combine, combiners);
-    checkChoice('cut', options.cut, ['lines', 'whole', 'each']);
-    checkChoice('header', options.header, [true, false]);
-    checkChoice('decompress', options.decompress, [true, false]);
-    const { commandWork } = await import('./work.ts');
-    const request = {
-      module,
-      args,
-      env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
-      input: listOf(options.input),
-      each: listOf(options.each),
-      data: listOf(options.data),
-      file: listOf(options.file),
-      combine: options.combine,
-      cut: options.cut,
-      header: options.header,
-      decompress: options.decompress,
-      extension: options.extension,
-      memoryMiB,
-      okStatuses: okStatus,
-      out: options.out,
-      since: options.since,
-    };
-    // An empty list is more likely a search that found nothing than a request to run without input.
-    const isEmpty = request.input.length + request.each.length + request.data.length === 0;
-    if (isEmpty && (options.input ?? options.each) !== undefined)
-      throw invalidOptions(
-        'the command has no input',
-        'To run it without input, leave out input and each.',
-      );
-    return commandWork(request, context);
+  return runVerified(options, execOptionNames, async (context) => {
+    const request = { ...invocationOf(options), module };
+    return (await import('./work.ts')).commandWork(request, context);
   });
+}
+
+/** Validates the options that `exec` and `python` share. @throws JobError */
+export function invocationOf(options: ExecOptions): InvocationRequest {
+  const { memoryMiB = memoryMiBRange.max, okStatus = [0], args = [], env = {} } = options;
+  checkInteger('memoryMiB', memoryMiB, memoryMiBRange.min, memoryMiBRange.max);
+  for (const status of okStatus) checkInteger('okStatus', status, 0, 255);
+  checkChoice('combine', options.combine, combiners);
+  checkChoice('cut', options.cut, ['lines', 'whole', 'each']);
+  checkChoice('header', options.header, [true, false]);
+  checkChoice('decompress', options.decompress, [true, false]);
+  const request = {
+    args,
+    env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
+    input: listOf(options.input),
+    each: listOf(options.each),
+    data: listOf(options.data),
+    file: listOf(options.file),
+    combine: options.combine,
+    cut: options.cut,
+    header: options.header,
+    decompress: options.decompress,
+    extension: options.extension,
+    memoryMiB,
+    okStatuses: okStatus,
+    out: options.out,
+    since: options.since,
+  };
+  // An empty list is more likely a search that found nothing than a request to run without input.
+  const isEmpty = request.input.length + request.each.length + request.data.length === 0;
+  if (isEmpty && (options.input ?? options.each) !== undefined)
+    throw invalidOptions(
+      'the command has no input',
+      'To run it without input, leave out input and each.',
+    );
+  return request;
 }
 
 function checkChoice<T>(name: string, value: T | undefined, choices: readonly T[]): void {

@@ -37,11 +37,10 @@ import { checkCut } from './cut-check.ts';
 import { commandInput } from './input.ts';
 import { unwrittenNote } from './unwritten.ts';
 
-export type CommandRequest = InputRequest &
+/** How a command or a Python script is run. */
+export type InvocationRequest = InputRequest &
   OutputRequest &
   Pick<CommandSetting, 'memoryMiB' | 'okStatuses'> & {
-    /** The module, or in Node its path. */
-    readonly module: string | Uint8Array;
     readonly args: readonly string[];
     /** Environment variables, each as `NAME=VALUE`. */
     readonly env: readonly string[];
@@ -54,20 +53,49 @@ export type CommandRequest = InputRequest &
     readonly extension?: string | undefined;
   };
 
+export type CommandRequest = InvocationRequest & {
+  /** The module, or in Node its path. */
+  readonly module: string | Uint8Array;
+};
+
+/** A linked command, and what its engine tells the user about it. */
+type LinkedCommand = Required<Pick<JobWork, 'program' | 'parameters' | 'explain'>> & {
+  /** The name in messages. */
+  readonly name: string;
+  readonly setting: CommandSetting;
+  /** Runs if the input has several items. Returns a warning or null. */
+  readonly checkCut: typeof checkCut;
+};
+
 /** @throws JobError, CommandError, ClientError */
 export async function commandWork(
   request: CommandRequest,
   context: EngineContext,
 ): Promise<JobWork> {
-  const { host, emit, option } = context;
-  const setting = settingOf(request, context);
-  const parameters = parametersOf(setting.name, request, context);
+  const name = typeof request.module === 'string' ? nameOf(request.module) : 'command';
+  const setting = settingOf(name, request, context);
+  const parameters = parametersOf(name, request, context);
   const module =
     typeof request.module === 'string'
-      ? await host.readCommand(request.module)
+      ? await context.host.readCommand(request.module)
       : new Uint8Array(request.module);
   const program = await programOf(module, setting, request, context);
-  const { name, cut } = setting;
+  return linkedWork(
+    { name, program, parameters, setting, checkCut, explain: explainCommand },
+    request,
+    context,
+  );
+}
+
+/** Opens the input and the output of a linked command. @throws JobError, ClientError */
+export async function linkedWork(
+  command: LinkedCommand,
+  request: InvocationRequest,
+  context: EngineContext,
+): Promise<JobWork> {
+  const { name, program, parameters, setting, explain } = command;
+  const { emit, option } = context;
+  const { cut } = setting;
   const { files, data } = await openInput(request, cut === 'each', context);
   const convertsFiles = cut === 'each' && setting.combine === 'files';
   const named = files.map((file) =>
@@ -87,8 +115,8 @@ export async function commandWork(
   let hasWarned = false;
   const preflight: JobWork['preflight'] = async (sandboxed, { items, measured }, isPart) => {
     const isCut = isPart || items.count > (setting.header ? 2 : 1);
-    if (cut !== 'lines' || !isCut || hasWarned) return null;
-    const warning = await checkCut(setting, sandboxed, items, measured);
+    if (!isCut || hasWarned) return null;
+    const warning = await command.checkCut({ ...setting, name }, sandboxed, items, measured);
     hasWarned = warning !== null;
     return warning;
   };
@@ -117,7 +145,7 @@ async function programOf(
   context: EngineContext,
 ): Promise<Program> {
   const { cut, combine, extension, header, decompress } = setting;
-  const files = await sideFiles(file, context);
+  const files = await sideFiles(file, 'file', context);
   const link = (linker: LinkerVersion): Promise<Program> =>
     commandProgram(module, { ...setting, linker }, files);
   if (header || decompress || cut === 'none') return link(2);
@@ -138,17 +166,12 @@ async function programOf(
   return first;
 }
 
-function settingOf(request: CommandRequest, { option }: EngineContext): CommandSetting {
-  const {
-    module,
-    input,
-    each,
-    out,
-    cut,
-    extension = '',
-    header = false,
-    decompress = false,
-  } = request;
+export function settingOf(
+  name: string,
+  request: InvocationRequest,
+  { option }: EngineContext,
+): CommandSetting {
+  const { input, each, out, cut, extension = '', header = false, decompress = false } = request;
   const inputOption = option('input');
   const eachOption = option('each');
   const isEach = each.length > 0 || cut === 'each';
@@ -181,7 +204,7 @@ function settingOf(request: CommandRequest, { option }: EngineContext): CommandS
       'Write it like html.',
     );
   return {
-    name: typeof module === 'string' ? nameOf(module) : 'command',
+    name,
     combine,
     cut: isEach ? 'each' : (cut ?? (hasInput ? 'lines' : 'none')),
     header,
@@ -202,35 +225,45 @@ function nameOf(path: string): string {
     .toWellFormed();
 }
 
-function parametersOf(
-  name: string,
-  { args, env }: CommandRequest,
-  { option }: EngineContext,
-): string {
+/** The environment of a command. The last value of a variable counts. @throws JobError */
+export function variablesOf({ env }: InvocationRequest, { option }: EngineContext): string[] {
   const odd = env.find((one) => !/^[^=]+=/.test(one));
   if (odd !== undefined)
     throw invalidOptions(
       `${option('env')} ${odd} has no value`,
       `Write it like ${option('env')} NAME=VALUE. Validators and readers of the receipt see it.`,
     );
-  const byName = new Map(env.map((one) => [one.split('=', 1)[0], one]));
-  const text = commandParameters({ args: [name, ...args], env: [...byName.values()] });
+  return [...new Map(env.map((one) => [one.split('=', 1)[0], one])).values()];
+}
+
+/** @throws JobError if they are too long */
+export function parametersOf(
+  name: string,
+  request: InvocationRequest,
+  context: EngineContext,
+): string {
+  const text = commandParameters({
+    args: [name, ...request.args],
+    env: variablesOf(request, context),
+  });
   const bytes = utf8(text).length;
   if (bytes <= parameterBytesMax) return text;
   throw invalidOptions(
     `the arguments and variables have ${bytes} bytes; at most ${parameterBytesMax} are allowed`,
-    `Put long strings into a file, and give it with ${option('file')}.`,
+    `Put long strings into a file, and give it with ${context.option('file')}.`,
   );
 }
 
-async function sideFiles(
+/** Reads the files of an option, sorted by name. @throws JobError, CommandError, ClientError */
+export async function sideFiles(
   sources: readonly JobFile[],
+  optionName: 'file' | 'with',
   { host, option }: EngineContext,
 ): Promise<SideFile[]> {
-  const found = await openFiles(sources, 'file', host.findLinkedFiles);
-  checkNamesDiffer(found, option('file'));
+  const found = await openFiles(sources, optionName, host.findLinkedFiles);
+  checkNamesDiffer(found, option(optionName));
   const hiding = found.find(({ name }) => hidesDevice(name));
-  if (hiding !== undefined)
+  if (hiding !== undefined && optionName === 'file')
     throw invalidOptions(
       `${option('file')} ${hiding.path}: the command has a /dev and a /tmp of its own`,
       'Rename it.',
@@ -238,7 +271,7 @@ async function sideFiles(
   const checkSize = (bytes: number): void => {
     if (bytes <= largeProgramBytesMax) return;
     throw tooLarge(
-      `the files of ${option('file')} have ${bytes} bytes; a program may have ${largeProgramBytesMax}`,
+      `the files of ${option(optionName)} have ${bytes} bytes; a program may have ${largeProgramBytesMax}`,
     );
   };
   checkSize(found.reduce((sum, file) => sum + (file.bytes ?? 0), 0));
@@ -268,12 +301,14 @@ function checkNamesDiffer(files: readonly InputFile[], option: string): void {
   }
 }
 
-function explain({ said, item }: JobFault): Explanation {
+export function placeText({ line, file }: NonNullable<JobFault['item']>): string {
+  return line === 0 ? `the file ${file}` : `from line ${line} of ${file ?? 'the input'}`;
+}
+
+export function explainCommand({ said, item }: JobFault): Explanation {
   // The shim reports the status in its trap message (programs/wasi/source/process.c).
   const status = /\bexit status (\d+)/.exec(said ?? '')?.[1];
   const exit = status === undefined ? {} : { exitStatus: Number(status) };
   if (item === null) return exit;
-  const { line, file } = item;
-  const place = line === 0 ? `the file ${file}` : `from line ${line} of ${file ?? 'the input'}`;
-  return { ...exit, suffix: `; it is ${place}${said === null ? '' : ` (${said})`}` };
+  return { ...exit, suffix: `; it is ${placeText(item)}${said === null ? '' : ` (${said})`}` };
 }

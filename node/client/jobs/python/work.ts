@@ -1,0 +1,144 @@
+/**
+ * The engine of Python scripts: runs CPython as a WASI command, with the script in the parameters.
+ *
+ * A script runs once for each item, exactly like a command, so options, inputs and outputs are those of
+ * `../exec/`. The host links the program (`node/python/`), because that needs files and a cache.
+ *
+ * - This file reads the script and its *added modules*: .py files, package folders and wheels.
+ * - `cut-check.ts` warns about a script that seems to expect the whole input.
+ * - `explain.ts` shows the traceback of a failure, with advice for common exceptions.
+ *
+ * The source is public: validators and readers of the receipt see it.
+ */
+import { joinBytes, utf8 } from '../../../../protocol/bytes.ts';
+import { parameterBytesMax } from '../../../../protocol/params.ts';
+import { ClientError } from '../../../program/error.ts';
+import { invalidOptions } from '../../../program/job-error.ts';
+import { addedFolder, sourceVariable } from '../../../python/release.ts';
+import { requireText } from '../../../python/source.ts';
+import type { SideFile } from '../../../wasi/origin.ts';
+import type { EngineContext, JobWork } from '../engine.ts';
+import {
+  type InvocationRequest,
+  linkedWork,
+  parametersOf,
+  settingOf,
+  sideFiles,
+  variablesOf,
+} from '../exec/work.ts';
+import { type JobFile, openFiles } from '../open-files.ts';
+import { scriptCutCheck } from './cut-check.ts';
+import { explainScript, unsupportedPackage } from './explain.ts';
+
+export type ScriptRequest = InvocationRequest & {
+  readonly script: JobFile;
+  readonly with: readonly JobFile[];
+};
+
+/** A larger file is more likely data that was given in place of the script. */
+const scriptBytesMax = 2 ** 20;
+/** Room in the parameters for the setting and the names of fields. */
+const reservedBytes = 2_048;
+
+/** @throws JobError, PythonError, CommandError, ClientError */
+export async function scriptWork(request: ScriptRequest, context: EngineContext): Promise<JobWork> {
+  const { host, emit, option } = context;
+  const setting = { ...settingOf('python', request, context), linker: 2 };
+  const script = await readScript(request.script, context);
+  const { name } = script;
+  const env = variablesOf(request, context);
+  const files = await sideFiles(request.file, 'file', context);
+  const added = await readAdded(request.with, context);
+  let source = requireText(name, script.bytes);
+  const usedBytes = utf8(parametersOf(name, request, context) + JSON.stringify(source)).length;
+  if (usedBytes + reservedBytes > parameterBytesMax) {
+    added.push({ ...script, name: `__main__/${name.replace(/\.py$/, '')}.py` });
+    source = loaderOf(added.at(-1)!);
+    const text =
+      `${name} is too long for the parameters of a job, so it is added like a module of ` +
+      `${option('with')}. Readers of the receipt will see its hash instead of its source`;
+    emit({ kind: 'warning', text });
+  }
+  const job = { name, source, args: [...request.args], env, setting, files, added };
+  const command = {
+    ...(await host.linkScript(job)),
+    name,
+    setting,
+    checkCut: scriptCutCheck(context),
+    explain: explainScript({ ...setting, name }, context),
+  };
+  return linkedWork(command, request, context);
+}
+
+/** A short script that runs the bytecode of an added file as the main module. */
+function loaderOf({ name }: SideFile): string {
+  const path = JSON.stringify(`/${addedFolder}/${name}`);
+  return (
+    'from importlib.machinery import SourceFileLoader\n' +
+    `exec(SourceFileLoader(__name__, ${path}).get_code(__name__))\n`
+  );
+}
+
+async function readScript(script: JobFile, { host }: EngineContext): Promise<SideFile> {
+  const notScript = (reason: string): Error =>
+    invalidOptions(reason, 'Give one .py file as the script.');
+  if (typeof script === 'string' && script.includes('\n'))
+    throw invalidOptions(
+      'the script is a string, which means a path',
+      'Pass source code as bytes: new TextEncoder().encode(source).',
+    );
+  const [file] = await openFiles([script], 'script.py', host.findLinkedFiles).catch(
+    (error: unknown) => {
+      if (!isNotFound(error)) throw error;
+      const reason = 'the script does not exist';
+      throw new ClientError({
+        code: 'PROGRAM_NOT_FOUND',
+        program: `${script}`,
+        reason,
+        meant: null,
+      });
+    },
+  );
+  if (file === undefined || file.isFound) throw notScript(`${script} is a folder or a pattern`);
+  // A notebook is JSON, which Python may evaluate without any error or output.
+  if (file.name.endsWith('.ipynb'))
+    throw invalidOptions(
+      `${file.name} is a notebook`,
+      'Export it: jupyter nbconvert --to script NOTEBOOK',
+    );
+  const pieces: Uint8Array[] = [];
+  let total = 0;
+  for await (const piece of file.open()) {
+    if ((total += piece.length) > scriptBytesMax)
+      throw notScript(
+        `${file.name} exceeds the limit of ${scriptBytesMax / 2 ** 20} MiB for a script`,
+      );
+    pieces.push(piece);
+  }
+  return { name: file.name, bytes: joinBytes(pieces) };
+}
+
+async function readAdded(sources: readonly JobFile[], context: EngineContext): Promise<SideFile[]> {
+  const { option } = context;
+  const found = await sideFiles(sources, 'with', context).catch((error: unknown) => {
+    if (!isNotFound(error)) throw error;
+    const { path } = error.detail;
+    throw invalidOptions(
+      `${option('with')} ${path}: there is no such file or folder`,
+      unsupportedPackage(path.split(/[/\\]/).at(-1)!) ??
+        'Give a path, not the name of a package. To get a wheel: pip download PACKAGE',
+    );
+  });
+  const other = found.find(({ name }) => !/\/|\.(py|whl|so|pyd)$/.test(name));
+  if (other !== undefined)
+    throw invalidOptions(
+      `${option('with')} ${other.name}: expected a .py file, a package folder or a .whl file`,
+      `Give data files with ${option('file')}. To make a wheel of a source archive: pip wheel ARCHIVE`,
+    );
+  // Local bytecode is never used, and would only make the receipt larger.
+  return found.filter(({ name }) => !name.endsWith('.pyc'));
+}
+
+function isNotFound(error: unknown): error is { readonly detail: { readonly path: string } } {
+  return error instanceof ClientError && error.code === 'INPUT_NOT_FOUND';
+}
