@@ -1,4 +1,5 @@
 /** Converts the options of `exec` and `python` to requests for their engines, and runs them. */
+import { existsSync } from 'node:fs';
 import type { EngineContext } from '../../client/jobs/engine.ts';
 import { commandWork, type InvocationRequest } from '../../client/jobs/exec/work.ts';
 import { scriptWork } from '../../client/jobs/python/work.ts';
@@ -34,7 +35,8 @@ export async function runScriptJob(
   given: ExecValues & { readonly script: string },
   networks: JobNetworks,
 ): Promise<number> {
-  const [program, values] = withProgramFirst(given.script, '.py', given);
+  // A script need not end in .py, while its inputs and modules may.
+  const [program, values] = existsSync(context.resolvePath(given.script)) ? [given.script, given] : withProgramFirst(given.script, '.py', given);
   const script = context.resolvePath(program);
   for (const [what, path] of [
     ['--out', values.out],
@@ -62,9 +64,9 @@ function withProgramFirst(
   values: ExecValues,
 ): readonly [string, ExecValues] {
   if (program.endsWith(extension)) return [program, values];
-  for (const name of ['input', 'each', 'file', 'env'] as const) {
-    const last = values[name].at(-1);
-    const others = values[name].slice(0, -1);
+  for (const name of ['input', 'each', 'file', 'env', 'with'] as const) {
+    const last = values[name]?.at(-1);
+    const others = values[name]?.slice(0, -1) ?? [];
     if (others.length > 0 && last!.endsWith(extension))
       return [last!, { ...values, [name]: others, args: [program, ...values.args] }];
   }

@@ -34,7 +34,7 @@ export function pythonOn(networks: JobNetworks): Command {
       },
       each,
       with: {
-        kind: 'sources',
+        kind: 'inputs',
         placeholder: 'PATH',
         describe: 'Modules, package folders or pure-Python wheels that the script imports.',
       },

@@ -70,7 +70,7 @@ export function exec(module: string | Uint8Array, options: ExecOptions): Promise
 }
 
 /** Validates the options that `exec` and `python` share. @throws JobError */
-export function invocationOf(options: ExecOptions): InvocationRequest {
+export function invocationOf(options: Omit<ExecOptions, 'node'>): InvocationRequest {
   const { memoryMiB = memoryMiBRange.max, okStatus = [0], args = [], env = {} } = options;
   checkInteger('memoryMiB', memoryMiB, memoryMiBRange.min, memoryMiBRange.max);
   for (const status of okStatus) checkInteger('okStatus', status, 0, 255);

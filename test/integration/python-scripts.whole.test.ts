@@ -1,0 +1,206 @@
+// Goal: Python scripts give the output of native CPython despite a lying seat, fail with clear errors,
+// and behave as docs/python.md says.
+// Method: run the command and the library on one shared network, and the guide's code blocks in a shell.
+// Tests that need CPython and its `markdown` package are skipped unless NATIVE_PYTHON is set.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { pythonOn } from '../../node/cli/job/python.ts';
+import { python } from '../../node/client/index.ts';
+import { localNode } from '../../node/embedded/local-node.ts';
+import { pythonRelease } from '../../node/python/release.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
+import { utf8 } from '../../protocol/bytes.ts';
+import { newPlace, packageRoot, script } from '../support/cli/anwansi-process.ts';
+import { runWords } from '../support/cli/command-line.ts';
+
+vi.setConfig({ testTimeout: 300_000, hookTimeout: 120_000 });
+
+const native = process.env.NATIVE_PYTHON;
+const { directory, remove } = newPlace();
+const at = (name: string): string => join(directory, name);
+const flights = 'flights-2k.json flights-5k.json';
+let network: Embedded;
+
+beforeAll(async () => {
+  cpSync(join(packageRoot, 'test/fixtures/python-scripts'), directory, { recursive: true });
+  for (const name of `zipcodes.csv birdstrikes.csv airports.csv ${flights}`.split(' '))
+    cpSync(join(packageRoot, 'node_modules/vega-datasets/data', name), at(name));
+  const nonce = new Uint8Array(32);
+  network = await startEmbedded({
+    seats: 4,
+    faulty: 1,
+    fault: 'wrong-result',
+    nonce,
+    readable: [],
+    unchecked: true,
+    sharesItems: true,
+  });
+});
+
+afterAll(async () => {
+  await network.stop();
+  remove();
+});
+
+function put(name: string, content: string | Uint8Array): void {
+  mkdirSync(dirname(at(name)), { recursive: true });
+  writeFileSync(at(name), content);
+}
+
+function run(line: string) {
+  const command = pythonOn({ start: async () => network, find: async () => null });
+  return runWords([command], `python --nodes 4 ${line}`.split(' '), { directory });
+}
+
+function runSource(source: string | Uint8Array, options = '') {
+  put('job.py', source);
+  return run(`job.py ${options}`.trim());
+}
+
+describe('failures', () => {
+  test.each([
+    ['while True: pass', /used up .* fuel.*--fuel.*it loops/s],
+    ['rows = []\nwhile True: rows.append([0] * 999)', /line 2.*\nMemoryError\n.*256 MiB/s],
+    ['def f(): f()\nf()', /\nRecursionError/],
+    ['import helpers', /named 'helpers'\n.*--with PATH/s],
+    ['import pandas as pd', /pandas is not supported/],
+    ['open("zipcodes.csv")', /FileNotFoundError.*--file PATH/s],
+    ['\nprint "a"', /job.py failed\n {2}File "job.py", line 2\n {4}print "a"\n.*SyntaxError/s],
+    ['raise SystemExit(3)', /exit status 3.*--ok-status 0,3/s],
+  ])('%j is refused before payment', async (source, message) => {
+    const { exitCode, err } = await runSource(source);
+    expect(err).toMatch(message);
+    expect(err).toContain('nothing is paid');
+    expect(exitCode).toBe(8);
+  });
+
+  test.each([
+    ['absent.py', 3, 'does not exist'],
+    ['birdstrikes.csv', 2, 'limit of 1 MiB'],
+    ['costs.py --out costs.py', 2, 'the script'],
+    ['costs.py --with numpy', 2, 'numpy is not supported'],
+    ['costs.py --with airports.csv', 2, '--file'],
+    ['costs.py --with fast', 2, 'fast/core.so is a native extension'],
+    ['costs.py --env ANWANSI_SCRIPT=1', 2, 'ANWANSI_SCRIPT'],
+  ])('%s is refused', async (line, code, message) => {
+    put('fast/core.so', '');
+    expect(await run(line)).toMatchObject({
+      exitCode: code,
+      err: expect.stringContaining(message),
+    });
+  });
+
+  test('seats survive endless loops and allocation, and the traceback follows', async () => {
+    const looped = await runSource('while True: pass', '--unchecked --fuel 200M');
+    expect(looped.err).toMatch(/JOB_ITEM_FAILED .*used up/);
+    const full = await runSource(
+      'rows = []\nwhile True: rows.append([0] * 999)',
+      '--unchecked --input airports.csv',
+    );
+    expect(full.err).toMatch(/JOB_ITEM_FAILED job.py failed.*\nMemoryError\nThe job was paid for/s);
+    expect((await runSource('print(6 * 7)')).out).toBe('42\n');
+  });
+});
+
+test('warns about a mean that is added up, but not about a sum of floats', async () => {
+  const total =
+    'import csv, sys\nv = [int(r["Cost Repair"]) / 7 + 0.1 for r in csv.DictReader(sys.stdin)]\nprint(sum(v)';
+  const options = '--input birdstrikes.csv --header --combine sum';
+  const mean = await runSource(`${total} / len(v))`, options);
+  expect(mean.err).toMatch(/job.py runs once per item.*warning .*added up.*--cut whole/s);
+  expect(await runSource(`${total})`, options)).toMatchObject({
+    exitCode: 0,
+    err: expect.not.stringContaining('warning'),
+  });
+  const perFile = await runSource(
+    'print(\'{"mean_delay": 1.5}\')',
+    `--input ${flights} --cut whole --combine json`,
+  );
+  expect(perFile.err).toMatch(/warning .*once per file.*`mean`/);
+});
+
+test('runs a long UTF-16 script that imports a package folder', async () => {
+  put('words/__init__.py', Buffer.from('# coding: cp1252\r\nword = "\x80"\r\n', 'latin1'));
+  const source = `\ufeff${'# comment\r\n'.repeat(4_000)}import sys, words\r\nprint(ascii("é" + words.word), __name__, *sys.argv)`;
+  put('long.py', Buffer.from(source, 'utf16le'));
+  const { out, err } = await run('--with words/ long.py -- -x');
+  expect(out, err).toBe("'\\xe9\\u20ac' __main__ long.py -x\n");
+});
+
+test('the library runs content, and its errors have the lines of added modules', async () => {
+  const source = utf8('\ufeffimport half\r\nprint(half.of(input()))\r\n');
+  const half = { name: 'half.py', data: utf8('def of(text):\n    return int(text) / 2\n') };
+  const options = { node: localNode(network).node, with: half };
+  expect((await python(source, { ...options, input: utf8('5\n') })).text()).toBe('2.5\n');
+  await expect(python(source, { ...options, input: utf8('five\n') })).rejects.toMatchObject({
+    code: 'ITEM_FAILED',
+    message: expect.stringContaining(
+      'half.py", line 2, in of\n    return int(text) / 2\nValueError',
+    ),
+  });
+});
+
+const packWheel = `
+import importlib.metadata, zipfile
+with zipfile.ZipFile("markdown.whl", "w", zipfile.ZIP_DEFLATED) as wheel:
+    for file in importlib.metadata.files("markdown"):
+        if file.parts[0] != ".." and file.suffix != ".pyc":
+            wheel.write(file.locate(), str(file))`;
+
+describe.skipIf(native === undefined)('with CPython from NATIVE_PYTHON', () => {
+  const runNative = (words: readonly string[], input = new Uint8Array()): string =>
+    `${execFileSync(native!, ['-X', 'utf8', ...words], { cwd: directory, input })}`;
+  beforeAll(() => void runNative(['-c', packWheel]));
+
+  test.each([
+    ['costs.py', 'birdstrikes.csv', '--header --combine json'],
+    ['north.py --latitude 47.5', 'zipcodes.csv', '--header'],
+    ['suffixes.py', 'zipcodes.csv', '--header --combine json'],
+    ['euros.py', 'birdstrikes.csv', '--header --combine sum'],
+    ['weekdays.py', 'birdstrikes.csv', '--header --combine json'],
+    ['pseudonyms.py', 'birdstrikes.csv', '--header'],
+    ['features.py', 'zipcodes.csv', '--header'],
+    ['delays.py', flights, '--cut whole'],
+    ['routes.py', flights, '--cut whole --file airports.csv'],
+    ['report.py', flights, '--cut whole --with markdown.whl'],
+  ])('%s on %s gives the native output', async (call, inputs, options) => {
+    // The spare seats make every seat run the job, including the one that lies.
+    const { document, err } = await run(
+      `--input ${inputs} ${options} --spare 2 --out result --json -- ${call}`,
+    );
+    expect(document, err).toMatchObject({ success: true, warnings: [] });
+    expect(document.data.work.items).toBeGreaterThan(options.includes('--header') ? 2 : 1);
+    console.log(JSON.stringify(document.data.work.seats));
+    const expected = inputs
+      .split(' ')
+      .map((name) => runNative(call.split(' '), readFileSync(at(name))))
+      .join('');
+    expect(expected.length).toBeGreaterThan(10);
+    // The JSON combiner sorts keys and drops whitespace.
+    const parse = options.endsWith('--combine json') ? JSON.parse : String;
+    expect(parse(readFileSync(at('result'), 'utf8'))).toEqual(parse(expected));
+  });
+
+  test('the commands of docs/python.md give the output that it shows', () => {
+    const page = readFileSync(join(packageRoot, 'docs/python.md'), 'utf8');
+    expect(page).toContain(`pyodide@${pythonRelease.pyodide}`);
+    put('guide/markdown.whl', readFileSync(at('markdown.whl')));
+    const alias = `anwansi() { c=$1; shift; [ $c = verify ] || set -- --nodes 4 "$@"; "${process.execPath}" "${script}" $c "$@"; }`;
+    const outputs: string[] = [];
+    for (const [, language, name, text] of page.matchAll(/^```(\w+) ?(.*)\n([\s\S]*?)^```$/gm))
+      if (language === 'python') put(`guide/${name}`, text!);
+      else if (language === 'text')
+        expect(outputs.at(-1)!.replace(/^More: .*\n/m, '')).toContain(`\n${text}`);
+      else {
+        const ended = spawnSync('sh', ['-ec', `${alias}\n${text}`], {
+          cwd: at('guide'),
+          timeout: 120_000,
+        });
+        outputs.push(`${ended.stderr}${ended.stdout}`);
+        expect(ended.status, outputs.at(-1)).toBe(0);
+      }
+    expect(outputs[1]).toContain('late[flight["origin"]] += 1');
+  });
+});

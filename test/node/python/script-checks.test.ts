@@ -1,0 +1,40 @@
+// Goal: the warning about scripts ignores rounding errors and data, and a web page gets a typed error.
+// Method: compare outputs that differ in known ways, and prepare a script with the host of web pages.
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { invocationOf } from '../../../node/client/jobs/exec/library.ts';
+import { openHost } from '../../../node/client/jobs/page-host.ts';
+import { firstDifference, statisticIn } from '../../../node/client/jobs/python/cut-check.ts';
+import { scriptWork } from '../../../node/client/jobs/python/work.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
+
+test('short outputs differ exactly if their text does', () => {
+  const output = fc.string({ unit: fc.constantFrom(...'12.-a\n'), maxLength: 8 });
+  const property = fc.property(
+    output,
+    output,
+    (a, b) => (firstDifference(a, b) === null) === (a === b),
+  );
+  fc.assert(property, { seed: 1, numRuns: 500 });
+});
+
+test('ignores rounding errors of floats, but no difference of integers', () => {
+  expect(firstDifference('{"a":0.3}', '{"a":0.30000000000000004}')).toBeNull();
+  expect(firstDifference('{"a":0.3}', '{"a":0.31}')).toEqual(['{"a":0.3}', '{"a":0.31}']);
+  expect(firstDifference('1000000000000', '1000000000001')).not.toBeNull();
+});
+
+test('finds the label of a statistic, unless the input has that word', () => {
+  expect(statisticIn('{"minutes":1,"max_delay":2}', 'delay')).toBe('max');
+  expect(statisticIn('{"minutes":1,"max":2}', 'Max and Moritz')).toBeNull();
+});
+
+test('a web page is told that scripts need Node', async () => {
+  const events = { signal: new AbortController().signal, emit: () => undefined };
+  const context = { ...events, host: openHost(events), option: String, openTable: Promise.reject };
+  const request = { ...invocationOf({}), script: utf8('print(1)'), with: [] };
+  await expect(scriptWork(request, context)).rejects.toMatchObject({
+    code: 'USAGE',
+    message: expect.stringContaining('Python scripts need Node'),
+  });
+});
