@@ -3,7 +3,7 @@ export const pythonRelease = {
   python: '3.14.2',
   pyodide: '314.0.8',
   /** SHA-256 of the engine, which is a WASI command. */
-  command: '7543d5992b0e9d422b3b40870e52d6b98f059922e6ca20acb44bd08c216c8d80',
+  command: '3bd5db95a192f3c90a3ffef49768200e4e5a1ad2b58883accf38d25846ba6a97',
   /** The initial size of its memory, in pages. */
   pages: 367,
 } as const;

@@ -21,6 +21,8 @@ LIBRARY = sys.path[0]
 # The submitter sees only about this much of standard error.
 TRACEBACK_BYTES_MAX = 780
 LINE_LENGTH_MAX = 200
+# The sandbox reports a failure on one line. The client restores the line breaks from this mark.
+LINE_MARK = "¶\n"
 
 
 def prepare():
@@ -142,7 +144,8 @@ def report(error):
     while True:
         heading = "Traceback (most recent call last):\n" if lines else ""
         omitted = "  ...\n" if len(lines) < len(frames) else ""
-        text = (heading + omitted + "".join(lines) + ending).encode(errors="backslashreplace")
+        shown = (heading + omitted + "".join(lines) + ending).splitlines()
+        text = "".join(LINE_MARK + line for line in shown).encode(errors="backslashreplace")
         if len(text) <= TRACEBACK_BYTES_MAX or len(lines) <= 1:
             return os.write(2, text)
         del lines[0]

@@ -24,9 +24,16 @@ import { programExports } from './standalone.ts';
 import { readUnit } from './unit.ts';
 import { writeCommand } from './write.ts';
 
+/** Functions of the pinned Pyodide that the system layer replaces, although they have no export. */
+const unexported = new Map([
+  ['_Py_CheckEmscriptenSignalsPeriodically', 5_209],
+  ['_PyEM_TrampolineCall', 5_210],
+]);
+
 /** @param folder - That of the package `pyodide`. */
 export async function buildEngine(folder: string, signal?: AbortSignal): Promise<Uint8Array> {
   const main = readUnit(await readFile(join(folder, 'pyodide.asm.wasm')));
+  for (const [name, index] of unexported) main.exportedFunctions.set(name, index);
   const system = readUnit(await readOwn('system.wasm'));
   const exports = ['_start', 'stack_overflow', ...programExports.keys(), ...interpreterExports];
   const code = linkUnits(main, [system], exports);
@@ -36,7 +43,7 @@ export async function buildEngine(folder: string, signal?: AbortSignal): Promise
   for (const name of ['adapt', 'runner']) await loadOwn(python, name);
   python.call('_anwansi_runner', 'prepare');
   const state = python.snapshot();
-  return writeCommand(guardDepth(code, writeCommand(code, state)), state);
+  return writeCommand(guardDepth(code, writeCommand(code, state), python.limitAddress), state);
 }
 
 async function compileLibrary(

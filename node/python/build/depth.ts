@@ -21,7 +21,7 @@ import { opensBlock, skipImmediates, skipLocals } from './relocate.ts';
 import type { UnitType } from './unit.ts';
 
 /** Large enough that the real stack frames add little, and a multiple of the stack's alignment. */
-const bytesPerUnit = 32;
+export const bytesPerUnit = 32;
 /** A call has 100,000 units. CPython raises RecursionError after this many bytes of stack. */
 export const softStackBytes = 92_000 * bytesPerUnit;
 /** C code that does not check its depth is stopped here. The rest is for the shim and the message. */
@@ -31,15 +31,27 @@ const chainUnitsMax = 20;
 /** The added code can raise a function's largest operand count by this much. */
 const addedOperands = 2;
 
-/** @param encoded - The same code as a module. */
-export function guardDepth(code: LinkedCode, encoded: Uint8Array): LinkedCode {
+/**
+ * An indirect call counts as reaching every exported function of its type, including the `anw_alloc`
+ * that is linked in later. This is that type, and an upper bound for that function's chain.
+ */
+const allocator = { type: `${typeCodes.i32}>${typeCodes.i32}`, units: 64 };
+
+/**
+ * @param encoded - The same code as a module.
+ * @param limitAddress - Where CPython keeps its soft limit.
+ */
+export function guardDepth(code: LinkedCode, encoded: Uint8Array, limitAddress: number): LinkedCode {
   const { heads, charges } = planDepth(parseModule(encoded, generous, 'any'));
-  const stackEnd = code.stack.high - hardStackBytes;
   const overflow = code.exports.get('stack_overflow')!;
   // Otherwise its chain would add to every charge.
   heads.add(overflow);
-  const check = [op.globalGet, 0, ...constant(stackEnd), op.lessThan];
-  check.push(op.if, typeCodes.emptyBlock, ...call(overflow), op.unreachable, op.end);
+  const ifBeyond = (bytes: number, then: Instructions): Instructions =>
+    [op.globalGet, 0].concat(constant(code.stack.high - bytes), op.lessThan, op.if, typeCodes.emptyBlock, then, op.end);
+  // CPython ignores a stack pointer that is more than 16 KiB past the limit, so the limit follows it.
+  const follow = [...constant(limitAddress), op.globalGet, 0, op.i32Store, 2, 0];
+  const stop = ifBeyond(hardStackBytes, [...call(overflow), op.unreachable]);
+  const check = ifBeyond(softStackBytes, [...follow, ...stop]);
   const bodies = code.bodies.map((body, at) => {
     const index = code.imports.length + at;
     const type = code.types[code.functions[index]!]!;
@@ -74,6 +86,7 @@ function planDepth(module: ParsedModule): { heads: Set<number>; charges: Map<num
       heads.add(callee);
       units = 0;
     }
+    if (callee === allocator.type) units = allocator.units;
     chains.set(callee, units);
     return units;
   };

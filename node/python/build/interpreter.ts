@@ -11,6 +11,8 @@ import { withoutImports } from './standalone.ts';
 import { encodeModule, type InterpreterState, writeCommand } from './write.ts';
 
 export type Interpreter = {
+  /** Where CPython keeps the soft limit of its stack. */
+  readonly limitAddress: number;
   /** Creates a module from its source. */
   readonly load: (name: string, source: string) => void;
   /** Calls a function that takes no arguments and returns bytes. */
@@ -71,8 +73,9 @@ export function startInterpreter(code: LinkedCode, library: Uint8Array): Interpr
   assert(high - low > 2 * hardStackBytes, 'the side modules leave room for the stack');
   const arities = code.table.map((index) => code.types[code.functions[index]!]!.parameters.length);
   for (const name of ['restore', ...code.initializers]) invoke(name);
-  invoke('start_python', give(Uint8Array.from([0, ...arities])), low, high - softStackBytes, high);
+  const limitAddress = invoke<number>('start_python', give(Uint8Array.from([0, ...arities])), low, high - softStackBytes, high);
   return {
+    limitAddress,
     load: (name, source) => invoke('run_source', give(name), give(source)),
     call: (name, member) => take(invoke('call_python', give(name), give(member))),
     snapshot: () => ({

@@ -50,14 +50,16 @@ static u64 packedBytes(Object *value) {
 
 /* CPython raises RecursionError at its soft limit and aborts a few KB later, which one of our enlarged
  * frames can skip. It has no function to set the soft limit alone. That field follows the stack's top. */
-static void limitStack(u32 low, u32 softLimit, u32 high) {
+static u32 *limitStack(u32 low, u32 softLimit, u32 high) {
   u32 *field = PyThreadState_Get();
   PyUnstable_ThreadState_SetStackProtection(field, low, high - low);
   while (*field != high) field++;
-  field[1] = softLimit;
+  *++field = softLimit;
+  return field;
 }
 
-EXPORT(void, start_python)(u8 *allArities, u32 low, u32 softLimit, u32 high) {
+/* Returns the address of the soft limit. */
+EXPORT(u32 *, start_python)(u8 *allArities, u32 low, u32 softLimit, u32 high) {
   arities = allArities;
   emscripten_stack_set_limits(high, low);
   setenv("PYTHONHOME", "/", 1);
@@ -66,7 +68,7 @@ EXPORT(void, start_python)(u8 *allArities, u32 low, u32 softLimit, u32 high) {
   setenv("PYTHONUTF8", "1", 1);
   setenv("LC_ALL", "C.UTF-8", 1);
   Py_InitializeEx(0);
-  limitStack(low, softLimit, high);
+  return limitStack(low, softLimit, high);
 }
 
 EXPORT(void, run_source)(char *name, char *source) {
