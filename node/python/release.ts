@@ -3,7 +3,7 @@ export const pythonRelease = {
   python: '3.14.2',
   pyodide: '314.0.8',
   /** SHA-256 of the engine, which is a WASI command. */
-  command: '3bd5db95a192f3c90a3ffef49768200e4e5a1ad2b58883accf38d25846ba6a97',
+  command: '341154bf34fe1dbb3080d69f9bac485ff35512121a4b19f3934b6c39eeafffd8',
   /** The initial size of its memory, in pages. */
   pages: 367,
 } as const;

@@ -36,7 +36,9 @@ export async function runScriptJob(
   networks: JobNetworks,
 ): Promise<number> {
   // A script need not end in .py, while its inputs and modules may.
-  const [program, values] = existsSync(context.resolvePath(given.script)) ? [given.script, given] : withProgramFirst(given.script, '.py', given);
+  const [program, values] = existsSync(context.resolvePath(given.script))
+    ? [given.script, given]
+    : withProgramFirst(given.script, '.py', given);
   const script = context.resolvePath(program);
   for (const [what, path] of [
     ['--out', values.out],

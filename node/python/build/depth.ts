@@ -41,13 +41,24 @@ const allocator = { type: `${typeCodes.i32}>${typeCodes.i32}`, units: 64 };
  * @param encoded - The same code as a module.
  * @param limitAddress - Where CPython keeps its soft limit.
  */
-export function guardDepth(code: LinkedCode, encoded: Uint8Array, limitAddress: number): LinkedCode {
+export function guardDepth(
+  code: LinkedCode,
+  encoded: Uint8Array,
+  limitAddress: number,
+): LinkedCode {
   const { heads, charges } = planDepth(parseModule(encoded, generous, 'any'));
   const overflow = code.exports.get('stack_overflow')!;
   // Otherwise its chain would add to every charge.
   heads.add(overflow);
   const ifBeyond = (bytes: number, then: Instructions): Instructions =>
-    [op.globalGet, 0].concat(constant(code.stack.high - bytes), op.lessThan, op.if, typeCodes.emptyBlock, then, op.end);
+    [op.globalGet, 0].concat(
+      constant(code.stack.high - bytes),
+      op.lessThan,
+      op.if,
+      typeCodes.emptyBlock,
+      then,
+      op.end,
+    );
   // CPython ignores a stack pointer that is more than 16 KiB past the limit, so the limit follows it.
   const follow = [...constant(limitAddress), op.globalGet, 0, op.i32Store, 2, 0];
   const stop = ifBeyond(hardStackBytes, [...call(overflow), op.unreachable]);

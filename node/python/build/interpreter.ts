@@ -73,7 +73,13 @@ export function startInterpreter(code: LinkedCode, library: Uint8Array): Interpr
   assert(high - low > 2 * hardStackBytes, 'the side modules leave room for the stack');
   const arities = code.table.map((index) => code.types[code.functions[index]!]!.parameters.length);
   for (const name of ['restore', ...code.initializers]) invoke(name);
-  const limitAddress = invoke<number>('start_python', give(Uint8Array.from([0, ...arities])), low, high - softStackBytes, high);
+  const limitAddress = invoke<number>(
+    'start_python',
+    give(Uint8Array.from([0, ...arities])),
+    low,
+    high - softStackBytes,
+    high,
+  );
   return {
     limitAddress,
     load: (name, source) => invoke('run_source', give(name), give(source)),
