@@ -32,6 +32,11 @@ export function refusePrefix(
   throw invalidOptions(message, 'Name a file for this result.');
 }
 
+/** Seats keep files only for days. A bundle is used for longer, so it must contain the files itself. */
+export function keepsFiles({ out, detach = false, since }: OutputRequest): boolean {
+  return since === undefined && (out !== undefined || detach);
+}
+
 /**
  * Prepares a program whose result may consist of files. If the files are fetched, now or after the
  * submitter has detached, the seats store any that do not fit into the result.
@@ -39,12 +44,11 @@ export function refusePrefix(
  */
 export async function withOutputs(
   given: Program,
-  { out, detach = false, since }: OutputRequest,
+  request: OutputRequest,
   context: EngineContext,
 ): Promise<Pick<JobWork, 'program' | 'defaultSubtasks' | 'outputs'>> {
-  // Seats keep files only for days. A bundle is used for longer, so it must contain the files itself.
-  const isKept = since === undefined && (out !== undefined || detach);
-  const program = isKept ? await keeping(given) : given;
+  const { out } = request;
+  const program = keepsFiles(request) ? await keeping(given) : given;
   const kind = programOutput(program.bytes);
   const isGrowing = kind === 'joined' || kind === 'files';
   const work = { program, defaultSubtasks: isGrowing ? growingSubtasks : undefined };

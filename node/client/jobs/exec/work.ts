@@ -74,7 +74,9 @@ export async function commandWork(
 ): Promise<JobWork> {
   const name = typeof request.module === 'string' ? nameOf(request.module) : 'command';
   const setting = settingOf(name, request, context);
-  const parameters = parametersOf(name, request, context);
+  const env = variablesOf(request, context);
+  const parameters = commandParameters({ args: [name, ...request.args], env });
+  checkLength(parameters, context);
   const module =
     typeof request.module === 'string'
       ? await context.host.readCommand(request.module)
@@ -236,21 +238,13 @@ export function variablesOf({ env }: InvocationRequest, { option }: EngineContex
   return [...new Map(env.map((one) => [one.split('=', 1)[0], one])).values()];
 }
 
-/** @throws JobError if they are too long */
-export function parametersOf(
-  name: string,
-  request: InvocationRequest,
-  context: EngineContext,
-): string {
-  const text = commandParameters({
-    args: [name, ...request.args],
-    env: variablesOf(request, context),
-  });
-  const bytes = utf8(text).length;
-  if (bytes <= parameterBytesMax) return text;
+/** @throws JobError if the parameters are too long */
+export function checkLength(parameters: string, { option }: EngineContext): void {
+  const bytes = utf8(parameters).length;
+  if (bytes <= parameterBytesMax) return;
   throw invalidOptions(
     `the arguments and variables have ${bytes} bytes; at most ${parameterBytesMax} are allowed`,
-    `Put long strings into a file, and give it with ${context.option('file')}.`,
+    `Put long strings into a file, and give it with ${option('file')}.`,
   );
 }
 

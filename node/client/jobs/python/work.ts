@@ -14,19 +14,21 @@ import { joinBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { parameterBytesMax } from '../../../../protocol/params.ts';
 import { ClientError } from '../../../program/error.ts';
 import { invalidOptions } from '../../../program/job-error.ts';
-import { addedFolder, sourceVariable } from '../../../python/release.ts';
+import { loaderSource } from '../../../python/loader.ts';
+import { sourceVariable } from '../../../python/release.ts';
 import { requireText } from '../../../python/source.ts';
-import type { SideFile } from '../../../wasi/origin.ts';
+import { commandParameters, type SideFile } from '../../../wasi/origin.ts';
 import type { EngineContext, JobWork } from '../engine.ts';
 import {
+  checkLength,
   type InvocationRequest,
   linkedWork,
-  parametersOf,
   settingOf,
   sideFiles,
   variablesOf,
 } from '../exec/work.ts';
 import { type JobFile, openFiles } from '../open-files.ts';
+import { keepsFiles } from '../outputs.ts';
 import { scriptCutCheck } from './cut-check.ts';
 import { explainScript, unsupportedPackage } from './explain.ts';
 
@@ -37,46 +39,40 @@ export type ScriptRequest = InvocationRequest & {
 
 /** A larger file is more likely data that was given in place of the script. */
 const scriptBytesMax = 2 ** 20;
-/** Room in the parameters for the setting and the names of fields. */
-const reservedBytes = 2_048;
 
 /** @throws JobError, PythonError, CommandError, ClientError */
 export async function scriptWork(request: ScriptRequest, context: EngineContext): Promise<JobWork> {
-  const { host, emit, option } = context;
-  const setting = { ...settingOf('python', request, context), linker: 2 };
+  const { host, option } = context;
+  const setting = settingOf('python', request, context);
   const script = await readScript(request.script, context);
   const { name } = script;
   const env = variablesOf(request, context);
+  if (env.some((one) => one.startsWith(`${sourceVariable}=`)))
+    throw invalidOptions(`${option('env')}: ${sourceVariable} is reserved`, 'Choose another name.');
   const files = await sideFiles(request.file, 'file', context);
   const added = await readAdded(request.with, context);
+  const { args } = request;
   let source = requireText(name, script.bytes);
-  const usedBytes = utf8(parametersOf(name, request, context) + JSON.stringify(source)).length;
-  if (usedBytes + reservedBytes > parameterBytesMax) {
-    added.push({ ...script, name: `__main__/${name.replace(/\.py$/, '')}.py` });
-    source = loaderOf(added.at(-1)!);
-    const text =
-      `${name} is too long for the parameters of a job, so it is added like a module of ` +
-      `${option('with')}. Readers of the receipt will see its hash instead of its source`;
-    emit({ kind: 'warning', text });
+  const call = {
+    args: [setting.name, name, ...args],
+    env: [...env, `${sourceVariable}=${source}`],
+  };
+  if (utf8(commandParameters(call)).length > parameterBytesMax) {
+    added.push(script);
+    source = loaderSource(name);
   }
-  const job = { name, source, args: [...request.args], env, setting, files, added };
+  const job = { name, source, args, env, setting, files, added, keepsFiles: keepsFiles(request) };
+  const { program, parameters } = await host.linkScript(job);
+  checkLength(parameters, context);
   const command = {
-    ...(await host.linkScript(job)),
+    program,
+    parameters,
     name,
     setting,
     checkCut: scriptCutCheck(context),
     explain: explainScript({ ...setting, name }, context),
   };
   return linkedWork(command, request, context);
-}
-
-/** A short script that runs the bytecode of an added file as the main module. */
-function loaderOf({ name }: SideFile): string {
-  const path = JSON.stringify(`/${addedFolder}/${name}`);
-  return (
-    'from importlib.machinery import SourceFileLoader\n' +
-    `exec(SourceFileLoader(__name__, ${path}).get_code(__name__))\n`
-  );
 }
 
 async function readScript(script: JobFile, { host }: EngineContext): Promise<SideFile> {
