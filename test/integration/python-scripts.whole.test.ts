@@ -1,7 +1,6 @@
 // Goal: Python scripts give the output of native CPython despite a lying seat, fail with clear errors,
 // and behave as docs/python.md says.
 // Method: run the command and the library on one shared network, and the guide's code blocks in a shell.
-// Tests that need CPython and its `markdown` package are skipped unless NATIVE_PYTHON is set.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -149,6 +148,7 @@ with zipfile.ZipFile("markdown.whl", "w", zipfile.ZIP_DEFLATED) as wheel:
         if file.parts[0] != ".." and file.suffix != ".pyc":
             wheel.write(file.locate(), str(file))`;
 
+// These tests need native CPython with the `markdown` package.
 describe.skipIf(native === undefined)('with CPython from NATIVE_PYTHON', () => {
   const runNative = (words: readonly string[], input = new Uint8Array()): string =>
     `${execFileSync(native!, ['-X', 'utf8', ...words], { cwd: directory, input })}`;
@@ -166,13 +166,14 @@ describe.skipIf(native === undefined)('with CPython from NATIVE_PYTHON', () => {
     ['routes.py', flights, '--cut whole --file airports.csv'],
     ['report.py', flights, '--cut whole --with markdown.whl'],
   ])('%s on %s gives the native output', async (call, inputs, options) => {
-    // The spare seats make every seat run the job, including the one that lies.
     const { document, err } = await run(
-      `--input ${inputs} ${options} --spare 2 --out result --json -- ${call}`,
+      `--input ${inputs} ${options} --out result --json -- ${call}`,
     );
     expect(document, err).toMatchObject({ success: true, warnings: [] });
     expect(document.data.work.items).toBeGreaterThan(options.includes('--header') ? 2 : 1);
-    console.log(JSON.stringify(document.data.work.seats));
+    expect(document.data.work.seats).toContainEqual(
+      expect.objectContaining({ seat: 3, verdict: 'dissenting' }),
+    );
     const expected = inputs
       .split(' ')
       .map((name) => runNative(call.split(' '), readFileSync(at(name))))
