@@ -246,7 +246,8 @@ describe('stages', { timeout }, () => {
         'SQL_FAILED',
         expect.stringContaining('malformed JSON'),
       ]);
-      expect([error.detail.stopped.jobs.length, error.detail.receipt]).toEqual([paid, undefined]);
+      const { stopped, receipt } = error.detail;
+      expect([stopped.jobs.length, receipt !== undefined]).toEqual([paid, paid === 1]);
     }
   });
 

@@ -453,6 +453,44 @@ describe('a query in stages', { timeout: 180_000 }, () => {
     expect(Math.abs(Math.log2(estimate.tokens / fuel.total))).toBeLessThan(1);
   });
 
+  test('that fails has the JSON fields of a failed job, and the receipt of its stage', async () => {
+    // No sample has the item with the invalid JSON.
+    const rows = Array.from({ length: 12_000 }, (_, at) => `${at},${'x'.repeat(999)}\n`);
+    put('odd.csv', `id,note\n${rows.join('')}`);
+    const filter = "where json(iif(o.id = 2500, note, '1')) = '1'";
+    const fail = async (text: string) => {
+      const { document, err, exitCode } = await anwansi(['sql', text, '--json']);
+      expect([exitCode, document.error.code], err).toEqual([8, 'SQL_FAILED']);
+      expect(document.data).toMatchObject({ state: 'failed', result: null });
+      return { data: document.data, warns: err.includes('receipt reveals more than the result') };
+    };
+    const single = await fail(`select count(*) from 'odd.csv' o ${filter}`);
+    const staged = await fail(
+      `select count(*) from 'odd.csv' o join 'left.csv' using (id) ${filter}`,
+    );
+    expect(fieldsOf(staged.data)).toEqual(expect.arrayContaining(fieldsOf(single.data)));
+    expect(staged.data.jobs).toContain(staged.data.job);
+    const verified = await anwansi([
+      'verify',
+      staged.data.receipt.file,
+      '--trust',
+      'dev',
+      '--json',
+    ]);
+    expect(verified.document.data).toMatchObject({
+      verdict: 'verified',
+      failure: staged.data.failure,
+    });
+
+    // The last stage fails on this computer, so no job has failed.
+    const last = await fail(
+      "select json('{' || count(*)) from 'left.csv' join 'right.csv' using (id)",
+    );
+    expect(Object.keys(last.data)).toEqual(expect.arrayContaining(Object.keys(single.data)));
+    expect(last.data.receipt).toEqual({ file: null, bytes: 0 });
+    expect([single.warns, staged.warns, last.warns]).toEqual([false, true, false]);
+  });
+
   test('is explained from a sample if its table is large', async () => {
     put('many.csv', `k,note\n${`1,${'x'.repeat(9_997)}\n`.repeat(8_000)}`);
     const around =
@@ -495,7 +533,8 @@ test('--local, --file and DESCRIBE need no network, and save no receipt', async 
   );
   put('alone/q.sql', "\ufeff-- A comment\r\nselect total from 't.csv';\r\n");
   const run = (...words: string[]) => runWords([command], ['sql', ...words], { directory: folder });
-  expect((await run('--file', 'q.sql', '--local')).out).toBe('total\n1.5\n');
+  for (const file of [['--file', 'q.sql'], ['--file=q.sql']])
+    expect((await run(...file, '--local')).out).toBe('total\n1.5\n');
   for (const text of ["describe 't.csv'", "DESCRIBE SELECT * FROM 't.csv';"])
     expect((await run(text)).out).toBe(
       'column_name,column_type\nday,date\npaid,boolean\ntotal,decimal\n',

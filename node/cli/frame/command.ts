@@ -13,7 +13,8 @@ export type { Context };
 
 /** One option: `--name`, or `--name VALUE`. Without a default its value may be undefined. */
 export type OptionSpec =
-  | { readonly kind: 'flag'; readonly describe: string }
+  /** With `precedesArgument`, `--flag=WORD` means the same as `--flag WORD`. */
+  | { readonly kind: 'flag'; readonly describe: string; readonly precedesArgument?: true }
   | {
       readonly kind: 'text';
       readonly placeholder: string;
@@ -151,6 +152,7 @@ export function defineCommand<const A extends Arguments, const O extends Options
     for (const [name, option] of optionSpecs) {
       command.addOption(optionOf(name, option));
       if (option.kind === 'inputs') giveBackArgument(command, name);
+      if ('precedesArgument' in option) splitAtEquals(command, flagOf(name));
       if (option.kind !== 'flag' && !isList(option.kind))
         refuseSecondValue(command, flagOf(name), spec.name);
     }
@@ -200,6 +202,19 @@ export function defineCommand<const A extends Arguments, const O extends Options
 /** Declares a group of commands, such as `job`. Register it before its subcommands. */
 export function defineGroup(name: string, summary: string): Command {
   return { name, summary, register: (program) => void nounOf(program, [name]).summary(summary) };
+}
+
+/** Makes the command read `--flag=WORD` as two words, except after `--`. */
+function splitAtEquals(command: CommanderCommand, flag: string): void {
+  const parse = command.parseOptions.bind(command);
+  command.parseOptions = (words) => {
+    const end = words.includes('--') ? words.indexOf('--') : words.length;
+    return parse(
+      words.flatMap((word, at) =>
+        at < end && word.startsWith(`${flag}=`) ? [flag, word.slice(flag.length + 1)] : word,
+      ),
+    );
+  };
 }
 
 /** Returns the parent of a subcommand, creating it on first use. */

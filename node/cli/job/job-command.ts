@@ -6,6 +6,7 @@ import type { EngineContext } from '../../client/jobs/engine.ts';
 import type { Emit } from '../../client/jobs/events.ts';
 import { checkPlan, runPipeline } from '../../client/jobs/pipeline.ts';
 import type { JobPlan } from '../../client/jobs/plan.ts';
+import { StageError } from '../../client/jobs/stage-error.ts';
 import { openHost } from '../../job-host/host.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import { openClient, retriesOf, shortened, toldError } from '../connection/connect.ts';
@@ -58,7 +59,11 @@ export async function runJobCommand(
         : await connectRemote(client, values, context);
     const networkMs = Date.now() - startedAt;
     printer.connect(connection);
-    const outcome = await printer.during(plan, runPipeline(plan, { ...engine, ...connection }));
+    const running = runPipeline(plan, { ...engine, ...connection }).catch((error: unknown) => {
+      if (error instanceof StageError) return { kind: 'stopped', error } as const;
+      throw error;
+    });
+    const outcome = await printer.during(plan, running);
     return await saveAndPrint(
       outcome,
       { ...command, plan, connection, networkMs },

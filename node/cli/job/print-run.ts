@@ -82,10 +82,7 @@ export async function tellRun(
     });
   }
   tellCertainty(audit, output);
-  const dissent =
-    audit.assurance === null || terms.tier === 'none'
-      ? null
-      : await tellDissent(job.node, terms, audit.assurance, context);
+  const dissent = await dissentOf(job, context);
   const bill = totalBill(job);
   if (bill !== null) output.note(billText(bill));
   if (partsOf(job).some((part) => part.prepared.renewals > 0))
@@ -98,7 +95,7 @@ export async function tellRun(
             `verify it again, offline: ${verifying}`,
     );
   const data = (result: Uint8Array | null, file: string | null = null) => ({
-    ...document(job, networkMs, unkept === null ? receiptFile : null, file, result),
+    ...runDocument(job, networkMs, unkept === null ? receiptFile : null, file, result),
     dissent,
   });
   const result = conclusion.result;
@@ -123,6 +120,14 @@ export async function tellRun(
   for (const { message } of others) output.warn(message);
   if (first !== undefined) throw first;
   return exitCodes.done;
+}
+
+/** Prints and returns the disagreement that the node reports; null for a job without assurance. */
+export async function dissentOf({ audit, node, prepared }: FinishedJob, context: Context) {
+  const { job: terms } = prepared.signed;
+  return audit.assurance === null || terms.tier === 'none'
+    ? null
+    : tellDissent(node, terms, audit.assurance, context);
 }
 
 const elsewhere = 'The result is on standard output instead.';
@@ -178,7 +183,7 @@ function workDocument(parts: readonly PaidJob[], executions: number | null) {
   return { ...counts, executions, seats };
 }
 
-function document(
+export function runDocument(
   job: FinishedJob,
   networkMs: number,
   receiptFile: string | null,

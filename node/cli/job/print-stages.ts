@@ -83,8 +83,11 @@ export function stagePrinter(
   };
 }
 
-/** Says what was paid for before an error stopped the stages. */
-export function stoppedStages(error: JobError, output: Output): CliError {
+/**
+ * Says what was paid for before an error stopped the stages.
+ * @param fields - The JSON document of the jobs that have ended.
+ */
+export function stoppedStages(error: JobError, output: Output, fields: object = {}): CliError {
   const { code, message } = error;
   const { job = null, hint, stopped } = error.detail;
   const { jobs, failure: found } = stopped!;
@@ -92,7 +95,7 @@ export function stoppedStages(error: JobError, output: Output): CliError {
   const failure = found !== null && 'what' in found ? foreseenDocument(found) : found;
   if (output.json)
     output.result(
-      { job, state: length === 0 ? 'refused' : 'failed', result: null, jobs, failure },
+      { ...fields, job, state: length === 0 ? 'refused' : 'failed', result: null, jobs, failure },
       '',
     );
   const entry = codeEntry(code);

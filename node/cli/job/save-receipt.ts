@@ -1,9 +1,12 @@
 /** Saves the receipt of a job command, and prints how the pipeline ended. */
 import { hex } from '../../../protocol/bytes.ts';
 import { formatRatio } from '../../../protocol/ratio.ts';
+import type { Explanation } from '../../client/jobs/engine.ts';
 import type { PipelineOutcome } from '../../client/jobs/pipeline.ts';
 import type { JobPlan } from '../../client/jobs/plan.ts';
 import type { VerifiedBundle } from '../../client/jobs/since.ts';
+import type { StageError } from '../../client/jobs/stage-error.ts';
+import type { EndedJob } from '../../client/jobs/submit.ts';
 import { resultDocument } from '../../client/verify/document.ts';
 import { formatFuel } from '../../program/fuel.ts';
 import type { Context } from '../frame/command.ts';
@@ -18,7 +21,15 @@ import { billOf, unrenderableJob } from './print-fuel.ts';
 import { attachLine, badEnd } from './print-job.ts';
 import { writeFiles } from './print-outputs.ts';
 import { tellCertainty } from './print-question.ts';
-import { failureOf, type Present, tellRun } from './print-run.ts';
+import {
+  dissentOf,
+  type FinishedJob,
+  failureOf,
+  type Present,
+  runDocument,
+  tellRun,
+} from './print-run.ts';
+import { stoppedStages } from './print-stages.ts';
 import { saveProgram, verifyLine } from './saved-program.ts';
 
 /** What a command has run, and where. */
@@ -32,7 +43,7 @@ type CommandRun = {
 
 /** Returns the exit code. @throws CliError if there is no result, or a file could not be written */
 export async function saveAndPrint(
-  outcome: PipelineOutcome,
+  outcome: PipelineOutcome | { readonly kind: 'stopped'; readonly error: StageError },
   given: CommandRun,
   givenValues: JobValues,
   context: Context,
@@ -49,6 +60,8 @@ export async function saveAndPrint(
       return printDetached(outcome.prepared.id, run, values, context);
     case 'bundle':
       return printBundle(outcome.bundle, run, values, context);
+    case 'stopped':
+      return printStopped(outcome.error, run, values, context);
     case 'ended': {
       // The receipt of a job that stopped an incremental run must not overwrite the earlier receipts.
       const receipt = values.since === undefined ? values.receipt : undefined;
@@ -103,7 +116,7 @@ async function printEnded(
     printState(context.output, id, ended.record.state);
     throw badEnd(hex(id), ended.record.state, ended.record.reason);
   }
-  const { node, url, gateway, executed } = connection;
+  const { url } = connection;
   const receiptFile = receiptFileOf(plan, id, values, context);
   let tables: string | null = null;
   const saving = writeTarget(receiptFile, audited.receipt).then(async () => {
@@ -119,9 +132,23 @@ async function printEnded(
   const unkept = await failureOf(saving, again);
   const verify = verifyLine(receiptFile, trustWord(connection.trust, values.trust), audited.audit);
   const verifying = tables === null ? verify : `${verify} --table ${tables}`;
-  const job = {
+  const job = finishedJob({ ...ended, audited }, connection, plan.explain && explanation);
+  const outFile = values.out ?? null;
+  return tellRun(
+    job,
+    { networkMs, verifying, receiptFile, unkept, outFile, named, present },
+    context,
+  );
+}
+
+function finishedJob(
+  { audited, ...ended }: EndedJob,
+  { node, url, gateway, executed }: JobConnection,
+  explanation?: Explanation,
+): FinishedJob {
+  return {
     ...ended,
-    ...audited,
+    ...audited!,
     node,
     url,
     genesis: gateway.genesis,
@@ -131,14 +158,35 @@ async function printEnded(
         (sum, { prepared }) => sum + executed(prepared.id).items,
         0,
       ),
-    explanation: plan.explain && explanation,
+    explanation,
   };
-  const outFile = values.out ?? null;
-  return tellRun(
-    job,
-    { networkMs, verifying, receiptFile, unkept, outFile, named, present },
-    context,
-  );
+}
+
+/** Reports stages that stopped, and saves the receipt of the job that failed, if one did. */
+async function printStopped(
+  error: StageError,
+  { plan, connection, networkMs }: CommandRun,
+  values: JobValues,
+  context: Context,
+): Promise<never> {
+  const { output } = context;
+  const { receipt } = error.detail;
+  const job = finishedJob(error.ended, connection);
+  let file: string | null = null;
+  if (receipt !== undefined) {
+    const path = receiptFileOf(plan, job.prepared.id, values, context);
+    const unsaved = await failureOf(writeTarget(path, receipt), '');
+    if (unsaved === null) {
+      file = path;
+      const verify = verifyLine(path, trustWord(connection.trust, values.trust), job.audit);
+      output.note(`receipt ${path}, of the stage that failed; verify it offline: ${verify}`);
+    } else output.warn(unsaved.message);
+  }
+  throw stoppedStages(error, output, {
+    ...runDocument(job, networkMs, file, null, null),
+    dissent: await dissentOf(job, context),
+    receipt: { file, bytes: receipt?.length ?? 0 },
+  });
 }
 
 async function printBundle(

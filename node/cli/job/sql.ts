@@ -40,6 +40,7 @@ export function sqlOn(networks: JobNetworks) {
     options: {
       file: {
         kind: 'flag',
+        precedesArgument: true,
         describe: 'Read the query from the file that the argument names; `-` is standard input.',
       },
       ...outputOptions,

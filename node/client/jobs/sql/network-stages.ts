@@ -13,6 +13,7 @@ import { auditStaged } from '../../verify/staged-audit.ts';
 import type { Emit } from '../events.ts';
 import { limit } from '../limited-gateway.ts';
 import type { JobPlan, JobSession } from '../plan.ts';
+import { StageError } from '../stage-error.ts';
 import { type EndedJob, trustFor } from '../submit.ts';
 import { hostStages } from './host-stages.ts';
 import { mapItem, QueryFailure, valueOrFailure } from './sandbox.ts';
@@ -107,7 +108,12 @@ export async function runOnNetwork(
   } catch (error) {
     const unsettled = ended.find(({ audited }) => audited === null);
     if (unsettled !== undefined) return unsettled;
-    throw withPayment(error, ended, submitted);
+    if (!(error instanceof JobError || error instanceof SqlError)) throw error;
+    const failed = ended.findLast(
+      (job) => job.audited!.audit.failure !== null && !shared.retried.has(job),
+    );
+    if (failed !== undefined) session.emit({ kind: 'warning', text: failedDisclosure });
+    throw withPayment(error, failed, ended, submitted);
   } finally {
     await Promise.all([scratch.close(), session.files.remove(shared.sandbox.programPath)]);
   }
@@ -134,6 +140,7 @@ async function sharedContext(
     paddedCount: paddedItemCount(plan, gateway),
     fetching: limit(fetchedAtOnce),
     sampled: new Map(),
+    retried: new Set(),
     takeRemarks: () => ({ notes: notes.splice(0), reading: readings.pop() ?? null }),
     settle: async (receipt, trust) => {
       const audit = auditJob(receipt, trust, { suite, nowMs: Date.now() });
@@ -156,24 +163,33 @@ function stageEvents(number: number, label: string, emit: Emit, submitted: Uint8
   };
 }
 
-/** Adds to an error whether anything was paid for. A failed job's receipt may contain rows, so it is left out. */
+const failedDisclosure =
+  'a stage failed, so its receipt reveals more than the result: it may contain intermediate rows';
+
+/** Adds to an error what was paid for, and the receipt of the job that failed, if there is one. */
 function withPayment(
-  error: unknown,
-  ended: readonly EndedJob[],
+  error: JobError | SqlError,
+  failed: EndedJob | undefined,
+  paid: readonly EndedJob[],
   submitted: readonly Uint8Array[],
-): unknown {
-  if (!(error instanceof JobError || error instanceof SqlError)) return error;
-  const failed = ended.findLast(({ audited }) => audited!.audit.failure !== null);
+): JobError {
   const job = failed?.prepared.id ?? submitted.at(-1);
   const stopped = {
     jobs: submitted.map(hex),
     failure:
       failed?.audited?.audit.failure ?? (error instanceof QueryFailure ? predicted(error) : null),
   };
-  return new JobError(
-    { ...error.detail, message: error.message, ...(job && { job: hex(job) }), stopped },
-    { cause: error },
-  );
+  const detail = {
+    ...error.detail,
+    message: error.message,
+    ...(job && { job: hex(job) }),
+    ...(failed && { receipt: failed.audited!.receipt }),
+    stopped,
+  };
+  const last = failed ?? paid.at(-1);
+  return last === undefined
+    ? new JobError(detail, { cause: error })
+    : new StageError({ ...last, staged: { stages: [], paid } }, detail, { cause: error });
 }
 
 function predicted({ call }: QueryFailure): PredictedFailure {

@@ -36,6 +36,8 @@ export type StageContext = {
   readonly fetching: Limit;
   /** The items that the planner has run on this computer, by their parameters. */
   readonly sampled: Map<Hex, readonly MeasuredItem[]>;
+  /** The jobs that were replaced by another attempt. */
+  readonly retried: Set<EndedJob>;
   /** Returns the remarks that no job has reported yet. */
   readonly takeRemarks: () => Pick<TableRemarks, 'notes'> & { readonly reading: string | null };
   /** How long a job that is submitted now may have to wait for a sandbox. */
@@ -91,6 +93,7 @@ export async function runStageJob(
       if (attempt === attemptCountMax - 1) fuel = { item: fuelCallMax, ...fuel };
       reason = 'it needs more fuel than its sample did';
     }
+    context.retried.add(ended);
     session.emit({ kind: 'warning', text: `the stage "${job.label}" runs again: ${reason}` });
   }
 }
