@@ -1,12 +1,13 @@
 /** Detects outdated builds, by a stamp with the hashes of the module and its sources. */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { lstat, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
-import { basename, join, relative } from 'node:path';
+import { readFile, rename, rm, stat } from 'node:fs/promises';
+import { basename } from 'node:path';
 import { z } from 'zod';
 import { AuthoringError } from '../program/error.ts';
 import type { Project } from './project.ts';
 import { projectFile } from './project-folder.ts';
+import { sourceFiles } from './source-files.ts';
 
 /** Hashes of a module and its sources, in hexadecimal. */
 const stampSchema = z.strictObject({ module: z.string(), sources: z.string() });
@@ -33,7 +34,10 @@ function sha256(bytes: Uint8Array): string {
 /** A hash of everything that a module is built from: program.json and the files in source/. */
 export async function sourcesHash(project: Project): Promise<string> {
   const hash = createHash('sha256');
-  for (const { name, path, isFile, bytes } of await sourceFiles(project)) {
+  for (const { name, path, isFile, bytes } of await sourceFiles(
+    project.folder,
+    project.recipe.sources[0],
+  )) {
     // For anything that is not a file, such as a broken link, only the name is hashed.
     hash.update(`${name}\0${isFile ? bytes : 'none'}\0`);
     if (isFile) for await (const chunk of createReadStream(path)) hash.update(chunk as Uint8Array);
@@ -60,7 +64,7 @@ async function staleness(project: Project): Promise<string | null> {
       : `${basename(project.recipe.sources[0])}/ or ${projectFile} was changed since it was built`;
   // Without a valid stamp, compare modification times, as `make` does.
   const { mtimeMs: builtAt } = await stat(project.target);
-  for (const { name, mtimeMs } of await sourceFiles(project))
+  for (const { name, mtimeMs } of await sourceFiles(project.folder, project.recipe.sources[0]))
     if (mtimeMs > builtAt) return `${name} was written after it`;
   return null;
 }
@@ -88,54 +92,4 @@ export async function setAside(project: Project): Promise<string | null> {
   }
   await rm(stampPath(project), { force: true });
   return aside;
-}
-
-// Lists the source files of a project.
-
-/** Maximum number of source files, and depth of folders. */
-const fileCountMax = 20_000;
-const depthMax = 32;
-
-/** An entry of a source folder. */
-export type SourceFile = {
-  /** Relative to the project. */
-  readonly name: string;
-  readonly path: string;
-  /** False for anything that cannot be read completely: a pipe, a device, a broken link. */
-  readonly isFile: boolean;
-  readonly bytes: number;
-  readonly mtimeMs: number;
-};
-
-/**
- * program.json and the content of source/, sorted, without files of editors and npm. Links are
- * followed, as compilers do, except those that lead back to a parent folder.
- * @throws AuthoringError PROGRAM_PROJECT if there are too many files
- */
-export async function sourceFiles({ folder, recipe }: Project): Promise<readonly SourceFile[]> {
-  const [source] = recipe.sources;
-  const found: SourceFile[] = [];
-  const add = async (path: string): Promise<void> => {
-    // For a broken link, the link itself.
-    const status = await stat(path).catch(() => lstat(path));
-    const { size: bytes, mtimeMs } = status;
-    found.push({ name: relative(folder, path), path, isFile: status.isFile(), bytes, mtimeMs });
-    if (found.length <= fileCountMax) return;
-    const reason = `it has more than ${fileCountMax} files`;
-    throw new AuthoringError({ code: 'PROGRAM_PROJECT', folder, reason });
-  };
-  const walk = async (inside: string, around: readonly string[]): Promise<void> => {
-    const real = await realpath(inside).catch(() => null);
-    if (real === null || around.includes(real) || around.length >= depthMax) return;
-    for (const name of (await readdir(inside).catch(() => [])).sort()) {
-      if (/^\.|^node_modules$|~$/.test(name)) continue;
-      const path = join(inside, name);
-      const isFolder = (await stat(path).catch(() => null))?.isDirectory() === true;
-      await (isFolder ? walk(path, [...around, real]) : add(path));
-    }
-  };
-  await add(join(folder, projectFile));
-  // Other files in the project folder are build products.
-  await walk(source, [await realpath(folder)]);
-  return found;
 }

@@ -2,7 +2,7 @@
 
 import { createReadStream, existsSync } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { largeRewriterVersion } from '../../protocol/params.ts';
@@ -10,24 +10,28 @@ import { limitBytes } from '../../protocol/wasm/admit.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { admittedParts } from '../program/admitted.ts';
 import { ClientError, rejected } from '../program/error.ts';
+import { pythonUnsupported } from '../program/kind.ts';
 import type { Program } from '../program/program.ts';
 import { systemReason } from '../system-error.ts';
 import { nearestWord } from '../text.ts';
+import type { BuildOptions } from './languages/compiler.ts';
 import { isFile, projectAbove, projectFile } from './project-folder.ts';
 
 /**
  * Loads and checks a program.
- * @param program - The name of an example program, a folder with program.json, or a file.
+ * @param program - The name of an example program, a folder with program.json, a module or a Python file.
  * @throws ClientError PROGRAM_NOT_FOUND, PROGRAM_AMBIGUOUS, PROGRAM_IS_SOURCE, PROGRAM_REJECTED;
  * AuthoringError for a folder
  */
 export async function loadProgram(
   program: string,
   resolvePath: (path: string) => string,
+  options: BuildOptions = {},
 ): Promise<Program> {
   // A user's own `bank` takes precedence over the example.
   if (program === 'bank' && !existsSync(resolvePath(program))) return loadBank();
   const file = await programFile(program, resolvePath);
+  if (/[^/]\.py$/.test(file) && (await isFile(file))) return loadPython(program, file, options);
   const name = basename(file, '.wasm');
   let bytes: Uint8Array;
   try {
@@ -47,6 +51,25 @@ export async function loadProgram(
   if (!file.endsWith('.wasm') && !isModule(bytes)) await refuseSource(program, file);
   const parts = admittedParts(bytes, (detail) => rejected(program, detail));
   return { name, bundled: file === bundledProgram(name), ...parts };
+}
+
+async function loadPython(program: string, file: string, options: BuildOptions): Promise<Program> {
+  // A project's entry file would get different items without its program.json.
+  if (basename(dirname(file)) === 'source') await refuseSource(program, file);
+  const { buildPythonFile } = await import('./python/python.ts');
+  const bytes = await buildPythonFile(file, program, options);
+  const parts = admittedParts(bytes, (detail) => rejected(program, detail));
+  return { name: parts.manifest.name, bundled: false, ...parts };
+}
+
+/** Loads the program of a table or a machine. A Python file is refused before it is built. */
+export async function loadStepProgram(
+  program: string,
+  resolvePath: (path: string) => string,
+): Promise<Program> {
+  if (program.endsWith('.py') && (await isFile(resolvePath(program))))
+    throw pythonUnsupported(program);
+  return loadProgram(program, resolvePath);
 }
 
 /** Builds an example that ships as source code. */

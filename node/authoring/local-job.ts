@@ -5,6 +5,7 @@ import type { CallOutcome } from '../interfaces.ts';
 import { seededStream } from '../program/laws/generate.ts';
 import { type ComputedValue, type Items, ofSubtask, sameMade } from '../program/laws/runner.ts';
 import type { SandboxedProgram } from '../program/program.ts';
+import { splitReport } from '../program/traceback.ts';
 
 /** The outcome of a local job. */
 export type LocalJob =
@@ -21,6 +22,8 @@ export type LocalJob =
       readonly kind: 'failed';
       readonly where: string;
       readonly reason: string;
+      /** The lines of a traceback; absent without one. */
+      readonly details?: readonly string[];
       /** One of the items `first..end-1` failed; null if the failure was not in an item. */
       readonly items: { readonly first: number; readonly end: number } | null;
     }
@@ -138,8 +141,14 @@ function failure(
   items: Extract<LocalJob, { readonly kind: 'failed' }>['items'],
 ): LocalJob {
   if (made.kind === 'unrun') return { kind: 'unrun', where, reason: made.reason };
-  const said = made.said === undefined ? '' : ` (${made.said})`;
-  return { kind: 'failed', where, reason: `${made.class}${said}`, items };
+  const report = reportOf(made.said ?? '');
+  const said = made.said === undefined ? '' : ` (${report.reason})`;
+  return { kind: 'failed', where, ...report, reason: `${made.class}${said}`, items };
+}
+
+function reportOf(said: string): { readonly reason: string; readonly details?: readonly string[] } {
+  const { summary, lines } = splitReport(said);
+  return { reason: summary, ...(lines.length > 0 && { details: lines }) };
 }
 
 function ofCall(
@@ -147,6 +156,6 @@ function ofCall(
   { kind, class: failed, reason }: Exclude<CallOutcome, { readonly kind: 'ok' }>,
 ): Extract<LocalJob, { readonly kind: 'failed' | 'unrun' }> {
   return kind === 'failed'
-    ? { kind: 'failed', where, reason, items: null }
+    ? { kind: 'failed', where, ...reportOf(reason), items: null }
     : { kind: 'unrun', where, reason: `${failed}: ${reason}` };
 }

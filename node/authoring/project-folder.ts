@@ -18,7 +18,7 @@ export type ProjectPart = {
 export async function projectAbove(path: string): Promise<ProjectPart | null> {
   const part = await stat(path).catch(() => null);
   if (part === null) return null;
-  const isSource = /\.(c|h|rs|[jt]s)$/.test(path);
+  const isSource = /\.(c|h|rs|py|[jt]s)$/.test(path);
   const what = part.isDirectory() ? 'folder' : isSource ? 'source file' : 'file';
   let folder = dirname(path);
   for (let depth = 0; depth < depthMax; depth++) {

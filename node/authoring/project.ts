@@ -4,7 +4,7 @@
  * A *project* is the folder that an author works in: `program.json`, a source folder, and test cases.
  * The `anwansi program` commands are built on the files here:
  *
- * - `build.ts` compiles a project with one of `languages/`, or with `javascript/`, and appends its
+ * - `build.ts` compiles a project with one of `languages/`, `javascript/` or `python/`, and appends its
  *   manifest. `build-stamp.ts` detects a build that is older than its sources.
  * - `test-case.ts` runs a test case as a whole job in the local sandbox (`local-job.ts`), in several
  *   orders. `machine-test.ts` runs the tests of a machine's program, and `table-test.ts` runs the
@@ -27,6 +27,7 @@ import { itemBytesMax } from '../../protocol/params.ts';
 import { type CutRule, programNameMax, programVersionMax } from '../../protocol/wasm/manifest.ts';
 import { makeFolder } from '../folders.ts';
 import { AuthoringError } from '../program/error.ts';
+import { pythonUnsupported } from '../program/kind.ts';
 import { nameKey } from '../reader/column-names.ts';
 import { nearestWord } from '../text.ts';
 import type { BuildSettings } from './build.ts';
@@ -93,7 +94,7 @@ export type Project = {
   readonly tests: string;
 };
 
-/** Reads a project. @throws AuthoringError PROGRAM_PROJECT */
+/** Reads a project. @throws AuthoringError PROGRAM_PROJECT; ClientError PROGRAM_KIND */
 export async function openProject(folder: string): Promise<Project> {
   const wrong = (reason: string, cause?: unknown): AuthoringError =>
     new AuthoringError({ code: 'PROGRAM_PROJECT', folder, reason }, { cause });
@@ -116,6 +117,8 @@ export async function openProject(folder: string): Promise<Project> {
     throw wrong(`${projectFile}: rows cannot be cut by size; expected "cut": {"kind":"lines"}`);
   if (project.table && (project.machine || project.input !== undefined))
     throw wrong(`${projectFile}: the program of a table has neither "machine" nor "input"`);
+  if (project.language === 'python' && (project.table || project.machine))
+    throw pythonUnsupported(project.name);
   const source = join(folder, 'source');
   const { machine: isMachine = false, table: isTable = false, ...described } = project;
   return {

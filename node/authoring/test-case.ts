@@ -26,7 +26,11 @@ export type TestedCase = {
   readonly state: 'passed' | 'failed' | 'unrun';
   /** Why it failed, in one line; null if it passed. */
   readonly fault: string | null;
+  /** Further lines about the fault: a traceback or a counterexample. */
+  readonly details?: readonly string[];
   readonly tried: readonly TestRun[];
+  /** For the test of the laws: the number of statements that were evaluated. */
+  readonly statements?: number;
   /** The expected and the actual result; null if something else is wrong. */
   readonly differing: ResultDifference | null;
 };
@@ -37,7 +41,7 @@ export type ResultDifference = {
   readonly found: Uint8Array;
 };
 
-type Fault = {
+type Fault = Pick<TestedCase, 'details'> & {
   readonly state: 'failed' | 'unrun';
   readonly fault: string;
   readonly differing: ResultDifference | null;
@@ -151,7 +155,8 @@ async function ofJob(
       const why = await culprit(job, sandboxed, items);
       const hint = trapHint(job.reason);
       const may = hint === null ? '' : `. ${hint}`;
-      return failed(`${job.where}${of} failed: ${job.reason}${why}${may}`);
+      const fault = failed(`${job.where}${of} failed: ${job.reason}${why}${may}`);
+      return { ...fault, ...(job.details && { details: job.details }) };
     }
     case 'unrun': {
       const fault = `${job.where}${of} could not be run here: ${job.reason}`;

@@ -47,7 +47,8 @@ export async function sandboxProgram(
   programName: string,
   parameters: string,
 ): Promise<SandboxedProgram> {
-  return sandboxLoaded(place, await loadProgram(programName, place.resolvePath), parameters);
+  const program = await loadProgram(programName, place.resolvePath, { signal: place.signal });
+  return sandboxLoaded(place, program, parameters);
 }
 
 export async function sandboxLoaded(

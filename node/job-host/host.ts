@@ -44,7 +44,11 @@ export function openHost(options: HostOptions): JobHost {
     findLinkedFiles,
     findTable: async (paths) => (await import('./find-table.ts')).findTable(paths, user),
     loadProgram: async (name) =>
-      (await import('../authoring/load-program.ts')).loadProgram(name, resolvePath),
+      (await import('../authoring/load-program.ts')).loadProgram(name, resolvePath, {
+        signal,
+        warn: user.warn,
+        tell: (text) => emit({ kind: 'note', text }),
+      }),
     readCommand: async (path) =>
       (await import('../wasi/read-command.ts')).readCommand(resolvePath(path), path),
     linkScript: async (job) =>

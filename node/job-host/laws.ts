@@ -6,7 +6,7 @@ import type { DataUser } from '../data-sets/open.ts';
 import { cacheFolder } from '../operator/paths.ts';
 import { JobError } from '../program/job-error.ts';
 import { forgetful, lawsBefore, type ReportCache, rememberedIn } from '../program/laws/cache.ts';
-import { exampleLines, lawCode } from '../program/laws/text.ts';
+import { combinesNothing, exampleLines, lawCode } from '../program/laws/text.ts';
 
 type CacheOwner = Pick<DataUser, 'dataDir' | 'environment'>;
 
@@ -35,7 +35,12 @@ export async function checkJobLaws(
   }
   // The example programs have their own tests, which show that the order of values does not matter.
   if (verdict === 'untested' && job.program.bundled) return;
-  emit({ kind: 'laws-checked', status, elapsedMs: Math.round(performance.now() - startedAt) });
+  // A statement holds if both of its sides fail, but a check with only such statements tested nothing.
+  const report = combinesNothing(status.report)
+    ? ({ ...status.report, verdict: 'untested' } as const)
+    : status.report;
+  const elapsedMs = Math.round(performance.now() - startedAt);
+  emit({ kind: 'laws-checked', status: { ...status, report }, elapsedMs });
 }
 
 /** Environment variables that determine a user's folders. */

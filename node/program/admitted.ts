@@ -5,7 +5,7 @@ import { featuresOf } from '../../protocol/versions.ts';
 import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
 import { judgeForAny } from '../executor/program.ts';
 import { rejected } from './error.ts';
-import { refuseTableProgram } from './kind.ts';
+import { isPythonProgram, pythonUnsupported, refuseTableProgram } from './kind.ts';
 import type { Program } from './program.ts';
 
 /** @throws the error that `refuse` creates, if no rewriter admits the program */
@@ -40,6 +40,7 @@ export function rewriterFields({ bytes, firstRefusal }: Program, rules: number) 
 export function machineProgram(program: Program): Uint8Array {
   const { bytes, firstRefusal } = program;
   refuseTableProgram(program, 'a machine');
+  if (isPythonProgram(program)) throw pythonUnsupported(program.name);
   if (firstRefusal !== undefined)
     throw firstRefusal('a job can run such a program, a machine cannot');
   return bytes;

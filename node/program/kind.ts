@@ -1,4 +1,5 @@
 /** Distinguishes job, machine and table programs, so that a program is not run as the wrong kind. */
+import { readModule } from '../../protocol/wasm/sections.ts';
 import { ClientError } from './error.ts';
 import { sectionText, withSection } from './output.ts';
 import type { Program } from './program.ts';
@@ -14,6 +15,20 @@ export function isTableProgram(program: Uint8Array): boolean {
   return sectionText(program, kindSection) === 'table';
 }
 
+/** The custom section with the sources of a Python program. */
+export const pythonSection = 'anwansi.python-sources';
+
+export function isPythonProgram({ bytes }: Pick<Program, 'bytes'>): boolean {
+  return readModule(bytes).customs.some(({ name }) => name === pythonSection);
+}
+
+/** The ledger limits the programs of tables and machines to a size that CPython exceeds. */
+export function pythonUnsupported(program: string): ClientError {
+  const reason =
+    'is written in Python, which only jobs can use: CPython is too large for a table or a machine, so use TypeScript';
+  return new ClientError({ code: 'PROGRAM_KIND', program, reason });
+}
+
 /** @throws ClientError PROGRAM_KIND */
 export function refuseTableProgram({ name, bytes }: Program, wanted: 'a job' | 'a machine'): void {
   if (!isTableProgram(bytes)) return;
@@ -27,6 +42,7 @@ export function refuseTableProgram({ name, bytes }: Program, wanted: 'a job' | '
  * @throws ClientError PROGRAM_KIND, PROGRAM_REJECTED
  */
 export function tableProgram({ name, bytes, bundled, exports, firstRefusal }: Program): Uint8Array {
+  if (isPythonProgram({ bytes })) throw pythonUnsupported(name);
   if (firstRefusal !== undefined)
     throw firstRefusal('a job can run such a program, a table cannot');
   if (isTableProgram(bytes)) return bytes;

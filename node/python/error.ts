@@ -2,7 +2,12 @@
 import { ProtocolError } from '../../protocol/errors.ts';
 
 export type PythonErrorDetail = Readonly<{
-  code: 'PYTHON_MISSING' | 'PYTHON_MODULE' | 'PYTHON_SOURCE' | 'PYTHON_BUILD_FAILED';
+  code:
+    | 'PYTHON_MISSING'
+    | 'PYTHON_MODULE'
+    | 'PYTHON_SOURCE'
+    | 'PYTHON_BUILD_FAILED'
+    | 'PYTHON_PROGRAM';
   message: string;
 }>;
 

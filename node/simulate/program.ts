@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import type { StepReply, StepRequest } from '../../protocol/machine/turn.ts';
 import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';
 import { buildProgram } from '../authoring/build.ts';
-import { loadProgram } from '../authoring/load-program.ts';
+import { loadStepProgram } from '../authoring/load-program.ts';
 import { openProject } from '../authoring/project.ts';
 import { isFile, projectFile } from '../authoring/project-folder.ts';
 import { openProgram, render } from '../executor/program.ts';
@@ -27,7 +27,7 @@ export async function loadMachine(place: string | URL): Promise<SimulatedProgram
   demand(project?.isMachine !== false, `${path} is the program of no machine`);
   const bytes = project
     ? await buildProgram(project.recipe)
-    : machineProgram(await loadProgram(path, resolve));
+    : machineProgram(await loadStepProgram(path, resolve));
   const opened = openProgram(bytes);
   return {
     id: formatCid(blobCid(bytes)),

@@ -88,7 +88,7 @@ const shown = ({ err, out }: Ended): string =>
 
 describe('the page', () => {
   test('has the expected number of commands and files', () => {
-    expect(steps.length).toBe(36 + (compilers.c ? 6 : 0) + (compilers.rust ? 5 : 0));
+    expect(steps.length).toBe(37 + (compilers.c ? 6 : 0) + (compilers.rust ? 5 : 0));
     expect(steps.filter(({ exitCode }) => exitCode === 4)).toHaveLength(2);
     expect(events.filter((event) => 'file' in event).length).toBeGreaterThanOrEqual(10);
   });

@@ -456,18 +456,20 @@ describe('a query in stages', { timeout: 180_000 }, () => {
   test('that fails has the JSON fields of a failed job, and the receipt of its stage', async () => {
     // No sample has the item with the invalid JSON.
     const rows = Array.from({ length: 12_000 }, (_, at) => `${at},${'x'.repeat(999)}\n`);
-    put('odd.csv', `id,note\n${rows.join('')}`);
-    const filter = "where json(iif(o.id = 2500, note, '1')) = '1'";
-    const fail = async (text: string) => {
-      const { document, err, exitCode } = await anwansi(['sql', text, '--json']);
-      expect([exitCode, document.error.code], err).toEqual([8, 'SQL_FAILED']);
+    put('notes.csv', `id,note\n${rows.join('')}`);
+    const filter = "where json(iif(o.id = 2500, o.note, '1')) = '1'";
+    const fail = async (...words: string[]) => {
+      const { document, err, exitCode } = await anwansi(['sql', ...words, '--json']);
+      expect([exitCode, document.errors[0].code], err).toEqual([8, 'SQL_FAILED']);
       expect(document.data).toMatchObject({ state: 'failed', result: null });
       return { data: document.data, warns: err.includes('receipt reveals more than the result') };
     };
-    const single = await fail(`select count(*) from 'odd.csv' o ${filter}`);
+    const single = await fail(`select count(*) from 'notes.csv' o ${filter}`, '--unchecked');
     const staged = await fail(
-      `select count(*) from 'odd.csv' o join 'left.csv' using (id) ${filter}`,
+      `select count(*) from 'notes.csv' o join 'left.csv' using (id) ${filter}`,
     );
+    // A stage measures no combine, and here none of its samples failed.
+    Object.assign(single.data.fuel.measured, { failed: [], combine: null });
     expect(fieldsOf(staged.data)).toEqual(expect.arrayContaining(fieldsOf(single.data)));
     expect(staged.data.jobs).toContain(staged.data.job);
     const verified = await anwansi([

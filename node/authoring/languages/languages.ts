@@ -32,6 +32,11 @@ export const languages = {
     entry: 'program.js',
     compiler: async () => (await import('../javascript/javascript.ts')).javaScript,
   },
+  python: {
+    title: 'Python; it needs the npm package pyodide',
+    entry: 'program.py',
+    compiler: async () => (await import('../python/python.ts')).python,
+  },
   as: {
     title: 'AssemblyScript, a subset of TypeScript',
     entry: 'program.ts',

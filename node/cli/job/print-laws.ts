@@ -1,6 +1,6 @@
 /** Describes the check of a program's laws before a job: what it found, and what it could not test. */
 import { formatFuel } from '../../program/fuel.ts';
-import { checkMsMax, type LawStatus, shrinkMsMax } from '../../program/laws/cache.ts';
+import { type LawStatus, shrinkMsMax } from '../../program/laws/cache.ts';
 import { combinesNothing } from '../../program/laws/text.ts';
 import { jobWords, type NamedJob } from './print-forecast.ts';
 
@@ -35,10 +35,10 @@ export function untestedLines(status: LawStatus, job: NamedJob): readonly string
   ];
 }
 
-function untestedWhy({ report, check, late }: LawStatus): string {
+function untestedWhy({ report, check, timedOutMs }: LawStatus): string {
   const { bounds, pool } = report;
   const each = formatFuel(bounds.callFuel);
-  if (late) return `the look before a job ends after ${checkMsMax / 1_000} seconds`;
+  if (timedOutMs !== null) return `the look before a job ends after ${timedOutMs / 1_000} seconds`;
   const unrun = check?.blob === null ? check.notTried.at(-1) : undefined;
   if (unrun !== undefined) return unrun;
   if (Object.values(pool).every((count) => count === 0))

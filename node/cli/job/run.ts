@@ -23,6 +23,7 @@ export function runOn(
         'anwansi run wordcount --data logs --since logs.receipts',
         'Only what is new in a data set.',
       ],
+      ['anwansi run totals.py --input sales/', 'A Python file that defines map and combine.'],
       ['anwansi run ./render --each docs/ --out html/', 'Your own program, from files to files.'],
       [
         'anwansi run my.wasm --input data.csv --loss 1e-6',

@@ -6,7 +6,7 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
 import { depositBytes } from '../../../protocol/machine/update.ts';
-import { loadProgram } from '../../authoring/load-program.ts';
+import { loadStepProgram } from '../../authoring/load-program.ts';
 import type { Client, EntryView, Page } from '../../client/http/http.ts';
 import { capabilityText } from '../../client/machines/capability-text.ts';
 import type { MachineAccount } from '../../client/machines/machines.ts';
@@ -169,7 +169,7 @@ const create = defineCommand({
   },
   run: (context, values) =>
     acting(context, values, async ({ account }) => {
-      const loaded = await loadProgram(values.program, context.resolvePath);
+      const loaded = await loadStepProgram(values.program, context.resolvePath);
       const kept = values.as ?? loaded.name;
       const options = {
         lossExponent: parseLoss(values.loss),
@@ -501,7 +501,7 @@ const upgrade = defineCommand({
     acting(context, values, async ({ account }) => {
       await account.upgrade(
         values.name,
-        machineProgram(await loadProgram(values.program, context.resolvePath)),
+        machineProgram(await loadStepProgram(values.program, context.resolvePath)),
       );
       return [{ name: values.name }, `upgraded ${values.name}`];
     }),

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { join, relative } from 'node:path';
+import { basename, join, relative } from 'node:path';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
@@ -18,6 +18,7 @@ import {
 } from '../../authoring/build-stamp.ts';
 import { hasAssemblyScript } from '../../authoring/languages/assemblyscript.ts';
 import { type Language, languageNames, languages } from '../../authoring/languages/languages.ts';
+import { testLaws } from '../../authoring/laws-test.ts';
 import { bundledProgram } from '../../authoring/load-program.ts';
 import { testMachine } from '../../authoring/machine-test.ts';
 import { beginProject, openProject, readCases } from '../../authoring/project.ts';
@@ -27,6 +28,7 @@ import { sandboxProgram } from '../../authoring/workspace.ts';
 import { resultDocument } from '../../client/verify/document.ts';
 import { makeFolder } from '../../folders.ts';
 import { AuthoringError } from '../../program/error.ts';
+import { pythonUnsupported } from '../../program/kind.ts';
 import { systemReason } from '../../system-error.ts';
 import { plainText, shellWord } from '../../text.ts';
 import { defineCommand } from '../frame/command.ts';
@@ -55,13 +57,14 @@ export const programNew = defineCommand({
       describe: 'Language of its source. Default: as if AssemblyScript is installed, otherwise ts.',
       choices: languageNames,
     },
-    table: { kind: 'flag', describe: 'A program over the rows of a table, in ts or js.' },
+    table: { kind: 'flag', describe: 'A program over the rows of a table, in ts, js or python.' },
     machine: { kind: 'flag', describe: 'The program of a machine, not of jobs, in ts.' },
     forTable: { kind: 'flag', describe: 'The step of a table that validators keep, in ts.' },
   },
   run: async ({ output, resolvePath }, { name: folder, machine, table, forTable, lang: given }) => {
     if (forTable && (machine || table))
       throw usageError('--for-table excludes --machine and --table', 'Use one.');
+    if (given === 'python' && (forTable || machine)) throw pythonUnsupported(basename(folder));
     if (forTable && (given ?? 'ts') !== 'ts')
       throw usageError(`there is no template of a step for --lang ${given}`, 'Use --lang ts.');
     if (machine && table) throw usageError('--machine and --table exclude each other', 'Use one.');
@@ -69,10 +72,10 @@ export const programNew = defineCommand({
       given ?? (!machine && !table && !forTable && hasAssemblyScript(folder) ? 'as' : 'ts');
     if (machine && lang !== 'ts')
       throw usageError(`there is no template of a machine for --lang ${lang}`, 'Use --lang ts.');
-    if (table && lang !== 'ts' && lang !== 'js')
+    if (table && !['ts', 'js', 'python'].includes(lang))
       throw usageError(
         `there is no template of a table for --lang ${lang}`,
-        'Use --lang ts or js.',
+        'Use --lang ts, js or python.',
       );
     const kind = forTable ? 'step' : machine ? 'machine' : table ? 'table' : 'lines';
     const { recipe } = await beginProject(folder, lang as Language, kind).catch(
@@ -178,6 +181,10 @@ export const programTest = defineCommand({
       await writeTarget(file, tested.differing.found);
       kept.set(tested, file);
     }
+    if (project.recipe.language === 'python' && results.every(({ state }) => state === 'passed')) {
+      const sizes = results.map(({ tried }) => tried.at(-1)!.items);
+      results.push(await testLaws(sandboxed, cases[sizes.indexOf(Math.max(...sizes))]!, seed));
+    }
     const count = (state: TestedCase['state']): number =>
       results.filter((one) => one.state === state).length;
     const passed = count('passed');
@@ -186,7 +193,10 @@ export const programTest = defineCommand({
     const rest = unrun === 0 ? '' : `${unrun} could not run on this machine, `;
     const sum = `${passed} passed, ${failed} failed, ${rest}seed ${seed}`;
     const tests = results.map((one) => document(one, kept.get(one) ?? null));
-    const lines = results.map((one) => line(one, kept.get(one) ?? null));
+    const lines = results.flatMap((one) => [
+      line(one, kept.get(one) ?? null),
+      ...(one.details ?? []).map((text) => `      ${plainText(text, lengthMax)}`),
+    ]);
     const more = keep === null && results.some(isLong) ? [keepLine] : [];
     output.result({ seed, tests, failed, unrun }, [...lines, ...more, sum].join('\n'));
     if (failed > 0) return exitCodes.refuted;
@@ -226,11 +236,12 @@ const words = { passed: 'ok', failed: 'FAIL', unrun: '?' } as const;
 /** Maximum length of a name or a message. */
 const lengthMax = 2_000;
 
-function line({ name, state, fault, tried }: TestedCase, kept: string | null): string {
+function line({ name, state, fault, tried, statements }: TestedCase, kept: string | null): string {
   // File names are untrusted text.
   const start = `${words[state].padEnd(6)}${plainText(name, lengthMax)}: `;
   const where = kept === null ? '' : `; saved to ${plainText(kept, lengthMax)}`;
   if (fault !== null) return `${start}${plainText(fault, lengthMax)}${where}`;
+  if (statements !== undefined) return `${start}no counterexample in ${statements} statements`;
   if (tried.length === 0) return `${start}all answers are as expected`;
   const counts = tried.map(({ items, orders, smaller }) => {
     const what = `${items} ${smaller ? 'smaller ' : ''}${items === 1 ? 'item' : 'items'}`;

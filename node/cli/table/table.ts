@@ -6,7 +6,7 @@ import { adversaryDenominator, adversaryWords } from '../../../protocol/job/job.
 import { parseJson } from '../../../protocol/json.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { roundCountMax } from '../../../protocol/table/round-formats.ts';
-import { loadProgram } from '../../authoring/load-program.ts';
+import { loadStepProgram } from '../../authoring/load-program.ts';
 import type { AppliedBatch, ApplyProgress } from '../../client/tables/apply.ts';
 import { TableError } from '../../client/tables/error.ts';
 import { batchIn, rowsIn } from '../../client/tables/rows-file.ts';
@@ -48,7 +48,7 @@ const writers = {
 
 async function programOf(given: string, context: Context): Promise<Uint8Array | null> {
   if (given === 'none') return null;
-  return tableProgram(await loadProgram(given, context.resolvePath));
+  return tableProgram(await loadStepProgram(given, context.resolvePath));
 }
 
 async function writersOf(

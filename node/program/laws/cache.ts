@@ -16,7 +16,7 @@ import { nameBlob } from '../../storage/blob-files.ts';
 import type { InputOf, JobInput } from '../input.ts';
 import type { Program, SandboxedProgram } from '../program.ts';
 import { trackedFiles } from '../tracked-files.ts';
-import { type Check, checkLaws, quickBounds, quickRunCount } from './check.ts';
+import { type Check, checkLaws, quickBounds, quickLimits, quickRunCount } from './check.ts';
 import {
   type LawBlob,
   type LawReport,
@@ -138,8 +138,6 @@ function isOurs(name: string): boolean {
 
 // The check before a job, with a time limit.
 
-/** Timeout for the check before a job, in milliseconds; then the job continues untested. */
-export const checkMsMax = 3_000;
 /**
  * Additional milliseconds for shrinking a counterexample, because then the job is not submitted.
  */
@@ -152,8 +150,8 @@ export type LawStatus = {
   readonly report: LawReport;
   /** Null if the report came from the cache. */
   readonly check: Check | null;
-  /** Whether the check reached its time limit. */
-  readonly late: boolean;
+  /** The time limit in milliseconds, if the check reached it. */
+  readonly timedOutMs: number | null;
 };
 
 export type LawCheckParts = {
@@ -190,10 +188,11 @@ export async function lawsBefore(
   const job = { program: program.bytes, parameters: passed, signal };
   const isRefuted = narrow !== null && (await hasItems(input, job, narrow.input));
   const known = isRefuted ? narrow : await remembered.read(cid, passed);
-  if (known !== null) return { report: known, check: null, late: false };
+  if (known !== null) return { report: known, check: null, timedOutMs: null };
   const files = trackedFiles(shared);
   const late = deadline();
-  late.set(checkMsMax);
+  const { runs, bounds, msMax } = quickLimits(program);
+  late.set(msMax);
   let shrinkDeadline = Number.POSITIVE_INFINITY;
   const isSmallEnough = (): boolean => performance.now() >= shrinkDeadline;
   const broke = (): void => {
@@ -216,8 +215,8 @@ export async function lawsBefore(
     const seed = randomBytes(4).toString('hex');
     const settled = { ...subject, parameters: first.parameters };
     const check = await checkLaws(settled, first.items, {
-      runs: quickRunCount,
-      bounds: quickBounds,
+      runs,
+      bounds,
       seed,
       broke,
       isSmallEnough,
@@ -225,7 +224,7 @@ export async function lawsBefore(
     signal.throwIfAborted();
     const { report, blob } = check;
     if (blob !== null) await remembered.write(cid, passed, blob);
-    return { report, check, late: late.signal.aborted };
+    return { report, check, timedOutMs: late.signal.aborted ? msMax : null };
   } finally {
     late.clear();
     await files.removeAll();

@@ -22,11 +22,13 @@
 import { mark } from '../../../protocol/assert.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import type { Stream } from '../../../protocol/crypto/stream.ts';
+import { programForm } from '../../../protocol/input/form.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
 import { costTableVersion, rewriterVersion } from '../../../protocol/params.ts';
 import { nativeSha256 } from '../../crypto.ts';
 import { nameBlob } from '../../storage/blob-files.ts';
-import type { SandboxedProgram } from '../program.ts';
+import { isPythonProgram } from '../kind.ts';
+import type { Program, SandboxedProgram } from '../program.ts';
 import { tryEncodings } from './encoding.ts';
 import {
   drawnIndices,
@@ -35,6 +37,7 @@ import {
   type FailedOrigin,
   fillPool,
   type OriginPool,
+  roundingStatements,
   seededStream,
 } from './generate.ts';
 import { numberFault } from './numbers.ts';
@@ -121,6 +124,34 @@ export const quickBounds: CheckBounds = {
 };
 export const quickRunCount = 300;
 
+/** Python needs more fuel for an item than the other bounds give a call. */
+const pythonCallFuel = 2n ** 35n;
+
+/** The limits of a short check. After `msMax` milliseconds, a job continues untested. */
+export type QuickLimits = {
+  readonly runs: number;
+  readonly bounds: CheckBounds;
+  readonly msMax: number;
+};
+
+/** Every call of a Python program takes milliseconds, so its check has fewer calls and more time. */
+export function quickLimits(program: Program): QuickLimits {
+  if (!isPythonProgram(program)) return { runs: quickRunCount, bounds: quickBounds, msMax: 3_000 };
+  const bounds = {
+    ...quickBounds,
+    folds: 4,
+    doubled: 2,
+    shrunk: 30,
+    callFuel: pythonCallFuel,
+    fuel: 2n ** 40n,
+  };
+  return { runs: 64, bounds, msMax: 60_000 };
+}
+
+function defaultBounds(program: Program): CheckBounds {
+  return isPythonProgram(program) ? { ...fullBounds, callFuel: pythonCallFuel } : fullBounds;
+}
+
 /** The outcome of a check. */
 export type Check = {
   readonly report: LawReport;
@@ -151,7 +182,7 @@ export async function checkLaws(
   items: Items,
   options: CheckOptions,
 ): Promise<Check> {
-  const { seed, bounds = fullBounds } = options;
+  const { seed, bounds = defaultBounds(subject.program) } = options;
   const draw = seededStream(seed, 'pool');
   const places = items.places ?? drawnIndices(items.count, bounds.items, draw);
   const work = openWork(subject, items, bounds);
@@ -167,6 +198,7 @@ export async function checkLaws(
         { places, pool, runs: options.runs },
         seededStream(seed, 'noise'),
       )) ??
+      (await tryRounding(work, places, seededStream(seed, 'rounding'))) ??
       (await tryStatements(work, pool, options));
   } catch (error) {
     if (!(error instanceof Unrunnable)) throw error;
@@ -309,6 +341,24 @@ function refutes(
     held.kind === 'broken'
       ? isOfJob(found) || !isBeyondRange(held, statement)
       : oneSided && held.kind === 'one-sided' && isOfJob(statement);
+}
+
+/** Makes up for the few statements that a Python program has time for. */
+async function tryRounding(
+  work: CheckWork,
+  [first]: readonly number[],
+  draw: Stream,
+): Promise<Counterexample | null> {
+  const { program } = work.subject;
+  const item =
+    first !== undefined && isPythonProgram(program) ? await work.items.bytes(first) : null;
+  if (item === null) return null;
+  const statements = roundingStatements(item, programForm(program.bytes), draw);
+  for (let at = 0; at < statements.length && !work.enough(); at += batchCount) {
+    const broken = await judged(work, statements.slice(at, at + batchCount));
+    if (broken !== null) return broken;
+  }
+  return null;
 }
 
 async function tryStatements(

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { concatBytes } from '../../../protocol/bytes.ts';
 import { type Stream, stream } from '../../../protocol/crypto/stream.ts';
-import { programForm } from '../../../protocol/input/form.ts';
+import { type InputForm, programForm } from '../../../protocol/input/form.ts';
 import { titleBytes } from '../../../protocol/input/input.ts';
 import type { CutRule } from '../../../protocol/wasm/manifest.ts';
 import type { SandboxedProgram } from '../program.ts';
@@ -230,6 +230,26 @@ export function drawStatement(run: number, groups: OriginGroups, draw: Stream): 
     return agrees('canonical', [a, b, ...more], draw);
   }
   return place % 4 === 0 ? commutes(a, b) : associates(a, b, pickOrigin(pool, draw));
+}
+
+/**
+ * Statements over copies of an item's first lines that differ only in their decimal places. Such values
+ * have the same keys and magnitudes, so a sum of floats is found with far fewer calls than at random.
+ */
+export function roundingStatements(item: Uint8Array, form: InputForm, draw: Stream): Statement[] {
+  const header = item.subarray(0, titleBytes(item, form));
+  const text = Buffer.from(piecesOf(item.subarray(header.length))[0] ?? []).toString('latin1');
+  // Integers are often keys, so without decimals only the last number of each line changes.
+  const numbers = /\d\.\d/.test(text) ? /(?<=\d)\.\d+/g : /(?<=\d)(?=[^\d\n]*$)/gm;
+  if (text.search(numbers) < 0) return [];
+  const copies = Array.from({ length: 24 }, (): Origin => {
+    const copy = text.replace(numbers, () => `.${draw.below(10)}${1 + draw.below(9)}`);
+    return { kind: 'made', bytes: concatBytes(header, Buffer.from(copy, 'latin1')) };
+  });
+  return Array.from({ length: 48 }, () => {
+    const [a, b, c] = draw.shuffled(copies.length).map((at) => copies[at]!);
+    return associates(a!, b!, c!);
+  });
 }
 
 /** Selects items: the first, the last, and random ones in between. */

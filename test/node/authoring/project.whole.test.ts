@@ -72,7 +72,7 @@ describe('new', () => {
     const rust = await run('new', 'rusty', '--lang', 'cobol');
     expect([rust.exitCode, rust.err]).toEqual([
       2,
-      expect.stringMatching(/choices are ts, js, as, c/),
+      expect.stringMatching(/choices are ts, js, python, as, c/),
     ]);
     expect(readdirSync(directory)).toEqual(before);
     writeFileSync(join(directory, 'file'), 'mine');

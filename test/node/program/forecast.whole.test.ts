@@ -132,10 +132,13 @@ describe('laws that could not be tested', () => {
   const check = { blob: {}, notTried: ['the rest: this machine cannot run it (killed: no)'] };
   const job = { program: './my.wasm', input: ['/a file'], params: undefined };
   const told = (changes: object, word: object = {}): readonly string[] =>
-    untestedLines({ report: { ...report, ...changes }, check, late: false, ...word } as never, job);
+    untestedLines(
+      { report: { ...report, ...changes }, check, timedOutMs: null, ...word } as never,
+      job,
+    );
 
   test.each([
-    ['time', told({}, { late: true }), 'ends after 3 seconds'],
+    ['time', told({}, { timedOutMs: 3_000 }), 'ends after 3 seconds'],
     ['machine', told({}, { check: { ...check, blob: null } }), 'this machine cannot run it'],
     ['items', told({ pool: { ...values, items: 0 } }), 'no item that was tried gave a value'],
     [

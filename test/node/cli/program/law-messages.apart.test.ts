@@ -267,7 +267,7 @@ test('the warning for an untested program explains the effect of order and promi
   const tried = { commutative: 0, associative: 0, canonical: 0, identity: 0, order: 0, replay: 0 };
   const report = { bounds: quickBounds, tried, failedAlike: 0, pool };
   const job = { program: 'x', input: [], params: undefined };
-  const lines = untestedLines({ report, check: null, late: true } as never, job).join(' ');
+  const lines = untestedLines({ report, check: null, timedOutMs: 3_000 } as never, job).join(' ');
   expect(lines).toContain('that of this cut and its order alone');
   expect(lines).not.toContain('no result');
   expect(unlookedLine).toMatch(/^laws not checked \(--unchecked\)/);

@@ -1,0 +1,242 @@
+// Goal: Python programs run as files and as projects, explain their author's mistakes, and are rejected
+// if their combine depends on the order.
+// Method: the commands on a network of four. Each build takes seconds, so one program evaluates the
+// expressions in its parameters, and stands for many.
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { testLaws } from '../../node/authoring/laws-test.ts';
+import { runLocally } from '../../node/authoring/local-job.ts';
+import { openItems, sandboxProgram } from '../../node/authoring/workspace.ts';
+import { untestedLines } from '../../node/cli/job/print-laws.ts';
+import { runOn } from '../../node/cli/job/run.ts';
+import { programBench } from '../../node/cli/program/bench.ts';
+import { programBuild, programNew, programTest } from '../../node/cli/program/program.ts';
+import { machineProgram } from '../../node/program/admitted.ts';
+import { findFiles } from '../../node/program/find-files.ts';
+import { tableProgram } from '../../node/program/kind.ts';
+import { forgetful, lawsBefore } from '../../node/program/laws/cache.ts';
+import type { SandboxedProgram } from '../../node/program/program.ts';
+import { programFromRecipe } from '../../node/python/program.ts';
+import { programRecipe } from '../../node/python/recipe.ts';
+import { programInput } from '../../node/reader/program-input.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
+import { sameBytes, utf8 } from '../../protocol/bytes.ts';
+import { runWords } from '../support/cli/command-line.ts';
+
+const timeout = 300_000;
+const directory = mkdtempSync(join(tmpdir(), 'anwansi-python-programs-'));
+const at = (name: string): string => join(directory, name);
+const cleanUps: (() => unknown)[] = [];
+afterAll(async () => {
+  for (const cleanUp of cleanUps.reverse()) await cleanUp();
+  rmSync(directory, { recursive: true });
+});
+
+function put(name: string, text: string): string {
+  mkdirSync(dirname(at(name)), { recursive: true });
+  writeFileSync(at(name), text);
+  return at(name);
+}
+
+let network: Embedded | undefined;
+const run = runOn(async () => {
+  const settings = { seats: 4, faulty: 0, fault: null, readable: [], unchecked: true };
+  network ??= await startEmbedded({ ...settings, nonce: randomBytes(32) });
+  return { ...network, stop: async () => {} };
+});
+cleanUps.push(() => network?.stop());
+
+const anwansi = (line: string, ...more: string[]) =>
+  runWords(
+    [run, programNew, programBuild, programTest, programBench],
+    [...line.split(' '), ...more],
+    { directory },
+  );
+
+// The name of the file is not that of a module, and its sibling hides a preloaded one.
+put('statistics.py', 'def fail(x):\n    return 1 / x\n');
+put(
+  'any-program.py',
+  `import statistics
+from collections import Counter
+from decimal import MAX_PREC, Decimal, localcontext
+
+def map(rows, parameters):
+    print("not part of the result")
+    return [parameters.get("combine"), eval(parameters["map"], globals() | locals())]
+
+def combine(first, second):
+    (how, a), (_, b) = first, second
+    with localcontext(prec=MAX_PREC):
+        return None if how is None else [how, eval(how)]
+
+def render(value):
+    return value[1]
+
+if __name__ == "__main__":
+    raise SystemExit
+`,
+);
+// These amounts add up exactly, so only generated values show that floats are rounded.
+const amounts = put('amounts.csv', 'site,amount\nnorth,10.5\nsouth,20\nnorth,0.25\n');
+const floats = 'sum(float(row["amount"]) for row in rows)';
+
+describe('in the sandbox', { timeout }, () => {
+  let opened: SandboxedProgram;
+  beforeAll(async () => {
+    const { signal } = new AbortController();
+    const onExit = (cleanUp: () => unknown): void => void cleanUps.push(cleanUp);
+    opened = await sandboxProgram({ signal, resolvePath: at, onExit }, 'any-program.py', '');
+  }, timeout);
+
+  async function resultOf(map: string, input = amounts): Promise<string> {
+    const parameters = utf8(JSON.stringify({ map }));
+    const { sandboxed, items } = await openItems({ ...opened, parameters }, input);
+    const job = await runLocally(sandboxed, items, '1');
+    return job.kind === 'done' ? Buffer.from(job.result).toString() : JSON.stringify(job);
+  }
+
+  async function preflight(map: string, combine?: string) {
+    const { program } = opened;
+    const input = await programInput(program.bytes, await findFiles([amounts]));
+    const parameters = JSON.stringify({ map, combine });
+    return (await lawsBefore(
+      { program, parameters, input },
+      { ...opened, remembered: forgetful },
+    ))!;
+  }
+
+  const asTest = (map: string, combine?: string) => {
+    const parameters = JSON.stringify({ map, combine });
+    return testLaws(opened, { name: '', inputPath: amounts, parameters, expected: null }, '1');
+  };
+
+  test('rows have the cells of the file', async () => {
+    const input = put('cells.csv', 'name,n\n"a\tb\nc",1\nC:\\new\\\\t,\né\u2028😀,3\n');
+    expect(JSON.parse(await resultOf('rows', input))).toEqual([
+      { name: 'a\tb\nc', n: '1' },
+      { name: 'C:\\new\\\\t', n: '' },
+      { name: 'é\u2028😀', n: '3' },
+    ]);
+  });
+
+  test.each([
+    ['{"b": (1, -0.0), 10: None, 9: Counter("aa")}', '{"10":null,"9":{"a":2},"b":[1,0.0]}'],
+    ['[2**70, "é", chr(0xd800)]', '[1180591620717411303424,"é","\\ud800"]'],
+    ['"text"', 'text'],
+  ])('the value %s is canonical', async (map, expected) => {
+    expect((await resultOf(map)).replace(/\s/g, '')).toBe(expected);
+  });
+
+  test.each([
+    ['{"a": [{1}]}', /map returned a value of type set at \[1]\['a']\[0].*sorted/],
+    ['Decimal(1)', /type Decimal.*cents/],
+    ['float("nan")', /returned nan.*finite/],
+    ['{(1, 2): 3}', /a key of type tuple/],
+    ['{1: 1, "1": 2}', /two keys/],
+    ['rows.append(rows) or rows', /contains itself/],
+    ['None', /render returned None/],
+    [
+      'statistics.fail(0)',
+      /any-program\.py.*line 7.*statistics\.py.*line 2.*1 \/ x.*ZeroDivisionError/,
+    ],
+  ])('the value %s is explained', async (map, expected) => {
+    expect(await resultOf(map)).toMatch(expected);
+  });
+
+  test.each([
+    ['keeping the first value', 'rows[0]["site"]', 'a', 'commutative'],
+    ['a sum of floats', floats, 'a + b', 'associative|canonical'],
+    ['a mean of means', floats, '(a + b) / 2', 'associative|canonical'],
+  ])('%s breaks a law', async (_, map, combine, law) => {
+    expect((await preflight(map, combine)).report.verdict).toBe('refuted');
+    expect(await asTest(map, combine)).toMatchObject({
+      state: 'failed',
+      fault: expect.stringMatching(law),
+    });
+  });
+
+  test('an exact sum of decimals passes, even if its items are expensive', async () => {
+    const map = 'str(Decimal(rows[0]["amount"]) + 0 * sum(range(10**6 * (len(rows) == 3))))';
+    const { report } = await preflight(map, 'str(Decimal(a) + Decimal(b))');
+    expect([report.verdict, report.pool.items]).toEqual(['none-found', 1]);
+    expect(Math.min(report.tried.commutative, report.tried.associative)).toBeGreaterThan(15);
+  });
+
+  test('a check that could combine nothing says so', async () => {
+    const status = await preflight('1 / 0');
+    const [line] = untestedLines(status, { program: 'x.py', input: [], params: undefined });
+    expect([status.report.verdict, line]).toEqual([
+      'untested',
+      expect.stringMatching(/^not tested.*no item/),
+    ]);
+    // This combine fails for all values.
+    expect(await asTest('1')).toMatchObject({
+      state: 'unrun',
+      fault: expect.stringContaining('not tested'),
+    });
+  });
+
+  test('tables and machines refuse the built program', () => {
+    for (const use of [tableProgram, machineProgram])
+      expect(() => use(opened.program)).toThrow(/written in Python/);
+  });
+});
+
+describe('the commands', { timeout }, () => {
+  test('run the example of the tutorial on a folder with several items', async () => {
+    const page = readFileSync(new URL('../../docs/programming.md', import.meta.url), 'utf8');
+    put('totals.py', page.split('```python totals.py\n')[1]!.split('```')[0]!);
+    put('sales/a.csv', `site,amount,note\n${`north,0.10,${'x'.repeat(500)}\n`.repeat(3_000)}`);
+    put('sales/b.csv', 'amount,site,note\n20,south,\n');
+    const { document, err } = await anwansi('run totals.py --input sales/ --json -v');
+    expect(document.data?.result.text, err).toBe('north 300.00\nsouth 20.00');
+    expect(document.data.work.items).toBeGreaterThan(1);
+    expect(err).toContain('laws: no counterexample');
+  });
+
+  test('do not submit a sum of floats', async () => {
+    const parameters = JSON.stringify({ map: floats, combine: 'a + b' });
+    const { exitCode, err } = await anwansi(
+      'run any-program.py --input amounts.csv --params',
+      parameters,
+    );
+    expect([exitCode, err]).toEqual([4, expect.stringContaining('breaks a law')]);
+  });
+
+  test('say that the laws were not tested if no combine succeeded', async () => {
+    const { out, err } = await anwansi(
+      'run any-program.py --input amounts.csv --params {"map":"7"}',
+    );
+    expect([out.trim(), err]).toEqual(['7', expect.stringMatching(/not tested.*no two values/)]);
+  });
+
+  test.each(['statuses', 'sums --table'])(
+    'create, build and test the project %s',
+    async (words) => {
+      const [name] = words.split(' ');
+      await anwansi(`program new ${words} --lang python`);
+      const built = await anwansi(`program build ${name}`);
+      const { exitCode, out } = await anwansi(`program test ${name} --seed 1`);
+      expect([exitCode, out], built.err).toEqual([
+        0,
+        expect.stringMatching(/ok +the laws of combine: no counterexample in \d{2,}/),
+      ]);
+      const program = new Uint8Array(readFileSync(at(`${name}/${name}.wasm`)));
+      expect(sameBytes(await programFromRecipe(programRecipe(program)!), program)).toBe(true);
+    },
+  );
+
+  test('report a syntax error with its line', async () => {
+    put('broken.py', 'combine = max\ndef map(text)\n    return 1\n');
+    const { exitCode, err } = await anwansi('program bench broken.py --input amounts.csv');
+    expect([exitCode, err]).toEqual([2, expect.stringMatching(/broken\.py.*line 2/s)]);
+  });
+
+  test.each(['--machine', '--for-table'])('refuse a new Python project with %s', async (flag) => {
+    expect((await anwansi(`program new step --lang python ${flag}`)).err).toContain('PROGRAM_KIND');
+  });
+});
