@@ -6,11 +6,14 @@ import { linesOfFile, titleBytes } from '../../protocol/input/input.ts';
 import type { FailureClass } from '../interfaces.ts';
 import type { FailingLines } from './failure.ts';
 import type { SandboxedProgram } from './program.ts';
+import { splitReport } from './traceback.ts';
 
 export type FailedItem = {
   /** Path of the item's file. Items end at line boundaries. */
   readonly path: string;
   readonly class: FailureClass;
+  /** The sandbox's report. If it has a traceback, a part must fail with the same exception. */
+  readonly said?: string | null;
   /** Fuel limit of the run. */
   readonly fuel: bigint;
   /** The input line at which the item starts, counted from 1; null if unknown. */
@@ -73,13 +76,15 @@ export async function failingLines(
 /** Whether a part fails in the same way as the whole item; null if this computer could not run it. */
 async function failsAlike(
   { executor, programPath, parameters, signal }: SandboxedProgram,
-  { path, class: failure, fuel }: FailedItem,
+  { path, class: failure, fuel, said }: FailedItem,
 ): Promise<boolean | null> {
   const items = [{ kind: 'file', path } as const];
   const limits = { item: fuel, combine: fuel };
   const run = { programPath, parameters, items, plan: [0], fuel: limits };
   const outcome = await executor.runSubtask(run, signal);
-  return outcome.kind === 'local' ? null : placeStates[outcome.states[0]!] === failure;
+  if (outcome.kind === 'local') return null;
+  const [expected, found] = [said, outcome.said].map((one) => splitReport(one ?? '').lines.at(-1));
+  return placeStates[outcome.states[0]!] === failure && found === expected;
 }
 
 type Run = { readonly first: number; readonly end: number; readonly least: boolean };

@@ -273,12 +273,12 @@ async function findLines(sandboxed: SandboxedProgram, items: JobItems, measured:
 export async function linesOf(
   sandboxed: SandboxedProgram,
   { source, line }: JobItems,
-  { index, class: failure, fuel }: Pick<MeasuredItem, 'index' | 'class' | 'fuel'>,
+  { index, class: failure, fuel, said }: Pick<MeasuredItem, 'index' | 'class' | 'fuel' | 'said'>,
 ): Promise<FailingLines | null> {
   const found = await source(index);
   const hasLines = sandboxed.program.manifest.cut.kind === 'lines';
   if (!hasLines || failure === null || found.kind !== 'file') return null;
-  const item = { path: found.path, class: failure, fuel, line: line?.(index) ?? null };
+  const item = { path: found.path, class: failure, fuel, said, line: line?.(index) ?? null };
   return failingLines(sandboxed, item);
 }
 

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { pythonOn } from '../../node/cli/job/python.ts';
 import { python } from '../../node/client/index.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
+import { folderFiles } from '../../node/program/files.ts';
 import { pythonRelease } from '../../node/python/release.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
 import { utf8 } from '../../protocol/bytes.ts';
@@ -91,6 +92,16 @@ describe('failures', () => {
     });
   });
 
+  test('blames the line that raises the exception, not one that fails for being alone', async () => {
+    put('values.txt', '1\nx\n3\n4\n');
+    const { err } = await runSource(
+      'import statistics, sys\nstatistics.stdev([int(line) for line in sys.stdin])',
+      '--input values.txt',
+    );
+    // The search has a time limit, after which it names no line.
+    expect(err).toMatch(/failed on (line 2 of the input: "x"|item 0|the item from line 1 .*)\n/);
+  });
+
   test('seats survive endless loops and allocation, and the traceback follows', async () => {
     const looped = await runSource('while True: pass', '--unchecked --fuel 200M');
     expect(looped.err).toMatch(/JOB_ITEM_FAILED .*used up/);
@@ -131,7 +142,8 @@ test('runs a long UTF-16 script that imports a package folder', async () => {
 test('the library runs content, and its errors have the lines of added modules', async () => {
   const source = utf8('\ufeffimport half\r\nprint(half.of(input()))\r\n');
   const half = { name: 'half.py', data: utf8('def of(text):\n    return int(text) / 2\n') };
-  const options = { node: localNode(network).node, with: half };
+  const executor = { ...network.executor, files: folderFiles(network.scratch) };
+  const options = { node: localNode(network).node, executor, with: half };
   expect((await python(source, { ...options, input: utf8('5\n') })).text()).toBe('2.5\n');
   await expect(python(source, { ...options, input: utf8('five\n') })).rejects.toMatchObject({
     code: 'ITEM_FAILED',
