@@ -83,8 +83,8 @@ async function failsAlike(
   const run = { programPath, parameters, items, plan: [0], fuel: limits };
   const outcome = await executor.runSubtask(run, signal);
   if (outcome.kind === 'local') return null;
-  const [expected, found] = [said, outcome.said].map((one) => splitReport(one ?? '').lines.at(-1));
-  return placeStates[outcome.states[0]!] === failure && found === expected;
+  const exception = (report?: string | null) => splitReport(report ?? '').lines.at(-1);
+  return placeStates[outcome.states[0]!] === failure && exception(outcome.said) === exception(said);
 }
 
 type Run = { readonly first: number; readonly end: number; readonly least: boolean };

@@ -9,7 +9,7 @@ import { summedBytes } from './kept-outputs.ts';
 import { shownBytes, wholeLetters } from './laws/property.ts';
 import type { Measured, MeasuredItem } from './measure.ts';
 import { programOutput } from './output.ts';
-import { splitReport } from './traceback.ts';
+import { withTraceback } from './traceback.ts';
 
 const codes = {
   item: 'ITEM_FAILED',
@@ -102,10 +102,7 @@ export function openEnds(
 
 /** Describes a failure, without a final period. A traceback follows on its own lines. */
 export function foreseenSentence(failure: PredictedFailure, ending = ''): string {
-  const { summary, lines } = splitReport(failure.said ?? '');
-  return [failureLine(failure, summary === '' ? '' : ` (${summary})`) + ending, ...lines].join(
-    '\n',
-  );
+  return withTraceback(failure.said, (said) => failureLine(failure, said && ` (${said})`) + ending);
 }
 
 function failureLine(failure: PredictedFailure, said: string): string {

@@ -11,3 +11,9 @@ export function splitReport(said: string): {
   const [summary = '', ...lines] = said.split(lineMark);
   return { summary: lines.length === 0 ? summary : summary.replace(/[: ]+$/, ''), lines };
 }
+
+/** Puts a report into a sentence. A traceback follows the sentence on its own lines. */
+export function withTraceback(said: string | null, sentence: (summary: string) => string): string {
+  const { summary, lines } = splitReport(said ?? '');
+  return [sentence(summary), ...lines].join('\n');
+}

@@ -38,6 +38,7 @@ import type { Measured } from '../../program/measure.ts';
 import { type PaidTerms, paidFields } from '../../program/paid-combines.ts';
 import { foreseenFailures, foreseenSentence, openEnds } from '../../program/predict-failure.ts';
 import type { Program } from '../../program/program.ts';
+import { withTraceback } from '../../program/traceback.ts';
 import { type CliError, type ExitCode, exitCodes } from '../frame/error.ts';
 import {
   closerLine,
@@ -80,7 +81,8 @@ export function unrenderableJob(
 ): CliError {
   const code = 'RESULT_UNRENDERABLE';
   const { message: what, hint } = unrenderableWords(fold, job);
-  const message = trapOf(reason) !== null ? `${what} (${reason})` : what;
+  const message =
+    trapOf(reason) !== null ? withTraceback(reason, (said) => `${what} (${said})`) : what;
   return failureError({ code, message, lines: [hint], isPaid: true }, explanation);
 }
 

@@ -6,6 +6,7 @@ import { type Bench, benchProgram, type Spread } from '../../authoring/bench.ts'
 import { sandboxProgram } from '../../authoring/workspace.ts';
 import { formatFuel } from '../../program/fuel.ts';
 import { itemText, linesText } from '../../program/predict-failure.ts';
+import { withTraceback } from '../../program/traceback.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { fuelLimitsOf, fuelOptions, programArgument } from '../frame/options.ts';
@@ -204,10 +205,14 @@ function failedItems(bench: Bench): readonly string[] {
   const isPredicted = (index: number): boolean =>
     predicted?.what === 'item' && predicted.item === index;
   const failed = benched.filter((item) => item.class !== null && !isPredicted(item.index));
-  const shown = failed.slice(0, failedShownMax).map((item) => {
-    const said = item.said === null ? '' : `: ${item.said}`;
-    return `${itemText(item)} ${item.class}${said}${linesText(item.lines)}`;
-  });
+  const shown = failed
+    .slice(0, failedShownMax)
+    .map((item) =>
+      withTraceback(
+        item.said,
+        (said) => `${itemText(item)} ${item.class}${said && `: ${said}`}${linesText(item.lines)}`,
+      ),
+    );
   const left = failed.length - failedShownMax;
   const more = left > 0 ? [`${left} more of the ${benched.length} items that were run`] : [];
   return [...shown, ...more, ...(unrun === null ? [] : [`the rest: ${unrun}`])];

@@ -12,6 +12,7 @@ import { abortable } from '../../async.ts';
 import { threadExecutor } from '../../executor/thread.ts';
 import { checkLimits, type FuelLimits, fuelNames } from '../../program/fuel.ts';
 import { invalidOptions, JobError, type JobErrorDetail } from '../../program/job-error.ts';
+import { withTraceback } from '../../program/traceback.ts';
 import { trackedFiles } from '../../program/tracked-files.ts';
 import type { EngineWork } from './arrangement.ts';
 import type { EngineContext, Explanation, JobWork } from './engine.ts';
@@ -361,7 +362,10 @@ function verifiedOf(outcome: FollowedOutcome): Verified {
 type Description = NonNullable<Explanation['instead']>;
 
 function unrenderable(reason: string | null): Description {
-  const message = `the program cannot fold or render the result${reason === null ? '' : `: ${reason}`}`;
+  const message = withTraceback(
+    reason,
+    (said) => `the program cannot fold or render the result${said && `: ${said}`}`,
+  );
   return { code: 'RESULT_UNRENDERABLE', message };
 }
 

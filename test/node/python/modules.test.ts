@@ -1,4 +1,4 @@
-// Goal: sources are decoded as editors save them, and wheels unpack to safe, pure-Python files or are refused.
+// Goal: sources are decoded as editors save them, and wheels give safe, pure-Python files or are refused.
 // Method: build files and wheels in memory, and damage them at random.
 import fc from 'fast-check';
 import { zipSync } from 'fflate';
@@ -36,7 +36,7 @@ test('decodes byte-order marks, line endings and coding comments', () => {
     expect(sourceText(utf8(`# coding: ${coding}`.padEnd(40))), coding).toBeNull();
 });
 
-test('unpacks modules and metadata, without bytecode and scripts', async () => {
+test('extracts modules and metadata, without bytecode and scripts', async () => {
   const packed = wheel(
     'a/B.py',
     'a/b.py',

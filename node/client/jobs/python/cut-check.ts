@@ -57,9 +57,11 @@ export function statisticIn(output: string, input: string): string | null {
 export function firstDifference(a: string, b: string): readonly [string, string] | null {
   // The odd elements are floats.
   const split = (text: string): string[] => text.split(/((?<!\d)\d+\.\d+(?:e[-+]?\d+)?)/);
-  const [left, right] = [split(a), split(b)];
+  const left = split(a);
+  const right = split(b);
   for (let at = 0; at < Math.max(left.length, right.length); at++) {
-    const [x = '', y = ''] = [left[at], right[at]];
+    const x = left[at] ?? '';
+    const y = right[at] ?? '';
     if (x === y || (at % 2 === 1 && x && y && Math.abs(+x - +y) <= roundingErrorMax * +x)) continue;
     let same = 0;
     while (x[same] === y[same]) same++;
@@ -70,7 +72,8 @@ export function firstDifference(a: string, b: string): readonly [string, string]
 }
 
 function excerpt(text: string, at: number): string {
-  const [start, end] = [Math.max(0, at - shownLength), at + shownLength];
+  const start = Math.max(0, at - shownLength);
+  const end = at + shownLength;
   const shown = oneLine(text.slice(start, end).trim().replace(/\r?\n/g, '\\n'));
   return `${start > 0 ? '…' : ''}${shown}${end < text.length ? '…' : ''}`;
 }
