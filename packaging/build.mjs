@@ -66,6 +66,7 @@ async function build() {
   const tsc = [compiler, '-p', at('packaging/tsconfig.json')];
   execFileSync(process.execPath, tsc, { stdio: 'inherit' });
   const isRead = (path) =>
+    path !== at('programs/python/pins.ts') &&
     !['', 'wasi/', 'outputs/', 'python/'].some(
       (folder) => path === at(`programs/${folder}build.ts`),
     );

@@ -25,11 +25,11 @@ import { addedFolder, pythonRelease } from './release.ts';
 
 export const commandName = 'python';
 
-export type ScriptSetting = Required<Omit<CommandSetting, 'name' | 'linker'>>;
+export type LinkedSetting = Required<Omit<CommandSetting, 'name' | 'linker'>>;
 
 /** Everything in the program of a script besides the engine. The source is in the job's parameters. */
 export type ScriptParts = {
-  readonly setting: ScriptSetting;
+  readonly setting: LinkedSetting;
   /** Whether the keeper of output files is linked in. */
   readonly isKept: boolean;
   /** The files of `--file`. */
@@ -152,7 +152,7 @@ export function tailOf({ bytes, settingBytes }: LinkedScript): Uint8Array {
   return bytes.subarray(data.end - settingBytes);
 }
 
-const plainSetting: ScriptSetting = {
+const plainSetting: LinkedSetting = {
   combine: 'concat',
   cut: 'lines',
   memoryMiB: 256,
@@ -162,7 +162,7 @@ const plainSetting: ScriptSetting = {
   decompress: false,
 };
 
-function withoutFiles(setting: Partial<ScriptSetting>, isKept = false): ScriptParts {
+function withoutFiles(setting: Partial<LinkedSetting>, isKept = false): ScriptParts {
   return { setting: { ...plainSetting, ...setting }, isKept, files: [], added: [], bytecode: [] };
 }
 
@@ -199,7 +199,7 @@ export function withEngine(standIn: LinkedScript, example: Uint8Array): Uint8Arr
   return joinBytes([moduleMagic, ...sections, tail.subarray(settingBytes)]);
 }
 
-export function scriptSetting(setting: CommandSetting): ScriptSetting {
+export function scriptSetting(setting: CommandSetting): LinkedSetting {
   const { combine, cut, memoryMiB, okStatuses, extension } = setting;
   const { header = false, decompress = false } = setting;
   return { combine, cut, memoryMiB, okStatuses, extension, header, decompress };

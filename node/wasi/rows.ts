@@ -1,6 +1,6 @@
 /** Describes the command that a receipt's job ran, for `verify` and the web pages. */
 import { oneLine, shellWord } from '../text.ts';
-import { type CommandOrigin, commandCall, programOrigin } from './origin.ts';
+import { type CommandSetting, commandCall, programOrigin } from './origin.ts';
 
 export type CommandRow = {
   readonly name: 'command';
@@ -18,9 +18,11 @@ const itemWords = {
 
 const shown = (word: string): string => oneLine(shellWord(word));
 
-function optionWords(origin: CommandOrigin): string {
-  const { combine, okStatuses, extension, memoryMiB, header, decompress } = origin;
+/** How often a command ran, and with which options. */
+export function settingWords(setting: Omit<CommandSetting, 'name'>): string {
+  const { combine, okStatuses, extension, memoryMiB, header, decompress } = setting;
   return [
+    `${itemWords[setting.cut]};`,
     `--combine ${combine} --ok-status ${okStatuses.join()} --memory ${memoryMiB}M`,
     ...(extension === '' ? [] : [`--extension ${shown(extension)}`]),
     ...(header ? ['--header'] : []),
@@ -41,10 +43,7 @@ export function commandRows(
   if (origin === null) return null;
   const call = commandCall(parameters, origin);
   const doubtful = copies.program === null;
-  const details = [
-    `${itemWords[origin.cut]}; ${optionWords(origin)}`,
-    `module with the SHA-256 ${origin.module}`,
-  ];
+  const details = [settingWords(origin), `module with the SHA-256 ${origin.module}`];
   if (call === null) {
     const given = oneLine(new TextDecoder().decode(parameters));
     const text =

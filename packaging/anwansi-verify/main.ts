@@ -39,13 +39,13 @@ It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
 
   --trust FILE|dev  Trust file with the network and your policy; dev for a development network.
   --input PATH      Your copy of the input: files, folders or patterns, after the receipt.
-  --program FILE    Your copy of the built program, or its folder; the job must have run it.
-                    Needed for a program above 4 MiB, which a receipt only names.
-  --file PATH       Your copy of a file that \`exec --file\` linked into the command. Can be repeated.
+  --program FILE    Your copy of the built program, its folder, or a Python script; the job must have run it.
+                    Needed for a program above 4 MiB that the receipt only names.
+  --file PATH       Your copy of a file that the job was given with --file or --with. Can be repeated.
   --table FILE      The file RECEIPT.table; the job must have run on these versions of tables.
   --rows FILE       With --table, what \`table export\` wrote of a table. Can be repeated.
   --out FILE        Output file for the verified result; a folder if it consists of files.
-  --source FILE     Output file for the source inside a JavaScript program.
+  --source FILE     Output file for the source of a Python script or a JavaScript program.
   -v, --verbose     Print every check.
   --json            Print one JSON document.
   --version         Show the version.

@@ -1,11 +1,15 @@
 /** Classifies the files that a reader drops on the page as copies for the verifier. */
+
 import { isExportStart, isSideFile } from '../../node/client/tables/input.ts';
 import { type CopyRole, fileKindOf, fileKinds } from '../../node/client/verify/kinds.ts';
 import { moduleSource } from '../../node/client/verify/program.ts';
 import type { VerifyRequest } from '../../node/client/verify/request.ts';
 import { type InputFile, memoryFile } from '../../node/program/input.ts';
+import { envelopeKind, readEnvelope, withoutEnvelope } from '../../node/python/receipt/envelope.ts';
+import { readScriptRecipe } from '../../node/python/receipt/receipt.ts';
+import { commandName } from '../../node/python/script-layout.ts';
 import { moduleBytesMax } from '../../node/wasi/module.ts';
-import { programOrigin } from '../../node/wasi/origin.ts';
+import { commandCall, programOrigin } from '../../node/wasi/origin.ts';
 import { sameBytes } from '../../protocol/bytes.ts';
 import { claimedJob } from '../../protocol/receipt/job/bundle.ts';
 import { moduleMagic } from '../../protocol/wasm/sections.ts';
@@ -33,10 +37,13 @@ export async function roleOf(
   const start = await bytesOf(file.slice(0, 4_096));
   if (sameBytes(start.subarray(0, moduleMagic.length), moduleMagic)) {
     if (file.size > moduleBytesMax) return null;
+    const bare = withoutEnvelope(proof);
     const isNamed =
-      claimedJob(proof)?.lacking && claimedJob(proof, [await bytesOf(file)])!.lacking === null;
+      claimedJob(bare)?.lacking && claimedJob(bare, [await bytesOf(file)])!.lacking === null;
     return isNamed && chosen === undefined ? 'supplied' : 'program';
   }
+  if (envelopeKind(proof) !== null && (chosen === 'program' || /\.(py|whl)$/.test(file.name)))
+    return chosen ?? ((await linkedNames(proof, earlier)).includes(file.name) ? 'file' : 'program');
   if (chosen === 'program') return null;
   if (isSideFile(start)) return 'table';
   const hasTable = earlier.some(({ role }) => role === 'table');
@@ -53,8 +60,17 @@ export async function linkedNames(
 ): Promise<readonly string[]> {
   const supplied = earlier.find(({ role }) => role === 'supplied');
   const program = supplied ? await bytesOf(supplied.file) : claimedJob(proof)?.program;
-  const linked = (program && programOrigin(program)?.files) ?? [];
+  const recipe = readScriptRecipe(readEnvelope(proof)?.value?.recipe ?? new Uint8Array());
+  const linked = recipe
+    ? [...recipe.files, ...recipe.added.filter(({ name }) => name !== scriptName(proof))]
+    : ((program && programOrigin(program)?.files) ?? []);
   return linked.map(({ name }) => name.split('/').at(-1)!);
+}
+
+/** A long script is among the added files, but the reader compares it as the program. */
+function scriptName(proof: Uint8Array): string | undefined {
+  const { parameters = new Uint8Array() } = claimedJob(withoutEnvelope(proof)) ?? {};
+  return commandCall(parameters, { name: commandName })?.args[1];
 }
 
 /** Whether a file of this kind can be compared with a copy in that role. */

@@ -117,19 +117,28 @@ const checkWords = 'To check a folder, save the result, and run sha256sum -c wit
 
 function factsView(facts: readonly Fact[], job: JobReport | null, howToGive: string): HTMLElement {
   const id = job?.audit.jobId ? [{ name: 'job', text: hex(job.audit.jobId) }] : [];
-  const cells = [...facts, ...id].flatMap(({ name, text, details = [], doubtful, give }: Fact) => [
-    element('dt', {}, capitalized(name)),
-    element(
-      'dd',
-      {},
+  const cells = [...facts, ...id].flatMap(
+    ({ name, text, details = [], lines, doubtful, give }: Fact) => [
+      element('dt', {}, capitalized(name)),
       element(
-        'span',
-        { className: doubtful === true ? 'doubtful' : '' },
-        visible(give === undefined ? text : `${text}; ${howToGive}`),
+        'dd',
+        {},
+        element(
+          'span',
+          { className: doubtful === true ? 'doubtful' : '' },
+          visible(give === undefined ? text : `${text}; ${howToGive}`),
+        ),
+        ...details.map((one) => element('div', { className: name === 'query' ? '' : 'hint' }, one)),
+        lines === undefined
+          ? null
+          : element(
+              'pre',
+              { className: 'source' },
+              ...lines.map((line) => element('div', {}, `${line}\n`)),
+            ),
       ),
-      ...details.map((one) => element('div', { className: name === 'query' ? '' : 'hint' }, one)),
-    ),
-  ]);
+    ],
+  );
   const view = section(
     job === null ? 'What it shows' : 'What was asked',
     element('dl', {}, ...cells),

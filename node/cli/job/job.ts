@@ -5,6 +5,7 @@ import type { Client, JobEvent, JobView } from '../../client/http/http.ts';
 import { retryStreamWhileDown } from '../../client/http/retry.ts';
 import { isEnd, seenJob } from '../../client/jobs/gateway.ts';
 import { refusePrefix } from '../../client/jobs/outputs.ts';
+import { receiptFiles } from '../../client/jobs/receipt-file.ts';
 import { resultDocument } from '../../client/verify/document.ts';
 import { hasFiles } from '../../program/output.ts';
 import { plainText } from '../../text.ts';
@@ -299,17 +300,18 @@ export const jobReceipt = defineCommand({
       const id = await findJob(client, values.job, signal);
       const audited = await auditRemote(client, id, values.trust, context);
       const { receipt, audit, trust } = audited;
+      const files = await receiptFiles(receipt, audit.receipt?.program);
       // A receipt that does not verify is saved too, because it is evidence.
-      await writeTarget(out, receipt);
-      await saveProgram(out, audit);
+      await writeTarget(out, files.receipt);
+      await saveProgram(out, files);
       checkVerified(audited, out);
       tellCertainty(audit, output);
-      const again = verifyLine(out, trustWord(trust, values.trust), audit);
+      const again = verifyLine(out, trustWord(trust, values.trust), files);
       output.note(`check it offline: ${again}`);
       const document = {
         job: id,
         verdict: 'verified',
-        receipt: { file: out, bytes: receipt.length },
+        receipt: { file: out, bytes: files.receipt.length },
       };
       output.result(document, `receipt ${out}`);
       return undefined;

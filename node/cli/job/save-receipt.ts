@@ -1,9 +1,11 @@
 /** Saves the receipt of a job command, and prints how the pipeline ended. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import { formatRatio } from '../../../protocol/ratio.ts';
 import type { Explanation } from '../../client/jobs/engine.ts';
 import type { PipelineOutcome } from '../../client/jobs/pipeline.ts';
 import type { JobPlan } from '../../client/jobs/plan.ts';
+import { receiptFiles } from '../../client/jobs/receipt-file.ts';
 import type { VerifiedBundle } from '../../client/jobs/since.ts';
 import type { StageError } from '../../client/jobs/stage-error.ts';
 import type { EndedJob } from '../../client/jobs/submit.ts';
@@ -119,8 +121,9 @@ async function printEnded(
   const { url } = connection;
   const receiptFile = receiptFileOf(plan, id, values, context);
   let tables: string | null = null;
-  const saving = writeTarget(receiptFile, audited.receipt).then(async () => {
-    await saveProgram(receiptFile, audited.audit);
+  const files = await receiptFiles(audited.receipt, audited.audit.receipt?.program);
+  const saving = writeTarget(receiptFile, files.receipt).then(async () => {
+    await saveProgram(receiptFile, files);
     tables = await saveTables(plan, receiptFile);
   });
   const again =
@@ -130,9 +133,10 @@ async function printEnded(
         ? 'Its network ended with this command: run the job again for a receipt.'
         : `The node has it: anwansi job receipt ${hex(id)} --out FILE --api ${url}`;
   const unkept = await failureOf(saving, again);
-  const verify = verifyLine(receiptFile, trustWord(connection.trust, values.trust), audited.audit);
+  const verify = verifyLine(receiptFile, trustWord(connection.trust, values.trust), files);
   const verifying = tables === null ? verify : `${verify} --table ${tables}`;
-  const job = finishedJob({ ...ended, audited }, connection, plan.explain && explanation);
+  const saved = { ...audited, receipt: files.receipt };
+  const job = finishedJob({ ...ended, audited: saved }, connection, plan.explain && explanation);
   const outFile = values.out ?? null;
   return tellRun(
     job,
@@ -178,7 +182,7 @@ async function printStopped(
     const unsaved = await failureOf(writeTarget(path, receipt), '');
     if (unsaved === null) {
       file = path;
-      const verify = verifyLine(path, trustWord(connection.trust, values.trust), job.audit);
+      const verify = verifyLine(path, trustWord(connection.trust, values.trust), { receipt });
       output.note(`receipt ${path}, of the stage that failed; verify it offline: ${verify}`);
     } else output.warn(unsaved.message);
   }
@@ -198,7 +202,7 @@ async function printBundle(
   if (result === null)
     throw unrenderableJob(bundle.fold, null, bundle.foldReason, bundle.explanation);
   const file = plan.since!.next;
-  await saveProgram(file, audit);
+  await saveProgram(file, bundle.files);
   tellCertainty(audit, output);
   const spent = { mapFuel: 0n, total: 0n };
   for (const { audited } of jobs) {
@@ -209,7 +213,7 @@ async function printBundle(
   output.note(
     `fuel: one execution of the items that were run used ${formatFuel(spent.mapFuel)} units; paid: ${spent.total} tokens`,
   );
-  const verify = verifyLine(file, trustWord(connection.trust, values.trust), audit);
+  const verify = verifyLine(file, trustWord(connection.trust, values.trust), bundle.files);
   output.note(`receipts ${file}, verified on this machine; verify them again, offline: ${verify}`);
   const { shown, fields } = (await present?.(result, null)) ?? { shown: result };
   const out = values.out ?? null;
@@ -222,7 +226,7 @@ async function printBundle(
     loss: { target: formatRatio(loss), bound: bound && formatRatio(bound), condition },
     work: counts,
     fuel: spent,
-    receipt: { file, bytes: bundle.bytes.length },
+    receipt: { file, bytes: bundle.files.receipt.length },
   };
   output.result({ ...document, ...fields }, out === null ? shown : `result ${out}`);
   return exitCodes.done;

@@ -1,4 +1,5 @@
 /** Submits the votes in a receipt or proof as evidence, if they are for an epoch that has not begun. */
+
 import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
@@ -14,6 +15,7 @@ import { featuresOf } from '../../../protocol/versions.ts';
 import type { Client, EpochView } from '../../client/http/http.ts';
 import { rulesOf } from '../../client/jobs/gateway.ts';
 import { nativeSuite } from '../../crypto.ts';
+import { withoutEnvelope } from '../../python/receipt/envelope.ts';
 import { shortened } from '../connection/connect.ts';
 import { catalogued, orderActions } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';
@@ -72,7 +74,9 @@ function isKnown(error: unknown): boolean {
 /** Of a staged receipt, this is the job with the latest epoch, which has all earlier seat changes. */
 function signedProof(bytes: Uint8Array) {
   if (proofKindOf(bytes) === 'state-proof') return parseStateProof(bytes);
-  const receipts = isStaged(bytes) ? stagedCodec.decode(bytes).stages.flat() : [bytes];
+  const receipts = isStaged(bytes)
+    ? stagedCodec.decode(bytes).stages.flat()
+    : [withoutEnvelope(bytes)];
   return receipts.map(parseReceipt).reduce((a, b) => (b.final.epoch > a.final.epoch ? b : a));
 }
 

@@ -1,4 +1,5 @@
 /** The verifier features that only the full CLI provides: sandbox processes, a node, and object stores. */
+
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
@@ -13,6 +14,7 @@ import { type HashedFile, hashedFile, type OutputCopy } from '../../outputs/comp
 import { isPlainPath, isPrefix } from '../../outputs/files.ts';
 import { ClientError } from '../../program/error.ts';
 import { findFiles } from '../../program/find-files.ts';
+import { pythonTools } from '../../python/receipt/tools.ts';
 import { type NodeValues, openClient } from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import type { Context } from '../frame/command.ts';
@@ -28,6 +30,7 @@ export function commandHost(node: NodeValues, context: Context): CommandHost {
   return {
     ...executorHost(sandbox, context.signal),
     suite: nativeSuite,
+    python: pythonTools,
     fetchPage: async (version, index) => {
       if (!opened.has(version)) opened.set(version, openOnNode(version, node, context));
       return (await opened.get(version)!).page(index);

@@ -75,9 +75,10 @@ const row = (name: string, text: string): string => `${name.padEnd(12)}${text}`;
  */
 const withoutVerdict = (line: string): string => line.replaceAll('VERIFIED', '\\u{56}ERIFIED');
 
-function factLines({ name, text, details = [], give }: Fact): readonly string[] {
+function factLines({ name, text, details = [], lines = [], give }: Fact): readonly string[] {
   const hint = give === undefined ? '' : `; give yours with --${give}`;
-  return [row(name, text + hint), ...details.map((detail) => row('', detail))];
+  const below = [...details, ...lines.map((line) => (line === '' ? '|' : `| ${line}`))];
+  return [row(name, text + hint), ...below.map((line) => row('', line))];
 }
 
 function hashesHint(

@@ -110,7 +110,7 @@ async function checkTargets(
 }
 
 async function saveProved(
-  { audit, result, proved }: JobReport,
+  { audit, result, proved, python, verdict }: JobReport,
   { out, source }: ResultTargets,
   output: Output,
 ): Promise<void> {
@@ -119,6 +119,8 @@ async function saveProved(
   else if (out !== null)
     await (proved!.hasFiles ? writeFolder(out, result!, false) : writeTarget(out, result!));
   if (source === null) return;
+  if (python?.source != null && verdict !== 'refuted')
+    return writeTarget(source, utf8(python.source));
   const carried = audit.question && sourceOf(audit.receipt!.program);
   if (carried === null)
     return output.warn(`${source} was not written: the receipt proves no program with a source`);

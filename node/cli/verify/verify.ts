@@ -83,12 +83,12 @@ export const verify = defineCommand({
       kind: 'text',
       placeholder: 'FOLDER|FILE',
       describe:
-        'Your copy of the program or WASI command, or the name of an example; the job must have run it. Needed above 4 MiB.',
+        'Your copy of the program, WASI command or Python script, or the name of an example; the job must have run it.',
     },
     file: {
       kind: 'inputs',
       placeholder: 'PATH',
-      describe: 'Your copies of the files that `exec --file` linked into the command.',
+      describe: 'Your copies of the files that the job was given with --file or --with.',
     },
     output: {
       kind: 'inputs',
@@ -120,7 +120,7 @@ export const verify = defineCommand({
     source: {
       kind: 'target',
       placeholder: 'FILE',
-      describe: 'Output file for the source inside a JavaScript program.',
+      describe: 'Output file for the source of a Python job or a JavaScript program.',
     },
     out: {
       kind: 'target',

@@ -21,6 +21,7 @@ import { explainRefusal, failureCode } from './explain-failure.ts';
 import { type RunProgress, stepEvents } from './generator.ts';
 import { checkPlan, type PipelineOutcome, runPipeline } from './pipeline.ts';
 import type { JobPlan } from './plan.ts';
+import { receiptFiles } from './receipt-file.ts';
 import {
   adversaryOf,
   type JobSettings,
@@ -163,7 +164,7 @@ async function runSteps(
     throw instead === undefined ? error : new JobError(instead, { cause: error });
   });
   assert(outcome.kind !== 'detached', 'the library follows every job');
-  const evidence = evidenceOf(outcome, work);
+  const evidence = await evidenceOf(outcome, work);
   try {
     const { audit, ...verified } = verifiedOf(outcome);
     const job = outcome.kind === 'bundle' ? null : { audit, node: options.node };
@@ -177,11 +178,12 @@ async function runSteps(
             session,
           );
     const bound = audit.assurance?.bound ?? null;
-    const { job: _, ...sideFiles } = evidence;
+    const { job: _, receipt, ...sideFiles } = evidence;
     return {
       verdict: 'verified',
       ...sideFiles,
       ...verified,
+      receipt: receipt!,
       text: () => new TextDecoder().decode(verified.result),
       errorBound: bound === null ? null : formatRatio(bound),
       condition: audit.assurance?.condition ?? null,
@@ -202,17 +204,17 @@ async function runSteps(
 type FollowedOutcome = Exclude<PipelineOutcome, { readonly kind: 'detached' }>;
 
 /** The id and the receipt of what was paid for, and the files that `verify` needs beside the receipt. */
-function evidenceOf(
+async function evidenceOf(
   outcome: FollowedOutcome,
   { program, tables }: JobWork,
-): Pick<JobErrorDetail, 'job' | 'receipt' | 'supplied' | 'tableProof'> {
-  const isBundle = outcome.kind === 'bundle';
-  const receipt = isBundle ? outcome.bundle.bytes : outcome.job.audited?.receipt;
-  const job = isBundle ? outcome.bundle.audit.job! : outcome.job.prepared.signed.job;
+): Promise<Pick<JobErrorDetail, 'job' | 'receipt' | 'supplied' | 'tableProof'>> {
+  if (outcome.kind === 'bundle') return outcome.bundle.files;
+  const { prepared, audited } = outcome.job;
   return {
-    ...(!isBundle && { job: hex(outcome.job.prepared.id) }),
-    ...(receipt !== undefined && { receipt }),
-    ...(omitsProgram(job) && { supplied: program.bytes }),
+    job: hex(prepared.id),
+    ...(audited === null
+      ? omitsProgram(prepared.signed.job) && { supplied: program.bytes }
+      : await receiptFiles(audited.receipt, program.bytes)),
     ...(tables !== undefined && { tableProof: tables }),
   };
 }
@@ -327,23 +329,23 @@ function updates(report: (update: JobUpdate) => void): Emit {
   };
 }
 
-type Verified = Pick<VerifiedResult, 'jobs' | 'result' | 'receipt'> & {
+type Verified = Pick<VerifiedResult, 'jobs' | 'result'> & {
   readonly audit: Pick<Audit, 'assurance' | 'job' | 'jobId' | 'receipt'>;
 };
 
 /** @throws JobError unless the outcome has a verified result */
 function verifiedOf(outcome: FollowedOutcome): Verified {
   if (outcome.kind === 'bundle') {
-    const { result, bytes: receipt, audit, explanation, foldReason } = outcome.bundle;
+    const { result, audit, explanation, foldReason } = outcome.bundle;
     const jobs = outcome.bundle.jobs.map(({ prepared }) => hex(prepared.id));
-    if (result !== null) return { jobs, result, receipt, audit };
+    if (result !== null) return { jobs, result, audit };
     throw new JobError(explained(unrenderable(foldReason), explanation));
   }
   const { prepared, record, audited } = outcome.job;
   const job = hex(prepared.id);
   if (audited === null)
     throw new JobError({ code: record.reason, message: `job ${job} is ${record.state}` });
-  const { receipt, audit, foldReason } = audited;
+  const { audit, foldReason } = audited;
   const { verdict, code, findings, failure, result } = audited.conclusion;
   if (verdict !== 'verified') {
     const because = findings.find((finding) => finding.code === code)?.because ?? verdict;
@@ -351,7 +353,7 @@ function verifiedOf(outcome: FollowedOutcome): Verified {
     throw new JobError({ code: code ?? 'RECEIPT_UNVERIFIED', message });
   }
   const jobs = (outcome.job.staged?.paid ?? [outcome.job]).map((paid) => hex(paid.prepared.id));
-  if (result !== null) return { jobs, result, receipt, audit };
+  if (result !== null) return { jobs, result, audit };
   const general =
     failure === null
       ? unrenderable(foldReason)

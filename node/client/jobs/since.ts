@@ -18,15 +18,17 @@ import {
 import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { foldWork, type SettledReceipt } from '../../program/audit-result.ts';
 import { invalidOptions, JobError } from '../../program/job-error.ts';
+import { withoutEnvelope } from '../../python/receipt/envelope.ts';
 import type { Explanation } from './engine.ts';
 import type { DataSetItems, JobHost } from './host.ts';
 import type { JobPlan, JobSession, SinceFiles } from './plan.ts';
+import { type ReceiptFiles, receiptFiles } from './receipt-file.ts';
 import { planSegments } from './segments.ts';
 import { type EndedJob, finishJob, submitJob, trustFor } from './submit.ts';
 
 /** Receipts that verify together. The bundle is saved unless its values cannot be folded or rendered. */
 export type VerifiedBundle = Pick<SettledReceipt, 'fold' | 'foldReason'> & {
-  readonly bytes: Uint8Array;
+  readonly files: ReceiptFiles;
   readonly audit: ReturnType<typeof auditBundle>;
   readonly result: Uint8Array | null;
   /** Why there is no result, in the engine's terms. */
@@ -113,7 +115,7 @@ export async function runSince(
   }
   const verified = await verifyBundle(bundleOf(segments), unfinished, plan, items, session);
   if (verified.result !== null) {
-    await host.writeFile(files.next, verified.bytes);
+    await host.writeFile(files.next, verified.files.receipt);
     await host.removeFile(unfinished);
   }
   const counts = { items: items.all.length, itemsRun, segments: segments.length };
@@ -144,7 +146,8 @@ async function verifyBundle(
   }
   const fault = { code: 'RESULT_UNRENDERABLE', isPaid: true, said: foldReason, item: null };
   const explanation = result === null ? (explain?.(fault) ?? {}) : {};
-  return { bytes, audit, fold, foldReason, result, explanation };
+  const files = await receiptFiles(bytes, program.bytes);
+  return { files, audit, fold, foldReason, result, explanation };
 }
 
 function jobOf({ receipt }: Segment): string {
@@ -174,12 +177,12 @@ async function segmentsIn(
   program: Uint8Array,
   host: JobHost,
 ): Promise<readonly Segment[] | null> {
-  const bytes = await host.readFile(file, bundleBytesMax);
-  if (bytes === null) return null;
-  const { value, because } = readBundle(bytes === 'too-long' ? new Uint8Array() : bytes);
+  const content = await host.readFile(file, bundleBytesMax);
+  if (content === null) return null;
+  const bytes = content === 'too-long' ? new Uint8Array() : withoutEnvelope(content);
+  const { value, because } = readBundle(bytes);
   if (value === null) refuse(file, because);
-  const ran =
-    value.program.length > 0 ? value.program : claimedJob(bytes as Uint8Array, [program])!.program;
+  const ran = value.program.length > 0 ? value.program : claimedJob(bytes, [program])!.program;
   if (sameBytes(ran, program)) return value.segments;
   refuse(file, 'its jobs ran another program, or joined other small tables');
 }

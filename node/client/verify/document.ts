@@ -67,7 +67,7 @@ function signersDocument({ takeover, ...signers }: Signers): JsonFields {
 }
 
 function jobDocument(report: JobReport, out: string | null): JsonFields {
-  const { audit, result, proved, sql, staged, outputs } = report;
+  const { audit, result, proved, sql, staged, python, outputs } = report;
   const question = report.verdict === 'refuted' ? null : audit.question;
   const command = question && commandDocument(audit.receipt!.program, question.parameters);
   const tables = proved?.tables ?? [];
@@ -82,6 +82,7 @@ function jobDocument(report: JobReport, out: string | null): JsonFields {
     question: question && questionDocument(question),
     ...(question && sql && { sql: { ...sqlDocument(sql), ...(staged && stagedDocument(staged)) } }),
     ...(command && { command }),
+    ...(question && python && { python }),
     ...(tables.length > 0 && { tables }),
     outputs: outputs.map((one) => ({ ...one, proved: one.proved.length })),
   };

@@ -48,6 +48,8 @@ export type Fact = {
   readonly name: string;
   readonly text: string;
   readonly details?: readonly string[];
+  /** Lines of source code. Invisible characters other than tabs are escaped. */
+  readonly lines?: readonly string[];
   /** It may not be what the reader takes it for. */
   readonly doubtful?: boolean;
   /** The copy that would settle it. A front end says how to give that. */

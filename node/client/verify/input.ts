@@ -1,4 +1,5 @@
 /** Cuts the reader's copy of an input into items as the job's program does, and compares them. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { InputError } from '../../../protocol/input/error.ts';
@@ -12,6 +13,7 @@ import type { InputOf, JobInput } from '../../program/input.ts';
 import { SqlError } from '../../reader/error.ts';
 import { TableError } from '../tables/error.ts';
 import type { CopyComparison } from './evidence.ts';
+import type { JobProgram } from './program.ts';
 import { counted } from './text.ts';
 
 /** What a receipt or bundle says that it ran, before any of that is proved. */
@@ -27,11 +29,12 @@ export type ClaimedWork = InputOf & {
 /** Null if the file cannot be read, or its program is missing. The audit reports either. */
 export function claimedWork(
   bytes: Uint8Array,
-  supplied: Uint8Array | undefined,
+  { supplied, standsFor }: JobProgram,
 ): ClaimedWork | null {
   const claimed = claimedJob(bytes, [supplied]);
-  if (claimed === null || claimed.lacking !== null) return null;
-  const { program, parameters, input } = claimed;
+  if (claimed === null || (claimed.lacking !== null && standsFor === undefined)) return null;
+  const { parameters, input } = claimed;
+  const program = standsFor === undefined ? claimed.program : supplied!;
   const items = input.kind === 'generated' ? 0 : input.items;
   const job = tryDecode(receiptCodec, bytes)?.job.job;
   const match: ClaimedWork['match'] = (cids) => {

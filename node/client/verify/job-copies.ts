@@ -4,6 +4,7 @@ import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
 import { untold } from '../../../protocol/receipt/verdict.ts';
 import type { InputFile, JobInput } from '../../program/input.ts';
 import { takesFiles } from '../../program/output.ts';
+import { readEnvelope } from '../../python/receipt/envelope.ts';
 import { programInput } from '../../reader/program-input.ts';
 import { type SqlQuestion, sqlQuestionOf } from '../../sql/question.ts';
 import type { SqlTable } from '../../sql/table.ts';
@@ -12,6 +13,8 @@ import { type CopyComparison, type Dependency, notCompared, reportFinding } from
 import { type ClaimedWork, claimedWork, compareInput, compareItems, mismatch } from './input.ts';
 import { linkedFileRows } from './linked-files.ts';
 import { type JobProgram, jobProgram } from './program.ts';
+import { type PythonJob, pythonJob } from './python.ts';
+import { type PythonFacts, pythonFacts } from './python-facts.ts';
 import type { ComparedQuery, QueryCopies } from './query-input.ts';
 import type { VerifyRequest } from './request.ts';
 import {
@@ -24,6 +27,7 @@ import { namedPaths } from './text.ts';
 
 export type JobComparison = {
   readonly program: JobProgram;
+  readonly python: (PythonJob & PythonFacts) | null;
   readonly sql: SqlQuestion | null;
   /** What the audit compares with the job's root. */
   readonly input: InputCopy | undefined;
@@ -40,20 +44,25 @@ const nothingCompared: ComparedQuery = {
   copy: undefined,
 };
 
-export async function compareJob(
-  bytes: Uint8Array,
-  request: VerifyRequest,
-): Promise<JobComparison> {
+export async function compareJob(file: Uint8Array, request: VerifyRequest): Promise<JobComparison> {
   const { copies, host } = request;
   const { signal } = host;
-  const program = await jobProgram(bytes, request);
+  const { proof: bytes = file, recipe } = readEnvelope(file)?.value ?? {};
+  const recipeJob = await pythonJob(bytes, recipe, request);
+  const program = recipeJob === null ? await jobProgram(bytes, request) : pythonProgram(recipeJob);
   const files = (await copies.input?.files(takesFiles(program.ran))) ?? [];
   const side =
     copies.table === undefined ? noSideFile : await sideFileEvidence(copies.table, request);
-  const claimed = claimedWork(bytes, program.supplied);
+  const linkedCopies = { files: copies.file ?? [], inputs: files, signal };
+  const python = recipeJob && {
+    ...recipeJob,
+    ...(await pythonFacts(recipeJob, copies.program, linkedCopies)),
+  };
+  const claimed = claimedWork(bytes, program);
   if (claimed === null)
     return {
       program,
+      python,
       sql: null,
       input: undefined,
       tables: nothingCompared,
@@ -75,13 +84,10 @@ export async function compareJob(
   const isExport =
     copies.table === undefined && found.input.status !== 'same' && (await hasExport(files));
   const tables = isExport ? { ...found, input: sideFileNeeded(given.name) } : found;
-  const linkedFiles = await linkedFileRows(work.program, {
-    files: copies.file ?? [],
-    inputs: files,
-    signal,
-  });
+  const linkedFiles = python === null ? await linkedFileRows(work.program, linkedCopies) : [];
   return {
     program,
+    python,
     sql,
     input: copy,
     tables,
@@ -89,6 +95,12 @@ export async function compareJob(
     fromPrevious: [...results.keys()],
     side: withUse(side, sql && [sql.input, ...sql.linked], [tables.input, ...tables.linked]),
   };
+}
+
+/** The reader's copy is left out, because `pythonFacts` compares it. */
+function pythonProgram({ program }: PythonJob): JobProgram {
+  const { bytes, standsFor } = program.value ?? {};
+  return { ran: bytes ?? new Uint8Array(), supplied: bytes, standsFor, copy: undefined };
 }
 
 export async function hasExport(files: readonly InputFile[]): Promise<boolean> {

@@ -15,8 +15,10 @@ export function questionRows(
   compared: JobComparison,
 ): readonly (Fact | Dependency)[] {
   const { question } = audit;
+  const { sql, python, tables, linkedFiles } = compared;
+  // The rows of a confirmed recipe are not marked as claims, so they need a proved job.
+  if (question === null && python !== null) return python.question === null ? python.rows : [];
   if (question === null) return missingProgramRows(audit);
-  const { sql, tables, linkedFiles } = compared;
   const { program } = audit.receipt!;
   const { copy, sendersCopy } = compared.program;
   const comparison = compareProgramCopy(program, sendersCopy === undefined ? copy : undefined);
@@ -25,6 +27,7 @@ export function questionRows(
   const programRow = sendersCopy === undefined ? own : { ...own, details: [sent, ...own.details!] };
   const input = inputRow(question, tables.input);
   const date = { name: 'date', text: dateText(question.timeMs) };
+  if (python !== null) return [...python.rows, input, date];
   if (sql !== null)
     return [
       ...(comparison.status === 'not-compared' ? [] : [programRow]),

@@ -1,4 +1,5 @@
 /** Reads the receipt of a job, or a bundle of receipts. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import {
   type Audit,
@@ -9,9 +10,16 @@ import {
   failureSentence,
   type JobFailure,
 } from '../../../protocol/receipt/job/audit.ts';
-import { auditJobs, isBundle, readBundle } from '../../../protocol/receipt/job/bundle.ts';
+import {
+  auditJobs,
+  isBundle,
+  readBundle,
+  unprovedAudit,
+} from '../../../protocol/receipt/job/bundle.ts';
+import { type Finding, findingOf } from '../../../protocol/receipt/verdict.ts';
 import { summedFiles } from '../../program/kept-outputs.ts';
 import { hasFiles } from '../../program/output.ts';
+import { readEnvelope } from '../../python/receipt/envelope.ts';
 import { tableOf } from '../../sql/format.ts';
 import type { SqlQuestion } from '../../sql/question.ts';
 import type { SqlResult } from '../../sql/result.ts';
@@ -19,6 +27,7 @@ import { knownStageEngine } from '../../sql/stages/engine-program.ts';
 import type { FileEvidence, ProvedOutcome, SignedPart } from './evidence.ts';
 import { compareJob, type JobComparison } from './job-copies.ts';
 import { questionRows } from './job-facts.ts';
+import type { PythonQuestion } from './python-facts.ts';
 import type { VerifyRequest } from './request.ts';
 import type { StagedQuery } from './staged-audit.ts';
 import { idText } from './table-facts.ts';
@@ -58,6 +67,8 @@ export type JobFields = {
   readonly audit: Audit;
   /** The query, if the program is a released SQL engine. */
   readonly sql: SqlQuestion | null;
+  /** The source and the added files, if the job ran the released Python engine. */
+  readonly python?: PythonQuestion;
   /** All tables and stages, if the query ran in stages. */
   readonly staged?: StagedQuery;
   /** In a chain, the tables of the query that are the result of the previous query. */
@@ -67,27 +78,34 @@ export type JobFields = {
 };
 
 export async function jobEvidence(
-  bytes: Uint8Array,
+  file: Uint8Array,
   request: VerifyRequest,
 ): Promise<FileEvidence<JobFields>> {
   const { trust, copies, host } = request;
-  const compared = await compareJob(bytes, request);
-  const audit = auditJobs(bytes, trust, auditOptions(compared, request));
+  const compared = await compareJob(file, request);
+  const envelope = readEnvelope(file);
+  const bytes = envelope?.value?.proof ?? file;
+  const audit =
+    envelope?.value === null
+      ? unprovedAudit([findingOf('receipt', envelope)])
+      : auditJobs(bytes, trust, auditOptions(compared, request));
   const fold = audit.work === null ? nothingToFold : await host.fold(audit.work);
   const isPlanned = (audit.reexecution?.value ?? null) !== null;
   const reexecution = isPlanned ? await copies.reexecute!.subtasks(audit) : [];
   const conclusion = concludeAudit(audit, { fold, reexecution });
   const isSound = conclusion.verdict === 'verified';
-  const { side } = compared;
+  const { side, python } = compared;
   const job = audit.jobId === null ? '' : `job ${hex(audit.jobId)}`;
   const isStage = isSound && knownStageEngine(audit.receipt!.program) !== undefined;
-  const warnings = (): readonly string[] => (isStage ? [loneStage] : overlapWarnings(bytes, audit));
+  const warnings = (): readonly string[] =>
+    isStage ? [loneStage] : [...overlapWarnings(bytes, audit), ...(python?.warnings ?? [])];
   const sql = audit.question && compared.sql;
   return {
     fields: {
       kind: isBundle(bytes) ? 'bundle' : 'receipt',
       audit,
       sql,
+      ...(audit.question && python?.question && { python: python.question }),
       fromPrevious: compared.fromPrevious,
       outputs: [],
       proved: isSound ? provedJob(audit, conclusion, compared, isStage) : null,
@@ -97,7 +115,7 @@ export async function jobEvidence(
       isSound && side.findings.some(({ status }) => status === 'failed')
         ? `the side file of ${job || 'the jobs'}`
         : job,
-    findings: [...conclusion.findings, ...side.findings],
+    findings: [...withRecipe(conclusion.findings, compared), ...side.findings],
     parts: [...(audit.segments ?? [audit]).flatMap(jobParts), ...side.parts],
     bounds:
       audit.assurance === null ? [] : [{ kind: 'job', assurance: audit.assurance }, ...side.bounds],
@@ -105,6 +123,16 @@ export async function jobEvidence(
     outcome: isSound ? jobOutcome(conclusion, warnings()) : null,
     notes: isPlanned ? countNotes(audit, copies.reexecute!.count) : [],
   };
+}
+
+/** The audit only knows whether it was given a program. The check of the recipe says why. */
+function withRecipe(findings: readonly Finding[], { python }: JobComparison): readonly Finding[] {
+  if (python === null) return findings;
+  const own = findingOf('program', python.program);
+  const isReplaced = ({ check, status, code }: Finding): boolean =>
+    check === 'program' &&
+    (status === 'ok' || (own.status !== 'ok' && code === 'AUDIT_PROGRAM_NEEDED'));
+  return findings.map((finding) => (isReplaced(finding) ? own : finding));
 }
 
 const loneStage =
@@ -117,7 +145,8 @@ function auditOptions(
   { copies, host }: VerifyRequest,
 ): AuditOptions {
   const { suite, nowMs } = host;
-  const options = { suite, nowMs, input, program: program.copy?.bytes, supplied: program.supplied };
+  const { copy, supplied, standsFor } = program;
+  const options = { suite, nowMs, input, program: copy?.bytes, supplied, standsFor };
   if (copies.reexecute === undefined) return options;
   const cids = input === undefined ? null : 'cids' in input ? input.cids : [];
   const seed = crypto.getRandomValues(new Uint8Array(32));

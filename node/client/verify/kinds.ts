@@ -5,6 +5,7 @@ import { isStaged } from '../../../protocol/receipt/job/staged.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
 import { isAnswerProof } from '../../../protocol/receipt/state/answer-proof.ts';
 import { isTableProof } from '../../../protocol/receipt/table/proof.ts';
+import { envelopeKind } from '../../python/receipt/envelope.ts';
 
 export type FileKind =
   | 'receipt'
@@ -40,13 +41,13 @@ const jobCopies = ['input', 'program', 'file', 'table', 'rows', 'output', 'next'
 
 export const fileKinds: Readonly<Record<FileKind, KindDescription>> = {
   receipt: {
-    matches: (bytes) => proofKindOf(bytes) === 'receipt',
+    matches: (bytes) => (envelopeKind(bytes) ?? proofKindOf(bytes)) === 'receipt',
     noun: 'the receipt of a job',
     accepts: [...jobCopies, 'reexecute'],
     hasResult: true,
   },
   bundle: {
-    matches: isBundle,
+    matches: (bytes) => isBundle(bytes) || envelopeKind(bytes) === 'bundle',
     noun: 'a bundle with the receipts of several jobs',
     accepts: jobCopies,
     hasResult: true,

@@ -1,4 +1,5 @@
 /** The function `verify` of `anwansi/client`: the verifier for programs, in Node and in web pages. */
+import { pythonTools } from '#python-tools';
 import { devTrust, parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { type FiledExecutor, threadExecutor } from '../../executor/thread.ts';
 import { type InputData, type InputFile, memoryFile } from '../../program/input.ts';
@@ -21,7 +22,7 @@ export type VerifyOptions = {
   readonly trust?: string | Uint8Array | Trust | { readonly schema: string } | null | undefined;
   /** Your copy of the input, in the order of the job's files. For a query, one file for each table. */
   readonly input?: FileCopy | readonly FileCopy[] | undefined;
-  /** Your copy of the built program or WASI command. */
+  /** Your copy of the built program, WASI command or Python source. */
   readonly program?: Bytes | undefined;
   /** RECEIPT.wasm, for a receipt that only names its program. It is not compared with anything. */
   readonly supplied?: Bytes | readonly Bytes[] | undefined;
@@ -79,7 +80,7 @@ export async function verify(file: Bytes, options: VerifyOptions = {}): Promise<
     trust: trustOf(options.trust),
     copies: await copiesOf(options, signal),
     supplied: await Promise.all(listOf(options.supplied).map((one) => bytesOf(one, 'program'))),
-    host: executorHost(async () => executor, signal),
+    host: { ...executorHost(async () => executor, signal), python: pythonTools },
   });
   return Object.defineProperty(report, 'toJSON', { value: () => reportDocument(report) });
 }

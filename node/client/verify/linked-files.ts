@@ -9,7 +9,7 @@ import { linkedFiles } from '../../wasi/link.ts';
 import { type CommandOrigin, programOrigin, type SideFile } from '../../wasi/origin.ts';
 import { type CopyComparison, type Dependency, notCompared } from './evidence.ts';
 
-type LinkedCopies = {
+export type LinkedCopies = {
   /** The files that the reader gave as copies of linked files. */
   readonly files: readonly InputFile[];
   readonly inputs: readonly InputFile[];
@@ -18,17 +18,34 @@ type LinkedCopies = {
 
 const code = 'AUDIT_OTHER_FILE';
 
+/** `digest` is null if the content of the file is not known. */
+type FileClaim = { readonly name: string; readonly digest: string | null; readonly detail: string };
+
+export function linkedFileRows(
+  program: Uint8Array,
+  copies: LinkedCopies,
+): Promise<readonly Dependency[]> {
+  const origin = programOrigin(program);
+  const contents = origin && contentsOf(program, origin);
+  const claims = (origin?.files ?? []).map(({ name, bytes, sha256: claimed }, at) => ({
+    name,
+    // The hash in the program is only a claim, so the bytes count too.
+    digest: contents !== null && hex(sha256(contents[at]!.bytes)) === claimed ? claimed : null,
+    detail: `linked into the command: ${bytes} bytes, SHA-256 ${claimed}`,
+  }));
+  return fileRows(claims, copies);
+}
+
 /**
+ * Returns a row for each claim, and then one for each copy that matches no name.
+ *
  * A command can read a linked file where the reader expects it to read the input. So an input file that has
  * the name of a linked file counts as a copy of that file, unless the reader gives another.
  */
-export async function linkedFileRows(
-  program: Uint8Array,
+export async function fileRows(
+  claims: readonly FileClaim[],
   { files, inputs, signal }: LinkedCopies,
 ): Promise<readonly Dependency[]> {
-  const origin = programOrigin(program);
-  const claims = origin?.files ?? [];
-  const contents = origin && contentsOf(program, origin);
   const unused = new Set(files);
   // A forged program can claim one name thousands of times, so each copy is read only once.
   const digests = new Map<InputFile, Promise<HashedFile>>();
@@ -37,17 +54,14 @@ export async function linkedFileRows(
     return digests.get(file)!;
   };
   const rows: Dependency[] = [];
-  for (const [at, { name, bytes, sha256: claimed }] of claims.entries()) {
-    // The hash in the program is only a claim, so the bytes count too.
-    const digest =
-      contents !== null && hex(sha256(contents[at]!.bytes)) === claimed ? claimed : null;
+  for (const { name, digest, detail } of claims) {
     const own = copiesNamed(name, files, claims);
     for (const file of own) unused.delete(file);
     const copies = own.length > 0 ? own : inputs.filter((file) => mayPassFor(name, file));
     rows.push({
       role: 'file',
       description: oneLine(shellWord(name)),
-      details: [`linked into the command: ${bytes} bytes, SHA-256 ${claimed}`],
+      details: [detail],
       give: 'file',
       ...(await compareFile({ name, digest }, copies, own.length === 0, hashed)),
     });

@@ -1,5 +1,7 @@
 /** Finds the program that a job ran, and compares it with the reader's copy. */
+
 import { sameBytes } from '../../../protocol/bytes.ts';
+import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { claimedJob } from '../../../protocol/receipt/job/bundle.ts';
 import { compareProgram, type ProgramIdentity } from '../../../protocol/receipt/job/question.ts';
 import { keptLike } from '../../outputs/link.ts';
@@ -24,6 +26,8 @@ export type JobProgram = {
   readonly ran: Uint8Array;
   /** For a receipt that only names its program: that program, or else what was offered instead. */
   readonly supplied: Uint8Array | undefined;
+  /** Set if `supplied` is the stand-in of a Python script: the content id of the real program. */
+  readonly standsFor?: Cid | undefined;
   /** The reader's copy, linked like the program that ran. */
   readonly copy: FileContent | undefined;
   /** Set if the reader gave RECEIPT.wasm as the copy: its name. That file proves nothing. */

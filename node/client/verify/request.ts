@@ -10,6 +10,7 @@ import type { OutputCopy } from '../../outputs/compare.ts';
 import type { InputFile } from '../../program/input.ts';
 import type { LinkedModules } from '../../program/linked-modules.ts';
 import type { StepExecutor } from '../../program/machine.ts';
+import type { PythonTools } from '../../python/receipt/no-tools.ts';
 import type { GivenFile } from '../../sql/match-files.ts';
 import type { SqlResult } from '../../sql/result.ts';
 import type { SavedVersion } from '../tables/input.ts';
@@ -82,6 +83,8 @@ export type VerifyHost = {
   /** A sandbox for the step of a machine. The host closes it. */
   readonly stepExecutor: () => Promise<StepExecutor>;
   readonly linkedModules: () => Promise<LinkedModules>;
+  /** Absent where the Python engine cannot be built. */
+  readonly python?: PythonTools | undefined;
   /** Needed only for `next` and `output`, so that other front ends need not bundle the encoder. */
   readonly parquetOf?: (result: SqlResult) => Promise<Uint8Array>;
   /** Fetches a page of a table from a node. Without it, only `rows` can supply pages. */

@@ -65,7 +65,13 @@ import { type Assurance, assuranceOf, checkPolicy } from './assurance.ts';
 import { checkDraw, checkJob } from './draw.ts';
 import { type AuditedLane, checkLane, type LaneReport, laneReport, permutations } from './lane.ts';
 import { omitsProgram, programAmong } from './named-program.ts';
-import { type InputCopy, type ProgramIdentity, type Question, questionOf } from './question.ts';
+import {
+  type InputCopy,
+  identify,
+  type ProgramIdentity,
+  type Question,
+  questionOf,
+} from './question.ts';
 import { parseReceipt, type Receipt } from './receipt.ts';
 import {
   checkReexecution,
@@ -88,6 +94,11 @@ export type AuditOptions = {
   readonly program?: Uint8Array | undefined;
   /** Supplies such a program, without asserting that it is the one the reader expects. */
   readonly supplied?: Uint8Array | undefined;
+  /**
+   * Makes `supplied` a stand-in for the program with this content id. The audit cannot check that: the
+   * caller must have proved that both read input, combine and render alike. A stand-in cannot re-execute.
+   */
+  readonly standsFor?: Cid | undefined;
 };
 
 /** The remaining work for a sandbox: fold the values from left to right, then render. */
@@ -271,7 +282,11 @@ function gatherEvidence(
   const program = report('program', checkProgram(receipt, job!, copies, shared));
   const sound = lanes !== null && program !== null;
   const { timeMs } = headerAt(proved.ended);
-  const question = program && questionOf(job!, program, timeMs, copies, report, shared?.identity);
+  const identity =
+    program && copies.standsFor && omitsProgram(job!)
+      ? { ...identify(program), id: formatCid(copies.standsFor), bundled: null }
+      : shared?.identity;
+  const question = program && questionOf(job!, program, timeMs, copies, report, identity);
   const whole = program === null ? receipt : { ...receipt, program };
   return {
     ...nothing,
@@ -338,9 +353,14 @@ function checkProgram(
 }
 
 /** @see spec/protocol/four.md F52 */
-function checkSupplied(job: Job, { program, supplied }: AuditOptions): CheckOutcome<Uint8Array> {
+function checkSupplied(
+  job: Job,
+  { program, supplied, standsFor }: AuditOptions,
+): CheckOutcome<Uint8Array> {
   mark('F52');
-  const found = programAmong(job, [supplied, program]);
+  if (supplied && standsFor && sameBytes(standsFor, job.program))
+    return holds('a stand-in was supplied for the program that the job names', supplied);
+  const found = standsFor ? undefined : programAmong(job, [supplied, program]);
   if (found !== undefined)
     return holds(`${found.length} bytes were supplied, the ones that the job names`, found);
   const named = `${formatCid(job.program as Cid)}, of ${job.programBytes} bytes`;

@@ -1,0 +1,11 @@
+/** What a verifier in Node does with the Python engine. */
+import type { PythonTools } from './no-tools.ts';
+
+export const pythonTools: PythonTools | undefined = {
+  compileAdded: async (added, signal) =>
+    (await import('../script.ts')).compileAdded(added, { signal }),
+  linkedEngine: async (variant, signal) =>
+    (await import('../script.ts')).linkedEngine(variant, { signal }),
+  buildProgram: async (recipe, signal) =>
+    (await import('../program.ts')).programFromRecipe(recipe, { signal }),
+};
