@@ -27,6 +27,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   metering: async () => (await import('./metering.ts')).metering,
   languages: async () => (await import('./languages.ts')).programLanguages,
   commands: async () => (await import('./commands.ts')).commands,
+  python: async () => (await import('./python.ts')).python,
   sql: async () => (await import('./sql.ts')).sql,
   hostile: async () => (await import('./hostile.ts')).hostile,
   compiling: async () => (await import('./compiling.ts')).compiling,

@@ -32,7 +32,9 @@ let loaded: Uint8Array | undefined;
 
 /** The engine as a WASI command. @throws PythonError; the signal's reason */
 export async function commandEngine(options: EngineOptions = {}): Promise<Uint8Array> {
-  loaded ??= await cached('python', [pythonRelease.command], () => buildReleased(options));
+  loaded ??= await cached('python', [pythonRelease.command], () =>
+    buildReleased(findPyodide(), options),
+  );
   return loaded;
 }
 
@@ -48,8 +50,11 @@ export async function programEngine(
   return programModule(await commandEngine(options), archive);
 }
 
-async function buildReleased({ signal, tell }: EngineOptions): Promise<Uint8Array> {
-  const folder = findPyodide();
+/** @throws PythonError unless the package in this folder gives the released engine */
+export async function buildReleased(
+  folder: string,
+  { signal, tell }: EngineOptions = {},
+): Promise<Uint8Array> {
   tell?.(`building the Python ${pythonRelease.python} engine; later runs will reuse it`);
   const failed = (reason: string): PythonError =>
     new PythonError({

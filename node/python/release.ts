@@ -3,7 +3,7 @@ export const pythonRelease = {
   python: '3.14.2',
   pyodide: '314.0.8',
   /** SHA-256 of the engine, which is a WASI command. */
-  command: '341154bf34fe1dbb3080d69f9bac485ff35512121a4b19f3934b6c39eeafffd8',
+  command: '596b283bbf1a8f550beeb03a0dcec821fc47c6c703cecf2aff176c5504c42482',
   /** The initial size of its memory, in pages. */
   pages: 367,
 } as const;

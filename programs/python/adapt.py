@@ -11,6 +11,9 @@ def unsupported(what, error=lambda message: OSError(errno.ENOTSUP, message)):
     return refuse
 
 
+no_network = unsupported("sockets and network access")
+
+
 def adapt_builtins():
     import _thread
 
@@ -23,10 +26,10 @@ def adapt_builtins():
 
 
 def adapt_socket(socket):
-    socket.socket.__init__ = refuse = unsupported("sockets and network access")
+    socket.socket.__init__ = no_network
     lookups = "getaddrinfo getnameinfo gethostbyname gethostbyname_ex gethostbyaddr getprotobyname"
     for name in ("socketpair", *lookups.split()):
-        setattr(socket, name, refuse)
+        setattr(socket, name, no_network)
 
 
 def adapt_subprocess(subprocess):
@@ -35,6 +38,10 @@ def adapt_subprocess(subprocess):
 
 def adapt_multiprocessing(context):
     context.BaseContext.Pool = context.process.BaseProcess.start = unsupported("processes")
+
+
+def adapt_process_pool(process):
+    process.ProcessPoolExecutor.__init__ = unsupported("processes")
 
 
 def adapt_event_loop(selector_events):
@@ -137,6 +144,7 @@ def cache_wrapper(function, maxsize, typed, info):
 # Each runs at the end of its module's import.
 ADAPTERS = {
     "asyncio/selector_events.py": adapt_event_loop,
+    "concurrent/futures/process.py": adapt_process_pool,
     "hashlib.py": adapt_hashlib,
     "multiprocessing/context.py": adapt_multiprocessing,
     "socket.py": adapt_socket,

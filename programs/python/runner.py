@@ -129,8 +129,6 @@ anw_render = functools.partial(run_program, "anw_render")
 
 def report(error):
     """Prints the user's part of a traceback, without its outermost frames if it is too long."""
-    if isinstance(error, MemoryError):
-        release_memory(error.__traceback__)
     frames = []
     for frame, line in traceback.walk_tb(error.__traceback__):
         entry = (frame.f_code.co_filename, line, frame.f_code.co_name)
@@ -154,18 +152,6 @@ def report(error):
 def is_users(frame):
     file = frame.f_code.co_filename
     return not file.startswith((LIBRARY, "<frozen ")) and not os.path.basename(file).startswith("_anwansi")
-
-
-def release_memory(trace):
-    """Drops the user's variables, so that there is memory for the report."""
-    traceback.clear_frames(trace)
-    while trace:
-        variables = trace.tb_frame.f_globals
-        if is_users(trace.tb_frame):
-            for name in variables:
-                if not name.startswith("__"):
-                    variables[name] = None
-        trace = trace.tb_next
 
 
 def describe_frame(file, line, function):

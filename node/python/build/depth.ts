@@ -29,7 +29,7 @@ export const hardStackBytes = 97_000 * bytesPerUnit;
 /** Longer chains are cut. Below this, the many small leaf functions would become slower. */
 const chainUnitsMax = 20;
 /** The added code can raise a function's largest operand count by this much. */
-const addedOperands = 2;
+const addedOperands = 3;
 
 /**
  * An indirect call counts as reaching every exported function of its type, including the `anw_alloc`

@@ -86,9 +86,24 @@ export function startInterpreter(code: LinkedCode, library: Uint8Array): Interpr
     call: (name, member) => take(invoke('call_python', give(name), give(member))),
     snapshot: () => ({
       pages: memory().length / pageBytes,
-      data: dataPieces(memory().fill(0, low, high), gapBytesMin),
+      data: dataPieces(clearFreeChunks(memory().fill(0, low, high), high), gapBytesMin),
       mutableGlobals: code.mutableGlobals.map((_, at) => Number(global(`global ${at}`).value)),
       library,
     }),
   };
+}
+
+/** Zeroes the freed blocks of dlmalloc's heap, so that they take no room in the snapshot. */
+function clearFreeChunks(memory: Uint8Array, heapStart: number): Uint8Array {
+  const view = new DataView(memory.buffer);
+  const inUse = 2;
+  const linkBytes = 32;
+  for (let at = heapStart; at + 8 <= memory.length; ) {
+    const head = view.getUint32(at + 4, true);
+    const size = head & ~7;
+    if (size === 0) break;
+    if (!(head & inUse)) memory.fill(0, at + linkBytes, at + size);
+    at += size;
+  }
+  return memory;
 }

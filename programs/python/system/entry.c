@@ -61,6 +61,7 @@ static u32 *limitStack(u32 low, u32 softLimit, u32 high) {
 /* Returns the address of the soft limit. */
 EXPORT(u32 *, start_python)(u8 *allArities, u32 low, u32 softLimit, u32 high) {
   arities = allArities;
+  reserve = malloc(1 << 20);
   emscripten_stack_set_limits(high, low);
   setenv("PYTHONHOME", "/", 1);
   setenv("PYTHONHASHSEED", "0", 1);

@@ -31,6 +31,6 @@ EXPORT(void, _abort_js)(void) { stop("the Python interpreter aborted"); }
 EXPORT(void, _emscripten_runtime_keepalive_clear)(void) {}
 
 /* CPython turns these into an ImportError or OSError. */
-EXPORT(void *, dlopen)(const char *path, int flags) { return path ? 0 : (void *)1; }
-EXPORT(char *, dlerror)(void) { return "native extensions are not supported"; }
-EXPORT(void *, dlsym)(void *library, const char *name) { return 0; }
+void __dl_seterr(const char *format, ...);
+EXPORT(int, _dlopen_js)(void *library) { return __dl_seterr("native extensions are not supported"), 0; }
+EXPORT(int, _dlsym_js)(void *library, char *name, int *index) { return _dlopen_js(library); }

@@ -26,6 +26,8 @@ int strcmp(const char *, const char *);
 extern u8 hasWasi;
 /* The number of parameters of each function, by its pointer. */
 extern u8 *arities;
+/* A block that is freed when memory first runs out, so that the MemoryError can be reported. */
+extern void *reserve;
 /* Writes to standard error. */
 void say(const void *text, u32 length);
 /* Fails the item with a message. */

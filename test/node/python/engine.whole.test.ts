@@ -1,0 +1,228 @@
+// Goal: the Python engine is reproducible, its standard library works, and every limit ends in an error
+// that names it.
+// Method: run scripts in a real sandbox; rebuild the engine in other surroundings (with the Node that
+// OTHER_NODE names, if it is set); compare the stack use of each function with its depth charge.
+import { execFileSync } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { generous } from '../../../node/linker/tree.ts';
+import { bytesPerUnit } from '../../../node/python/build/depth.ts';
+import { buildReleased, findPyodide, programEngine } from '../../../node/python/engine.ts';
+import { pythonRelease } from '../../../node/python/release.ts';
+import { linkedEngine } from '../../../node/python/script.ts';
+import { buildSystem } from '../../../programs/python/build.ts';
+import { planCalls, summarize } from '../../../protocol/wasm/call-graph.ts';
+import { parseModule } from '../../../protocol/wasm/parse.ts';
+import { walkBody } from '../../../protocol/wasm/scan.ts';
+import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
+import { type PythonSandbox, pythonSandbox } from '../../support/python-sandbox.ts';
+
+vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
+
+const { directory, remove } = newPlace();
+let python: PythonSandbox;
+beforeAll(async () => {
+  python = await pythonSandbox([{ name: 'shlex.py', bytes: Buffer.from('raise SystemExit(9)') }]);
+});
+afterAll(async () => {
+  await python.close();
+  remove();
+});
+
+describe('the build', () => {
+  test('gives the pinned engine with another Node, time zone and locale', () => {
+    const code = `const { commandEngine } = await import('./node/python/engine.ts');
+      console.log(crypto.hash('sha256', await commandEngine({ tell: console.log })));`;
+    const words = [
+      '--no-warnings',
+      '--input-type=module',
+      '-e',
+      `import crypto from 'node:crypto'; ${code}`,
+    ];
+    const env = { HOME: directory, TZ: 'Pacific/Chatham', LC_ALL: 'tr_TR.UTF-8' };
+    const node = process.env.OTHER_NODE ?? process.execPath;
+    const run = () => execFileSync(node, words, { cwd: packageRoot, env, encoding: 'utf8' });
+    expect(run()).toMatch(new RegExp(`^building .*\n${pythonRelease.command}\n$`));
+    expect(run()).toBe(`${pythonRelease.command}\n`);
+  });
+
+  test('refuses a package with one changed byte, and a damaged one', async () => {
+    const folder = join(directory, 'changed');
+    cpSync(findPyodide(), folder, { recursive: true });
+    const path = join(folder, 'pyodide.asm.wasm');
+    const module = readFileSync(path);
+    module.write('D', module.indexOf('division by zero'));
+    writeFileSync(path, module);
+    await expect(buildReleased(folder)).rejects.toThrow(`instead of ${pythonRelease.command}`);
+    writeFileSync(path, module.subarray(0, 5_000));
+    await expect(buildReleased(folder)).rejects.toMatchObject({ code: 'PYTHON_BUILD_FAILED' });
+  });
+
+  test('says what to install', () => {
+    const find = () => findPyodide([join(directory, 'any.js')]);
+    expect(find).toThrow(`npm install pyodide@${pythonRelease.pyodide}`);
+    mkdirSync(join(directory, 'old/node_modules/pyodide'), { recursive: true });
+    writeFileSync(join(directory, 'old/node_modules/pyodide/package.json'), '{"version":"0.29.5"}');
+    expect(() => findPyodide([join(directory, 'old/any.js')])).toThrow('has another version');
+  });
+
+  test('system.wasm is compiled from its source', async (context) => {
+    if (!existsSync('/usr/bin/clang-14')) context.skip('clang 14 is not installed');
+    const shipped = readFileSync(join(packageRoot, 'programs/python/system.wasm'));
+    expect(shipped.equals(await buildSystem())).toBe(true);
+  });
+});
+
+describe('recursion', () => {
+  test.each([
+    ['plain calls', 'f()', 10_000],
+    ['functools.cache', 'cached(level)', 5_000],
+    ['lru_cache', 'bounded(level, key=1)', 5_000],
+    ['a generator', 'sum(f() for _ in [1])', 200],
+    ['a constructor', 'Node(*[])', 150],
+    ['__repr__', 'repr(Node.__new__(Node))', 150],
+    ['a sort key', 'sorted([1], key=f)', 130],
+    ['re.sub', 're.sub("a", f, "a")', 130],
+    ['a JSON hook', 'json.loads("[" * 30 + "{}" + "]" * 30, object_hook=f)', 30],
+  ])('through %s ends in a RecursionError that can be caught', async (_, step, levelsMin) => {
+    const output = await python.run(`import functools, json, re, sys
+sys.setrecursionlimit(20_000)
+def f(*args, **kwargs):
+    global level
+    level += 1
+    return ${step}
+cached, bounded = functools.cache(f), functools.lru_cache(f)
+class Node: __init__ = __repr__ = f
+for attempt in range(2):
+    level = 0
+    try: f()
+    except RecursionError: print(level)`);
+    expect(output).toMatch(/^\d+\n\d+\n$/);
+    for (const level of output.trim().split('\n')) expect(+level).toBeGreaterThanOrEqual(levelsMin);
+  });
+
+  test('functools.cache reaches 900 levels with the default limit', async () => {
+    const source =
+      'import functools\nf = functools.cache(lambda n: n and n + f(n - 1))\nprint(f(900))';
+    expect(await python.run(source)).toBe('405450\n');
+  });
+
+  const nested = 'import json, pickle\nv = w = ()\nfor _ in range(50_000): v, w = (v,), (w,)\n';
+  test.each([
+    'json.dumps(v)',
+    'json.loads("[" * 50_000)',
+    'pickle.dumps(v)',
+    'repr(v)',
+    'v == w',
+    'eval("1" + "+1" * 50_000)',
+    // CPython does not check these two.
+    'hash(v)',
+    'for _ in range(50_000): v = map(id, v)\nnext(v)',
+  ])('%j on nested data ends in RecursionError', async (use) => {
+    expect(await python.run(nested + use)).toMatch(/^trap: .*RecursionError/);
+  });
+
+  test('deeply nested data can be freed', async () => {
+    expect(await python.run(`${nested}del v, w\nprint("freed")`)).toBe('freed\n');
+  });
+
+  test.each(['header', 'no-input', 'kept', 'program'] as const)(
+    'in a %s module, every guarded function moves the stack by at least its charge',
+    async (kind) => {
+      const bytes = await (kind === 'program'
+        ? programEngine(new Uint8Array())
+        : linkedEngine(kind, {}));
+      const module = parseModule(bytes, generous, 'any');
+      const summaries = module.bodies.map((_, at) => summarize(walkBody(module, at, generous)));
+      const { weights } = planCalls(module, summaries, module.escaping, generous);
+      const guarded = module.bodies.flatMap(({ end }, at) => {
+        // end, global.get 0, i32.const BYTES, i32.add, global.set 0, end
+        const tail = Buffer.from(bytes.subarray(end - 10, end));
+        if (!/^0b230041....6a24000b$/.test(tail.toString('hex'))) return [];
+        return {
+          at,
+          units: ((tail[4]! & 127) + tail[5]! * 128) / bytesPerUnit,
+          charge: weights[at]!,
+        };
+      });
+      expect(guarded.length).toBeGreaterThan(10_000);
+      expect(guarded.filter(({ units, charge }) => units < charge).slice(0, 5)).toEqual([]);
+    },
+  );
+});
+
+test.each([
+  ['import threading\nthreading.Thread().start()', 'threads'],
+  ['from concurrent.futures import ThreadPoolExecutor as P\nP().submit(int)', 'threads'],
+  ['import socket\nsocket.socket()', 'sockets and network access'],
+  ['import urllib.request as r\nr.urlopen("http://example.invalid")', 'sockets and network access'],
+  [
+    'import urllib.request as r\nr.urlopen("https://example.invalid")',
+    'sockets and network access',
+  ],
+  ['import subprocess\nsubprocess.run(["ls"])', 'processes'],
+  ['import os\nos.system("ls")', 'processes'],
+  ['import multiprocessing\nmultiprocessing.Pool()', 'processes'],
+  ['from concurrent.futures import ProcessPoolExecutor as P\nP()', 'processes'],
+  ['import ctypes\nctypes.CDLL("libm.so")', 'native extensions'],
+  ['import sys\nopen("/tmp/x.so", "w")\nsys.path += ["/tmp"]\nimport x', 'native extensions'],
+])('%j names what is unsupported', async (source, what) => {
+  expect(await python.run(source)).toMatch(new RegExp(`line \\d.*${what} are not supported`));
+});
+
+test.each([
+  ['import asyncio\nprint(asyncio.run(asyncio.sleep(3600, 7)))', '7'],
+  ['import time\nt = time.time()\ntime.sleep(86400)\nprint(round(time.time() - t))', '86400'],
+  // RFC 6070.
+  [
+    'import hashlib\nprint(hashlib.pbkdf2_hmac("sha1", b"password", b"salt", 2).hex())',
+    'ea6c014dc72d6f8ccd1ed92ace1d41f0d8de8957',
+  ],
+  [
+    'import os, tempfile\nwith tempfile.TemporaryDirectory() as d: os.makedirs(d + "/a/b")\nprint(os.listdir("/tmp"))',
+    '[]',
+  ],
+  [
+    'import sqlite3\nc = sqlite3.connect("a.db")\nc.execute("create table t as select 5")\nprint(*next(c.execute("select * from t")))',
+    '5',
+  ],
+  [
+    'import io, sys\nout = io.TextIOWrapper(sys.stdout.buffer)\nout.write("left open\\n")',
+    'left open',
+  ],
+  ['import shlex\nprint("an input is not imported")', 'an input is not imported'],
+  ['# coding: utf-7\n# +AAo-print(1)\nprint(2)', '2'],
+  ['import os\nprint(list(os.environ))', '[]'],
+])('%j prints its result', async (source, output) => {
+  expect(await python.run(source)).toBe(`${output}\n`);
+});
+
+test('random numbers depend on the item only', async () => {
+  const draw = (text: string) =>
+    python.run('import random\nprint(random.random())', { input: Buffer.from(text) });
+  const first = await draw('a');
+  expect(await draw('a')).toBe(first);
+  expect(await draw('b')).not.toBe(first);
+});
+
+test.each([
+  'v = None\nwhile True: v = [v]',
+  'def f(v):\n  while True: v[len(v)] = str(len(v)) * 20\nf({})',
+  'v = "a"\nwhile True: v += v',
+])('%j ends in a MemoryError with its line', async (source) => {
+  expect(await python.run(source)).toMatch(/line 2.*MemoryError/);
+});
+
+test('the whole standard library imports, except the modules that the reference lists', async () => {
+  const missing = await python.run(`import sys
+for name in sorted(sys.stdlib_module_names - {"this", "antigravity"}):
+    try: name.startswith("_") or __import__(name)
+    except ImportError: print(name)`);
+  const names = missing
+    .trim()
+    .split('\n')
+    .map((name) => `\`${name}\``);
+  const reference = readFileSync(join(packageRoot, 'docs/reference/python.md'), 'utf8');
+  expect(/These modules are missing: (.*?)\./.exec(reference)?.[1]).toBe(names.join(', '));
+});
