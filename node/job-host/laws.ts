@@ -5,6 +5,7 @@ import type { JobOptions, Submitter } from '../client/jobs/prepare.ts';
 import type { DataUser } from '../data-sets/open.ts';
 import { cacheFolder } from '../operator/paths.ts';
 import { JobError } from '../program/job-error.ts';
+import { isPythonProgram } from '../program/kind.ts';
 import { forgetful, lawsBefore, type ReportCache, rememberedIn } from '../program/laws/cache.ts';
 import { combinesNothing, exampleLines, lawCode } from '../program/laws/text.ts';
 
@@ -24,7 +25,15 @@ export async function checkJobLaws(
   const startedAt = performance.now();
   const remembered = await lawCache(user);
   const broke = (): void => emit({ kind: 'law-broken' });
-  const status = await lawsBefore(job, { executor, files, remembered, signal, broke });
+  const onStart = (): void => {
+    // Only this check takes long enough for a user to wonder.
+    if (isPythonProgram(job.program))
+      emit({
+        kind: 'note',
+        text: 'checking that the order of combining does not change the result',
+      });
+  };
+  const status = await lawsBefore(job, { executor, files, remembered, signal, broke, onStart });
   if (status === null) return;
   const { verdict, example, seed, runs } = status.report;
   if (verdict === 'refuted') {

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { zipSync } from 'fflate';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { testLaws } from '../../node/authoring/laws-test.ts';
 import { runLocally } from '../../node/authoring/local-job.ts';
@@ -149,8 +150,7 @@ describe('in the sandbox', { timeout }, () => {
 
   test.each([
     ['keeping the first value', 'rows[0]["site"]', 'a', 'commutative'],
-    ['a sum of floats', floats, 'a + b', 'associative|canonical'],
-    ['a mean of means', floats, '(a + b) / 2', 'associative|canonical'],
+    ['a sum of floats', floats, 'a + b', 'associative'],
   ])('%s breaks a law', async (_, map, combine, law) => {
     expect((await preflight(map, combine)).report.verdict).toBe('refuted');
     expect(await asTest(map, combine)).toMatchObject({
@@ -198,8 +198,8 @@ describe('the commands', { timeout }, () => {
     expect(err).toContain('laws: no counterexample');
   });
 
-  test('do not submit a sum of floats', async () => {
-    const parameters = JSON.stringify({ map: floats, combine: 'a + b' });
+  test('do not submit a mean of means', async () => {
+    const parameters = JSON.stringify({ map: floats, combine: '(a + b) / 2' });
     const { exitCode, err } = await anwansi(
       'run any-program.py --input amounts.csv --params',
       parameters,
@@ -229,6 +229,40 @@ describe('the commands', { timeout }, () => {
       expect(sameBytes(await programFromRecipe(programRecipe(program)!), program)).toBe(true);
     },
   );
+
+  test('run a project over whole files, with a wheel and the data of a package', async () => {
+    const settings = {
+      name: 'sizes',
+      version: '1',
+      language: 'python',
+      cut: { kind: 'whole' },
+      input: { kind: 'files' },
+    };
+    put('sizes/program.json', JSON.stringify(settings));
+    put('sizes/source/words/__init__.py', '');
+    put('sizes/source/words/binary.txt', 'not text');
+    writeFileSync(
+      at('sizes/source/loud-1-py3-none-any.whl'),
+      zipSync({ 'loud/__init__.py': utf8('shout = str.upper') }),
+    );
+    put(
+      'sizes/source/program.py',
+      `from operator import or_ as combine
+def map(text, parameters, data, path):
+    import importlib.resources, loud
+    binary = importlib.resources.read_text("words", "binary.txt")
+    return {path: [binary if text is None else loud.shout(text), len(data)]}
+`,
+    );
+    put('files/a b.txt', '\ufeffhi\n');
+    put('files/deep/c.bin', '\0');
+    await anwansi('program build sizes');
+    const { out, err } = await anwansi('run sizes --each files --unchecked');
+    expect(JSON.parse(out || 'null'), err).toEqual({
+      'a b.txt': ['HI\n', 6],
+      'deep/c.bin': ['not text', 1],
+    });
+  });
 
   test('report a syntax error with its line', async () => {
     put('broken.py', 'combine = max\ndef map(text)\n    return 1\n');

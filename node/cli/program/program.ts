@@ -27,7 +27,6 @@ import { type TestedCase, testCase } from '../../authoring/test-case.ts';
 import { sandboxProgram } from '../../authoring/workspace.ts';
 import { resultDocument } from '../../client/verify/document.ts';
 import { makeFolder } from '../../folders.ts';
-import { AuthoringError } from '../../program/error.ts';
 import { pythonUnsupported } from '../../program/kind.ts';
 import { systemReason } from '../../system-error.ts';
 import { plainText, shellWord } from '../../text.ts';
@@ -122,7 +121,9 @@ export const programBuild = defineCommand({
     const sources = await sourcesHash(project);
     const options = { environment, signal, tell: output.detail, warn: output.warn };
     const bytes = await buildProgram(recipe, options).catch(async (error: unknown) => {
-      const isToolless = error instanceof AuthoringError && error.code === 'PROGRAM_TOOL_MISSING';
+      const isToolless =
+        error instanceof ProtocolError &&
+        ['PROGRAM_TOOL_MISSING', 'PYTHON_MISSING'].includes(error.code);
       const aside = signal.aborted || isToolless ? null : await setAside(project).catch(() => '');
       if (aside === '') output.warn(`${target} is from an earlier build and cannot be renamed`);
       else if (aside !== null)
@@ -195,7 +196,7 @@ export const programTest = defineCommand({
     const tests = results.map((one) => document(one, kept.get(one) ?? null));
     const lines = results.flatMap((one) => [
       line(one, kept.get(one) ?? null),
-      ...(one.details ?? []).map((text) => `      ${plainText(text, lengthMax)}`),
+      ...(one.details ?? []).map(detailLine),
     ]);
     const more = keep === null && results.some(isLong) ? [keepLine] : [];
     output.result({ seed, tests, failed, unrun }, [...lines, ...more, sum].join('\n'));
@@ -235,6 +236,11 @@ const words = { passed: 'ok', failed: 'FAIL', unrun: '?' } as const;
 
 /** Maximum length of a name or a message. */
 const lengthMax = 2_000;
+
+/** Keeps the indentation of a traceback. */
+function detailLine(text: string): string {
+  return `      ${/^ {0,8}/.exec(text)![0]}${plainText(text, lengthMax)}`;
+}
 
 function line({ name, state, fault, tried, statements }: TestedCase, kept: string | null): string {
   // File names are untrusted text.

@@ -164,6 +164,8 @@ export type LawCheckParts = {
    * Called when a law is broken, before its counterexample is shrunk within {@link shrinkMsMax}.
    */
   readonly broke?: () => void;
+  /** Called when the check starts, and so not if its report is cached. */
+  readonly onStart?: () => void;
 };
 
 /**
@@ -180,7 +182,14 @@ export async function lawsBefore(
     readonly parameters: string;
     readonly input: JobInput | null;
   },
-  { executor, files: shared, remembered, signal, broke: onBroken = () => {} }: LawCheckParts,
+  {
+    executor,
+    files: shared,
+    remembered,
+    signal,
+    onStart,
+    broke: onBroken = () => {},
+  }: LawCheckParts,
 ): Promise<LawStatus | null> {
   const cid = nameBlob(program.bytes).cid as Cid;
   const passed = new TextEncoder().encode(parameters);
@@ -212,6 +221,7 @@ export async function lawsBefore(
     };
     const first = await firstItems(subject, input);
     if (first === null) return null;
+    onStart?.();
     const seed = randomBytes(4).toString('hex');
     const settled = { ...subject, parameters: first.parameters };
     const check = await checkLaws(settled, first.items, {
