@@ -1,5 +1,5 @@
 /**
- * Receipts of Python jobs, which verify without a copy of their 17 MB program.
+ * Receipts of Python jobs, which verify without a copy of their large program.
  *
  * The network's receipt only has the content id of such a program. The submitter saves it in an
  * *envelope* (`envelope.ts`) with a *recipe*: everything in the program besides the engine. Nobody signs
