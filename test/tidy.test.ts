@@ -63,7 +63,8 @@ const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^@hono\/zod-openapi$/, 'node/api(-schema)?/'],
   [/^(hono|@hono\/.*|@prometheus-io\/client)$|^hono\//, 'node/api/'],
   [/^eventsource-parser/, 'node/client/'],
-  [/^(smol-toml|env-paths|pino)$/, 'node/operator/'],
+  [/^(smol-toml|pino)$/, 'node/operator/'],
+  [/^env-paths$/, 'node/(operator/|cache.ts)'],
 ];
 
 /** Constructs that are banned in protocol/, and what to use instead. */

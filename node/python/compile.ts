@@ -8,12 +8,12 @@ import { cached } from '../cache.ts';
 import { threadExecutor } from '../executor/thread.ts';
 import { plainText } from '../text.ts';
 import type { SideFile } from '../wasi/origin.ts';
-import { type EngineOptions, programEngine } from './engine.ts';
+import { type PythonBuildOptions, programEngine } from './engine.ts';
 import { PythonError } from './error.ts';
 import { pythonRelease } from './release.ts';
 import { requireText, sourceText } from './source.ts';
 
-type CompileSourcesOptions = EngineOptions & {
+type CompileSourcesOptions = PythonBuildOptions & {
   /** The names of files that must compile. */
   readonly required?: readonly string[];
 };
@@ -65,7 +65,7 @@ export async function compileSources(
 async function runCompiler(
   compiler: Uint8Array,
   request: Uint8Array,
-  options: EngineOptions,
+  options: PythonBuildOptions,
 ): Promise<Uint8Array> {
   const { signal = new AbortController().signal } = options;
   // A zip archive stores local time, so this date gives the same bytes in every time zone.

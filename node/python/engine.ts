@@ -21,7 +21,7 @@ import { programModule } from './build/standalone.ts';
 import { PythonError } from './error.ts';
 import { pythonRelease } from './release.ts';
 
-export type EngineOptions = {
+export type PythonBuildOptions = {
   readonly signal?: AbortSignal | undefined;
   /** Reports that the engine is being built. */
   readonly tell?: ((note: string) => void) | undefined;
@@ -31,7 +31,7 @@ const installCommand = `npm install pyodide@${pythonRelease.pyodide}`;
 let loaded: Uint8Array | undefined;
 
 /** The engine as a WASI command. @throws PythonError; the signal's reason */
-export async function commandEngine(options: EngineOptions = {}): Promise<Uint8Array> {
+export async function commandEngine(options: PythonBuildOptions = {}): Promise<Uint8Array> {
   loaded ??= await cached('python', [pythonRelease.command], () =>
     buildReleased(findPyodide(), options),
   );
@@ -45,7 +45,7 @@ export async function commandEngine(options: EngineOptions = {}): Promise<Uint8A
  */
 export async function programEngine(
   archive: Uint8Array,
-  options: EngineOptions = {},
+  options: PythonBuildOptions = {},
 ): Promise<Uint8Array> {
   return programModule(await commandEngine(options), archive);
 }
@@ -53,7 +53,7 @@ export async function programEngine(
 /** @throws PythonError unless the package in this folder gives the released engine */
 export async function buildReleased(
   folder: string,
-  { signal, tell }: EngineOptions = {},
+  { signal, tell }: PythonBuildOptions = {},
 ): Promise<Uint8Array> {
   tell?.(`building the Python ${pythonRelease.python} engine; later runs will reuse it`);
   const failed = (reason: string): PythonError =>

@@ -8,7 +8,7 @@ import { zipSync } from 'fflate';
 import { utf8 } from '../../protocol/bytes.ts';
 import { type InputForm, isRowsForm } from '../../protocol/input/form.ts';
 import { compileSources } from './compile.ts';
-import { type EngineOptions, programEngine } from './engine.ts';
+import { type PythonBuildOptions, programEngine } from './engine.ts';
 import { PythonError } from './error.ts';
 import { unpackModules } from './modules.ts';
 import { type PythonSources, packRecipe, recipeSources } from './recipe.ts';
@@ -24,7 +24,7 @@ const reservedPattern = /^(_anwansi|__program__)/;
 export async function sourcesModule(
   { entry, files }: PythonSources,
   form: InputForm,
-  options?: EngineOptions,
+  options?: PythonBuildOptions,
 ): Promise<Uint8Array> {
   const modules = await unpackModules(files);
   const reserved = modules.find(({ name }) => reservedPattern.test(name));
@@ -56,7 +56,7 @@ export async function sourcesModule(
 /** The program that a recipe describes. @throws PythonError */
 export async function programFromRecipe(
   recipe: Uint8Array,
-  options?: EngineOptions,
+  options?: PythonBuildOptions,
 ): Promise<Uint8Array> {
   const parts = recipeSources(recipe);
   if (parts === null) throw invalid('the sources of the Python program are damaged');

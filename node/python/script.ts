@@ -6,7 +6,7 @@ import { readLinkedModules } from '../program/linked-modules.ts';
 import type { Program } from '../program/program.ts';
 import { tooLarge } from '../wasi/error.ts';
 import { type CommandSetting, commandParameters, type SideFile } from '../wasi/origin.ts';
-import { commandEngine, type EngineOptions } from './engine.ts';
+import { commandEngine, type PythonBuildOptions } from './engine.ts';
 import { unpackModules } from './modules.ts';
 import { addedFolder, pythonRelease, sourceVariable } from './release.ts';
 import {
@@ -39,7 +39,7 @@ export type ScriptJob = {
 /** The caller checks the size of the parameters. @throws PythonError, CommandError */
 export async function scriptProgram(
   job: ScriptJob,
-  options: EngineOptions = {},
+  options: PythonBuildOptions = {},
 ): Promise<{ readonly program: Program; readonly parameters: string }> {
   const { files, added, keepsFiles = false } = job;
   const setting = scriptSetting(job.setting);
@@ -66,7 +66,7 @@ export async function scriptProgram(
 /** The bytecode of the added modules, in the order of their names. @throws PythonError */
 export async function compileAdded(
   added: readonly SideFile[],
-  options: EngineOptions,
+  options: PythonBuildOptions,
 ): Promise<SideFile[]> {
   if (added.length === 0) return [];
   const { compileSources } = await import('./compile.ts');
@@ -75,7 +75,10 @@ export async function compileAdded(
 }
 
 /** The engine, linked with the example of a variant. @throws PythonError */
-export function linkedEngine(variant: ScriptVariant, options: EngineOptions): Promise<Uint8Array> {
+export function linkedEngine(
+  variant: ScriptVariant,
+  options: PythonBuildOptions,
+): Promise<Uint8Array> {
   return cached('python-linked', [pythonRelease.command, variant], async () => {
     const engine = await commandEngine(options);
     return (await linkScript(engine, scriptVariants[variant], await readLinkedModules())).bytes;
