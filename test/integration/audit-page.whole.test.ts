@@ -45,9 +45,9 @@ import { tableScene } from '../support/tables/scene.ts';
 
 /**
  * Limit on the compressed page, which includes both table readers, Excel, the SQL parser and
- * planners, both linkers and the rules for machines and tables.
+ * planners, both linkers, Python recipes and the rules for machines and tables.
  */
-const pageBytesMax = 520 * 1000;
+const pageBytesMax = 535 * 1000;
 
 const patience = { timeout: 20_000 };
 
