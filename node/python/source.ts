@@ -5,8 +5,6 @@ import { PythonError } from './error.ts';
 
 /** PEP 263: a comment in line 1, or in line 2 if line 1 has no code. */
 const codingLine = /^(?:[ \t\f]*(?:#.*)?(?:\r\n?|\n))??[ \t\f]*#.*?coding[:=][ \t]*([-\w.]+)/;
-/** The number of bytes in which that comment is looked for. */
-const headBytes = 4_096;
 
 /**
  * Returns the text with LF line endings and without a byte-order mark. Returns null unless the file is
@@ -33,7 +31,8 @@ export function requireText(name: string, bytes: Uint8Array): string {
 }
 
 function encodingOf(bytes: Uint8Array): string {
-  const head = String.fromCharCode(...bytes.subarray(0, headBytes));
+  // Python finds the comment in a line of any length, and readers must see the text that it runs.
+  const head = new TextDecoder('latin1').decode(bytes);
   if (head.startsWith('\xff\xfe')) return 'utf-16le';
   if (head.startsWith('\xfe\xff')) return 'utf-16be';
   return (codingLine.exec(head)?.[1] ?? 'utf-8')

@@ -161,7 +161,10 @@ function sourceRows(source: string | null, isClaimed: boolean): readonly Fact[] 
   ];
 }
 
-function scriptCode({ setting, added, files }: ScriptRecipe, parameters: Uint8Array): PythonCode {
+function scriptCode(
+  { setting, added, files, bytecode }: ScriptRecipe,
+  parameters: Uint8Array,
+): PythonCode {
   const { args = [], env = [] } = commandCall(parameters, { name: commandName }) ?? {};
   const start = `${sourceVariable}=`;
   const [variable, second] = env.filter((one) => one.startsWith(start));
@@ -180,7 +183,8 @@ function scriptCode({ setting, added, files }: ScriptRecipe, parameters: Uint8Ar
   // Python ends a line at a lone carriage return too, so one must not hide code in a comment.
   const text = variable.slice(start.length).replace(/\r\n?/g, '\n');
   const long = added.find((file) => file.name.endsWith('.py') && loaderSource(file.name) === text);
-  const loaded = long === undefined ? null : sourceText(long.bytes);
+  // Without bytecode, Python would decode the file itself, and might not get the text that is shown.
+  const loaded = bytecode.some((file) => file.name === long?.name) ? sourceText(long!.bytes) : null;
   return {
     name,
     source: loaded ?? text,

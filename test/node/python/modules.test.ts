@@ -77,3 +77,9 @@ test('a damaged wheel never gives other content or an untyped error', async () =
   );
   await fc.assert(property, { seed: 1, numRuns: 200 });
 });
+
+test('finds a coding comment at the end of a long line', () => {
+  const line = `#${' '.repeat(5_000)}coding: `;
+  expect(sourceText(utf8(`${line}utf-7\n`))).toBeNull();
+  expect(sourceText(utf8(`${line}utf-8\n`))).toBe(`${line}utf-8\n`);
+});
