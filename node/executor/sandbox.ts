@@ -57,14 +57,18 @@ async function extend(
 }
 
 async function supportedFlags(): Promise<readonly string[]> {
-  const wanted = ['factor=10', 'budget=20000', 'ignore-call-counts'];
+  const wanted = [
+    '--wasm-inlining-factor=10',
+    '--wasm-inlining-budget=20000',
+    '--wasm-inlining-ignore-call-counts',
+    // Otherwise every large instance causes a full collection. `instance.ts` bounds the garbage itself.
+    '--external-memory-accounted-in-global-limit',
+  ];
   const { stdout } = await run(process.execPath, ['--v8-options'], {
     env: {},
     maxBuffer: 16 * 1024 * 1024,
   });
-  return wanted
-    .map((flag) => `--wasm-inlining-${flag}`)
-    .filter((flag) => stdout.includes(`${flag.split('=')[0]} `));
+  return wanted.filter((flag) => stdout.includes(`${flag.split('=')[0]} `));
 }
 
 async function probe(): Promise<Hardening> {

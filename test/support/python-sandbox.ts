@@ -31,9 +31,11 @@ export async function pythonSandbox(files: readonly SideFile[] = []): Promise<Py
   writeFileSync(programPath, (await scriptProgram(job)).program.bytes);
   const executor = await createExecutor({ readable: [folder], children: 1 });
   const { signal } = new AbortController();
+  let written: Uint8Array | undefined;
   return {
     run: async (source, { input = new Uint8Array(), args = [], fuel: limit = 2n ** 37n } = {}) => {
-      writeFileSync(path, numberedItem(0, input));
+      if (input !== written) writeFileSync(path, numberedItem(0, input));
+      written = input;
       const call = { args: ['python', 'script.py', ...args], env: [`${sourceVariable}=${source}`] };
       const parameters = utf8(commandParameters(call));
       const items = [{ kind: 'file', path } as const];
