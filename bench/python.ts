@@ -48,7 +48,7 @@ async function scriptRow(
     const { cpuMs, value } = await take(runItems);
     const printed = execFileSync(native, ['-c', nativeLoop, source], { input, maxBuffer: 2 ** 26 });
     const [nativeMs, output] = JSON.parse(String(printed)) as [number, string];
-    if (value !== output) throw new Error(`${script} prints something else than in native CPython`);
+    if (value !== output) throw new Error(`${script} and native CPython print different results`);
     ours.push(cpuMs / itemsPerRun);
     theirs.push(nativeMs / itemsPerRun);
   }

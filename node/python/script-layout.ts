@@ -43,7 +43,7 @@ export type ScriptParts = {
 /** A linked command. Its data section ends with `settingBytes` bytes of setting and files. */
 export type LinkedScript = { readonly bytes: Uint8Array; readonly settingBytes: number };
 
-/** Each call pays for the padding, so a step at most doubles. The engine leaves room for 14 MiB. */
+/** Each call pays for the padding, so a step at most doubles. */
 export const settingSizes = [1, 64, 128, 256, 512, 1024, 2048, 4096, 8192, 11_264, 14_336].map(
   (kibibytes) => kibibytes * 1024,
 );

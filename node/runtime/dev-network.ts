@@ -1,4 +1,4 @@
-/** Runs a whole development network in this process, over libp2p on the loopback interface. */
+/** Runs a whole development network in this process: over libp2p on loopback, or in memory. */
 import { rm, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -10,7 +10,8 @@ import { nativeKeys } from '../crypto.ts';
 import { type ChildPool, createExecutor } from '../executor/pool.ts';
 import { makeFolder } from '../folders.ts';
 import type { Network } from '../interfaces.ts';
-import { createLibp2pNetwork, type Libp2pNetwork } from '../network/network.ts';
+import { memoryNetworks } from '../network/memory.ts';
+import type { Libp2pNetwork } from '../network/network.ts';
 import type { StoreAccess } from '../object-store/client.ts';
 import { withStores } from '../object-store/stores.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
@@ -41,6 +42,8 @@ export type EmbeddedOptions = {
   readonly sharesItems?: boolean;
   /** The stores that its seats may read. */
   readonly stores?: readonly StoreAccess[] | undefined;
+  /** Whether messages pass in memory. No other node can join such a network, and it has no `hosts`. */
+  readonly inMemory?: boolean;
   /** Multiaddr on which a seat listens. Default: a free port on the loopback interface. */
   readonly listen?: (seat: number) => string;
   /** Wraps the network of a node, for example to count messages. */
@@ -93,7 +96,8 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded>
     else await rm(scratch, { recursive: true, force: true });
   };
   try {
-    const hosts = await createHosts(options, genesis);
+    const hosts = options.inMemory ? [] : await createHosts(options, genesis);
+    const networks = options.inMemory ? memoryNetworks(genesis.seats.length) : hosts;
     const { sharesItems = false, faulty, fault } = options;
     const isTemporary = options.kept === undefined;
     const roomBytes = sharesItems ? Math.floor(diskShare * (await freeBytes(root))) : 0;
@@ -105,7 +109,7 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded>
       return startSeat(options, {
         genesis,
         seat,
-        network: hosts[seat]!,
+        network: networks[seat]!,
         executor,
         directory,
         blobQuotaBytes,
@@ -137,7 +141,11 @@ function freshGenesis({
   return { ...dev, parameters: { ...dev.parameters, ...parameters } };
 }
 
-function createHosts({ listen }: EmbeddedOptions, genesis: Genesis): Promise<Libp2pNetwork[]> {
+async function createHosts(
+  { listen }: EmbeddedOptions,
+  genesis: Genesis,
+): Promise<Libp2pNetwork[]> {
+  const { createLibp2pNetwork } = await import('../network/network.ts');
   const network = networkId(genesis);
   return Promise.all(
     genesis.seats.map((_, seat) =>

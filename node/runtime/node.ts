@@ -39,7 +39,7 @@ import { judgeRules, readGossip } from '../../protocol/replica/validate-gossip.t
 import { featuresOf, latestRules, versionAt } from '../../protocol/versions.ts';
 import type { StoreChange, Topic } from '../interfaces.ts';
 import { answerBlob } from '../network/blob-fetch.ts';
-import { judging } from '../network/gossip.ts';
+import { judging } from '../network/gossip-judge.ts';
 import { isTableRequest } from '../network/page-requests.ts';
 import { StorageError } from '../storage/error.ts';
 import type { Submission } from '../storage/jobs.ts';

@@ -44,7 +44,7 @@ export const demo = defineCommand({
     const words = await writeSpecification(text);
     const networkOptions = { seats: 7, faulty: 0, fault: null, seed: null, looking: false };
     const connection = await embeddedConnection(
-      await startNetwork(networkOptions, context),
+      await startNetwork({ ...networkOptions, overLibp2p: true }, context),
       context,
     );
     const common = {

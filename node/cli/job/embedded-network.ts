@@ -31,6 +31,8 @@ export type EmbeddedJobOptions = {
   readonly looking: boolean;
   /** The version of the network's rules. Defaults to `defaultRules`. */
   readonly rules?: number | undefined;
+  /** Whether the seats use libp2p, as real nodes do. By default they pass messages in memory. */
+  readonly overLibp2p?: boolean;
   /** The object stores that the seats may read. */
   readonly stores?: readonly StoreAccess[];
 };
@@ -44,7 +46,13 @@ export async function startNetwork(
   const nonce = options.seed === null ? randomBytes(32) : sha256(utf8(options.seed));
   const { seats, faulty, fault, looking, rules = defaultRules, stores = [] } = options;
   const common = { nonce, readable: [], unchecked: !looking, rules, sharesItems: true, stores };
-  const starting = startEmbedded({ seats, faulty, fault, ...common });
+  const starting = startEmbedded({
+    seats,
+    faulty,
+    fault,
+    inMemory: !options.overLibp2p,
+    ...common,
+  });
   // Also stop a network that is still starting at Ctrl+C. A network that fails to start stops itself.
   onExit(async () => (await starting.catch(() => null))?.stop());
   const network = await starting;
@@ -52,7 +60,9 @@ export async function startNetwork(
   if (fault !== null && faulty > 0)
     output.note(`network of ${seats} validators, ${fault}: seats ${last.join(', ')}`);
   else
-    output.note(`network of ${seats} validators on loopback, keys public: for trying things out`);
+    output.note(
+      `network of ${seats} validators in this process, keys public: for trying things out`,
+    );
   if (faulty > faultyMax(seats)) output.warn('beyond the assumption: the result may be wrong');
   return network;
 }
