@@ -11,6 +11,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 /** Folders of node/, low to high, by the same rule. Files at its root are the lowest row. */
 const nodeRows = [
   [''],
+  ['cache'],
   ['executor', 'storage', 'api-schema'],
   ['program', 'linker', 'network', 'browser', 'object-store'],
   ['reader'],
@@ -64,7 +65,7 @@ const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^(hono|@hono\/.*|@prometheus-io\/client)$|^hono\//, 'node/api/'],
   [/^eventsource-parser/, 'node/client/'],
   [/^(smol-toml|pino)$/, 'node/operator/'],
-  [/^env-paths$/, 'node/(operator/|cache.ts)'],
+  [/^env-paths$/, 'node/(operator|cache)/'],
 ];
 
 /** Constructs that are banned in protocol/, and what to use instead. */

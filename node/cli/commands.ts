@@ -151,6 +151,12 @@ export async function commandsFor(words: readonly string[]): Promise<readonly Co
   return loaded(({ word, summary }) => summary === undefined || words.includes(word));
 }
 
+/** Whether a command line runs programs and then ends, so that it may reuse cached work. */
+export function usesCache(words: readonly string[]): boolean {
+  const first = words.find((word) => !leadingWord.test(word));
+  return ['sql', 'run', 'exec', 'python', 'verify', 'program', 'table'].includes(first ?? '');
+}
+
 /** Loads every command. */
 export function allCommands(): Promise<readonly Command[]> {
   return loaded(() => true);

@@ -5,6 +5,8 @@ import { setFlagsFromString } from 'node:v8';
 import { recent } from '../../protocol/lru.ts';
 import { itemBytesMax, largeRewriterVersion } from '../../protocol/params.ts';
 import { limitBytes } from '../../protocol/wasm/admit.ts';
+import { folderMemo } from '../cache/entries.ts';
+import { installMemo } from '../cache/memo.ts';
 import { engine, type Module } from './engine.ts';
 import { examineEngine } from './engine-vectors.ts';
 import { closeInheritedFiles } from './inherited-files.ts';
@@ -22,6 +24,9 @@ import {
 } from './task.ts';
 
 closeInheritedFiles();
+
+const [cacheFolder, codeVersion] = process.argv.slice(2);
+if (cacheFolder && codeVersion) installMemo({ ...folderMemo(cacheFolder, codeVersion), write: () => {} });
 
 /** Maximum number of programs that stay open. */
 const programCountMax = 8;

@@ -28,6 +28,7 @@ import { batchFuelMax } from '../../protocol/machine/turn.ts';
 import { largeProgramBytesMax } from '../../protocol/params.ts';
 import { rotation } from '../fair-queue.ts';
 import type { Executor, TurnRun } from '../interfaces.ts';
+import { childEntry } from './child-bundle.ts';
 import { callOutcome, executorCalls, subtaskOutcomes, subtaskTask } from './outcome.ts';
 import { type SandboxProcess, startError, startProcess } from './process.ts';
 import { type ChildCommand, childCommand, type Hardening, probeHardening } from './sandbox.ts';
@@ -106,9 +107,9 @@ function openingFuelAt(path: string): bigint {
   }
 }
 
-function commandFor(hardening: Hardening, readable: readonly string[]): ChildCommand {
+function commandFor(hardening: Hardening, readable: readonly string[], entry: string): ChildCommand {
   try {
-    return childCommand(hardening, readable);
+    return childCommand(hardening, readable, entry);
   } catch (cause) {
     throw startError(`cannot open ${readable.join(', ')}`, { cause });
   }
@@ -128,7 +129,7 @@ function commandFor(hardening: Hardening, readable: readonly string[]): ChildCom
  * `EXECUTOR_ENGINE` if its engine disagrees with the specification or is slower than its guard allows.
  */
 export async function createExecutor(options: ExecutorOptions): Promise<ChildPool> {
-  const command = commandFor(await probeHardening(), options.readable);
+  const command = commandFor(await probeHardening(), options.readable, await childEntry());
   const places = options.children ?? availableParallelism();
   const { submit, crew, close } = openPool(command, places, options);
   const { guard = wallGuardMs } = options;

@@ -10,8 +10,7 @@ import {
 import type { ProgramExports } from '../../protocol/wasm/abi.ts';
 import { type Admission, admitProgram } from '../../protocol/wasm/admit.ts';
 import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
-import { instrument } from '../../protocol/wasm/instrument.ts';
-import { limitsOfRewriter } from '../../protocol/wasm/limits.ts';
+import { rewriteProgram } from './rewrite.ts';
 import { engine, type Module, validateModule } from './engine.ts';
 import {
   type Argument,
@@ -289,7 +288,7 @@ export type ProgramAdmission =
 export function judgeProgram(bytes: Uint8Array, rewriter = rewriterVersion): ProgramAdmission {
   // Our own limits first, because the engine could run out of memory while validating larger
   // modules.
-  const made = instrument(bytes, { limits: limitsOfRewriter(rewriter) });
+  const made = rewriteProgram(bytes, rewriter);
   const validate = (module: Uint8Array) => made.kind === 'rejected' || validateModule(module);
   const admission = admitProgram(bytes, { validate }, rewriter);
   if (admission.kind === 'ok' && made.kind === 'ok') return { ...admission, rewritten: made.bytes };

@@ -1,10 +1,13 @@
 /** The command that starts a sandbox process, with the restrictions that this computer supports. */
 import { execFile } from 'node:child_process';
-import { existsSync, realpathSync } from 'node:fs';
+import { existsSync, realpathSync, statSync } from 'node:fs';
+import { cpus, hostname } from 'node:os';
 import { findPackageJSON } from 'node:module';
 import { dirname, extname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { currentMemo, rememberedJson } from '../cache/memo.ts';
+import { rewrittenKind } from './rewrite.ts';
 import { openFilesFolder } from './inherited-files.ts';
 
 /** Maximum private memory of a child, in bytes: many times the 256 MiB of a program. */
@@ -71,8 +74,14 @@ async function supportedFlags(): Promise<readonly string[]> {
   return wanted.filter((flag) => stdout.includes(`${flag.split('=')[0]} `));
 }
 
+/** Identifies this Node binary and this processor. */
+export function engineIdentity(): readonly string[] {
+  const binary = statSync(process.execPath, { throwIfNoEntry: false });
+  return [process.execPath, process.versions.v8, `${binary?.size} ${binary?.ctimeMs}`, hostname(), `${cpus()[0]?.model}`];
+}
+
 async function probe(): Promise<Hardening> {
-  const [wrapping, engineFlags] = await Promise.all([probeWrapping(), supportedFlags()]);
+  const [wrapping, engineFlags] = await Promise.all([probeWrapping(), rememberedJson('v8-flags', engineIdentity(), supportedFlags)]);
   return { ...wrapping, engineFlags };
 }
 
@@ -111,7 +120,7 @@ const pathOf = (file: URL): string => fileURLToPath(file).replace(/\.ts$/, exten
 /** The file that a child runs. */
 export const childPath = pathOf(new URL('./child.ts', import.meta.url));
 /** The folders of its imports, which contain nothing but source files. */
-export const childFolders: readonly string[] = ['.', '../../protocol', '../../contracts-sim'].map(
+export const childFolders: readonly string[] = ['.', '../cache', '../../protocol', '../../contracts-sim'].map(
   (path) => resolve(fileURLToPath(new URL(path, import.meta.url))),
 );
 
@@ -128,7 +137,7 @@ function packageFolders(): readonly string[] {
 
 /**
  * The command of a child that can read its own folders and the directories `readable`, and nothing
- * else: no writes, processes, threads, addons or `eval`. `entry` is for tests.
+ * else: no writes, processes, threads, addons or `eval`.
  */
 export function childCommand(
   { wrapper, engineFlags }: Hardening,
@@ -142,6 +151,8 @@ export function childCommand(
   // Lets the child list the files that it has inherited; it gives access to no others.
   const openFiles = openFilesFolder === null ? [] : [openFilesFolder];
   const allowed = new Set([...childFolders, entry, ...openFiles, ...places]);
+  const memo = currentMemo();
+  if (memo !== undefined) allowed.add(resolve(memo.folder, `${rewrittenKind}-*`));
   const [command, ...args] = [
     ...wrapper,
     process.execPath,
@@ -156,6 +167,7 @@ export function childCommand(
     '--expose-gc',
     ...engineFlags,
     entry,
+    ...(memo === undefined ? [] : [memo.folder, memo.version]),
   ];
   return { command: command!, args };
 }

@@ -3,6 +3,8 @@ import { readFile } from 'node:fs/promises';
 import { guardPicosecondsPerFuel } from '../../protocol/params.ts';
 import type { EngineReport, EngineVectors } from './engine-vectors.ts';
 import { ExecutorError, startError } from './process.ts';
+import { rememberedJson } from '../cache/memo.ts';
+import { engineIdentity } from './sandbox.ts';
 import type { Task, TaskResult } from './task.ts';
 
 const vectorsFile = new URL('../../spec/vectors/execution.json', import.meta.url);
@@ -36,11 +38,12 @@ export function engineReport(): Promise<EngineReport> | null {
 }
 
 /**
- * Tests this computer's engine once per process. `run` executes the test in a child.
+ * Tests this computer's engine once per process, unless a command's cache says that it has passed.
+ * `run` executes the test in a child.
  * @throws ExecutorError `EXECUTOR_ENGINE`; `EXECUTOR_START` if no child could run the test.
  */
 export function testEngine(run: (task: Task) => Promise<TaskResult>): Promise<EngineReport> {
-  tested ??= test(run).catch((error: unknown) => {
+  tested ??= rememberedJson('self-test', engineIdentity(), () => test(run)).catch((error: unknown) => {
     // A lost child says nothing about the engine, so the next executor tests again.
     tested = null;
     throw error;

@@ -4,7 +4,7 @@ import { zipSync } from 'fflate';
 import { utf8 } from '../../protocol/bytes.ts';
 import { fuelCallMax } from '../../protocol/params.ts';
 import { packProgram } from '../../protocol/wasm/manifest.ts';
-import { cached } from '../cache.ts';
+import { cached } from '../cache/cache.ts';
 import { threadExecutor } from '../executor/thread.ts';
 import { plainText } from '../text.ts';
 import type { SideFile } from '../wasi/origin.ts';

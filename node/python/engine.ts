@@ -16,7 +16,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, resolve } from 'node:path';
-import { cached } from '../cache.ts';
+import { cached } from '../cache/cache.ts';
 import { programModule } from './build/standalone.ts';
 import { PythonError } from './error.ts';
 import { pythonRelease } from './release.ts';

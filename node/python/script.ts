@@ -1,6 +1,6 @@
 /** Makes the program and the parameters of a job that runs a Python script. */
 import { largeProgramBytesMax, programBytesMax } from '../../protocol/params.ts';
-import { cached } from '../cache.ts';
+import { cached } from '../cache/cache.ts';
 import { admittedParts } from '../program/admitted.ts';
 import { readLinkedModules } from '../program/linked-modules.ts';
 import type { Program } from '../program/program.ts';

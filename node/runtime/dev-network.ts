@@ -15,6 +15,7 @@ import type { Libp2pNetwork } from '../network/network.ts';
 import type { StoreAccess } from '../object-store/client.ts';
 import { withStores } from '../object-store/stores.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
+import { installHashes } from './hashes.ts';
 import { type AnwansiNode, blobDirectoryOf, type NodeOptions, startNode } from './node.ts';
 import type { FaultName } from './simulated-faults.ts';
 
@@ -79,6 +80,7 @@ export function devPeerSeed(seat: number): Uint8Array {
 
 /** Starts `seats` nodes with the public dev keys. Stopping removes the data, except with `kept`. */
 export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded> {
+  await installHashes();
   const genesis = options.kept?.genesis ?? freshGenesis(options);
   const root = options.kept?.directory ?? temporaryFolder('network');
   const scratch = join(root, 'scratch');
@@ -137,7 +139,7 @@ function freshGenesis({
   parameters,
   rules = defaultRules,
 }: EmbeddedOptions): Genesis {
-  const dev = devGenesis({ seats, nonce, timeMs: Date.now(), version: rules });
+  const dev = devGenesis({ seats, nonce, timeMs: Date.now(), version: rules, keysOf: nativeKeys });
   return { ...dev, parameters: { ...dev.parameters, ...parameters } };
 }
 

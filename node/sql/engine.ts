@@ -1,6 +1,7 @@
 /** The SQL engine as a program: SQLite from its npm package, linked to programs/sql/side.wasm. */
 import { packForm } from '../../protocol/input/form.ts';
 import { packProgram } from '../../protocol/wasm/manifest.ts';
+import { remembered } from '../cache/memo.ts';
 import { linkEngine } from './link-engine.ts';
 import { currentSqlVersion, legacySqlVersion, type SqlVersion } from './table.ts';
 
@@ -23,10 +24,8 @@ async function makeEngine(version: SqlVersion): Promise<Uint8Array> {
       resolve(`../../programs/sql/${version === legacySqlVersion ? 'side-1' : 'side'}.wasm`),
     ),
   ]);
-  const linked = linkEngine(
-    new Uint8Array(sqlite),
-    new Uint8Array(side),
-    version !== legacySqlVersion,
+  const linked = await remembered('sql', [sqlite, side], async () =>
+    linkEngine(new Uint8Array(sqlite), new Uint8Array(side), version !== legacySqlVersion),
   );
   const manifest = {
     abi: 1,

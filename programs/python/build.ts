@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { cached } from '../../node/cache.ts';
+import { cached } from '../../node/cache/cache.ts';
 import { buildEngine } from '../../node/python/build/build.ts';
 import { findPyodide } from '../../node/python/engine.ts';
 import { openGuest } from '../../node/wasi/guest.ts';

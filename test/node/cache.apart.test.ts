@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { cached } from '../../node/cache.ts';
+import { cached } from '../../node/cache/cache.ts';
 import { newPlace } from '../support/cli/anwansi-process.ts';
 
 let folder: string;

@@ -7,6 +7,7 @@ import type { Emit } from '../../client/jobs/events.ts';
 import { checkPlan, runPipeline } from '../../client/jobs/pipeline.ts';
 import type { JobPlan } from '../../client/jobs/plan.ts';
 import { StageError } from '../../client/jobs/stage-error.ts';
+import { cacheRewritten } from '../../executor/rewrite.ts';
 import { openHost } from '../../job-host/host.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import { openClient, retriesOf, shortened, toldError } from '../connection/connect.ts';
@@ -48,6 +49,8 @@ export async function runJobCommand(
     const printer = jobPrinter(command.named, context);
     const engine = engineContext(values, printer.emit, context);
     const work = await command.prepare(engine);
+    // Sandboxes read the cache, but only this process may fill it.
+    cacheRewritten(work.program.bytes);
     const seats = client === null ? faults.nodes : await seatsOf(client, context);
     const plan = planOf(work, values, seats, context);
     await checkTargets(plan, values, context);

@@ -40,9 +40,13 @@ export function devSeatKeys(index: number): SeatKeys {
 
 /** A dev seat as a genesis lists it. */
 export function devSeat(index: number): Seat {
+  return seatWith(index, undefined);
+}
+
+function seatWith(index: number, keysOf: DevNetwork['keysOf']): Seat {
   let seat = seats.get(index);
   if (seat === undefined) {
-    const held = devSeatKeys(index);
+    const held = keysOf?.(devSeatSeed(index)) ?? devSeatKeys(index);
     const { publicKey, vrfPublicKey } = held;
     seat = { publicKey, vrfPublicKey, possession: vrfPossession(held) };
     seats.set(index, seat);
@@ -52,8 +56,12 @@ export function devSeat(index: number): Seat {
 
 /** Dev seats 0 to `count - 1` as a genesis lists them. */
 export function devSeats(count: number): readonly Seat[] {
+  return seatsWith(count, undefined);
+}
+
+function seatsWith(count: number, keysOf: DevNetwork['keysOf']): readonly Seat[] {
   assert(count >= 0 && count <= devSeatCountMax, 'a development network is small');
-  return Array.from({ length: count }, (_, index) => devSeat(index));
+  return Array.from({ length: count }, (_, index) => seatWith(index, keysOf));
 }
 
 /** The keys of a dev account, which has tokens in every development network. */
@@ -70,6 +78,8 @@ export type DevNetwork = {
   readonly timeMs: number;
   /** Version of the rules; defaults to 1. */
   readonly version?: number;
+  /** A faster implementation of `portableKeys`. */
+  readonly keysOf?: (seed: Uint8Array) => SeatKeys;
 };
 
 /** The genesis of a development network. @see spec/protocol/receipt.md V2 */
@@ -78,11 +88,12 @@ export function devGenesis({
   nonce,
   timeMs,
   version = protocolVersion,
+  keysOf,
 }: DevNetwork): Genesis {
   assert(count >= seatCountMin, 'a network has at least four seats');
   mark('V2');
   const accounts = Array.from({ length: devAccountCount }, (_, index) => ({
-    key: devAccount(index).publicKey,
+    key: (keysOf ?? portableKeys)(devAccountSeed(index)).publicKey,
     tokens: devAccountTokens,
   }));
   return {
@@ -90,7 +101,7 @@ export function devGenesis({
     nonce,
     timeMs,
     parameters: defaultParameters(version),
-    seats: devSeats(count),
+    seats: seatsWith(count, keysOf),
     accounts,
     contracts: 'fees',
     ...(featuresOf(version).entryFees ? laterRules : {}),

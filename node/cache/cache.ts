@@ -1,0 +1,79 @@
+/**
+ * Keeps the results of deterministic work, such as linked engines and rewritten programs.
+ *
+ * An *entry* (`entries.ts`) is a file that is named by the hash of everything its content depends on.
+ * One that is damaged, or that another user could have written, is ignored and made again. Without a
+ * usable folder everything still works, only more slowly.
+ *
+ * - `cached` is for Node code that always uses the user's cache folder.
+ * - `memo.ts` is for code that also runs in validators and web pages. It uses the folder only after
+ *   `enableMemo`, which short-lived commands call. Validators recompute everything at each start.
+ *
+ * Sandboxes can read the entries of rewritten code, and can write none.
+ */
+import { readdirSync, readFileSync } from 'node:fs';
+import { lstat } from 'node:fs/promises';
+import { extname, isAbsolute, join } from 'node:path';
+import { makeFolder } from '../folders.ts';
+import { digest, entryPath, folderMemo, isPrivate, readEntry, writeEntry } from './entries.ts';
+import { type CacheKey, installMemo } from './memo.ts';
+
+/**
+ * Returns the stored result for a key, or makes and stores it.
+ * @param kind - Starts the entry's file name.
+ * @param key - Must include the version of the code that makes the result.
+ */
+export async function cached(
+  kind: string,
+  key: CacheKey,
+  make: () => Promise<Uint8Array>,
+): Promise<Uint8Array> {
+  const folder = await userFolder();
+  if (folder === null) return make();
+  const path = entryPath(folder, kind, key);
+  const stored = readEntry(path);
+  if (stored !== null) return stored;
+  const made = await make();
+  writeEntry(path, made);
+  return made;
+}
+
+export async function enableMemo(): Promise<void> {
+  const folder = await userFolder();
+  if (folder !== null) installMemo(folderMemo(folder, codeVersion()));
+}
+
+let version: string | undefined;
+
+/** A hash of the code that links, rewrites and runs programs. Version numbers miss edits in a clone. */
+export function codeVersion(): string {
+  if (version !== undefined) return version;
+  const root = join(import.meta.dirname, '../..');
+  const folders = ['protocol', 'contracts-sim', 'node/executor', 'node/cache', 'node/linker'];
+  const files = folders.flatMap((folder) =>
+    readdirSync(join(root, folder), { recursive: true, withFileTypes: true })
+      .filter(({ name }) => extname(name) === extname(import.meta.filename))
+      .map(({ parentPath, name }) => join(parentPath, name)),
+  );
+  version = digest([join(root, 'package.json'), ...files.sort()].map((path) => readFileSync(path)));
+  return version;
+}
+
+/** Creates a folder if necessary, and says whether only this user can write to it. */
+export async function isPrivateFolder(folder: string): Promise<boolean> {
+  try {
+    await makeFolder(folder, 0o700);
+    const status = await lstat(folder);
+    return status.isDirectory() && isPrivate(status);
+  } catch {
+    return false;
+  }
+}
+
+async function userFolder(): Promise<string | null> {
+  // Loaded on demand, because it throws if the user has no home folder.
+  const loaded = await import('env-paths').catch(() => null);
+  if (loaded === null) return null;
+  const folder = join(loaded.default('anwansi', { suffix: '' }).cache, 'built');
+  return isAbsolute(folder) && (await isPrivateFolder(folder)) ? folder : null;
+}
