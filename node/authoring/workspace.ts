@@ -200,6 +200,7 @@ export function underRules(
       requested,
       subtasks,
       isNamed: false,
+      mayShrink: true,
       seats,
       lanes,
     });

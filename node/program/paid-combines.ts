@@ -5,6 +5,9 @@
  * subtask. A combine in a fold is charged for the fuel that it uses, but copies everything folded so
  * far. One subtask per item is therefore cheapest and safest, unless values keep growing or a combine
  * costs less than a leaf of the receipt.
+ *
+ * In a large network, a short job gets fewer subtasks instead, and thus fewer lanes, because every node
+ * verifies the statements of every lane. The size of a lane and the error bound do not depend on this.
  */
 import { type FuelTerms, foldCountMax } from '../../protocol/job/paid-fuel.ts';
 import {
@@ -32,6 +35,15 @@ const tightFactor = 1.25;
 /** The approximate size in bytes from which memory starts doubling, and the fuel per doubling. */
 const firstMemoryBytes = 16 * 1024;
 const doublingFuel = 2 ** 20;
+/** Up to this many seats, a job has few lanes anyway. */
+const smallNetworkSeats = 17;
+/**
+ * The work that justifies a lane, per seat of the network: a few milliseconds. That is about ten times
+ * what a node spends on the statements of one lane member.
+ */
+const laneFuelPerSeat = 2 ** 24;
+/** Fewer lanes may raise the fuel that a job pays for by at most this factor. */
+const fewerLanesFactorMax = 1.25;
 
 export type MeasuredJob = {
   readonly measured: Measured;
@@ -122,11 +134,11 @@ export type PaidQuestion = MeasuredJob & {
   /** The limits that the job would have if combines were free, and the limits that the submitter set. */
   readonly limits: FuelLimits;
   readonly requested: Partial<FuelLimits>;
-  /**
-   * The subtask count if combines were free. It is the minimum, and is fixed if the submitter set it.
-   */
+  /** The subtask count if combines were free. It is fixed if the submitter set it. */
   readonly subtasks: number;
   readonly isNamed: boolean;
+  /** Whether a short job may get fewer subtasks than that. */
+  readonly mayShrink: boolean;
   readonly seats: number;
   /** The maximum number of lanes that the job can have. */
   readonly lanes: number;
@@ -162,6 +174,17 @@ export function paidTerms(question: PaidQuestion): PaidTerms {
     const other = costOf(subtasks);
     if (other.weight < best.weight) best = other;
   }
+  // Larger subtasks rely on the combine limit, which values that were not measured could exceed.
+  const isPredictable = !isUnknown && (model.isSteady || measured.items.length === count);
+  const isOpen = question.mayShrink && !question.isNamed && requested.combine === undefined;
+  if (isOpen && isPredictable) {
+    const fewest = usefulLanes(itemsFuel, seats);
+    const fuelMax = fewerLanesFactorMax * (itemsFuel + best.fuel);
+    for (let subtasks = fewest; subtasks < Math.min(lanes, best.subtasks); subtasks++) {
+      const other = costOf(subtasks);
+      if (itemsFuel + other.fuel <= fuelMax) best = other;
+    }
+  }
   const { subtasks, combine, fuel } = best;
   // The draw may give a job a single lane, which then folds all subtasks.
   const needed = growingRoom * foldFuel(model.worst, subtasks, Math.ceil(count / subtasks));
@@ -170,6 +193,12 @@ export function paidTerms(question: PaidQuestion): PaidTerms {
   const roomy = within(Math.max(needed, spare), fuelFoldMax);
   const fold = requested.fold ?? (isUnknown ? limits.fold : roomy);
   return { subtasks, limits: { ...limits, combine, fold }, combineFuel: BigInt(Math.round(fuel)) };
+}
+
+/** The number of lanes that this much work justifies. */
+export function usefulLanes(fuel: number, seats: number): number {
+  if (seats <= smallNetworkSeats) return seats;
+  return Math.max(1, Math.ceil(fuel / (seats * laneFuelPerSeat)));
 }
 
 function within(fuel: number, most: bigint): bigint {

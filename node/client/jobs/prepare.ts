@@ -37,6 +37,7 @@ import {
   measureJob,
   slowItemMs,
 } from '../../program/measure.ts';
+import { programOutput } from '../../program/output.ts';
 import { type MeasuredJob, paidFields, paidTerms } from '../../program/paid-combines.ts';
 import type { Program, SandboxedProgram } from '../../program/program.ts';
 import { trySmallerCut } from '../../program/smaller-cut.ts';
@@ -287,10 +288,20 @@ function withPaidCombines(job: Job, options: JobOptions, found: MeasuredJob, sea
     requested: options.fuel ?? {},
     subtasks,
     isNamed: options.subtasks !== null,
+    mayShrink: mayShrink(options),
     seats,
     lanes: planOf({ ...job, subtasks: subtaskCountMax }, seats, 0).lanes,
   });
   return { ...job, ...paidFields(terms, job.input.items), input: job.input };
+}
+
+/**
+ * Whether nothing but speed depends on the number of subtasks. Workers, data sets and kept outputs need
+ * small subtasks, and an unchecked program may depend on the order of the items within one.
+ */
+function mayShrink({ expectWorkers, supplied, unchecked, program }: JobOptions): boolean {
+  const isPlain = expectWorkers === undefined && supplied === undefined && !unchecked;
+  return isPlain && programOutput(program.bytes) !== 'kept';
 }
 
 /** The same job with a new nonce, a later anchor and a new deadline, and so with a new id. */

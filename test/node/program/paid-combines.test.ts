@@ -50,6 +50,7 @@ function questionOf(
       limits: chooseLimits({}, measured),
       requested: {},
     },
+    mayShrink: true,
     ...{ subtasks: Math.min(count, 256), isNamed: false, seats: 4, lanes: 1, ...changes },
   };
 }
@@ -124,4 +125,23 @@ test('explicit settings are kept, and a high combine limit leads to more subtask
   expect(paidTerms(questionOf(growths.sum, 1_000, { requested, isNamed: true })).subtasks).toBe(
     256,
   );
+});
+
+const large = { seats: 256, lanes: 17 };
+
+test('in a large network, the number of lanes follows the measured work', () => {
+  const subtasksOf = (count: number) => paidTerms(questionOf(growths.sum, count, large)).subtasks;
+  expect([1, 300, 4_000, 5_000, 40_000].map(subtasksOf)).toEqual([1, 1, 1, 2, 10]);
+  expect(subtasksOf(100_000)).toBeGreaterThanOrEqual(256);
+});
+
+test.each<[string, Growth, Partial<PaidQuestion>]>([
+  ['the submitter chose them', growths.sum, { isNamed: true }],
+  ['the submitter chose the combine limit', growths.sum, { requested: { combine: 30_000n } }],
+  ['the caller needs them', growths.sum, { mayShrink: false }],
+  ['the network is small', growths.sum, { seats: 17, lanes: 3 }],
+  ['values that were not measured may be larger', growths.digits, {}],
+  ['its combines would cost too much', () => 50_000, {}],
+])('a short job keeps its subtasks if %s', (_, size, changes) => {
+  expect(paidTerms(questionOf(size, 200, { ...large, ...changes })).subtasks).toBe(200);
 });
