@@ -152,16 +152,28 @@ function readAccounts(texts: readonly string[]): Genesis['accounts'] {
   return [...accounts.values()];
 }
 
+/** Above this many seats, empty blocks take a noticeable share of a core. */
+const largeSeatCount = 32;
+/** Nodes of earlier releases do not start with a heartbeat of 3 s or more. */
+const largeHeartbeatMs = 2_800;
+
+/** The default parameters for a new network of this size. */
+export function parametersFor(version: number, seats: number): NetworkParameters {
+  const defaults = defaultParameters(version);
+  return seats > largeSeatCount ? { ...defaults, heartbeatMs: largeHeartbeatMs } : defaults;
+}
+
 /**
- * The parameters of a network: those of development networks, overridden by a file.
+ * The parameters of a network: the defaults for its size, overridden by a file.
  * @param file - A TOML file with parameters by their names in the specification; null for none.
  * @throws OperatorError `GENESIS_PARAMETERS`, `CONFIG_…`
  */
 export async function readParameters(
   file: string | null,
-  version = protocolVersion,
+  version: number,
+  seats: number,
 ): Promise<NetworkParameters> {
-  const defaults = defaultParameters(version);
+  const defaults = parametersFor(version, seats);
   if (file === null) return defaults;
   const names = Object.keys(devParameters) as (keyof NetworkParameters)[];
   const tables = await readToml(file);
@@ -185,6 +197,9 @@ export async function readParameters(
       });
     parameters[name] = value;
   }
+  // The longer default must not make a file invalid that only shortens the maximum step.
+  if (tables.heartbeatMs === undefined && parameters.stepMaxMs! < defaults.heartbeatMs)
+    parameters.heartbeatMs = defaultParameters(version).heartbeatMs;
   const read = parameters as NetworkParameters;
   checkParameters(read);
   return read;

@@ -71,7 +71,8 @@ export function engineRules(
     viewTimeoutMs: parameters.viewTimeoutMs,
     viewTimeoutMaxMs: parameters.viewTimeoutMaxMs,
     heartbeatMs: parameters.heartbeatMs,
-    standstillMs,
+    // A genesis may set any heartbeat, and the pause between two heartbeats is not a standstill.
+    standstillMs: Math.max(standstillMs, Math.floor((3 * parameters.heartbeatMs) / 2)),
   };
 }
 

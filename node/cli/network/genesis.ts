@@ -96,7 +96,7 @@ export const genesisNew = defineCommand({
     parameters: {
       kind: 'source',
       placeholder: 'FILE',
-      describe: 'TOML file that overrides network parameters, such as heartbeatMs = 5000.',
+      describe: 'TOML file that overrides network parameters, such as heartbeatMs = 2500.',
     },
     begin: {
       kind: 'text',
@@ -150,7 +150,7 @@ export const genesisNew = defineCommand({
       seats,
       accounts: await Promise.all(values.account.map(keyedAccount)),
       contracts: values.contracts,
-      parameters: await readParameters(values.parameters ?? null, rules),
+      parameters: await readParameters(values.parameters ?? null, rules, seats.length),
       version: rules,
       ...(leastFee === undefined ? {} : { leastFee }),
       ...epochs,

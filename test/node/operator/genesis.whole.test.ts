@@ -14,6 +14,7 @@ import {
   adoptGenesis,
   genesisOf,
   readGenesis,
+  readParameters,
   readValidator,
 } from '../../../node/operator/genesis.ts';
 import { operatorPaths } from '../../../node/operator/paths.ts';
@@ -180,6 +181,19 @@ test('warns about a genesis in which no account can pay for jobs', async () => {
   const words = ['genesis', 'new', '--force', '--validator', ...four];
   expect((await run(words)).err).toContain('no account has tokens');
   expect((await run([...words, '--account', `${four[0]}=1`])).err).not.toContain('no account');
+});
+
+test('a large network gets a longer heartbeat, unless the parameters file decides otherwise', async () => {
+  const file = join(folder, 'large.toml');
+  const heartbeatOf = async (seats: number, text: string): Promise<number> => {
+    writeFileSync(file, text);
+    return (await readParameters(file, 4, seats)).heartbeatMs;
+  };
+  expect(await heartbeatOf(32, '')).toBe(2_000);
+  expect(await heartbeatOf(33, '')).toBe(2_800);
+  expect(await heartbeatOf(33, 'heartbeatMs = 500')).toBe(500);
+  expect(await heartbeatOf(33, 'stepMaxMs = 2500')).toBe(2_000);
+  rmSync(file);
 });
 
 test('a parameters file overrides the defaults, and must be valid and consistent', async () => {
