@@ -24,7 +24,12 @@ export type Row = {
     readonly ratio: Spread;
   };
   readonly note?: string;
+  /** The row is printed, but left out of README.md. */
+  readonly isDetail?: boolean;
 };
+
+/** Rows, and an SVG chart that `--readme` saves under the name of the benchmark. */
+export type Figures = { readonly rows: readonly Row[]; readonly chart?: string };
 
 /** How much of a full run is wanted. */
 export type Effort = {
@@ -35,7 +40,7 @@ export type Effort = {
 export type Benchmark = {
   readonly name: string;
   readonly question: string;
-  readonly run: (effort: Effort) => Promise<readonly Row[]>;
+  readonly run: (effort: Effort) => Promise<readonly Row[] | Figures>;
 };
 
 export const fullEffort: Effort = { runs: (full) => full };

@@ -24,7 +24,7 @@ import { primesProgram, signPrimes, until } from '../test/support/nodes/in-proce
 import { startS3 } from '../test/support/object-store/s3.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { exactly, paired, spread } from './measure.ts';
-import { words } from './wordcount.ts';
+import { words } from './words.ts';
 
 const never = new AbortController().signal;
 const zeros = new Uint8Array(32);

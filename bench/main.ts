@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { tuneHeap } from '../node/heap.ts';
-import { type Benchmark, fullEffort, quickEffort, type Row } from './benchmark.ts';
+import { type Benchmark, type Figures, fullEffort, quickEffort } from './benchmark.ts';
 import { describeHost, type Host, load, watchOthers } from './host.ts';
 import { formatTable } from './table.ts';
 
@@ -12,27 +12,19 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   finality: async () => (await import('./finality.ts')).finality,
   share: async () => (await import('./share.ts')).share,
   heavy: async () => (await import('./heavy.ts')).heavy,
-  traffic: async () => (await import('./traffic.ts')).traffic,
   receipt: async () => (await import('./receipts.ts')).receipts,
-  wordcount: async () => (await import('./wordcount.ts')).wordcount,
   tpch: async () => (await import('./tpch.ts')).tpch,
   sqlJob: async () => (await import('./sql-job.ts')).sqlJob,
   since: async () => (await import('./since.ts')).since,
   items: async () => (await import('./items.ts')).items,
-  accept: async () => (await import('./accept.ts')).accept,
-  state: async () => (await import('./state.ts')).state,
-  blocks: async () => (await import('./blocks.ts')).blocks,
   dearest: async () => (await import('./dearest.ts')).dearest,
-  executor: async () => (await import('./executor.ts')).executor,
   metering: async () => (await import('./metering.ts')).metering,
   languages: async () => (await import('./languages.ts')).programLanguages,
   commands: async () => (await import('./commands.ts')).commands,
   python: async () => (await import('./python.ts')).python,
   sql: async () => (await import('./sql.ts')).sql,
-  hostile: async () => (await import('./hostile.ts')).hostile,
   compiling: async () => (await import('./compiling.ts')).compiling,
   noise: async () => (await import('./noise.ts')).inputNoise,
-  processes: async () => (await import('./processes.ts')).processes,
   errors: async () => (await import('./errors.ts')).errorRates,
   rules: async () => (await import('./rules.ts')).rulesUnderStress,
   machines: async () => (await import('./machines.ts')).machines,
@@ -42,7 +34,6 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   tables: async () => (await import('./tables.ts')).tables,
   tableSize: async () => (await import('./table-size.ts')).tableSize,
   collections: async () => (await import('./collections.ts')).collections,
-  replicating: async () => (await import('./replicating.ts')).replicating,
   stores: async () => (await import('./stores.ts')).stores,
   fleetTask: async () => (await import('./fleet.ts')).fleetTask,
   fleetBusy: async () => (await import('./fleet.ts')).fleetBusy,
@@ -70,12 +61,9 @@ type Result = {
   readonly seconds: number;
   /** Processors that others used meanwhile: our own work is not among them. */
   readonly others: number;
-  readonly rows: readonly Row[];
-};
+} & Figures;
 
 const readme = fileURLToPath(new URL('README.md', import.meta.url));
-const figuresBegin = '<!-- figures: written by `npm run bench -- --readme` -->';
-const figuresEnd = '<!-- end of figures -->';
 
 const usage = `Usage: npm run bench -- [NAME...] [--quick] [--json FILE] [--readme]
 
@@ -127,8 +115,9 @@ async function runAll(names: readonly string[], quick: boolean): Promise<Report>
 async function runOne({ name, question, run }: Benchmark, quick: boolean): Promise<Result> {
   const at = performance.now();
   const others = watchOthers();
-  const rows = await run(quick ? quickEffort : fullEffort);
-  return { name, question, seconds: seconds(at), others: Number(others().toFixed(2)), rows };
+  const found = await run(quick ? quickEffort : fullEffort);
+  const figures = 'rows' in found ? found : { rows: found };
+  return { name, question, seconds: seconds(at), others: Number(others().toFixed(2)), ...figures };
 }
 
 function seconds(at: number): number {
@@ -139,35 +128,28 @@ function hostLine({ processors, model, memoryGiB, system, node, commit }: Host):
   return `${processors} processors (${model}), ${memoryGiB} GiB, ${system}, Node ${node}, commit ${commit}`;
 }
 
-function resultText({ name, question, seconds: took, others, rows }: Result): string {
-  const busy = others > 0.2 ? ` (busy: ratios are worth more than figures)` : '';
-  const state = `${took} s; others used ${others} processors meanwhile${busy}.`;
-  return `### ${name}\n\n${question} ${state}\n\n${formatTable(rows)}`;
+function loadText({ seconds: took, others }: Result): string {
+  const busy = others > 0.2 ? ', so rely on the ratios' : '';
+  return `The run took ${took} s, and other processes used ${others} processors${busy}.`;
 }
 
-/** The sections of the page: those of this run, and the others as they were. */
-function figuresText(before: string, { machine, startedAt, quick, results }: Report): string {
+function resultText(result: Result): string {
+  return `### ${result.name}\n\n${result.question} ${loadText(result)}\n\n${formatTable(result.rows)}`;
+}
+
+/** Replaces the figures of those benchmarks for which the page has a place. */
+function writeReadme({ machine, startedAt, quick, results }: Report): void {
   const taken = `Taken ${startedAt.slice(0, 10)}${quick ? ' in a quick run' : ''}: ${hostLine(machine)}.`;
-  const sections = new Map(
-    before
-      .split(/^(?=### )/m)
-      .filter((section) => section.startsWith('### '))
-      .map((section) => [section.slice(4, section.indexOf('\n')), section.trim()]),
-  );
-  for (const result of results) sections.set(result.name, `${resultText(result)}\n\n${taken}`);
-  return [...sections.values()].join('\n\n');
-}
-
-function writeReadme(report: Report): void {
-  const text = readFileSync(readme, 'utf8');
-  const [head, rest] = text.split(figuresBegin);
-  const [before = '', tail] = rest?.split(figuresEnd) ?? [];
-  if (head === undefined || tail === undefined)
-    throw new Error('README.md has no place for figures');
-  writeFileSync(
-    readme,
-    [head, figuresBegin, '\n\n', figuresText(before, report), '\n\n', figuresEnd, tail].join(''),
-  );
+  let text = readFileSync(readme, 'utf8');
+  for (const result of results) {
+    const { name, rows, chart } = result;
+    const place = new RegExp(`(?<=<!-- figures: ${name} -->).*?(?=<!-- end -->)`, 's');
+    if (!place.test(text)) console.log(`bench/README.md has no place for the figures of ${name}.`);
+    const table = formatTable(rows.filter(({ isDetail }) => !isDetail));
+    text = text.replace(place, () => `\n\n${table}\n\n${taken} ${loadText(result)}\n\n`);
+    if (chart !== undefined) writeFileSync(new URL(`${name}.svg`, import.meta.url), chart);
+  }
+  writeFileSync(readme, text);
 }
 
 const { values, positionals } = parseArgs({
