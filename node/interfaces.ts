@@ -27,6 +27,8 @@ export type NetworkHandlers = {
     from: string,
     sent?: Promise<void>,
   ) => Promise<Uint8Array>;
+  /** Validates and handles a frame that a peer sent with {@link Network.send}. */
+  readonly received?: (bytes: Uint8Array, from: string) => Verdict;
   /** The key of the seat that a peer has proved it holds, or null. Does not wait for the peer. */
   readonly seatOf?: (peer: string) => Promise<string | null>;
 };
@@ -39,6 +41,11 @@ export type Network = {
   readonly stop: () => Promise<void>;
   /** Broadcasts once to all reachable peers, with no confirmation of delivery. */
   readonly publish: (topic: Topic, bytes: Uint8Array) => void;
+  /**
+   * Sends a frame to one connected peer, with no confirmation of delivery. Returns false if the peer
+   * cannot receive it. On a network without this function, everything is gossiped.
+   */
+  readonly send?: (peer: string, bytes: Uint8Array) => boolean;
   /** The currently connected peers. */
   readonly peers: () => readonly string[];
   /**

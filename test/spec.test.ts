@@ -28,6 +28,7 @@ const letters: Readonly<Record<string, string>> = {
   table: 'Z',
   receipt: 'V',
   replica: 'R',
+  collectors: 'D',
   network: 'W',
   storage: 'B',
   outputs: 'O',

@@ -95,10 +95,13 @@ export function meshShape(peerCount: number): MeshShape {
 /** The topic on which nodes announce whom they send to directly. Its messages are never relayed. */
 const listTopic = (names: NetworkNames): string => names.topic('served' as Topic);
 
+/** The topic of direct frames. A subscription tells peers that a node accepts them. */
+const directTopic = (names: NetworkNames): string => names.topic('direct' as Topic);
+
 /** Options of the gossip library for one network. @see spec/protocol/network.md W3, W5 */
 export function gossipOptions(names: NetworkNames): Partial<GossipsubOpts> {
   const scored = Object.fromEntries(topics.map((name) => [names.topic(name), { ...topicScore }]));
-  const allowedTopics = [...Object.keys(scored), listTopic(names)];
+  const allowedTopics = [...Object.keys(scored), listTopic(names), directTopic(names)];
   mark('W3');
   return {
     globalSignaturePolicy: StrictNoSign,
@@ -131,6 +134,7 @@ export function gossipOptions(names: NetworkNames): Partial<GossipsubOpts> {
 /** Running gossip. */
 export type Gossip = {
   readonly publish: (topic: Topic, payload: Uint8Array) => void;
+  readonly send: (peer: string, frame: Uint8Array) => boolean;
   /** Score of a peer: 0 for an unknown one, negative after invalid messages. */
   readonly score: (peer: string) => number;
   /** Whether the library has gossip streams with a peer in both directions. */
@@ -152,7 +156,7 @@ export type Gossip = {
 export function startGossip(
   pubsub: GossipSub,
   names: NetworkNames,
-  handlers: Pick<NetworkHandlers, 'judge' | 'heard'>,
+  handlers: Pick<NetworkHandlers, 'judge' | 'heard' | 'received'>,
   log: NetworkLog,
   ruined: (peer: string) => void,
 ): Gossip {
@@ -207,6 +211,7 @@ export function startGossip(
   };
   return {
     publish,
+    send: directFrames(inside, directTopic(names), handlers, log, ruined),
     score: (peer) => inside.getScore(peer),
     gossips: (peer) => inside.streamsInbound.has(peer) && inside.streamsOutbound.has(peer),
     mesh: (topic) => inside.getMeshPeers(names.topic(topic)),
@@ -218,6 +223,40 @@ export function startGossip(
     },
     stop,
   };
+}
+
+/**
+ * Receives direct frames, and returns the function that sends them. They use the gossip streams, but
+ * bypass the library's caches and are never relayed by it.
+ */
+function directFrames(
+  inside: GossipInternals,
+  topic: string,
+  { received }: Pick<NetworkHandlers, 'received'>,
+  log: NetworkLog,
+  ruined: (peer: string) => void,
+): Gossip['send'] {
+  const blame = blamer(ruined);
+  const handle = inside.handleReceivedMessage.bind(inside);
+  const take = (peer: string, data: Uint8Array): void => {
+    const verdict = received?.(data, peer);
+    if (verdict === undefined || verdict.verdict === 'accept') return;
+    log({ kind: 'judged', topic: 'direct', peer, verdict: verdict.verdict, code: verdict.code });
+    if (verdict.verdict === 'reject') blame(peer, performance.now());
+  };
+  inside.handleReceivedMessage = async (from, message) => {
+    if (message.topic !== topic) return handle(from, message);
+    try {
+      take(from.toString(), new Uint8Array(message.data ?? []));
+    } catch (cause) {
+      const error = new NetworkError({ code: 'NETWORK_JUDGE_FAILED', topic: 'direct' }, cause);
+      log({ kind: 'error', error });
+    }
+  };
+  if (received !== undefined) inside.subscribe(topic);
+  return (peer, data) =>
+    inside.topics.get(topic)?.has(peer) === true &&
+    inside.sendRpc(peer, { subscriptions: [], messages: [{ topic, data }] });
 }
 
 /** Converts our verdicts to those of the library. */

@@ -138,7 +138,14 @@ assert(idleAskerMs < idleAnswererMs, 'the asker lets go first, so no request mee
 // The names of topics and stream protocols, which include the network's id, so that networks never
 // mix.
 
-export const topics: readonly Topic[] = ['jobs', 'proposals', 'votes', 'statements', 'rules'];
+export const topics: readonly Topic[] = [
+  'jobs',
+  'proposals',
+  'votes',
+  'statements',
+  'rules',
+  'presence',
+];
 export const streamProtocols: readonly StreamProtocol[] = ['sync', 'blob', 'places', 'address'];
 
 /** Number of bytes of the network id in names: 64 bits avoid accidental collisions. */
@@ -209,7 +216,7 @@ export type NetworkEvent =
   | { readonly kind: 'zombie'; readonly peer: string }
   | {
       readonly kind: 'judged';
-      readonly topic: Topic;
+      readonly topic: Topic | 'direct';
       readonly peer: string;
       readonly verdict: 'ignore' | 'reject';
       readonly code: string;

@@ -30,6 +30,11 @@ function member(self: string, started: Map<string, NetworkHandlers>): Network {
             heard(topic, bytes, self);
       });
     },
+    send: (peer, bytes) => {
+      if (!started.has(self) || started.get(peer)?.received === undefined) return false;
+      setImmediate(() => started.get(peer)?.received?.(bytes, self));
+      return true;
+    },
     request: async (peer, protocol, body, signal, bytesMax = Number.POSITIVE_INFINITY) => {
       await immediate();
       const stopped = (): Error => new NetworkError({ code: 'NETWORK_STOPPED' });

@@ -4,8 +4,9 @@
  * It implements the interface `Network` of `node/interfaces.ts`: publish on a topic, send a request to a
  * peer, and answer requests.
  *
- * - *Gossip* (`gossip.ts`) has five topics: jobs, proposals, votes, statements, rules. Each message is
- *   validated before it is relayed; a peer that sends invalid ones loses score.
+ * - *Gossip* (`gossip.ts`) has six topics: jobs, proposals, votes, statements, rules, presence. Each
+ *   message is validated before it is relayed; a peer that sends invalid ones loses score. The same
+ *   streams carry *direct frames*, which go to one peer.
  * - *Requests* (`requests.ts`, `responses.ts`) fetch blocks and blobs over streams that stay open.
  * - *Peers*: `dial-peers.ts` redials known peers with backoff, `discovery.ts` finds new ones, and
  *   `ban-and-repair.ts` bans peers with a low score.
@@ -170,6 +171,7 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
     start: (handlers) => inTurn(() => start(handlers)),
     stop: () => inTurn(stop),
     publish: (topic, bytes) => running?.gossip.publish(topic, bytes),
+    send: (peer, bytes) => running?.gossip.send(peer, bytes) ?? false,
     peers: () => [...here],
     request,
     addresses,

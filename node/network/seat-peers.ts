@@ -30,6 +30,20 @@ export function seatProof(network: Digest, self: string, keys: SeatKeys | null):
   return concatBytes(keys.publicKey, keys.sign(messageOf(network, self)));
 }
 
+/** The key that a peer's {@link seatProof} proves, or null. */
+export function provedKey(
+  rules: { readonly network: Digest; readonly suite: CryptoSuite },
+  peer: string,
+  proof: Uint8Array,
+): Hex | null {
+  const key = proof.subarray(0, publicKeyBytes);
+  const signature = proof.subarray(publicKeyBytes);
+  const isProved =
+    signature.length === signatureBytes &&
+    rules.suite.verify(key, messageOf(rules.network, targetOf(peer)), signature);
+  return isProved ? hex(key) : null;
+}
+
 /**
  * The key of each connected peer, or null where none is known.
  * @param waitMs - How long a peer may take to answer, from when it was first asked.
@@ -54,13 +68,7 @@ export function peerKeys(
       .catch(() => null);
     entry.againMs = performance.now() + againMs[proof === null ? 'silent' : 'answered'];
     entry.asking = null;
-    if (proof === null) return;
-    const key = proof.subarray(0, publicKeyBytes);
-    const signature = proof.subarray(publicKeyBytes);
-    const isProved =
-      signature.length === signatureBytes &&
-      rules.suite.verify(key, messageOf(rules.network, targetOf(peer)), signature);
-    entry.key = isProved ? hex(key) : null;
+    if (proof !== null) entry.key = provedKey(rules, peer, proof);
   };
   return async (waitMs) => {
     const now = performance.now();

@@ -5,6 +5,7 @@ import { accept, ignore, type Verdict } from '../../protocol/errors.ts';
 import { blockBytesMax } from '../../protocol/params.ts';
 import { paymentFault } from '../../protocol/replica/block-content.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
+import { isNewPresence } from '../../protocol/replica/presence.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import {
   actionFault,
@@ -78,6 +79,9 @@ export function judgeByChain(
       if (verdict.verdict === 'ignore') strangers(from, 1);
       return verdict;
     }
+    const message = topic === 'presence' ? readGossip(topic, bytes) : null;
+    if (message?.topic === 'presence' && !isNewPresence(state(), message.presence))
+      return ignore('PRESENCE_STALE');
     if (topic !== 'jobs') return judge(topic, bytes, from);
     if (!jobs(from, bytes.length)) {
       mark('W53');
@@ -142,7 +146,7 @@ function checksOf({ actions }: Transaction): number {
 }
 
 /** A token bucket per peer. The returned function deducts an amount; false if the bucket is empty. */
-function budgetOfPeers(
+export function budgetOfPeers(
   perSecond: number,
   atOnce: number,
   now: () => number,

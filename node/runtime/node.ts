@@ -10,6 +10,7 @@
  * - `tables/` computes, stores and serves the pages of tables, and `machines/` runs the turns of
  *   machines.
  * - `stats/` records the seat's duties, dissent and clock offsets for the operator.
+ * - `seat-router.ts` carries votes and statements to particular seats in a large network.
  * - `sync.ts` asks peers for blocks, `receipts.ts` assembles receipts, `queries.ts` answers the API.
  *
  * `node-interface.ts` defines the interface `AnwansiNode`. `dev-network.ts` runs a development network of
@@ -34,10 +35,13 @@ import { boot, type Kept } from '../../protocol/replica/boot.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import { knownSeats, seatIndex } from '../../protocol/replica/epoch.ts';
 import { pooledJobCountMax } from '../../protocol/replica/mempool.ts';
+import { isCollectorSize, presenceLifeMs } from '../../protocol/replica/presence.ts';
 import type { Stepped } from '../../protocol/replica/replica.ts';
+import { routeReviewMs } from '../../protocol/replica/routes.ts';
+import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { judgeRules, readGossip } from '../../protocol/replica/validate-gossip.ts';
 import { featuresOf, latestRules, versionAt } from '../../protocol/versions.ts';
-import type { StoreChange, Topic } from '../interfaces.ts';
+import type { NetworkHandlers, StoreChange, Topic } from '../interfaces.ts';
 import { answerBlob } from '../network/blob-fetch.ts';
 import { judging } from '../network/gossip-judge.ts';
 import { isTableRequest } from '../network/page-requests.ts';
@@ -53,7 +57,7 @@ import { hasVote } from '../storage/records.ts';
 import { readKept, refuseOtherKey } from '../storage/recovery.ts';
 import { prune, pruneStep } from '../storage/retention.ts';
 import { createKeeper, type Driver, drive, systemClock } from './driver.ts';
-import { type GossipInputs, judgeByChain } from './gossip-admission.ts';
+import { type GossipInputs, type GossipValidator, judgeByChain } from './gossip-admission.ts';
 import { installHashes } from './hashes.ts';
 import { type Duties, startDuties } from './lanes/duties.ts';
 import type { AnwansiNode } from './node-interface.ts';
@@ -67,8 +71,10 @@ import {
   storeDirectoryOf,
   tell,
 } from './resources.ts';
-import { createSeatClocks } from './stats/clocks.ts';
+import { seatRouter } from './seat-router.ts';
+import { createSeatClocks, type SeatClocks } from './stats/clocks.ts';
 import { dutyChanges } from './stats/duty-history.ts';
+import { noteActivity } from './stats/seat-activity.ts';
 import { answerSync, askPeers } from './sync.ts';
 
 export type { AnwansiNode, NodeEvent } from './node-interface.ts';
@@ -136,21 +142,22 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     parts.stored = { chain: kept.final, certificate: kept.finalCertificate! };
   const booted = bootKept(parts, kept);
   let epoch = booted.state.rules.ledger;
-  parts.clocks = createSeatClocks(booted.state.rules.seat);
+  parts.clocks = seatClocks(booted.state);
   const judge = judging(() => judgeRules(driver.state()));
   const driver: Driver = drive(booted, {
     store,
     keeper: createKeeper(kept.final, genesis, (before, effect) => derive(parts, before, effect)),
     clock: systemClock(),
     perform: (effect) => {
-      perform(parts, duties, ask, effect);
+      if (effect.kind === 'send') router.send(effect);
+      else perform(parts, duties, ask, effect);
       // Once our own certificate is sent, that of another seat need not be relayed.
       if (effect.kind === 'publish' && effect.topic === 'votes') judge.sent(effect.bytes);
       if (effect.kind === 'notice' && effect.notice.kind === 'rules-unknown')
         halt(new UnknownRulesError(effect.notice.version));
       if (effect.kind !== 'finalize') return;
-      const { ledger, seat: own } = driver.state().rules;
-      if (ledger.epoch !== epoch.epoch) renumber(parts, epoch.seats, ledger.seats, own);
+      const { ledger } = driver.state().rules;
+      if (ledger.epoch !== epoch.epoch) renumber(parts, epoch.seats, driver.state());
       epoch = ledger;
       const before = final;
       final = effect.chain;
@@ -159,6 +166,8 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
       followFinal(parts, driver, before, effect, track);
     },
   });
+  const listener = gossipListener(parts, driver, judge, track);
+  const router = seatRouter(network, () => driver.state().rules, listener);
   parts.tables.start(driver);
   const served = servedBlobs(parts);
   const halt = (reason: unknown): void => {
@@ -172,17 +181,8 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   driver.failed.catch(halt);
   try {
     await network.start({
-      judge: judgeByChain(
-        judge,
-        driver.state,
-        () => performance.now(),
-        gossipInputs(parts, driver),
-      ),
-      heard: (topic, bytes, from, sentMs) => {
-        const vote = hear(parts, driver, { topic, bytes, from, sentMs });
-        if (vote !== null && vote.seat === driver.state().rules.seat)
-          track(noteUnknownVote(parts, driver.state().final, vote));
-      },
+      ...listener,
+      received: router.received,
       answer: (protocol, body) => {
         if (protocol === 'sync')
           return driver.whenWritten((state) => answerSync(state, store, body));
@@ -199,7 +199,9 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     await duties.stop();
     throw error;
   }
+  const reviews = setInterval(router.review, routeReviewMs).unref();
   return nodeApi(parts, driver, async () => {
+    clearInterval(reviews);
     await driver.stop();
     await duties.stop();
     await fleet?.stop();
@@ -285,6 +287,23 @@ function followFinal(
 /** The key of the seat that a peer has proved it holds, or null. Does not wait for the peer. */
 async function provedSeat(parts: Parts, driver: Driver, peer: string): Promise<string | null> {
   return (await parts.peerSeats(knownSeats(driver.state()), 0)).get(peer) ?? null;
+}
+
+/** Validates and takes in the messages of peers, whether gossiped or directed. */
+function gossipListener(
+  parts: Parts,
+  driver: Driver,
+  judge: GossipValidator,
+  track: (work: Promise<void>) => void,
+): Pick<NetworkHandlers, 'judge' | 'heard'> {
+  return {
+    judge: judgeByChain(judge, driver.state, () => performance.now(), gossipInputs(parts, driver)),
+    heard: (topic, bytes, from, sentMs) => {
+      const vote = hear(parts, driver, { topic, bytes, from, sentMs });
+      if (vote !== null && vote.seat === driver.state().rules.seat)
+        track(noteUnknownVote(parts, driver.state().final, vote));
+    },
+  };
 }
 
 function gossipInputs(parts: Parts, driver: Driver): GossipInputs {
@@ -397,12 +416,8 @@ type Heard = {
 };
 
 /** Remaps per-seat data to the seat numbers of a new epoch. */
-function renumber(
-  parts: Parts,
-  before: readonly Seat[],
-  seats: readonly Seat[],
-  own: number | null,
-): void {
+function renumber(parts: Parts, before: readonly Seat[], state: ReplicaState): void {
+  const { seats } = state.rules.ledger;
   const heard = new Map<string, number>();
   for (const [seat, at] of parts.lastHeard)
     if (before[seat] !== undefined) heard.set(hex(before[seat].publicKey), at);
@@ -413,10 +428,15 @@ function renumber(
     }),
   );
   // Clock offsets are measured again from the next votes.
-  parts.clocks = createSeatClocks(own);
+  parts.clocks = seatClocks(state);
 }
 
-/** Passes a message to the replica. Returns the vote if the message is a vote in the current epoch. */
+function seatClocks(state: ReplicaState): SeatClocks {
+  const { self, seats } = state.rules.engine;
+  return createSeatClocks(self, Date.now, isCollectorSize(seats) ? presenceLifeMs(state) : 0);
+}
+
+/** Passes a message to the replica. Returns its vote of the current epoch: of a certificate, our own. */
 function hear(parts: Parts, driver: Driver, { topic, bytes, from, sentMs }: Heard): Vote | null {
   const message = readGossip(topic, bytes);
   const isVote = message?.topic === 'votes' && message.ballot.kind === 'vote';
@@ -429,8 +449,9 @@ function hear(parts: Parts, driver: Driver, { topic, bytes, from, sentMs }: Hear
   }
   if (message?.topic === 'jobs' && message.item.kind === 'job')
     parts.learnOrigin(jobId(message.item.signed.job), from);
+  const certified = message && noteActivity(parts, driver.state(), message, Date.now());
   driver.take({ kind: 'heard', topic, bytes, from });
-  return vote;
+  return vote ?? certified;
 }
 
 /**
@@ -446,7 +467,12 @@ async function noteUnknownVote(parts: Parts, final: ChainState, vote: Vote): Pro
 }
 
 /** Dispatches one effect that the driver does not handle itself. */
-function perform({ network, options }: Parts, duties: Duties, ask: Ask, effect: Effect): void {
+function perform(
+  { network, options }: Parts,
+  duties: Duties,
+  ask: Ask,
+  effect: Exclude<Effect, { kind: 'send' }>,
+): void {
   switch (effect.kind) {
     case 'publish':
       network.publish(effect.topic, effect.bytes);

@@ -39,6 +39,7 @@ function silentNetwork(inner: Network): Network {
   return {
     ...inner,
     publish: () => undefined,
+    send: () => false,
     start: (handlers) =>
       inner.start({ ...handlers, answer: () => Promise.reject(new Error('silent')) }),
   };
@@ -68,6 +69,8 @@ function equivocatingNetwork(inner: Network, rules: LedgerRules, keys: SeatKeys)
   let hear: NetworkHandlers['heard'] = () => {};
   return {
     ...inner,
+    // Without routes, all messages of this seat pass through `publish`.
+    send: () => false,
     publish: (topic, bytes) => {
       const second = other(topic, bytes);
       // The commit that cannot be opened is sent first, also to ourselves if we lead, so that it is

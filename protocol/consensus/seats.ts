@@ -2,6 +2,7 @@
 import { assert, mark } from '../assert.ts';
 import { compareBytes, hex } from '../bytes.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
+import { recent } from '../lru.ts';
 
 /** Seats that must agree: floor(2n / 3) + 1. Two quorums share more than `faultyMax(n)` seats. */
 export function quorum(n: number): number {
@@ -17,11 +18,8 @@ export type LeaderQuestion = {
   readonly seats: number;
 };
 
-// One round answers `seats` queries in a row. The cache never changes a result.
-let remembered: { readonly key: string; readonly order: readonly number[] } = {
-  key: '',
-  order: [],
-};
+// Near the end of a round, queries alternate between it and the next. The cache never changes a result.
+const rounds = recent<readonly number[]>(4);
 
 /**
  * The seat that leads a view.
@@ -35,14 +33,16 @@ export function leaderOf({ network, leaderSeed, epoch, view, seats }: LeaderQues
   const place = view % seats;
   const round = (view - place) / seats;
   const key = `${hex(network)}/${hex(leaderSeed)}/${epoch}/${round}/${seats}`;
-  if (remembered.key !== key) {
+  let order = rounds.get(key);
+  if (order === undefined) {
     mark('C1');
     const ranked = Array.from({ length: seats }, (_, seat) => ({
       seat,
       rank: hash('leader', network, leaderSeed, epoch, round, seat),
     }));
     ranked.sort((a, b) => compareBytes(a.rank, b.rank) || a.seat - b.seat);
-    remembered = { key, order: ranked.map(({ seat }) => seat) };
+    order = ranked.map(({ seat }) => seat);
+    rounds.set(key, order);
   }
-  return remembered.order[place]!;
+  return order[place]!;
 }

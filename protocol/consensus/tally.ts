@@ -62,9 +62,14 @@ export function contradiction({ votes, accused }: Tally, vote: Vote): Vote | nul
 
 /** Adds a verified vote for which there is {@link room}. */
 export function count(tally: Tally, vote: Vote): Tally {
-  const ballots = new Map(tally.votes[vote.kind]);
-  ballots.set(vote.seat, [...(ballots.get(vote.seat) ?? []), vote]);
-  return { ...tally, votes: { ...tally.votes, [vote.kind]: ballots } };
+  return countAll(tally, vote.kind, [vote]);
+}
+
+/** Like {@link count} for votes of one kind from distinct seats, but copies the tally only once. */
+export function countAll(tally: Tally, kind: VoteKind, votes: readonly Vote[]): Tally {
+  const ballots = new Map(tally.votes[kind]);
+  for (const vote of votes) ballots.set(vote.seat, [...(ballots.get(vote.seat) ?? []), vote]);
+  return { ...tally, votes: { ...tally.votes, [kind]: ballots } };
 }
 
 /** Records that the conflicting votes of a seat were reported. */
@@ -82,6 +87,7 @@ export function certify(
   seatCount: number,
 ): Certificate | null {
   if (certificates[subject.kind] !== null) return null;
+  if (votes[subject.kind].size < quorum(seatCount)) return null;
   const agreeing: Vote[] = [];
   for (const kept of votes[subject.kind].values()) {
     const vote = kept.find((known) => sameSubject(known, subject));

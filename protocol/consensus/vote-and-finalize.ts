@@ -3,7 +3,7 @@ import { mark, unreachable } from '../assert.ts';
 import { hex } from '../bytes.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { bearing, entered } from './chain.ts';
-import { type Certificate, type Vote, type VoteKind, votesOf } from './message.ts';
+import { type Certificate, type Subject, type Vote, type VoteKind, votesOf } from './message.ts';
 import { Versions } from './persistent-map.ts';
 import { signVote } from './sign-vote.ts';
 import {
@@ -17,7 +17,7 @@ import {
   withOwnVote,
   withRecord,
 } from './state.ts';
-import { accuse, certify, contradiction, count, keep, room, settled } from './tally.ts';
+import { accuse, certify, contradiction, countAll, keep, room, settled } from './tally.ts';
 
 /**
  * A step under construction: `state` is replaced, never mutated, so that the old one stays valid.
@@ -38,7 +38,7 @@ export function follow(draft: EngineDraft, line: Line): void {
 
 /** Counts a verified vote that the tally has room for. A quorum of votes forms a certificate. */
 export function countVote(draft: EngineDraft, vote: Vote): void {
-  remember(draft, vote);
+  remember(draft, vote, [vote]);
   const { tally } = recordOf(draft.state, vote.view);
   const certificate = certify(tally, vote, draft.rules.seats);
   follow(draft, certificate === null ? 'C7' : 'C8');
@@ -47,8 +47,9 @@ export function countVote(draft: EngineDraft, vote: Vote): void {
 
 /** Adopts a verified certificate received from other seats, and the votes in it. */
 export function takeCertificate(draft: EngineDraft, certificate: Certificate): void {
-  for (const vote of votesOf(certificate))
-    if (room(recordOf(draft.state, vote.view).tally, vote)) remember(draft, vote);
+  const { tally } = recordOf(draft.state, certificate.view);
+  const votes = votesOf(certificate).filter((vote) => room(tally, vote));
+  remember(draft, certificate, votes);
   adopt(draft, certificate);
 }
 
@@ -68,15 +69,16 @@ export function wantBlock(draft: EngineDraft, block: Digest, view: number): void
   draft.effects.push({ kind: 'wanted', block, view });
 }
 
-function remember(draft: EngineDraft, vote: Vote): void {
-  let { tally } = recordOf(draft.state, vote.view);
-  const first = contradiction(tally, vote);
-  if (first !== null) {
+function remember(draft: EngineDraft, { kind, view }: Subject, votes: readonly Vote[]): void {
+  let { tally } = recordOf(draft.state, view);
+  for (const vote of votes) {
+    const first = contradiction(tally, vote);
+    if (first === null) continue;
     follow(draft, 'C9');
     draft.effects.push({ kind: 'equivocation', first, second: vote });
     tally = accuse(tally, vote.seat);
   }
-  draft.state = withRecord(draft.state, vote.view, { tally: count(tally, vote) });
+  draft.state = withRecord(draft.state, view, { tally: countAll(tally, kind, votes) });
 }
 
 function adopt(draft: EngineDraft, certificate: Certificate): void {

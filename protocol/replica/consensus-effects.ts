@@ -6,25 +6,36 @@ import { type EngineEffect, ownVotes } from '../consensus/state.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { gossipBytesMax } from '../params.ts';
 import { askFinal } from './block-requests.ts';
+import { sendVote } from './collectors.ts';
 import { accuseVoter } from './evidence.ts';
 import { certify, seekAncestors } from './finality.ts';
+import { isCollectorSize, usesCollectors } from './presence.ts';
 import { announce, takeLead } from './propose.ts';
 import type { ReplicaState, TreeEntry } from './state.ts';
 import { type Ballot, ballotCodec, certificateBytes } from './wire.ts';
 
-/** Performs one effect of the engine. @see spec/protocol/replica.md R21, R60 to R62 */
-export function follow(state: ReplicaState, effect: EngineEffect): void {
+/**
+ * Performs one effect of the engine.
+ * @param gossiped - The certificate that caused the effect, if gossip has already relayed it.
+ * @see spec/protocol/replica.md R21, R60 to R62; collectors.md D9, D10
+ */
+export function follow(
+  state: ReplicaState,
+  effect: EngineEffect,
+  gossiped: Certificate | null = null,
+): void {
   switch (effect.kind) {
     case 'vote':
       if (effect.vote.kind === 'notar') storeVoted(state, effect.vote.block);
       state.effects.push({ kind: 'log-vote', vote: effect.vote });
       state.viewSaidAt = state.now;
-      publishBallot(state, { kind: 'vote', vote: effect.vote });
+      if (!sendVote(state, effect.vote)) publishBallot(state, { kind: 'vote', vote: effect.vote });
       return;
     case 'relay':
       keepCertificate(state, effect.certificate);
       state.effects.push({ kind: 'log-certificate', certificate: effect.certificate });
-      publishBallot(state, { kind: 'certificate', certificate: effect.certificate });
+      if (effect.certificate === gossiped && usesCollectors(state)) mark('D9');
+      else publishBallot(state, { kind: 'certificate', certificate: effect.certificate });
       return;
     case 'repeat':
       mark('R62');
@@ -50,6 +61,11 @@ export function follow(state: ReplicaState, effect: EngineEffect): void {
       const { seat, view } = effect.first;
       state.effects.push({ kind: 'notice', notice: { kind: 'equivocation', seat, view } });
       accuseVoter(state, effect.first, effect.second);
+      if (!isCollectorSize(state.rules.engine.seats)) return;
+      // We may be the only node with both votes, and a node without keys cannot accuse.
+      mark('D10');
+      for (const vote of [effect.first, effect.second])
+        publishBallot(state, { kind: 'vote', vote });
       return;
     }
     case 'wake':

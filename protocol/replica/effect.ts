@@ -67,6 +67,13 @@ export type Effect =
       readonly charges?: ReadonlyMap<Hex, Charge>;
     }
   | { readonly kind: 'publish'; readonly topic: Topic; readonly bytes: Uint8Array }
+  /** A message for some seats of the current epoch. A host without routes to them publishes it. */
+  | {
+      readonly kind: 'send';
+      readonly topic: 'votes' | 'statements';
+      readonly to: readonly number[];
+      readonly bytes: Uint8Array;
+    }
   | {
       readonly kind: 'request';
       readonly id: number;

@@ -9,6 +9,7 @@ import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { isClosed, rulesOnParent } from '../ledger/epochs/epoch-change.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import { StateCursor } from '../ledger/state.ts';
+import { renumberPresence } from './presence.ts';
 import { type ReplicaRules, type ReplicaState, resetAgenda } from './state.ts';
 
 /** Size of the leader cache: it covers the views for which votes are accepted, with a margin. */
@@ -88,7 +89,9 @@ export function enterEpoch(state: ReplicaState): boolean {
   if (ledger.epoch === state.rules.ledger.epoch) return false;
   mark('G40');
   const engine = engineRules(ledger, state.rules);
+  const before = state.rules.ledger.seats;
   state.rules = { ...state.rules, ledger, engine, seat: engine.self };
+  renumberPresence(state, before);
   state.closing = finalCertificate;
   const started = startEngine(engine, {
     now,

@@ -6,7 +6,7 @@ import type { AbstainClass, LaneClaim } from '../job/statement.ts';
 import type { SyncResponse } from './wire.ts';
 
 /** Gossip topics. */
-export type Topic = 'jobs' | 'proposals' | 'votes' | 'statements' | 'rules';
+export type Topic = 'jobs' | 'proposals' | 'votes' | 'statements' | 'rules' | 'presence';
 
 /** The outcome of executing a lane, with the items in the seat's own order. */
 export type LaneOutcome =
@@ -26,7 +26,7 @@ export type Input =
   | { readonly kind: 'tick'; readonly now: number }
   /** The CPU time that the host has recently spent on the steps of one block. */
   | { readonly kind: 'loaded'; readonly now: number; readonly blockMs: number }
-  /** A gossip message that {@link judgeGossip} did not reject. */
+  /** A gossiped or directed message that {@link judgeGossip} did not reject. */
   | {
       readonly kind: 'heard';
       readonly now: number;

@@ -12,6 +12,7 @@ import { isDueAgain, noteSaid } from './back-off.ts';
 import { isOrdered } from './block-content.ts';
 import { insertStatement, sayInTurn } from './mempool.ts';
 import type { DutyState, ReplicaState } from './state.ts';
+import { sendStatement } from './statement-routing.ts';
 
 /** The fields that all statements about a duty share. */
 export function subject({
@@ -41,10 +42,14 @@ export function say(state: ReplicaState, key: string, statement: Statement): voi
   const signed: SignedStatement = { statement, signature: state.rules.keys!.sign(message) };
   state.said.set(about, signed);
   state.effects.push({ kind: 'log-statement', signed });
-  publishStatement(state, signed);
+  if (sendStatement(state, signed)) {
+    insertStatement(state.pool, signed);
+    noteSaid(state, signed);
+  } else publishStatement(state, signed);
 }
 
-function publishStatement(state: ReplicaState, signed: SignedStatement): number {
+/** Gossips a statement. Returns its length in bytes. */
+export function publishStatement(state: ReplicaState, signed: SignedStatement): number {
   insertStatement(state.pool, signed);
   const bytes = signedStatementCodec.encode(signed);
   noteSaid(state, signed);
@@ -59,6 +64,7 @@ export function repeatStatements(state: ReplicaState, cursor: StateCursor): void
     said.keys(),
     (about) => {
       const signed = said.get(about)!;
+      if (state.sentStatements.has(signed)) return null;
       const isDue = isDueAgain(state, signed) && !isOrdered(cursor, signed);
       return isDue ? publishStatement(state, signed) : null;
     },

@@ -20,6 +20,7 @@ import { removeStatement } from './mempool.ts';
 import { bringsOn } from './pending-lanes.ts';
 import { offeredSwitch } from './readiness.ts';
 import type { Leadership, ReplicaState, TreeEntry } from './state.ts';
+import { withoutEarlyClaims } from './statement-routing.ts';
 import { draftedWorkMax, noteTrial } from './transaction-pool.ts';
 import { addOwnBlock, chainAt } from './tree.ts';
 import { pushedBlockCodec } from './wire.ts';
@@ -197,7 +198,8 @@ export function proposeDue(state: ReplicaState): TreeEntry | null {
   const latest = latestMs(state, leadership);
   const timeMs = Math.min(Math.max(state.now, earliest), latest);
   const seal = { view, proposer: seat, timeMs, beacon, vrfProof: proof };
-  const offered = [...offeredSwitch(state, leadership), ...offeredItems(state.pool, parent)];
+  const items = withoutEarlyClaims(state, parent, timeMs, offeredItems(state.pool, parent));
+  const offered = [...offeredSwitch(state, leadership), ...items];
   const draft = draftBlock(parent, seal, offered, ledger, draftedWorkMax);
   noteRefused(state, draft.left);
   dropHopeless(state, draft.left);

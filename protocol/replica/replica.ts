@@ -11,8 +11,11 @@
  *   performs its effects, `propose.ts` proposes blocks, `finality.ts` moves the final chain.
  * - A *duty* is a lane that our seat was drawn for (`duty.ts`). The host executes it; the replica
  *   signs the statements and repeats them until a final block has ordered them.
+ * - In a large network whose seats all support it (`presence.ts`), votes go to *collectors*
+ *   (`collectors.ts`) and statements to the seats that need them (`statement-routing.ts`), along the
+ *   routes of `routes.ts`. Gossip is the fallback for both.
  *
- * The rules are in spec/protocol/replica.md.
+ * The rules are in spec/protocol/replica.md and spec/protocol/collectors.md.
  */
 import { type SignedTransaction, signedTransactionCodec } from '../account/transaction.ts';
 import { assert, mark, unreachable } from '../assert.ts';
@@ -29,6 +32,7 @@ import { StateCursor } from '../ledger/state.ts';
 import { isDueAgain, noteSaid } from './back-off.ts';
 import { isOrderable, isOrdered, jobFault } from './block-content.ts';
 import { answered, askDue, hastenAll, nextAskAt, wantCertificates } from './block-requests.ts';
+import { gossipOverdueVotes } from './collectors.ts';
 import { follow, isOwnVote, publishBallot } from './consensus-effects.ts';
 import { followDuties } from './duty.ts';
 import type { Effect } from './effect.ts';
@@ -37,10 +41,12 @@ import { finalizeReady, learn } from './finality.ts';
 import type { Input } from './input.ts';
 import { isLeaderAbsent, isOutage, noteVoter, workDueAt } from './leader-timeout.ts';
 import { insertJob, insertStatement, removeJob, sayInTurn } from './mempool.ts';
-import { repeatStatements } from './own-statements.ts';
+import { publishStatement, repeatStatements } from './own-statements.ts';
+import { announcePresence, checkSupport, hearPresence } from './presence.ts';
 import { announce, isBusy, paceOf, proposalDueAt, proposeDue } from './propose.ts';
 import { hearReady, sayReady } from './readiness.ts';
 import type { ReplicaState, Wanted } from './state.ts';
+import { gossipOverdueStatements } from './statement-routing.ts';
 import { readAnswer } from './sync.ts';
 import { insertTransaction, isWaiting, poolRefusals, tryTransaction } from './transaction-pool.ts';
 import {
@@ -188,6 +194,9 @@ function hear(state: ReplicaState, { topic, bytes }: Extract<Input, { kind: 'hea
     case 'proposals':
       hearProposal(state, message.proposal, message.items);
       return;
+    case 'presence':
+      hearPresence(state, message.presence);
+      return;
     case 'rules':
       hearReady(state, message.ready);
       return;
@@ -245,6 +254,7 @@ function hearBallot(state: ReplicaState, ballot: Ballot): void {
   const { now } = state;
   if (ballot.kind === 'vote') {
     noteVoter(state, ballot.vote.seat);
+    checkSupport(state, ballot.vote);
     runEngine(state, { kind: 'vote', now, vote: ballot.vote });
   } else runEngine(state, { kind: 'certificate', now, certificate: ballot.certificate });
 }
@@ -290,7 +300,8 @@ function runEngine(state: ReplicaState, input: EngineInput): void {
   state.engine = next;
   if (isOutage(state, state.engine.enteredAt - enteredAt))
     [state.repeatAt, state.repeats] = [state.now, new WeakMap()];
-  for (const effect of effects) follow(state, effect);
+  const gossiped = input.kind === 'certificate' && state.source !== null ? input.certificate : null;
+  for (const effect of effects) follow(state, effect, gossiped);
 }
 
 /** Gives the engine back the blocks that it had dropped and that a certificate references. */
@@ -328,11 +339,16 @@ export function settle(state: ReplicaState): void {
     progress = valid.length > 0 || advanced || proposed || state.recalled.length > 0;
   }
   wantReached(state);
+  const fallbacks = [
+    gossipOverdueVotes(state),
+    gossipOverdueStatements(state, (signed) => publishStatement(state, signed)),
+  ];
   if (state.now >= state.repeatAt) repeatAll(state);
   repeatView(state);
   sayReady(state);
+  announcePresence(state);
   askDue(state);
-  state.effects.push({ kind: 'wake', at: nextWakeAt(state, workAt) });
+  state.effects.push({ kind: 'wake', at: nextWakeAt(state, workAt, fallbacks) });
 }
 
 function propose(state: ReplicaState): boolean {
@@ -440,8 +456,13 @@ function repeatView(state: ReplicaState): void {
   if (proposal !== undefined && isOwnVote(state, view, proposal.ref.id)) announce(state, proposal);
 }
 
-function nextWakeAt(state: ReplicaState, workAt: number | null): number {
+function nextWakeAt(
+  state: ReplicaState,
+  workAt: number | null,
+  fallbacks: readonly (number | null)[],
+): number {
   const times = [
+    ...fallbacks,
     state.engine.wakeAt,
     workAt !== null && workAt > state.now ? workAt : null,
     proposalDueAt(state),

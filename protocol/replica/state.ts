@@ -1,6 +1,6 @@
 /** The state of a replica. */
 import type { Hex } from '../bytes.ts';
-import type { BlockRef, Certificate } from '../consensus/message.ts';
+import type { BlockRef, Certificate, Vote } from '../consensus/message.ts';
 import type { EngineEffect, EngineRules, EngineState } from '../consensus/state.ts';
 import type { SeatKeys } from '../crypto/suite.ts';
 import type { SignedJob } from '../job/job.ts';
@@ -113,6 +113,22 @@ export type Readiness = {
   sayAt: number;
 };
 
+/** Which seats support collectors, and the schedule of our own announcements. */
+type PresenceState = {
+  /** The view and arrival time of each seat's last announcement. Empty in a small network. */
+  readonly seats: Map<number, Moment>;
+  readonly startedMs: number;
+  sent: Moment;
+  pauseMs: number;
+};
+
+/** When a statement was sent, the last chain that lacked it, and its deadline on that chain. */
+export type SentStatement = Moment & {
+  readonly epoch: number;
+  tip: ChainState | null;
+  deadlineAt: number | null;
+};
+
 /** A block that a Final certificate names, and that certificate. */
 export type CertifiedBlock = { readonly id: Hex; readonly certificate: Certificate };
 
@@ -187,6 +203,11 @@ export type ReplicaState = {
   busy: boolean;
   /** Our view and clock at the first vote that we received in this epoch, and at each seat's last one. */
   voted: { since: Moment | null; readonly seats: Map<number, Moment> };
+  readonly presence: PresenceState;
+  /** Our votes that went only to collectors and have no certificate yet, with the time of sending. */
+  readonly sentVotes: Map<Vote, number>;
+  /** Our statements that went only to some seats and are not ordered yet. */
+  readonly sentStatements: Map<SignedStatement, SentStatement>;
   nextId: number;
   /** The peer that sent the current input, or null. */
   source: string | null;

@@ -32,6 +32,7 @@ import { type Ready, readyCodec, readyMessage } from '../ledger/switch-certifica
 import { inlineValueBytesMax } from '../params.ts';
 import { latestRules } from '../versions.ts';
 import type { Topic } from './input.ts';
+import { type Presence, presenceCodec, presenceMessage } from './presence.ts';
 import type { Readiness, ReplicaState } from './state.ts';
 import { type Ballot, ballotCodec, pushedBlockCodec } from './wire.ts';
 
@@ -46,6 +47,7 @@ export type GossipMessage =
     }
   | { readonly topic: 'votes'; readonly ballot: Ballot }
   | { readonly topic: 'statements'; readonly signed: SignedStatement }
+  | { readonly topic: 'presence'; readonly presence: Presence }
   | { readonly topic: 'rules'; readonly ready: Ready };
 
 /** The rules by which a replica validates gossip. */
@@ -88,6 +90,10 @@ function decodeGossip(topic: Topic, bytes: Uint8Array): GossipMessage | null {
     case 'statements': {
       const signed = tryDecode(signedStatementCodec, bytes);
       return signed === null ? null : { topic, signed };
+    }
+    case 'presence': {
+      const presence = tryDecode(presenceCodec, bytes);
+      return presence === null ? null : { topic, presence };
     }
     case 'rules': {
       const ready = tryDecode(readyCodec, bytes);
@@ -156,9 +162,20 @@ function judgeMessage(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verd
       return judgeBallot(message.ballot, rules);
     case 'statements':
       return judgeStatement(message.signed, rules);
+    case 'presence':
+      return judgePresence(message.presence, rules);
     case 'rules':
       return judgeReady(message.ready, rules);
   }
+}
+
+/** @see spec/protocol/collectors.md D2 */
+function judgePresence(presence: Presence, { epoch, seats, suite, network }: GossipRules): Verdict {
+  if (presence.epoch !== epoch) return otherEpoch();
+  const key = seats[presence.seat]?.publicKey;
+  const isSigned = key && suite.verify(key, presenceMessage(network, presence), presence.signature);
+  mark('D2');
+  return isSigned ? accept : reject('PRESENCE_SIGNATURE');
 }
 
 /** @see spec/protocol/four.md F41 */

@@ -35,7 +35,11 @@ export const certificateShape: Shape<Certificate> = enclosed(certificateCodec);
 const voteShape: Shape<Vote> = enclosed(voteCodec);
 
 /** Maximum size in bytes of a ballot that carries this certificate. */
-export function certificateBytes({ seats }: Certificate): number {
+export function certificateBytes({
+  seats,
+}: {
+  readonly seats: { readonly length: number };
+}): number {
   return 256 + 69 * seats.length;
 }
 

@@ -76,7 +76,8 @@ export function checker(network: SimulatedNetwork, faulty: ReadonlySet<number>):
     violations,
     performed: (seat, effect) => {
       durable(seat, effect);
-      if (effect.kind === 'publish') published(seat, effect.topic, effect.bytes);
+      if (effect.kind === 'publish' || effect.kind === 'send')
+        published(seat, effect.topic, effect.bytes);
       if (effect.kind === 'notice') noticed(effect.notice);
     },
     durable,
@@ -162,6 +163,8 @@ export function sizes(
     ['jobs waiting', state.pool.jobs.size, 4_096],
     ['jobs', state.jobs.size, 4_096 + 64 * window],
     ['statements of its own', state.said.size, 4_096],
+    ['directed votes', state.sentVotes.size, 2 * open + 2],
+    ['directed statements', state.sentStatements.size, 4_096],
     ['duties', state.duties.size, 4_096],
   ];
 }

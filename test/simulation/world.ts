@@ -10,6 +10,8 @@ import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import type { Input, Topic } from '../../protocol/replica/input.ts';
+import { isCollectorSize } from '../../protocol/replica/presence.ts';
+import { routeReviewMs } from '../../protocol/replica/routes.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { judgeGossip, judgeRules } from '../../protocol/replica/validate-gossip.ts';
 import { adversary, type Role } from './adversaries.ts';
@@ -19,6 +21,7 @@ import { type Behaviour, type Lie, simulateLane } from './lane.ts';
 import { type Machine, realMachine, type SimNode } from './machine.ts';
 import { type SimulatedNetwork, simulatedNetwork } from './network.ts';
 import { type Chance, chance } from './random.ts';
+import { Routing, randomLinks } from './routing.ts';
 import type { TaskRunner } from './tasks.ts';
 import { type Partition, type Transport, transport } from './transport.ts';
 import type { Weather } from './weather.ts';
@@ -51,6 +54,8 @@ export type Plan = {
   readonly genesis?: Partial<Genesis>;
   /** The number of machines in addition to those of the initial seats. */
   readonly newcomers?: number;
+  /** About how many connections each machine has for directed messages. Default: 32. */
+  readonly peers?: number;
   /** Runs the lanes of machines and tables. */
   readonly runTask?: TaskRunner;
 };
@@ -73,6 +78,7 @@ export class World {
   /** Called after each effect of an honest machine is performed. A watcher may crash machines. */
   readonly watchers: ((node: SimNode, effect: Effect) => void)[] = [];
   readonly behaviours = new Map<Hex, Behaviour>();
+  readonly routing: Routing;
   readonly #queue = queue();
   readonly #transport: Transport;
   readonly #crashes: Chance;
@@ -123,7 +129,19 @@ export class World {
       elapsed: () => this.elapsedMs,
       at: (delay, act) => this.#at(delay, act),
     });
+    this.routing = new Routing({
+      nodes: this.nodes,
+      links: randomLinks(machines, plan.peers ?? 32, chance(plan.seed, 'links')),
+      carry: this.#transport.send,
+      hear: (node, { topic, bytes }, author) => this.#hear(node, topic, bytes, author),
+    });
     for (const node of this.nodes) this.#boot(node);
+    if (isCollectorSize(machines)) this.#reviewRoutes();
+  }
+
+  #reviewRoutes(): void {
+    this.routing.review();
+    this.#at(routeReviewMs, () => this.#reviewRoutes());
   }
 
   /** Virtual milliseconds since the world began. */
@@ -303,6 +321,9 @@ export class World {
       case 'publish':
         this.#publish(node, effect.topic, effect.bytes);
         return;
+      case 'send':
+        this.#send(node, effect);
+        return;
       case 'request': {
         const { id } = effect;
         this.#transport.ask(node, effect, (response) =>
@@ -367,6 +388,15 @@ export class World {
     }
   }
 
+  #send(node: SimNode, effect: Extract<Effect, { kind: 'send' }>): void {
+    if (node.role === 'silent') return;
+    const { topic, to } = effect;
+    const outgoing = node.tongue?.speak(topic, effect.bytes, to[0]!) ?? [effect.bytes];
+    for (const bytes of outgoing) this.checker.heard(topic, bytes);
+    const routed = outgoing.map((bytes) => this.routing.send(node, { ...effect, bytes }));
+    if (routed.includes(false)) this.#publish(node, topic, effect.bytes);
+  }
+
   #publish(node: SimNode, topic: Topic, bytes: Uint8Array): void {
     if (node.role === 'silent') return;
     this.traffic.published += 1;
@@ -395,6 +425,7 @@ export class World {
     const mayIgnore = hasEpochs(this.network.rules);
     if (
       from.role === null &&
+      this.routing.faults.get(from.seat) !== 'lying' &&
       judgment.verdict !== 'accept' &&
       (judgment.verdict === 'reject' || !mayIgnore)
     )
@@ -403,8 +434,10 @@ export class World {
     return judgment.verdict === 'accept';
   }
 
-  #hear(node: SimNode, topic: Topic, bytes: Uint8Array, from: SimNode): void {
-    if (node.state === null || !this.#admits(node.state, topic, bytes, from)) return;
+  #hear(node: SimNode, topic: Topic, sent: Uint8Array, from: SimNode): void {
+    const bytes = this.routing.filter(from, node, topic, sent);
+    if (bytes === null || node.state === null || !this.#admits(node.state, topic, bytes, from))
+      return;
     const now = this.#clock(node);
     this.#step(node, { kind: 'heard', now, topic, bytes, from: String(from.seat) });
   }

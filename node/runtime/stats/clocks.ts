@@ -27,8 +27,13 @@ type VoteTime = { readonly view: number; readonly aheadMs: number; readonly atMs
 /**
  * @param own - The seat of this node, whose own votes are ignored.
  * @param now - This machine's clock, milliseconds since 1970.
+ * @param lifeMs - Keeps measurements at least this long, where seats are heard less often.
  */
-export function createSeatClocks(own: number | null, now: () => number = Date.now): SeatClocks {
+export function createSeatClocks(
+  own: number | null,
+  now: () => number = Date.now,
+  lifeMs = 0,
+): SeatClocks {
   const seats = new Map<number, VoteTime>();
   // In both directions: if this clock was changed, earlier measurements are useless.
   const isOlder = ({ atMs }: VoteTime, ms: number): boolean => Math.abs(now() - atMs) > ms;
@@ -44,7 +49,7 @@ export function createSeatClocks(own: number | null, now: () => number = Date.no
       seats.set(seat, isNearer ? { view, aheadMs, atMs: now() } : { ...known, view });
     },
     ahead: () => {
-      const heard = [...seats].filter(([, one]) => !isOlder(one, heardMs));
+      const heard = [...seats].filter(([, one]) => !isOlder(one, Math.max(heardMs, lifeMs)));
       return new Map(heard.map(([seat, { aheadMs }]) => [seat, aheadMs]));
     },
   };

@@ -12,6 +12,8 @@ import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { installSha256, sha256, uint64 } from '../../../protocol/crypto/hash.ts';
 import { stagedMagic } from '../../../protocol/receipt/job/receipt.ts';
 import { stagedCodec } from '../../../protocol/receipt/job/staged.ts';
+import { presenceCodec } from '../../../protocol/replica/presence.ts';
+import { directCodec } from '../../../protocol/replica/routes.ts';
 import { addressTypes } from '../../support/spec/address-cases.ts';
 import { replicationTypes } from '../../support/spec/collection-cases.ts';
 import { machineTypes } from '../../support/spec/machine-cases.ts';
@@ -34,6 +36,25 @@ const wireTypes = [
     program: d.bytes(8),
     stages: d.many(3, () => d.many(2, () => d.bytes(4), 1), 1),
   })),
+  wireType(presenceCodec, (d) => ({
+    epoch: d.int(2 ** 32),
+    seat: d.int(999),
+    view: d.int(2 ** 32),
+    startedMs: d.int(2 ** 42),
+    timeMs: d.int(2 ** 42),
+    signature: d.bytes(64),
+  })),
+  wireType(directCodec, (d) =>
+    d.int(1) === 0
+      ? { kind: 'routes' as const, seatSet: d.digest(), proof: d.bytes(96), distances: d.bytes(18) }
+      : {
+          kind: 'message' as const,
+          topic: d.int(1) === 0 ? ('votes' as const) : ('statements' as const),
+          to: d.many(3, () => d.int(999), 1),
+          hops: d.int(6, 1),
+          bytes: d.bytes(8),
+        },
+  ),
 ];
 const caseCount = 1_024;
 const root = fileURLToPath(new URL('../../..', import.meta.url));

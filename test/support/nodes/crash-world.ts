@@ -15,6 +15,7 @@ import { genesisChain } from '../../../protocol/ledger/chain.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { boot } from '../../../protocol/replica/boot.ts';
 import type { Effect } from '../../../protocol/replica/effect.ts';
+import type { Topic } from '../../../protocol/replica/input.ts';
 import {
   sealedBlockCodec,
   syncRequestCodec,
@@ -39,7 +40,7 @@ export type Cut = {
 /** A message that a node sent, with the number of batches that it had written before. */
 export type Said = {
   readonly batches: number;
-  readonly topic: 'jobs' | 'proposals' | 'votes' | 'statements' | 'rules';
+  readonly topic: Topic;
   readonly bytes: Uint8Array;
 };
 

@@ -1,0 +1,148 @@
+/** Sends our statements to their lane and the next leaders, and decides when gossip has to take over. */
+import { mark } from '../assert.ts';
+import { hex, sameBytes } from '../bytes.ts';
+import { parentOf } from '../consensus/chain.ts';
+import { type SignedStatement, type Statement, signedStatementCodec } from '../job/statement.ts';
+import type { BlockItem } from '../ledger/block.ts';
+import type { ChainState } from '../ledger/chain.ts';
+import { hidesClaims, rulesOfLane } from '../ledger/job-record.ts';
+import { StateCursor } from '../ledger/state.ts';
+import { isOrdered } from './block-content.ts';
+import { fallbackMs, otherThanSelf } from './collectors.ts';
+import { withHeard } from './pending-lanes.ts';
+import { isCollectorSize, usesCollectors } from './presence.ts';
+import { recipientCountMax } from './routes.ts';
+import type { ReplicaState, SentStatement } from './state.ts';
+import { chainAt } from './tree.ts';
+
+/** The views that may pass without a statement. The first leader may have proposed before it arrived. */
+const waitViews = 2;
+
+/**
+ * Sends a new statement of ours to the seats that need it. Returns false if it has to be gossiped instead.
+ * @see spec/protocol/collectors.md D11
+ */
+export function sendStatement(state: ReplicaState, signed: SignedStatement): boolean {
+  const lane = usesCollectors(state) ? laneSeats(state, signed.statement) : null;
+  if (lane === null) return false;
+  const { view } = state.engine;
+  const { leaderOf, epoch } = state.rules.engine;
+  const leaders = Array.from({ length: waitViews + 1 }, (_, ahead) => leaderOf(view + ahead));
+  const to = otherThanSelf(state, [...leaders, ...lane]);
+  if (to.length > recipientCountMax) return false;
+  mark('D11');
+  const bytes = signedStatementCodec.encode(signed);
+  state.effects.push({ kind: 'send', topic: 'statements', to, bytes });
+  state.sentStatements.set(signed, { epoch, view, ms: state.now, tip: null, deadlineAt: null });
+  return true;
+}
+
+/** The seats of a statement's lane, or null if it needs gossip, as after a failed wave. */
+function laneSeats({ final, rules }: ReplicaState, statement: Statement): readonly number[] | null {
+  const cursor = new StateCursor(final.map);
+  const record = cursor.job(statement.job)!;
+  if (statement.kind === 'abstain' || !hidesClaims(record)) return null;
+  if (!sameBytes(record.plan!.seatSetHash, rules.ledger.seatSet)) return null;
+  const { waves, slots } = cursor.hidden(statement.job, statement.lane)!;
+  return waves.length === 1 ? slots.map(({ seat }) => seat) : null;
+}
+
+/**
+ * Passes each sent statement that is overdue to `gossip`. Returns when the next one is due, if any.
+ * @see spec/protocol/collectors.md D12
+ */
+export function gossipOverdueStatements(
+  state: ReplicaState,
+  gossip: (signed: SignedStatement) => void,
+): number | null {
+  const { sentStatements, now } = state;
+  if (sentStatements.size === 0) return null;
+  const parent = parentOf(state.engine);
+  const tip = parent && chainAt(state, parent.id);
+  let nextAt: number | null = null;
+  for (const [signed, sent] of sentStatements) {
+    const chain = tip ?? sent.tip ?? state.final;
+    if (chain !== sent.tip) {
+      // If this chain loses, the regular rebroadcast (R56) gossips the statement.
+      if (isOrdered(new StateCursor(chain.map), signed)) {
+        sentStatements.delete(signed);
+        continue;
+      }
+      sent.tip = chain;
+      sent.deadlineAt = deadlineAt(state, chain, signed.statement);
+    }
+    const at = gossipAt(state, sent, tip !== null);
+    if (at > now) nextAt = Math.min(nextAt ?? at, at);
+    else {
+      mark('D12');
+      sentStatements.delete(signed);
+      gossip(signed);
+    }
+  }
+  return nextAt;
+}
+
+/** When gossip must start to meet a statement's deadline; null if its phase has not begun. */
+function deadlineAt(state: ReplicaState, chain: ChainState, statement: Statement): number | null {
+  const { waves } = new StateCursor(chain.map).hidden(statement.job, statement.lane)!;
+  const { dueMs, commitClose, closed } = waves[0]!;
+  if (closed !== null) return state.now;
+  if (statement.kind !== 'commit' && commitClose === null) return null;
+  const { commitWindowMs, revealWindowMs } = state.rules.ledger.genesis.parameters;
+  const marginMs =
+    statement.kind === 'commit'
+      ? Math.floor(commitWindowMs / 2)
+      : revealWindowMs - Math.floor(revealWindowMs / 4);
+  // Relative to a block's arrival, because chain time and our clock may differ.
+  return state.finalArrivedMs + dueMs - marginMs - state.final.header.timeMs;
+}
+
+/** A leader may hold statements until they make progress (R77), so a short wait alone proves no loss. */
+function gossipAt(state: ReplicaState, sent: SentStatement, hasTip: boolean): number {
+  const { now, engine, rules } = state;
+  const { heartbeatMs } = rules.ledger.genesis.parameters;
+  const isPassedOver = hasTip && engine.view >= sent.view + waitViews;
+  if (isPassedOver || sent.epoch !== rules.engine.epoch || now < sent.ms) return now;
+  const times = [sent.ms + heartbeatMs + fallbackMs(state)];
+  if (sent.deadlineAt !== null) times.push(sent.deadlineAt);
+  if (engine.busySince !== null)
+    times.push(Math.max(sent.ms, engine.busySince, engine.enteredAt) + fallbackMs(state));
+  return Math.min(...times);
+}
+
+/**
+ * Removes the published claims of lanes that still wait for a name from a leader's offer. A lane with
+ * spare seats would be accepted without that name, so one lost message would cost a seat its payment.
+ * @param timeMs - The time of the new block.
+ * @see spec/protocol/collectors.md D18
+ */
+export function withoutEarlyClaims(
+  state: ReplicaState,
+  parent: ChainState,
+  timeMs: number,
+  items: readonly BlockItem[],
+): readonly BlockItem[] {
+  if (!isCollectorSize(state.rules.engine.seats)) return items;
+  const { parameters } = state.rules.ledger.genesis;
+  const cursor = new StateCursor(parent.map);
+  const awaitsName = ({ job, lane }: Statement): boolean => {
+    const record = cursor.job(job)!;
+    if (!hidesClaims(record)) return false;
+    const rules = rulesOfLane(job, record, parameters, lane);
+    const at = { height: parent.header.height + 1, timeMs };
+    const { waves, slots } = withHeard(state.pool, cursor.hidden(job, lane)!, rules, at);
+    const untilMs = waves[0]!.dueMs - Math.floor(parameters.revealWindowMs / 4);
+    if (waves[0]!.commitClose === null || timeMs >= untilMs) return false;
+    return slots.some((slot) => slot.commit !== null && !slot.equivocated && slot.name === null);
+  };
+  const waiting = new Map<string, boolean>();
+  return items.filter((item) => {
+    if (item.kind !== 'statement' || item.signed.statement.kind !== 'publish') return true;
+    const { statement } = item.signed;
+    const key = `${hex(statement.job)}/${statement.lane}`;
+    const waits = waiting.get(key) ?? awaitsName(statement);
+    waiting.set(key, waits);
+    if (waits) mark('D18');
+    return !waits;
+  });
+}
