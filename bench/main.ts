@@ -32,6 +32,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   reads: async () => (await import('./reads.ts')).reads,
   scale: async () => (await import('./scale.ts')).scale,
   tables: async () => (await import('./tables.ts')).tables,
+  tableSpeed: async () => (await import('./table-speed.ts')).tableSpeed,
   tableSize: async () => (await import('./table-size.ts')).tableSize,
   collections: async () => (await import('./collections.ts')).collections,
   stores: async () => (await import('./stores.ts')).stores,

@@ -223,15 +223,15 @@ export function boundedWork(countMax: number, signal: AbortSignal): BoundedWork 
 /** Serializes work by name. Work under different names runs independently. */
 export type Turns = {
   /** Runs `work` after all earlier work under this name has succeeded or failed. */
-  readonly exclusive: (name: string, work: () => Promise<void>) => Promise<void>;
+  readonly exclusive: <T>(name: string, work: () => Promise<T>) => Promise<T>;
   /** Waits for the latest work under a name, and rejects if it did. Null waits for all names. */
   readonly settled: (name: string | null) => Promise<void>;
 };
 
 export function turns(): Turns {
-  const last = new Map<string, Promise<void>>();
+  const last = new Map<string, Promise<unknown>>();
 
-  const exclusive = (name: string, work: () => Promise<void>): Promise<void> => {
+  const exclusive = <T>(name: string, work: () => Promise<T>): Promise<T> => {
     const turn = (last.get(name) ?? Promise.resolve()).catch(() => {}).then(work);
     last.set(name, turn);
     const forget = (): void => {

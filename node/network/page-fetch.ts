@@ -4,7 +4,13 @@ import type { Hex } from '../../protocol/bytes.ts';
 import { recent } from '../../protocol/lru.ts';
 import { backoffMs, poll, withTimeout } from '../async.ts';
 import type { Network } from '../interfaces.ts';
-import { encodePageRequest, readPageAnswer } from './page-requests.ts';
+import {
+  encodeDeltaRequest,
+  encodePageRequest,
+  type PageBases,
+  readDeltaAnswer,
+  readPageAnswer,
+} from './page-requests.ts';
 import type { PeerKeys } from './seat-peers.ts';
 
 /** Timeouts in milliseconds: for one request, and for a new peer to identify its seat. */
@@ -20,12 +26,15 @@ const failureMs = 5_000;
 const forgiveMs = 60_000;
 /** Weight of the last request in a moving average. */
 const latestWeight = 0.25;
+/** Milliseconds for which a peer that refused to send deltas is only asked for whole pages. */
+const wholePagesMs = 60_000;
 const peerCountMax = 1_024;
 
 export type PageFetch = {
   readonly table: Uint8Array;
   /** At most as many pages as fit in one request. */
   readonly cids: readonly Uint8Array[];
+  readonly bases?: PageBases;
   /** The keys of the seats to ask first. Other peers may also have computed or held the pages. */
   readonly holders: ReadonlySet<Hex>;
   /** The fetch gives up at the end of the first round after this many milliseconds. */
@@ -38,7 +47,22 @@ export type PageFetch = {
 /** Returns the verified pages, with null for each that no peer provided. @throws the signal's reason */
 export type PageFetcher = (fetch: PageFetch) => Promise<readonly (Uint8Array | null)[]>;
 
-type PeerPace = { ms: number; atMs: number; busy: number };
+type PeerPace = { ms: number; atMs: number; busy: number; deltasFromMs: number };
+
+/** Asks for deltas where possible. Older peers refuse that, and are then asked for whole pages. */
+async function requestPages(
+  send: (body: Uint8Array) => Promise<Uint8Array>,
+  pace: PeerPace,
+  { table, cids, bases, signal }: Required<Pick<PageFetch, 'table' | 'cids' | 'bases' | 'signal'>>,
+): Promise<readonly (Uint8Array | null)[] | null> {
+  if (bases.some((base) => base !== null) && performance.now() >= pace.deltasFromMs) {
+    const answer = await send(encodeDeltaRequest(table, cids, bases)).catch(() => null);
+    if (answer !== null) return readDeltaAnswer(cids, bases, answer);
+    if (signal.aborted) return null;
+    pace.deltasFromMs = performance.now() + wholePagesMs;
+  }
+  return readPageAnswer(cids, await send(encodePageRequest('pages', table, cids)));
+}
 
 /** @see spec/protocol/network.md W75 */
 export function pageFetcher(
@@ -50,7 +74,7 @@ export function pageFetcher(
   const averageMs: number[] = [];
   const paceOf = (peer: string): PeerPace => {
     const now = performance.now();
-    const pace = paces.get(peer) ?? { ms: 0, atMs: now, busy: 0 };
+    const pace = paces.get(peer) ?? { ms: 0, atMs: now, busy: 0, deltasFromMs: 0 };
     [pace.ms, pace.atMs] = [pace.ms * 0.5 ** ((now - pace.atMs) / forgiveMs), now];
     paces.set(peer, pace);
     return pace;
@@ -63,7 +87,7 @@ export function pageFetcher(
   /** Asks one peer for the missing pages, and fills in the ones it has. */
   const ask = async (
     peer: string,
-    { table, cids }: PageFetch,
+    { table, cids, bases }: PageFetch,
     pages: (Uint8Array | null)[],
     signal: AbortSignal,
   ): Promise<void> => {
@@ -73,10 +97,12 @@ export function pageFetcher(
     const beganMs = performance.now();
     pace.busy += 1;
     const either = AbortSignal.any([signal, AbortSignal.timeout(requestMsMax)]);
-    const found = await network
-      .request(peer, 'blob', encodePageRequest('pages', table, wanted), either)
-      .then((answer) => readPageAnswer(wanted, answer))
-      .catch(() => null);
+    const found = await requestPages((body) => network.request(peer, 'blob', body, either), pace, {
+      table,
+      cids: wanted,
+      bases: indexes.map((at) => bases?.[at] ?? null),
+      signal: either,
+    }).catch(() => null);
     pace.busy -= 1;
     const tookMs = performance.now() - beganMs;
     // If another peer was faster, the elapsed time is only a lower bound for this peer.

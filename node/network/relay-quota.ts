@@ -5,12 +5,12 @@
  * quota, however many peer ids it uses.
  * @see spec/protocol/network.md W71
  */
-import { blobBlockBytes, digestBytes } from '../../protocol/params.ts';
+import { blobBlockBytes } from '../../protocol/params.ts';
 import type { StreamProtocol } from '../interfaces.ts';
 import { isBatchRequest } from './blob-batch.ts';
 import { NetworkError } from './error.ts';
 import { answerCountMax, answerCountPerPeerMax } from './limits.ts';
-import { askedPageCountMax, isPagesRequest } from './page-requests.ts';
+import { askedPageCountMax, requestedPageCount } from './page-requests.ts';
 
 const mebibyte = 1024 * 1024;
 
@@ -32,9 +32,7 @@ const batchAnswerBytesMax = 2 * mebibyte;
 /** The maximum size of the answer to a forwarded request. */
 export function answerBytesMax(protocol: StreamProtocol, request: Uint8Array): number {
   if (protocol === 'blob' && isBatchRequest(request)) return batchAnswerBytesMax;
-  const isForPages = protocol === 'blob' && isPagesRequest(request);
-  // The first digest is the address of the table.
-  const blocks = isForPages ? Math.floor(request.length / digestBytes) - 1 : 1;
+  const blocks = protocol === 'blob' ? Math.floor(requestedPageCount(request)) : 1;
   return headerBytesMax + blobBlockBytes * Math.max(1, Math.min(blocks, askedPageCountMax.pages));
 }
 

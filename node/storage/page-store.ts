@@ -2,60 +2,34 @@
  * Stores the pages of tables.
  * Each page or blob of a table has a *lease* that says how long it is kept.
  *
- * Pages have their own database. There, a thousand pages take one write and one flush, no quota evicts
- * them, and the node's votes do not queue up behind them. The small blobs of a round are stored like
- * pages. Lists and large blobs are in the blob store, where their lease pins them.
+ * Pages are in append-only files (`page-files.ts`), and leases in their own database (`page-leases.ts`).
+ * A thousand pages take one write to each, no quota evicts them, and the node's votes do not queue up
+ * behind them. The small blobs of a round are stored like pages. Lists and large blobs are in the blob
+ * store, where their lease pins them.
  */
 
-import { existsSync } from 'node:fs';
-import { ClassicLevel } from 'classic-level';
+import { join } from 'node:path';
 import { mark } from '../../protocol/assert.ts';
-import { concatBytes, type Hex, hex, sameBytes, unhex } from '../../protocol/bytes.ts';
-import { codec, tryDecode } from '../../protocol/codec/codec.ts';
-import { bool, nullable, struct, uint } from '../../protocol/codec/schema.ts';
-import { isCid, rawCid } from '../../protocol/merkle/blob.ts';
-import { digestBytes } from '../../protocol/params.ts';
+import { type Hex, unhex } from '../../protocol/bytes.ts';
 import { turns } from '../async.ts';
-import { nativeSha256 } from '../crypto.ts';
-import { makeFolder } from '../folders.ts';
 import type { Blobs } from './blobs.ts';
 import { isFull, StorageError } from './error.ts';
+import { PageFiles } from './page-files.ts';
+import { type Lease, leaseName, newLease, PageLeases } from './page-leases.ts';
+import {
+  collectFile,
+  isLeasedPage,
+  migratePages,
+  type PageDisk,
+  recoverPages,
+} from './page-upkeep.ts';
 
 /** Milliseconds for which a replaced version, and the refusals of a transition, stay readable. */
 export const retiredMs = 24 * 3_600_000;
 /** Epochs for which a former holder keeps the pages that are still in the table. */
 const handoverEpochCount = 2;
-/** Minimum size charged for a lease, so that many small leases cannot exhaust memory. */
-const countedBytesMin = 4_096;
-
-/** A page or blob is kept while any of these terms applies. */
-type LeaseTerms = {
-  /** Kept because this seat is a holder. */
-  isHeld: boolean;
-  /** The first epoch in which it was still held but no longer in one of this seat's buckets. */
-  leftEpoch: number | null;
-  /** Kept for the transition that began at this chain time. */
-  runMs: number | null;
-  /** Kept until this chain time, if there is room. */
-  untilMs: number;
-};
-
-type LeasedBlob = { readonly cid: Uint8Array; readonly isPage: boolean; readonly bytes: number };
-type Lease = LeaseTerms & LeasedBlob & { readonly table: Hex; readonly name: Hex };
-
-const count = uint(2 ** 52);
-const leaseCodec = codec(
-  'table lease',
-  256,
-  struct({
-    isPage: bool,
-    bytes: count,
-    isHeld: bool,
-    leftEpoch: nullable(count),
-    runMs: nullable(count),
-    untilMs: count,
-  }),
-);
+/** The size of a full page file. A start verifies one file, and a collection copies one at a time. */
+const pageFileBytes = 32 * 1024 * 1024;
 
 /** A reason to keep a page or blob. It is added to any existing reasons. */
 export type LeaseReason =
@@ -105,7 +79,7 @@ export type TableShelf = {
   readonly settle: (table: Uint8Array, needs: TableNeeds) => Promise<boolean>;
   /** Removes all data of a table. */
   readonly drop: (table: Uint8Array) => Promise<void>;
-  /** Removes expired leases, and the oldest retired leases if they exceed their size limit. */
+  /** Removes expired leases and the oldest retired ones beyond their limit, and frees disk space. */
   readonly expire: (timeMs: number) => Promise<void>;
   /** The size of a table's held pages, and of all its stored pages. */
   readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
@@ -122,212 +96,184 @@ export type TableShelfOptions = {
   readonly damaged: (table: Uint8Array) => void;
 };
 
-/** The first byte of a key; the table and the content id follow. */
-const prefixes = { lease: 0, page: 1 } as const;
-type ShelfWrite =
-  | { type: 'put'; key: Uint8Array; value: Uint8Array }
-  | { type: 'del'; key: Uint8Array };
-
-const keyOf = (prefix: number, table: Uint8Array, cid: Uint8Array): Uint8Array =>
-  concatBytes(Uint8Array.of(prefix), table, cid);
-
-/** @throws StorageError STORE_FAILED; later also STORE_NO_SPACE */
-export async function openTableShelf(options: TableShelfOptions): Promise<TableShelf> {
-  const database = shelfDatabase(options.directory);
-  const { tables, find, write, remove, extended, expired } = await openLeases(database, options);
-  const { exclusive, settled } = turns();
-  const inTurn = (work: () => Promise<void>) => exclusive('', work);
-
-  const has: TableShelf['has'] = (table, cid) => find(table, hex(cid))?.isPage === true;
+/** @throws StorageError STORE_FAILED or STORE_NO_SPACE */
+export async function openTableShelf(
+  options: TableShelfOptions,
+  fileBytes: number = pageFileBytes,
+): Promise<TableShelf> {
+  const { disk, inTurn, remove, collect, close } = await openPageDisk(options, fileBytes);
+  const { files, leases } = disk;
+  const leasesOf = (table: Uint8Array) => leases.tables.get(leaseName(table));
   return {
-    has,
+    has: (table, cid) => leasesOf(table)?.all.get(leaseName(cid))?.isPage === true,
     lacking: (table, pages) => {
-      const leases = tables.get(hex(table))?.all;
-      return pages.filter(({ name }) => leases?.get(name)?.isPage !== true);
+      const all = leasesOf(table)?.all;
+      return pages.filter(({ name }) => all?.get(name)?.isPage !== true);
     },
     read: async (table, cids) => {
-      const leases = cids.map((cid) => find(table, hex(cid))).filter((lease) => lease?.isPage);
-      const values = await database.read(
-        leases.map((one) => keyOf(prefixes.page, table, one!.cid)),
-      );
-      const pages = new Map<Hex, Uint8Array>();
-      for (const [at, lease] of leases.entries()) {
-        const bytes = values[at];
-        if (bytes !== undefined && sameBytes(rawCid(nativeSha256(bytes)), lease!.cid))
-          pages.set(lease!.name, bytes);
+      const all = leasesOf(table)?.all;
+      const wanted = cids.map((cid) => all?.get(leaseName(cid)));
+      const stored = wanted.filter((lease): lease is Lease => lease?.isPage === true);
+      // Copied, because a collection may relocate the leases during the read.
+      const extents = stored.map(({ file, offset, bytes }) => ({ file, offset, bytes }));
+      const values = await files.read(extents).catch(storeFailure(options, 'read'));
+      const pages = new Map<Lease | undefined, Uint8Array>();
+      for (const [at, lease] of stored.entries()) {
+        if (isLeasedPage(lease, values[at])) pages.set(lease, values[at]!);
         else
           await inTurn(async () => {
-            if (find(table, lease!.name) !== lease) return;
-            await remove([lease!]);
-            options.damaged(table);
+            const current = leases.find(lease.table, lease.name);
+            if (current?.file !== extents[at]!.file || current.offset !== extents[at]!.offset)
+              return;
+            await remove([current]).finally(() => options.damaged(table));
           });
       }
-      return cids.map((cid) => pages.get(hex(cid)) ?? null);
+      return wanted.map((lease) => pages.get(lease) ?? null);
     },
-    put: (table, pages, why) =>
-      inTurn(() =>
-        write(
-          pages.map(({ cid, bytes }) =>
-            extended(table, { cid, isPage: true, bytes: bytes.length }, why),
-          ),
-          pages
-            .filter(({ cid }) => !has(table, cid))
-            .map(({ cid, bytes }) => ({
-              type: 'put',
-              key: keyOf(prefixes.page, table, cid),
-              value: bytes,
-            })),
-        ),
-      ),
+    put: (table, pages, why) => inTurn(() => putPages(disk, leaseName(table), pages, why)),
     pin: (table, cid, bytes, why) =>
-      inTurn(() => write([extended(table, { cid, isPage: false, bytes }, why)])),
-    hold: async (table, names) => {
-      let isWhole = true;
-      await inTurn(() => {
+      inTurn(async () => {
+        const before = leasesOf(table)?.all.get(leaseName(cid));
+        const lease = extended(
+          before ?? newLease(leaseName(table), leaseName(cid), { file: 0, offset: 0, bytes }),
+          why,
+        );
+        if (lease !== before) await leases.write([lease]);
+      }),
+    hold: (table, names) =>
+      inTurn(async () => {
+        let isWhole = true;
         const changed: Lease[] = [];
-        const leases = tables.get(hex(table))?.all;
+        const all = leasesOf(table)?.all;
         for (const name of names) {
-          const lease = leases?.get(name);
+          const lease = all?.get(name);
           if (!lease?.isPage) isWhole = false;
           else if (!lease.isHeld || lease.leftEpoch !== null)
             changed.push({ ...lease, isHeld: true, leftEpoch: null });
         }
-        // An empty batch would flush nothing.
-        return write(changed, [{ type: 'del', key: Uint8Array.of(prefixes.page) }], true);
-      });
-      return isWhole;
-    },
-    settle: async (table, needs) => {
-      let isHandingOver = false;
-      await inTurn(async () => {
+        await files.flush();
+        await leases.write(changed, true);
+        return isWhole;
+      }),
+    settle: (table, needs) =>
+      inTurn(async () => {
+        let isHandingOver = false;
         const changed: Lease[] = [];
         const ended: Lease[] = [];
-        for (const lease of tables.get(hex(table))?.active ?? []) {
+        for (const lease of leasesOf(table)?.active ?? []) {
           const next = settledLease(lease, needs);
           isHandingOver ||= next.leftEpoch !== null;
           if (!next.isHeld && next.runMs === null && next.untilMs <= needs.timeMs)
             ended.push(lease);
           else if (next !== lease) changed.push(next);
         }
-        await write(changed);
+        await leases.write(changed);
         await remove(ended);
-      });
-      return isHandingOver;
-    },
-    drop: (table) => inTurn(() => remove([...(tables.get(hex(table))?.all.values() ?? [])])),
-    expire: (timeMs) => inTurn(() => remove(expired(timeMs))),
+        return isHandingOver;
+      }),
+    drop: (table) => inTurn(() => remove([...(leasesOf(table)?.all.values() ?? [])])),
+    expire: (timeMs) =>
+      inTurn(() => remove(leases.expired(timeMs, options.retiredBytesMax))).finally(collect),
     bytes: (table) => {
       const sums = { held: 0, all: 0 };
-      for (const { isPage, isHeld, bytes } of tables.get(hex(table))?.all.values() ?? []) {
+      for (const { isPage, isHeld, bytes } of leasesOf(table)?.all.values() ?? []) {
         if (isPage) sums.all += bytes;
         if (isPage && isHeld) sums.held += bytes;
       }
       return sums;
     },
-    close: async () => {
-      await settled(null);
-      await database.close();
-    },
+    close,
   };
 }
 
-/** Reads all leases into memory, and keeps memory and disk in step from then on. */
-async function openLeases(
-  database: ReturnType<typeof shelfDatabase>,
-  { blobs, retiredBytesMax }: TableShelfOptions,
-) {
-  /** For each table: all its leases, and the active ones (held, or needed by a run). */
-  const tables = new Map<Hex, { readonly all: Map<Hex, Lease>; readonly active: Set<Lease> }>();
-  /** All other leases, roughly in order of expiry. */
-  const retired = new Set<Lease>();
-  let retiredBytes = 0;
-
-  const find = (table: Uint8Array, name: Hex) => tables.get(hex(table))?.all.get(name);
-  const unlist = (lease: Lease): void => {
-    const own = tables.get(lease.table)!;
-    own.all.delete(lease.name);
-    own.active.delete(lease);
-    if (retired.delete(lease)) retiredBytes -= Math.max(lease.bytes, countedBytesMin);
-    if (own.all.size === 0) tables.delete(lease.table);
-    if (!lease.isPage) blobs.release(lease.cid);
+function storeFailure({ directory }: TableShelfOptions, action: 'open' | 'read' | 'write') {
+  return (cause: unknown): never => {
+    throw isFull(cause)
+      ? new StorageError({ code: 'STORE_NO_SPACE', directory }, { cause })
+      : new StorageError({ code: 'STORE_FAILED', directory, action }, { cause });
   };
-  const list = (lease: Lease): void => {
-    if (!lease.isPage) blobs.claim(lease.cid);
-    const before = tables.get(lease.table)?.all.get(lease.name);
-    if (before !== undefined) unlist(before);
-    const own = tables.get(lease.table) ?? { all: new Map(), active: new Set() };
-    tables.set(lease.table, own);
-    own.all.set(lease.name, lease);
-    if (lease.isHeld || lease.runMs !== null) own.active.add(lease);
-    else {
-      retired.add(lease);
-      retiredBytes += Math.max(lease.bytes, countedBytesMin);
+}
+
+/** Opens the files and the leases, and serializes all changes to them. */
+async function openPageDisk(options: TableShelfOptions, fileBytes: number) {
+  const files = new PageFiles(join(options.directory, 'pages'), fileBytes);
+  const leases = new PageLeases(options.directory, options.blobs);
+  const disk: PageDisk = { files, leases, fileBytes };
+  const { exclusive, settled } = turns();
+  let isClosed = false;
+  let mayHaveGarbage = true;
+  let isCollecting = false;
+
+  const inTurn = <T>(work: () => Promise<T>): Promise<T> =>
+    isClosed
+      ? Promise.reject(new StorageError({ code: 'STORE_CLOSED' }))
+      : exclusive('', work).catch((cause: unknown) => {
+          // A failed write can leave pages without leases. A failed collection waits for new garbage.
+          mayHaveGarbage ||= !isCollecting;
+          return storeFailure(options, 'write')(cause);
+        });
+  const remove = (ended: readonly Lease[]): Promise<void> => {
+    mayHaveGarbage ||= ended.length > 0;
+    return leases.remove(ended);
+  };
+  /** Takes a turn for each file, so that other writes do not wait for the whole collection. */
+  const collect = async (): Promise<void> => {
+    if (!mayHaveGarbage || isCollecting) return;
+    mayHaveGarbage = false;
+    isCollecting = true;
+    try {
+      while (!isClosed) {
+        const lost = await inTurn(() => collectFile(disk));
+        if (lost === null) return;
+        for (const table of new Set(lost.map(({ table }) => table))) options.damaged(unhex(table)!);
+      }
+    } finally {
+      isCollecting = false;
     }
   };
-  /** Updates memory only after the disk, so that a page is never listed before it is written. */
-  const write = async (
-    leases: readonly Lease[],
-    more: readonly ShelfWrite[] = [],
-    sync = false,
-  ) => {
-    const rows = leases.map((lease): ShelfWrite => {
-      const { table, cid, name: _, ...stored } = lease;
-      const key = keyOf(prefixes.lease, unhex(table)!, cid);
-      return { type: 'put', key, value: leaseCodec.encode(stored) };
-    });
-    await database.write([...more, ...rows], sync);
-    leases.forEach(list);
-  };
-  const remove = (leases: readonly Lease[]): Promise<void> => {
-    leases.forEach(unlist);
-    const keys = leases.flatMap(({ table, cid, isPage }) =>
-      (isPage ? [prefixes.lease, prefixes.page] : [prefixes.lease]).map((prefix) =>
-        keyOf(prefix, unhex(table)!, cid),
-      ),
-    );
-    return database.write(
-      keys.map((key) => ({ type: 'del', key })),
-      false,
-    );
-  };
-  const extended = (table: Uint8Array, blob: LeasedBlob, why: LeaseReason): Lease => {
-    const name = hex(blob.cid);
-    const lease = find(table, name) ?? {
-      ...blob,
-      table: hex(table),
-      name,
-      isHeld: false,
-      leftEpoch: null,
-      runMs: null,
-      untilMs: 0,
-    };
-    if ('isHeld' in why) return { ...lease, isHeld: true, leftEpoch: null };
-    if ('runMs' in why) return { ...lease, runMs: Math.max(lease.runMs ?? 0, why.runMs) };
-    return { ...lease, untilMs: Math.max(lease.untilMs, why.untilMs) };
+  const close = async (): Promise<void> => {
+    isClosed = true;
+    await settled(null);
+    await files.close().finally(() => leases.close());
   };
 
-  const found = (await database.leases()).flatMap(([key, value]): Lease[] => {
-    const table = key.subarray(1, 1 + digestBytes);
-    const cid = key.subarray(1 + digestBytes);
-    const terms = tryDecode(leaseCodec, value);
-    return terms === null || !isCid(cid)
-      ? []
-      : [{ ...terms, cid, table: hex(table), name: hex(cid) }];
+  try {
+    await leases.load();
+    await files.load();
+    await recoverPages(disk);
+    await migratePages(disk);
+  } catch (cause) {
+    await close().catch(() => {});
+    storeFailure(options, 'open')(cause);
+  }
+  return { disk, inTurn, remove, collect, close };
+}
+
+async function putPages(
+  { files, leases }: PageDisk,
+  table: Hex,
+  pages: readonly NamedPage[],
+  why: LeaseReason,
+): Promise<void> {
+  const all = leases.tables.get(table)?.all;
+  const named = [...new Map(pages.map((page) => [leaseName(page.cid), page]))];
+  const added = named.filter(([name]) => !all?.get(name)?.isPage);
+  const extents = await files.append(added.map(([, { bytes }]) => bytes));
+  let at = 0;
+  const next = named.map(([name]): Lease => {
+    const before = all?.get(name);
+    if (before === undefined) return newLease(table, name, extents[at++]!);
+    return before.isPage ? before : { ...before, ...extents[at++]!, isPage: true };
   });
-  found.sort((a, b) => a.untilMs - b.untilMs).forEach(list);
+  await leases.write(next.map((lease) => extended(lease, why)));
+}
 
-  /** The retired leases that have expired, and the oldest ones beyond the size limit. */
-  const expired = (timeMs: number): readonly Lease[] => {
-    const ended: Lease[] = [];
-    let left = retiredBytes;
-    for (const lease of retired) {
-      if (lease.untilMs > timeMs && left <= retiredBytesMax) break;
-      ended.push(lease);
-      left -= Math.max(lease.bytes, countedBytesMin);
-    }
-    return ended;
-  };
-  return { tables, find, write, remove, extended, expired };
+function extended(lease: Lease, why: LeaseReason): Lease {
+  if ('runMs' in why) return { ...lease, runMs: Math.max(lease.runMs ?? 0, why.runMs) };
+  if ('untilMs' in why) return { ...lease, untilMs: Math.max(lease.untilMs, why.untilMs) };
+  return lease.isHeld && lease.leftEpoch === null
+    ? lease
+    : { ...lease, isHeld: true, leftEpoch: null };
 }
 
 /** Returns the same object if nothing changes. @see spec/protocol/storage.md B25 */
@@ -339,51 +285,4 @@ function settledLease(before: Lease, { versions, runMs, epoch, timeMs }: TableNe
   if (!versions.all.has(lease.name)) return released;
   if (lease.leftEpoch === null) return { ...lease, leftEpoch: epoch };
   return epoch < lease.leftEpoch + handoverEpochCount ? lease : released;
-}
-
-/** Omits the checksums of `level.ts`: pages are verified by hash, and other holders have lost ones. */
-function shelfDatabase(directory: string) {
-  let opening: Promise<ClassicLevel<Uint8Array, Uint8Array>> | null = null;
-  const open = async () => {
-    await makeFolder(directory, 0o700);
-    const database = new ClassicLevel<Uint8Array, Uint8Array>(directory, {
-      keyEncoding: 'view',
-      valueEncoding: 'view',
-      compression: false,
-      writeBufferSize: 16 * 1024 * 1024,
-      maxFileSize: 16 * 1024 * 1024,
-    });
-    await database.open();
-    return database;
-  };
-  const using = async <T>(
-    action: 'open' | 'read' | 'write',
-    work: (database: Awaited<ReturnType<typeof open>>) => Promise<T>,
-  ): Promise<T> => {
-    try {
-      opening ??= open().catch((error: unknown) => {
-        opening = null;
-        throw error;
-      });
-      return await work(await opening);
-    } catch (cause) {
-      throw isFull(cause)
-        ? new StorageError({ code: 'STORE_NO_SPACE', directory }, { cause })
-        : new StorageError({ code: 'STORE_FAILED', directory, action }, { cause });
-    }
-  };
-  return {
-    leases: async () =>
-      existsSync(directory)
-        ? using('open', (database) => database.iterator({ lt: Uint8Array.of(prefixes.page) }).all())
-        : [],
-    read: async (keys: Uint8Array[]): Promise<(Uint8Array | undefined)[]> =>
-      keys.length === 0
-        ? []
-        : using('read', (database) => database.getMany(keys, { fillCache: false })),
-    write: async (writes: ShelfWrite[], sync: boolean): Promise<void> => {
-      if (writes.length > 0) await using('write', (database) => database.batch(writes, { sync }));
-    },
-    close: async (): Promise<void> => (await opening?.catch(() => null))?.close(),
-  };
 }

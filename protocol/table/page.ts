@@ -75,6 +75,10 @@ export function* writePageList(pages: readonly TablePage[]): TableWork<Uint8Arra
 
 /** The lines of each page. */
 export function* readPages(pages: readonly TablePage[]): TableWork<string[][]> {
+  return (yield* readPageBytes(pages)).map((blob) => linesOfBytes(blob));
+}
+
+export function* readPageBytes(pages: readonly TablePage[]): TableWork<Uint8Array[]> {
   const filled = pages.filter(({ rows }) => rows > 0);
   const cids = filled.map(({ cid }) => cid);
   const prefixes = filled.map(({ prefix }) => prefix);
@@ -86,7 +90,7 @@ export function* readPages(pages: readonly TablePage[]): TableWork<string[][]> {
     bytesMax: pageLimits.bytes,
   });
   let at = 0;
-  return pages.map(({ rows }) => (rows > 0 ? linesOfBytes(blobs[at++]!) : []));
+  return pages.map(({ rows }) => (rows > 0 ? blobs[at++]! : new Uint8Array(0)));
 }
 
 /** A binary tree whose leaves are indexes into the page list. */

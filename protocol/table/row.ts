@@ -135,6 +135,33 @@ export function bytesOfLines(lines: readonly string[]): Uint8Array {
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
+function textOfBytes(bytes: Uint8Array): string {
+  try {
+    return decoder.decode(bytes);
+  } catch (error) {
+    if (error instanceof TypeError) throw new InvalidRow('it is not UTF-8');
+    throw error;
+  }
+}
+
+/** The text of a page. `starts` has the offset of each line, and then the length of the text. */
+export type PageText = { readonly text: string; readonly starts: readonly number[] };
+
+/** Accepts the same pages as `linesOfBytes`, but makes no string for each line. @throws InvalidRow */
+export function pageText(bytes: Uint8Array): PageText {
+  const text = textOfBytes(bytes);
+  const starts = [0];
+  for (let at = 0; at < text.length; starts.push(at)) {
+    at = text.indexOf('\n', at) + 1;
+    if (at === 0) throw new InvalidRow('its last line has no end');
+  }
+  return { text, starts };
+}
+
+export function lineAt({ text, starts }: PageText, index: number): string {
+  return text.slice(starts[index], starts[index + 1]! - 1);
+}
+
 export function tooManyLines(): TableFault {
   return new TableFault(
     tableFailure('TABLE_TOO_LARGE', `a batch or a round has at most ${lineCountMax} lines`),
@@ -147,13 +174,7 @@ export function tooManyLines(): TableFault {
  */
 export function linesOfBytes(bytes: Uint8Array, countMax: number = lineCountMax): string[] {
   mark('Z18');
-  let lines: string[];
-  try {
-    lines = decoder.decode(bytes).split('\n', countMax + 2);
-  } catch (error) {
-    if (error instanceof TypeError) throw new InvalidRow('it is not UTF-8');
-    throw error;
-  }
+  const lines = textOfBytes(bytes).split('\n', countMax + 2);
   if (lines.length > countMax + 1) throw tooManyLines();
   if (lines.pop() !== '') throw new InvalidRow('its last line has no end');
   return lines;

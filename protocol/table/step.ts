@@ -1,6 +1,7 @@
 /** Steps: apply the messages of one part to its pages. */
 
 import { mark } from '../assert.ts';
+import { utf8 } from '../bytes.ts';
 import { textEnd } from '../json.ts';
 import { type AddressedRow, runRows, type StepTally } from './call.ts';
 import { TableFault, tableFailure } from './failure.ts';
@@ -17,7 +18,7 @@ import {
   type DraftPage,
   type PageLimits,
   pageLimits,
-  readPages,
+  readPageBytes,
   splitPage,
   type TablePage,
   writePages,
@@ -35,8 +36,11 @@ import {
 import {
   bytesOfLines,
   compareKeys,
+  lineAt,
   lineCountMax,
   linesOfBytes,
+  type PageText,
+  pageText,
   textAt,
   tooManyLines,
 } from './row.ts';
@@ -129,7 +133,7 @@ function* stepGroup(
   limits: PageLimits,
   tally: PartTally,
 ): TableWork<readonly TablePage[]> {
-  const read = yield* readPages(group.map(({ page }) => page));
+  const read = (yield* readPageBytes(group.map(({ page }) => page))).map(pageText);
   const rows: (readonly PlacedRow[])[] = [];
   for (const [at, { page, messages }] of group.entries()) {
     const handled = byteFuel * BigInt(page.bytes + messages.length);
@@ -155,19 +159,21 @@ function* stepGroup(
   mark('Z17');
   const drafts: (readonly DraftPage[])[] = [];
   for (const [at, { page }] of group.entries())
-    drafts.push(yield* splitPage(page.prefix, withRows(read[at]!, rows[at]!), limits));
+    drafts.push(yield* withRows(page.prefix, read[at]!, rows[at]!, limits));
   return yield* writePages(drafts.flat());
 }
 
 /** The rows of a page that have messages, in the order of their keys. No other line is parsed. */
 function* addressedRows(
-  lines: readonly string[],
+  page: PageText,
   waiting: readonly string[],
   { round, each }: RoundInput,
 ): TableWork<readonly PlacedRow[]> {
   mark('Z14');
   const inbox = new Map<string, string[]>();
-  if (each !== null) for (const line of lines) inbox.set(textAt(line), [`[0,${each}]`]);
+  const count = page.starts.length - 1;
+  if (each !== null)
+    for (let at = 0; at < count; at++) inbox.set(textAt(lineAt(page, at)), [`[0,${each}]`]);
   for (const [at, line] of waiting.entries()) {
     const key = textAt(line);
     const message = `[${line.slice(textEnd(line, 1) + 1)}`;
@@ -181,34 +187,57 @@ function* addressedRows(
     // The sort is stable, so each sender's messages stay in order.
     if (round > 1 && messages.length > 1)
       messages = yield* sortedBy(messages, (a, b) => compareKeys(textAt(a), textAt(b)));
-    const first = placeOf(lines, key, end);
+    const first = placeOf(page, key, end);
     const name = JSON.stringify(key);
-    const exists = first < lines.length && textAt(lines[first]!) === key;
+    const exists = first < count && textAt(lineAt(page, first)) === key;
     end = exists ? first + 1 : first;
-    const value = exists ? lines[first]!.slice(name.length + 2, -1) : 'null';
+    const value = exists ? lineAt(page, first).slice(name.length + 2, -1) : 'null';
     if (rows.push({ key, name, value, messages, first, end }) % stretchLineCount === 0) yield pause;
   }
   return rows;
 }
 
 /** The index of the first line, starting at `from`, whose key is not less than `key`. */
-function placeOf(lines: readonly string[], key: string, from: number): number {
+function placeOf(page: PageText, key: string, from: number): number {
   let low = from;
-  let high = lines.length;
+  let high = page.starts.length - 1;
   // Try `from` first: when every row has a message, that is the line we want.
   for (let middle = low; low < high; middle = (low + high) >> 1)
-    if (compareKeys(textAt(lines[middle]!), key) < 0) low = middle + 1;
+    if (compareKeys(textAt(lineAt(page, middle)), key) < 0) low = middle + 1;
     else high = middle;
   return low;
 }
 
-function withRows(lines: readonly string[], rows: readonly PlacedRow[]): readonly string[] {
+/** The pages that replace a page once its changed rows are written into it. */
+function* withRows(
+  prefix: string,
+  { text, starts }: PageText,
+  changed: readonly PlacedRow[],
+  limits: PageLimits,
+): TableWork<readonly DraftPage[]> {
+  const pieces: string[] = [];
+  let rows = starts.length - 1;
+  let copied = 0;
+  for (const { name, value, first, end } of changed) {
+    if (copied < first) pieces.push(text.slice(starts[copied], starts[first]));
+    if (value !== 'null') pieces.push(`[${name},${value}]\n`);
+    rows += Number(value !== 'null') - (end - first);
+    copied = end;
+  }
+  pieces.push(text.slice(starts[copied]));
+  const blob = rows <= limits.rows ? utf8(pieces.join('')) : null;
+  if (blob !== null && blob.length <= limits.bytes) return [{ prefix, rows, blob }];
+  return yield* splitPage(prefix, changedLines({ text, starts }, changed), limits);
+}
+
+function changedLines(page: PageText, rows: readonly PlacedRow[]): readonly string[] {
   const next: string[] = [];
   let copied = 0;
   for (const { name, value, first, end } of rows) {
-    while (copied < first) next.push(lines[copied++]!);
+    while (copied < first) next.push(lineAt(page, copied++));
     if (value !== 'null') next.push(`[${name},${value}]`);
     copied = end;
   }
-  return next.concat(lines.slice(copied));
+  while (copied < page.starts.length - 1) next.push(lineAt(page, copied++));
+  return next;
 }

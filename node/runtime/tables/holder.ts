@@ -23,6 +23,7 @@ import { seatIndex } from '../../../protocol/replica/epoch.ts';
 import { bucketOf } from '../../../protocol/table/holders.ts';
 import { emptyTableList } from '../../../protocol/table/page.ts';
 import type { TableSize } from '../../../protocol/table/round-formats.ts';
+import { leaseName } from '../../storage/page-leases.ts';
 import type { TableNeeds, TableShelf } from '../../storage/page-store.ts';
 import { scheduleTables } from './schedule.ts';
 import type { ListedPage, PageListing, TableSupply } from './supply.ts';
@@ -170,15 +171,15 @@ async function holdVersion(
   const lacking = shelf.lacking(table, own);
   const listedBytes = new Map(lacking.map(({ name, bytes }) => [name, bytes]));
   await supply.fetch({ table, adversary: head.adversary }, lacking, limits, (pages) => {
-    const asListed = pages.filter(({ cid, bytes }) => listedBytes.get(hex(cid)) === bytes.length);
+    const asListed = pages.filter(
+      ({ cid, bytes }) => listedBytes.get(leaseName(cid)) === bytes.length,
+    );
     return shelf.put(table, asListed, { isHeld: true });
   });
   const names = own.map(({ name }) => name);
-  return {
-    all: listing.pages,
-    own: [hex(root), ...names],
-    isWhole: await shelf.hold(table, names),
-  };
+  const isWhole = await shelf.hold(table, names);
+  if (isWhole) supply.setBases(table, own);
+  return { all: listing.pages, own: [hex(root), ...names], isWhole };
 }
 
 /** @see spec/protocol/storage.md B23 */

@@ -21,16 +21,19 @@ import { nativeSha256 } from '../../crypto.ts';
 import type { Executor } from '../../interfaces.ts';
 import { nameBlob } from '../../storage/blob-files.ts';
 import type { Blobs } from '../../storage/blobs.ts';
-import { retiredMs, type TableShelf } from '../../storage/page-store.ts';
+import { type NamedPage, retiredMs, type TableShelf } from '../../storage/page-store.ts';
 import { bringProgram } from '../lanes/program.ts';
 import { Abstention, laneFetchCountMax } from '../lanes/supply.ts';
 import { taskOutcome } from '../machines/turns.ts';
+import { readingAhead } from './read-ahead.ts';
 import type { TableSupply } from './supply.ts';
 
 /** Milliseconds of work after which the lane yields, so that consensus can run. */
 const timeSliceMs = 8;
 /** Maximum background writes per lane. */
 const writeCountMax = 8;
+/** Bytes of pages that a lane collects for one write. */
+const writeBytes = 2 * 1024 * 1024;
 /** Milliseconds to keep asking for a blob that no peer has. The table's queue is blocked meanwhile. */
 const timeoutMsMax = 5_000;
 
@@ -171,6 +174,14 @@ function seatHost(duty: Duty, task: TableTask, parts: SeatHostParts, signal: Abo
   const isShelved = (cid: Uint8Array): boolean =>
     cidCodec(cid as Cid) === rawCodec && !(batch !== null && sameBytes(cid, batch.cid));
 
+  const of = { table, adversary: job.adversary };
+  const ownParts =
+    task.kind === 'step' ? task.parts.filter((_, at) => at % duty.lanes === duty.lane) : [];
+  const readPages = readingAhead(
+    ownParts.filter(isShelved),
+    (wanted) => supply.pages(of, wanted, limits),
+    (wanted) => supply.pages(of, wanted, { signal, fetchTimeoutMs: 0 }),
+  );
   const read = async ({ cids, prefixes, bytesMax }: Extract<TableRequest, { kind: 'read' }>) => {
     const short = [...cids.keys()].filter((at) => isShelved(cids[at]!));
     const wanted = short.map((at) => ({ cid: cids[at]!, prefix: prefixes?.[at] ?? null }));
@@ -179,7 +190,7 @@ function seatHost(duty: Duty, task: TableTask, parts: SeatHostParts, signal: Abo
       if (bytes === null || bytes.length > bytesMax) throw new Abstention('unavailable');
       found[at] = bytes;
     };
-    const pages = await supply.pages({ table, adversary: job.adversary }, wanted, limits);
+    const pages = await readPages(wanted);
     for (const [place, bytes] of pages.entries()) take(short[place]!, bytes);
     const reads = boundedWork(laneFetchCountMax, signal);
     for (const [at, cid] of cids.entries())
@@ -195,12 +206,23 @@ function seatHost(duty: Duty, task: TableTask, parts: SeatHostParts, signal: Abo
       await shelf.pin(table, cid, bytes.length, { runMs });
       await blobs.putAs(cid, bytes, { manifest });
     });
+  const unwritten: NamedPage[] = [];
+  let unwrittenBytes = 0;
+  const writePages = async (): Promise<void> => {
+    const pages = unwritten.splice(0);
+    unwrittenBytes = 0;
+    if (pages.length > 0) await writes.add(() => shelf.put(table, pages, { runMs }));
+  };
   const write = async (request: Extract<TableRequest, { kind: 'write' }>) => {
     const named = request.blobs.map((bytes) => ({ ...nameBlob(bytes), bytes }));
-    const short = named.filter(({ manifest }) => manifest === null);
-    await writes.add(() => shelf.put(table, short, { runMs }));
-    for (const { cid, bytes, manifest } of named)
+    for (const { cid, bytes, manifest } of named) {
       if (manifest !== null) await store(cid, bytes, manifest);
+      else {
+        unwritten.push({ cid, bytes });
+        unwrittenBytes += bytes.length;
+        if (unwrittenBytes >= writeBytes) await writePages();
+      }
+    }
     return named.map(({ cid }) => cid);
   };
   const answer = async (request: TableRequest): Promise<TableReply> => {
@@ -235,5 +257,5 @@ function seatHost(duty: Duty, task: TableTask, parts: SeatHostParts, signal: Abo
   /** Keeps a blob for a day, even after its transition has ended. */
   const keep = async (cid: Uint8Array): Promise<void> =>
     shelf.pin(table, cid, (await blobs.size(cid)) ?? 0, { untilMs: Date.now() + retiredMs });
-  return { answer, keep, written: writes.finish };
+  return { answer, keep, written: () => writePages().finally(writes.finish) };
 }

@@ -10,14 +10,17 @@ import { bucketOf } from '../../../protocol/table/holders.ts';
 import { emptyTableList, pageCodec, type TablePage } from '../../../protocol/table/page.ts';
 import { boundedWork, unhurried } from '../../async.ts';
 import type { PageFetch, PageFetcher } from '../../network/page-fetch.ts';
-import { askedPageCountMax } from '../../network/page-requests.ts';
+import { askedPageCountMax, type PageBases } from '../../network/page-requests.ts';
 import type { Blobs } from '../../storage/blobs.ts';
+import { leaseName } from '../../storage/page-leases.ts';
 import type { NamedPage, TableShelf } from '../../storage/page-store.ts';
 
 /** Maximum concurrent page requests per caller. */
 const requestCountMax = 6;
 /** Number of decoded lists to cache. A transition uses the list before it and the list after it. */
 const listCountMax = 4;
+/** Number of recently used tables whose pages can be fetched as deltas. */
+const baseTableCountMax = 1_024;
 
 export type TableSupplyParts = {
   readonly shelf: TableShelf;
@@ -37,6 +40,8 @@ export type WantedPage = { readonly cid: Uint8Array; readonly prefix: string | n
 export type HeldTable = Pick<TableHead, 'adversary'> & { readonly table: Uint8Array };
 
 export type TableSupply = {
+  /** Notes the stored pages, in list order, against which later versions are fetched as deltas. */
+  readonly setBases: (table: Uint8Array, pages: readonly TablePage[]) => void;
   /** Fetches pages from peers and passes them to `take` as they arrive. */
   readonly fetch: (
     of: HeldTable,
@@ -71,6 +76,23 @@ export type PageListing = {
 export function tableSupply(parts: TableSupplyParts): TableSupply {
   const { shelf, blobs } = parts;
   const lists = recent<PageListing>(listCountMax);
+  const bases = recent<readonly TablePage[]>(baseTableCountMax);
+
+  const readBases = async (
+    table: Uint8Array,
+    wanted: readonly WantedPage[],
+  ): Promise<PageBases> => {
+    const held = bases.get(hex(table)) ?? [];
+    const cids = wanted.map(({ prefix }) => (prefix === null ? null : baseOf(held, prefix)));
+    const found = await shelf.read(
+      table,
+      cids.filter((cid) => cid !== null),
+    );
+    return cids.map((cid) => {
+      const bytes = cid && found.shift();
+      return cid && bytes ? { cid, bytes } : null;
+    });
+  };
 
   const fetch: TableSupply['fetch'] = async (of, wanted, limits, take) => {
     const rules = parts.rules();
@@ -85,12 +107,14 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
     for (const [bucket, group] of groups) {
       const keys = new Set(holders[bucket]?.map((seat) => hex(rules.seats[seat]!.publicKey)));
       for (let at = 0; at < group.length; at += askedPageCountMax.pages) {
-        const cids = group.slice(at, at + askedPageCountMax.pages).map(({ cid }) => cid);
+        const asked = group.slice(at, at + askedPageCountMax.pages);
+        const cids = asked.map(({ cid }) => cid);
         await work.add(async (signal) => {
           const found = await parts.fetchPages({
             ...limits,
             table: of.table,
             cids,
+            bases: await readBases(of.table, asked),
             holders: keys,
             signal,
             // The timeout applies once, to all pages together.
@@ -119,6 +143,7 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
     }
   };
   return {
+    setBases: (table, pages) => bases.set(hex(table), pages),
     fetch,
     blob,
     pages: async (of, wanted, limits) => {
@@ -130,9 +155,9 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
       if (missing.length === 0) return found;
       const fetched = new Map<Hex, Uint8Array>();
       await fetch(of, missing, limits, (pages) => {
-        for (const { cid, bytes } of pages) fetched.set(hex(cid), bytes);
+        for (const { cid, bytes } of pages) fetched.set(leaseName(cid), bytes);
       });
-      return found.map((bytes, at) => bytes ?? fetched.get(hex(wanted[at]!.cid)) ?? null);
+      return found.map((bytes, at) => bytes ?? fetched.get(leaseName(wanted[at]!.cid)) ?? null);
     },
     list: async (root, limits) => {
       const known = lists.get(hex(root));
@@ -145,13 +170,25 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
   };
 }
 
+/** The id of the page with a prefix, of the page that was split into it, or of one that it joins. */
+function baseOf(pages: readonly TablePage[], prefix: string): Uint8Array | null {
+  let low = 0;
+  for (let high = pages.length; low < high; ) {
+    const middle = (low + high) >> 1;
+    if (pages[middle]!.prefix <= prefix) low = middle + 1;
+    else high = middle;
+  }
+  if (low > 0 && prefix.startsWith(pages[low - 1]!.prefix)) return pages[low - 1]!.cid;
+  return pages[low]?.prefix.startsWith(prefix) ? pages[low]!.cid : null;
+}
+
 function* listingOf(root: Uint8Array, bytes: Uint8Array): Resumable<PageListing | null> {
   const entries = yield* readListStretches(root, bytes);
   if (entries === null) return null;
   const pages: ListedPage[] = [];
   for (let at = 0; at < entries.count; at++) {
     const page = pageCodec.decode(entries.entry(at));
-    if (page.rows > 0) pages.push({ ...page, name: hex(page.cid) });
+    if (page.rows > 0) pages.push({ ...page, name: leaseName(page.cid) });
     if (at % stretchHashCount === 0) yield;
   }
   return { pages, bytes: bytes.length, count: entries.count };

@@ -2,7 +2,7 @@
  * Computes, stores and serves tables on a node.
  *
  * - `lane.ts` runs the gathers and steps that our seat is drawn for. Their output is kept until
- *   their transition has ended.
+ *   their transition has ended. `read-ahead.ts` batches their reads.
  * - `holder.ts` fetches the seat's share of each version and confirms it with `stored`;
  *   `schedule.ts` schedules that work.
  * - `supply.ts` gets pages and lists for both of these and for readers, through

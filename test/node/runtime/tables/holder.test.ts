@@ -108,6 +108,7 @@ test.each<[string, Forgery, number]>([
     const listed = { ...page!, name: hex(page!.cid), ...forgery.listed };
     const bytes = new Uint8Array(listed.bytes + (forgery.extraBytes ?? 0));
     const supply: Partial<TableSupply> = {
+      setBases: () => {},
       list: async () => ({ pages: [listed], bytes: 100, count: 1 }),
       fetch: async (_of, wanted, _limits, take) => take(wanted.map(({ cid }) => ({ cid, bytes }))),
     };

@@ -2,10 +2,9 @@
 // whatever individual peers do.
 // Method: a real database with a fake chain time; in-memory peers that are honest, hang, lie or
 // impersonate.
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ClassicLevel } from 'classic-level';
 import { afterAll, expect, test } from 'vitest';
 import { fired } from '../../../../node/async.ts';
 import { nativeKeys, nativeSuite } from '../../../../node/crypto.ts';
@@ -14,7 +13,7 @@ import { pageFetcher } from '../../../../node/network/page-fetch.ts';
 import { answerTableRequest, encodePageRequest } from '../../../../node/network/page-requests.ts';
 import { peerKeys, seatProof } from '../../../../node/network/seat-peers.ts';
 import { type NamedPage, openTableShelf, retiredMs } from '../../../../node/storage/page-store.ts';
-import { concatBytes, hex, utf8 } from '../../../../protocol/bytes.ts';
+import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { devSeatSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
@@ -98,13 +97,8 @@ test('a damaged page is never returned, and its holder is notified', async () =>
   const first = await shelfAt('damage');
   await first.shelf.put(table, [a, b], { isHeld: true });
   await first.shelf.close();
-  const database = new ClassicLevel<Uint8Array, Uint8Array>(first.directory, {
-    keyEncoding: 'view',
-    valueEncoding: 'view',
-  });
-  await database.put(concatBytes(Uint8Array.of(1), table, a.cid), c.bytes);
-  await database.close();
   const { shelf, seen, kept } = await shelfAt('damage');
+  await writeFile(join(first.directory, 'pages/0000000001.pages'), c.bytes, { flag: 'r+' });
   expect([await kept(), seen.damaged, shelf.has(table, a.cid)]).toEqual(['b', 1, false]);
   await shelf.close();
 });

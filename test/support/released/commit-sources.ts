@@ -1,0 +1,17 @@
+/** Extracts the sources of an earlier commit from the repository's git history. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { packageRoot } from '../cli/anwansi-process.ts';
+
+const git = { cwd: packageRoot, maxBuffer: 2 ** 26 };
+
+export const hasCommit = (commit: string): boolean =>
+  spawnSync('git', ['cat-file', '-e', commit], git).status === 0;
+
+/** The sources use the current dependencies. */
+export function extractCommit(commit: string, folder: string): void {
+  const input = execFileSync('git', ['archive', commit, ':!test', ':!docs', ':!bench'], git);
+  execFileSync('tar', ['-x', '-C', folder], { input });
+  symlinkSync(join(packageRoot, 'node_modules'), join(folder, 'node_modules'));
+}
