@@ -1,17 +1,17 @@
 /** The entry point of the sandbox process: runs tasks one after another. */
 import { hash } from 'node:crypto';
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { recent } from '../../protocol/lru.ts';
-import { itemBytesMax, largeRewriterVersion } from '../../protocol/params.ts';
+import { largeRewriterVersion } from '../../protocol/params.ts';
 import { limitBytes } from '../../protocol/wasm/admit.ts';
 import { folderMemo } from '../cache/entries.ts';
 import { installMemo } from '../cache/memo.ts';
+import { closeShared, read, withItem } from './child-files.ts';
 import { engine, type Module } from './engine.ts';
 import { examineEngine } from './engine-vectors.ts';
 import { closeInheritedFiles } from './inherited-files.ts';
-import { type CallResult, HostFailure } from './instance.ts';
-import { type Item, type OpenedProgram, openProgram } from './program.ts';
+import { HostFailure } from './instance.ts';
+import { type OpenedProgram, openProgram } from './program.ts';
 import { localFailure, runTask, type TaskHost } from './run-task.ts';
 import {
   type ChildMessage,
@@ -19,14 +19,14 @@ import {
   itemAt,
   type ParentMessage,
   type Task,
-  type TaskItem,
   type TaskResult,
 } from './task.ts';
 
 closeInheritedFiles();
 
 const [cacheFolder, codeVersion] = process.argv.slice(2);
-if (cacheFolder && codeVersion) installMemo({ ...folderMemo(cacheFolder, codeVersion), write: () => {} });
+if (cacheFolder && codeVersion)
+  installMemo({ ...folderMemo(cacheFolder, codeVersion), write: () => {} });
 
 /** Maximum number of programs that stay open. */
 const programCountMax = 8;
@@ -39,8 +39,6 @@ const programs = recent<OpenedProgram>(programCountMax);
 const digests = recent<string>(pathCountMax);
 let lastStepMs = 0;
 let stepIntervalMs = 5;
-
-const unreadable = (reason: string): HostFailure => new HostFailure('killed', reason);
 
 /** The program at a path. The most recently used programs stay open. */
 function programAt(path: string): OpenedProgram {
@@ -76,58 +74,6 @@ function compileBaseline(bytes: Uint8Array): Module {
   return new engine.Module(copy);
 }
 
-/** Opens a file and passes its size and a read function to `use`. `limit` may reject the size. */
-function read<T>(
-  path: string,
-  limit: (bytes: number, path: string) => void,
-  use: (bytes: number, readInto: (target: Uint8Array) => void) => T,
-): T {
-  const file = opened(path);
-  try {
-    const { size } = fstatSync(file);
-    limit(size, path);
-    return use(size, (target) => readAt(file, path, 0, target));
-  } finally {
-    closeSync(file);
-  }
-}
-
-function opened(path: string): number {
-  try {
-    return openSync(path, 'r');
-  } catch (error) {
-    throw unreadable(`cannot read ${path}: ${(error as Error).message}`);
-  }
-}
-
-function readAt(file: number, path: string, start: number, target: Uint8Array): void {
-  for (let at = 0; at < target.length; ) {
-    const count = readSync(file, target, at, target.length - at, start + at);
-    if (count === 0) throw unreadable(`${path} was truncated while it was read`);
-    at += count;
-  }
-}
-
-/** Files with many items, which stay open until the end of the task. */
-const shared = new Map<string, number>();
-const sharedCountMax = 64;
-
-function sharedFile(path: string): number {
-  const known = shared.get(path);
-  if (known !== undefined) return known;
-  if (shared.size >= sharedCountMax) closeShared();
-  const file = opened(path);
-  shared.set(path, file);
-  return file;
-}
-
-function closeShared(): void {
-  for (const file of shared.values()) closeSync(file);
-  shared.clear();
-}
-
-const sha256 = (bytes: Uint8Array): Uint8Array => hash('sha256', bytes, 'buffer');
-
 /** Reports progress to the parent, at most once per interval. */
 function step(): void {
   const now = performance.now();
@@ -140,29 +86,15 @@ function send(message: ChildMessage): void {
   process.send?.(message);
 }
 
-/** Passes an item to `use`: the index of a generated one, or its bytes. */
-function withItem(item: TaskItem, use: (item: Item) => CallResult): CallResult {
-  if (typeof item === 'bigint') return use(item);
-  if (typeof item !== 'string') {
-    const { path, start, bytes } = item;
-    return use({ bytes, readInto: (target) => readAt(sharedFile(path), path, start, target) });
-  }
-  return read(item, limitItem, (bytes, readInto) => use({ bytes, readInto }));
-}
-
 function limitProgram(bytes: number): void {
   limitBytes(bytes, largeRewriterVersion);
-}
-
-function limitItem(bytes: number, path: string): void {
-  if (bytes > itemBytesMax)
-    throw unreadable(`${path} has ${bytes} bytes, more than ${itemBytesMax}`);
 }
 
 const host: TaskHost = {
   programAt,
   withItem,
-  sha256,
+  // For short data, a string is three times as fast as a Buffer of its own.
+  sha256: (bytes) => Buffer.from(hash('sha256', bytes, 'binary'), 'binary'),
   step,
   workedNs: () => {
     const { user, system } = process.cpuUsage();

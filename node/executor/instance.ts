@@ -255,20 +255,21 @@ function lend(instance: Instance, argument: Argument): [number, number] {
   }
   const pointer = Number(callExport(instance, 'anw_alloc', [bytes])) >>> 0;
   // The allocation may have grown the memory, so its buffer is read only now.
-  if (pointer + bytes > memory.buffer.byteLength) {
+  const { buffer } = memory;
+  if (pointer + bytes > buffer.byteLength) {
     mark('X24');
     throw new Failure('bad-value', `anw_alloc gave ${bytes} bytes that are outside of the memory`);
   }
-  const target = new Uint8Array(memory.buffer, pointer, bytes);
+  const target = new Uint8Array(buffer, pointer, bytes);
   if (argument instanceof Uint8Array) target.set(argument);
   else argument.readInto(target);
   return [pointer, bytes];
 }
 
-function copyResult(memory: Memory, result: bigint, bytesMax: number): Uint8Array {
+function copyResult({ buffer }: Memory, result: bigint, bytesMax: number): Uint8Array {
   const pointer = Number(BigInt.asUintN(32, result >> 32n));
   const bytes = Number(BigInt.asUintN(32, result));
-  if (pointer + bytes > memory.buffer.byteLength) {
+  if (pointer + bytes > buffer.byteLength) {
     mark('X25');
     throw new Failure('bad-value', `a result of ${bytes} bytes lies outside of the memory`);
   }
@@ -276,7 +277,7 @@ function copyResult(memory: Memory, result: bigint, bytesMax: number): Uint8Arra
     mark('X26');
     throw new Failure('bad-value', `a result of ${bytes} bytes; at most ${bytesMax} are allowed`);
   }
-  return new Uint8Array(memory.buffer, pointer, bytes).slice();
+  return new Uint8Array(buffer, pointer, bytes).slice();
 }
 
 /**
@@ -336,10 +337,10 @@ function callOnce(
  */
 export function callProgram(
   program: Callable,
-  { valueBytesMax, ...call }: ProgramCall & { readonly valueBytesMax: number },
+  call: ProgramCall & { readonly valueBytesMax: number },
 ): CallResult {
   return callNumber(program, call, (result, memory) => {
     if (typeof result !== 'bigint') throw broken(`${call.name} is of another type`);
-    return copyResult(memory, result, valueBytesMax);
+    return copyResult(memory, result, call.valueBytesMax);
   });
 }

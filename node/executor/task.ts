@@ -196,19 +196,27 @@ export function packItems(items: readonly ItemSource[], place: (path: string) =>
   return { indices, files, starts, lengths, ends, paths: Buffer.concat(paths) };
 }
 
+const decodedPaths = new WeakMap<ItemPart, readonly string[]>();
+
+function pathsOf(part: ItemPart): readonly string[] {
+  if (!decodedPaths.has(part)) {
+    const { paths, ends } = part;
+    const text = Buffer.from(paths.buffer, paths.byteOffset, paths.length);
+    decodedPaths.set(
+      part,
+      Array.from(ends, (end, at) => text.toString('utf8', ends[at - 1] ?? 0, end)),
+    );
+  }
+  return decodedPaths.get(part)!;
+}
+
 /** The item at a given index. */
 export function itemAt(parts: readonly ItemPart[], place: number): TaskItem {
   const part = parts[Math.floor(place / partItemCount)]!;
   const at = place % partItemCount;
   const index = part.indices[at]!;
   if (index >= 0) return BigInt(index);
-  const { paths, ends } = part;
-  const file = part.files[at]!;
-  const path = Buffer.from(paths.buffer, paths.byteOffset, paths.length).toString(
-    'utf8',
-    file === 0 ? 0 : ends[file - 1]!,
-    ends[file]!,
-  );
+  const path = pathsOf(part)[part.files[at]!]!;
   const bytes = part.lengths[at]!;
   return bytes < 0 ? path : { path, start: part.starts[at]!, bytes };
 }

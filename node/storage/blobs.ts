@@ -41,7 +41,7 @@ import {
   withPacks,
 } from './small-blobs.ts';
 
-export type { Blobs, StoredBlob } from './small-blobs.ts';
+export type { BlobHold, Blobs, StoredBlob } from './small-blobs.ts';
 
 export type BlobStoreOptions = {
   /** Created, with its parents, if it does not exist. */

@@ -3,7 +3,7 @@
  */
 import { open } from 'node:fs/promises';
 import { concatBytes } from '../../protocol/bytes.ts';
-import { type Cid, cidCodec, cidDigest, formatCid, parseCid } from '../../protocol/merkle/blob.ts';
+import { type Cid, cidCodec, formatCid, parseCid } from '../../protocol/merkle/blob.ts';
 import { cidTextLength, rawCodec } from '../../protocol/merkle/cid.ts';
 import { digestBytes, smallBlobBytesMax } from '../../protocol/params.ts';
 
@@ -117,8 +117,13 @@ export function packIndex(isThere: (name: string) => boolean): PackIndex {
   /** By digest: the file number times {@link packCountMax}, plus the index in that file. */
   const places = new Map<string, number>();
   let next = 0;
-  const keyAt = (bytes: Uint8Array, at: number): string =>
-    Buffer.from(bytes.buffer, bytes.byteOffset + at, digestBytes).toString('latin1');
+  // A view of a small array would first move that array out of the JavaScript heap.
+  const units = new Array<number>(digestBytes / 2).fill(0);
+  const keyAt = (bytes: Uint8Array, at: number): string => {
+    for (let unit = 0; unit < units.length; unit++)
+      units[unit] = (bytes[at + 2 * unit]! << 8) | bytes[at + 2 * unit + 1]!;
+    return String.fromCharCode(...units);
+  };
   const packAt = (index: number): Pack | undefined => packs.get(Math.floor(index / packCountMax));
   const drop = (name: string): void => {
     const number = numbers.get(name);
@@ -143,7 +148,7 @@ export function packIndex(isThere: (name: string) => boolean): PackIndex {
     drop,
     find: (cid) => {
       if (cidCodec(cid as Cid) !== rawCodec) return null;
-      const found = places.get(keyAt(cidDigest(cid as Cid), 0));
+      const found = places.get(keyAt(cid, cid.length - digestBytes));
       const pack = found === undefined ? undefined : packAt(found);
       if (found === undefined || pack === undefined || !isThere(pack.name)) return null;
       const start = pack.starts[found % packCountMax]!;

@@ -11,7 +11,7 @@ import { digestBytes, jobLifeMsMax } from '../../protocol/params.ts';
 import { openJobs } from '../../protocol/replica/block-content.ts';
 import { immediate, unhurried } from '../async.ts';
 import type { Bucket, Store, StoreChange } from '../interfaces.ts';
-import type { Blobs } from './blobs.ts';
+import type { BlobHold, Blobs } from './blobs.ts';
 import type { Submission } from './jobs.ts';
 import { listedSubmissions, readPlaces, readSubmission } from './jobs.ts';
 import { pages } from './records.ts';
@@ -42,8 +42,8 @@ type HeldJob = {
 /** The items of one list, pinned once for all jobs that use it. */
 type ListHold = {
   jobs: number;
-  /** One bit per item, set if it was pinned. Items that are not stored locally are not pinned. */
-  pinned: Uint8Array | null;
+  /** Items that are not stored locally are not pinned. */
+  readonly items: BlobHold;
   /** Serializes the work on this list. */
   work: Promise<void>;
 };
@@ -63,10 +63,14 @@ export function jobPins(blobs: Blobs): JobPins {
   };
   const takeList = (root: Uint8Array): Promise<void> => {
     blobs.claim(listCid(root));
-    const list = lists.get(hex(root)) ?? { jobs: 0, pinned: null, work: Promise.resolve() };
+    const list = lists.get(hex(root)) ?? {
+      jobs: 0,
+      items: blobs.hold(true),
+      work: Promise.resolve(),
+    };
     lists.set(hex(root), list);
     list.jobs += 1;
-    return after(list, () => pinItems(blobs, root, list));
+    return after(list, () => pinItems(blobs, root, list.items));
   };
   const take = async ({ program }: Job, roots: HeldJob['roots']): Promise<void> => {
     mark('B14');
@@ -92,7 +96,7 @@ export function jobPins(blobs: Blobs): JobPins {
       list.jobs -= 1;
       if (list.jobs === 0) {
         lists.delete(hex(root));
-        await after(list, () => releaseItems(blobs, root, list));
+        await after(list, async () => list.items.release());
       }
       blobs.release(listCid(root));
     }
@@ -132,40 +136,14 @@ export function jobPins(blobs: Blobs): JobPins {
   };
 }
 
-/** Pins the local items that this list has not pinned yet. */
-async function pinItems(blobs: Blobs, root: Uint8Array, list: ListHold): Promise<void> {
-  await eachItem(blobs, root, async (cid, index, count) => {
-    list.pinned ??= new Uint8Array(Math.ceil(count / 8));
-    const bit = 1 << (index % 8);
-    if ((list.pinned[index >> 3]! & bit) !== 0 || !(await blobs.has(cid))) return;
-    blobs.claim(cid);
-    list.pinned[index >> 3]! |= bit;
-  });
-}
-
-async function releaseItems(blobs: Blobs, root: Uint8Array, list: ListHold): Promise<void> {
-  const { pinned } = list;
-  if (pinned === null) return;
-  await eachItem(blobs, root, (cid, index) => {
-    if ((pinned[index >> 3]! & (1 << (index % 8))) !== 0) blobs.release(cid);
-  });
-}
-
-/**
- * Calls `work` for each item of a stored list, with pauses for other tasks. If the disk lost the
- * list, nothing is pinned, and existing pins stay until the next start.
- */
-async function eachItem(
-  blobs: Blobs,
-  root: Uint8Array,
-  work: (cid: Uint8Array, index: number, count: number) => Promise<void> | void,
-): Promise<void> {
+/** Pins the local items of a stored list, with pauses for other tasks. */
+async function pinItems(blobs: Blobs, root: Uint8Array, hold: BlobHold): Promise<void> {
   const cid = listCid(root);
   const bytes = await blobs.read(cid).catch(() => null);
   const items = bytes === null ? null : await unhurried(readListStretches(cid, bytes));
   for (let index = 0; index < (items?.count ?? 0); index++) {
     if (index % stretchItemCount === 0) await immediate();
-    await work(items!.entry(index), index, items!.count);
+    hold.add(items!.entry(index));
   }
 }
 

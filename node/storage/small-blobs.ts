@@ -88,8 +88,23 @@ export type SmallBlobs = {
    * @throws BLOB_QUOTA
    */
   readonly renew: (cids: readonly Cid[]) => readonly boolean[];
-  /** The verified file location of each blob, for the sandbox; null for a missing blob. */
-  readonly places: (cids: readonly Uint8Array[]) => Promise<readonly (FileSource | null)[]>;
+  /**
+   * The verified file location of each blob, for the sandbox; null for a missing blob.
+   * @param hold - Gets the blobs that are found.
+   */
+  readonly places: (
+    cids: readonly Uint8Array[],
+    hold?: BlobHold,
+  ) => Promise<readonly (FileSource | null)[]>;
+  /** @param isClaim - Whether a job uses the blobs, so that they no longer count as uploads. */
+  readonly hold: (isClaim?: boolean) => BlobHold;
+};
+
+/** Pins many stored blobs, with one pin for each file. */
+export type BlobHold = {
+  /** Does nothing if the blob is missing, or after `release`. */
+  readonly add: (cid: Uint8Array) => void;
+  readonly release: () => void;
 };
 
 /** Runs work on a verified file; null if it is missing. */
@@ -120,9 +135,10 @@ const readBytesMin = 64 * 1024;
 
 /** Wraps a store so that small blobs can share files. */
 export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }: FileParts): Blobs {
+  const packed = (cid: Uint8Array): PackedPlace | null => (isCid(cid) ? packs.find(cid) : null);
   /** The pack location of a blob that has no file of its own. */
   const find = (cid: Uint8Array): PackedPlace | null => {
-    const place = isCid(cid) ? packs.find(cid) : null;
+    const place = packed(cid);
     return place === null || quota.has(formatCid(cid as Cid)) ? null : place;
   };
   const readPacked = ({ name, start, bytes }: PackedPlace): Promise<Uint8Array | null> =>
@@ -174,18 +190,21 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
     },
     renew: (cids) =>
       cids.map((cid) => {
-        const file = quota.has(formatCid(cid)) ? formatCid(cid) : find(cid)?.name;
+        const name = formatCid(cid);
+        const file = quota.has(name) ? name : packed(cid)?.name;
         if (file !== undefined) used(file, true);
         return file !== undefined;
       }),
     readAll: (cids) => readSmallBlobs(cids, files, find, checked),
-    places: async (cids) => {
+    hold: (isClaim = false) => fileHold(quota, (cid) => packed(cid)?.name ?? pinName(cid), isClaim),
+    places: async (cids, hold) => {
       const paths = new Map<string, string | null>();
       const found: (FileSource | null)[] = [];
       for (const cid of cids) {
-        const place = find(cid);
+        hold?.add(cid);
+        const place = packed(cid);
         if (place === null) {
-          const path = await files.path(cid);
+          const path = quota.has(pinName(cid)) ? await files.path(cid) : null;
           found.push(path === null ? null : { kind: 'file', path });
           continue;
         }
@@ -196,8 +215,8 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
       }
       return found;
     },
-    storedBytes: (cid) => (isCid(cid) ? (find(cid)?.bytes ?? quota.size(formatCid(cid))) : null),
-    has: async (cid) => find(cid) !== null || files.has(cid),
+    storedBytes: (cid) => (isCid(cid) ? (packed(cid)?.bytes ?? quota.size(formatCid(cid))) : null),
+    has: async (cid) => packed(cid) !== null || files.has(cid),
     read: async (cid) => {
       const place = find(cid);
       return place === null ? files.read(cid) : readPacked(place);
@@ -217,6 +236,27 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
       return files.path(cid);
     },
     ...pinning,
+  };
+}
+
+export function fileHold(
+  quota: Quota,
+  fileOf: (cid: Uint8Array) => string,
+  isClaim: boolean,
+): BlobHold {
+  let pinned: Set<string> | null = new Set();
+  return {
+    add: (cid) => {
+      const name = fileOf(cid);
+      if (pinned === null || pinned.has(name) || !quota.has(name)) return;
+      pinned.add(name);
+      quota.pin(name);
+      if (isClaim) quota.named(name);
+    },
+    release: () => {
+      for (const name of pinned ?? []) quota.release(name);
+      pinned = null;
+    },
   };
 }
 

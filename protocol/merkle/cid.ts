@@ -37,7 +37,10 @@ export function isCid(bytes: Uint8Array): bytes is Cid {
 export function cidOf(codec: CidCodec, digest: Uint8Array): Cid {
   assert(digest.length === digestBytes, 'a content id holds one digest');
   const cid = new Uint8Array(cidBytes);
-  cid.set([0x01, codec, 0x12, 0x20]);
+  cid[0] = 0x01;
+  cid[1] = codec;
+  cid[2] = 0x12;
+  cid[3] = 0x20;
   cid.set(digest, 4);
   return cid as Cid;
 }
@@ -69,15 +72,18 @@ const alphabet = 'abcdefghijklmnopqrstuvwxyz234567';
 
 /** Formats a content id: `b`, then base32 (RFC 4648, lower case, without padding). */
 export function formatCid(cid: Cid): string {
-  let text = 'b';
+  // A string that is built by appending is slow as a key of a map.
+  const units = ['b'.charCodeAt(0)];
   let bits = 0;
   let held = 0;
   for (const byte of cid) {
     held = (held << 8) | byte;
-    for (bits += 8; bits >= 5; bits -= 5) text += alphabet[(held >> (bits - 5)) & 31];
+    for (bits += 8; bits >= 5; bits -= 5)
+      units.push(alphabet.charCodeAt((held >> (bits - 5)) & 31));
     held &= (1 << bits) - 1;
   }
-  return bits === 0 ? text : text + alphabet[(held << (5 - bits)) & 31];
+  if (bits > 0) units.push(alphabet.charCodeAt((held << (5 - bits)) & 31));
+  return String.fromCharCode(...units);
 }
 
 /**

@@ -390,15 +390,17 @@ function blobEndpoints(
       throw mismatch(cid, `${plainText(reported, 80)}, as the node says`);
     return cid;
   };
-  /** The content ids, in hexadecimal, of the blobs that have to be uploaded. */
+  /** For each blob, whether it has to be uploaded. */
   const wanted = async (cids: readonly Cid[], bytes: number, putting: Putting | undefined) => {
     const isAsked = putting?.ifLacking === true && bytes > smallBlobBytesMax;
-    return new Set((isAsked ? await lacking(cids, putting) : cids).map(hex));
+    const missing = isAsked ? await lacking(cids, putting) : cids;
+    const names = missing.length === cids.length ? null : new Set(missing.map(hex));
+    return cids.map((cid) => names?.has(hex(cid)) ?? true);
   };
   const putBlob: Client['putBlob'] = async (source, asking) => {
     if (source instanceof Uint8Array) {
       const cid = blobCid(source);
-      if ((await wanted([cid], source.length, asking)).size === 0) return cid;
+      if (!(await wanted([cid], source.length, asking))[0]) return cid;
       const put = () => call(transport, routes.putBlob, { body: source }, asking);
       return named(await explained(transport, put, asking), cid);
     }
@@ -413,8 +415,8 @@ function blobEndpoints(
     putBlobs: async (all, asking) => {
       const cids = all.map(blobCid);
       const bytes = all.reduce((sum, { length }) => sum + length, 0);
-      const names = await wanted(cids, bytes, asking);
-      const blobs = all.filter((_, at) => names.has(hex(cids[at]!)));
+      const isWanted = await wanted(cids, bytes, asking);
+      const blobs = all.filter((_, at) => isWanted[at]);
       if (blobs.length === 0 && all.length > 0) return cids;
       if (!takesNoSets)
         try {
@@ -431,7 +433,7 @@ function blobEndpoints(
     },
     putList: async (entries, asking) => {
       const { cid, bytes } = listBlob(entries);
-      if ((await wanted([cid], bytes.length, asking)).size === 0) return cid;
+      if (!(await wanted([cid], bytes.length, asking))[0]) return cid;
       const request = { contentType: cborType, body: bytes };
       const put = () => call(transport, routes.putList, request, asking);
       return named(await explained(transport, put, asking), cid);

@@ -104,7 +104,12 @@ async function execute(
       { ...parts, ...parts.tables!, bring: supply.bring },
       signal,
     );
-  const programPath = await bringProgram(job, { ...parts, ...supply }, signal, hex(duty.job));
+  const programPath = await bringProgram(
+    job,
+    { ...parts, bring: supply.bringFile },
+    signal,
+    hex(duty.job),
+  );
   if (duty.task !== undefined)
     return runLedgerTask(duty, { ...parts, ...supply, programPath, signal });
   const cids = await itemCids(duty, parts, supply, signal);

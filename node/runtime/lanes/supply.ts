@@ -14,7 +14,7 @@ import type {
   SubtaskRun,
 } from '../../interfaces.ts';
 import { reasonError } from '../../object-store/error.ts';
-import type { Blobs } from '../../storage/blobs.ts';
+import type { BlobHold, Blobs } from '../../storage/blobs.ts';
 import {
   type ItemWhereabouts,
   type LanePlaces,
@@ -80,6 +80,8 @@ export type Supply = {
     at?: number,
     limits?: FetchLimits,
   ) => Promise<string>;
+  /** Like `bring` for the whole lane, but a neighbor's file is used without a copy. */
+  readonly bringFile: (cid: Uint8Array, bytesMax: number) => Promise<string>;
   /** Indexes of the blobs that neither this node nor a neighbor has, and that can be batched. */
   readonly missing: (cids: readonly Cid[]) => Promise<readonly number[]>;
   /** Fetches as many of the blobs as possible in batches. */
@@ -95,22 +97,27 @@ const wholeLane = -1;
 export function openSupply(duty: Duty, parts: SupplyParts, signal: AbortSignal): Supply {
   const { blobs, neighbours = [] } = parts;
   const stores = [blobs, ...neighbours];
-  const pins = new Map<number, { readonly store: Blobs; readonly cids: readonly Uint8Array[] }[]>();
-  const pin = (store: Blobs, cids: readonly Uint8Array[], at: number): void => {
+  const holds = new Map<number, Pick<BlobHold, 'release'>[]>();
+  const holdsOf = (at: number): Pick<BlobHold, 'release'>[] => {
     // A pin taken after the abort would never be released.
     if (signal.aborted) throw new Abstention('killed');
-    for (const cid of cids) store.pin(cid);
-    if (!pins.has(at)) pins.set(at, []);
-    pins.get(at)!.push({ store, cids });
+    if (!holds.has(at)) holds.set(at, []);
+    return holds.get(at)!;
   };
   const release: Supply['release'] = (at) => {
-    for (const { store, cids } of pins.get(at) ?? []) for (const cid of cids) store.release(cid);
-    pins.delete(at);
+    for (const hold of holds.get(at) ?? []) hold.release();
+    holds.delete(at);
+  };
+  /** Items that belong together are usually in one store, so that store is asked first. */
+  const storesFor = ([first]: readonly Cid[]): readonly Blobs[] => {
+    const likely = first && stores.find((store) => store.storedBytes(first) !== null);
+    return [...new Set([likely ?? blobs, ...stores])];
   };
   const defaultLimits = { signal, absentMsMax: duty.fetchTimeoutMs };
   const bring: Supply['bring'] = async (cid, bytesMax, at = wholeLane, limits = defaultLimits) => {
     try {
-      pin(blobs, [cid], at);
+      holdsOf(at).push({ release: () => blobs.release(cid) });
+      blobs.pin(cid);
       await parts.fetch(cid, bytesMax, limits.signal, limits.absentMsMax);
       const path = await blobs.path(cid);
       if (path !== null) return path;
@@ -119,16 +126,11 @@ export function openSupply(duty: Duty, parts: SupplyParts, signal: AbortSignal):
     }
     throw new Abstention('unavailable');
   };
-  const isNear = async (cid: Cid): Promise<boolean> => {
-    for (const store of stores) if (await store.has(cid)) return true;
-    return false;
-  };
   const missing: Supply['missing'] = async (cids) => {
-    const places: number[] = [];
+    const asked = storesFor(cids);
+    const isAbsent = (cid: Cid): boolean => asked.every((store) => store.storedBytes(cid) === null);
     // Only single-block blobs can be batched.
-    for (const [place, cid] of cids.entries())
-      if (cidCodec(cid) === rawCodec && !(await isNear(cid))) places.push(place);
-    return places;
+    return [...cids.keys()].filter((at) => cidCodec(cids[at]!) === rawCodec && isAbsent(cids[at]!));
   };
   // Errors are ignored here, because missing blobs are fetched again individually.
   const seek: Supply['seek'] = async (cids, isRetry) =>
@@ -136,19 +138,24 @@ export function openSupply(duty: Duty, parts: SupplyParts, signal: AbortSignal):
   const find: Supply['find'] = async (cids, at) => {
     const found: (FileSource | null)[] = cids.map(() => null);
     let missing = [...cids.keys()];
-    for (const store of stores) {
+    for (const store of storesFor(cids)) {
       if (missing.length === 0) break;
       const wanted = missing.map((place) => cids[place]!);
-      pin(store, wanted, at);
+      const hold = store.hold();
+      holdsOf(at).push(hold);
       // On error, a damaged file has been removed, and its items will be fetched again.
-      const sources = await store.places(wanted).catch(() => []);
+      const sources = await store.places(wanted, hold).catch(() => []);
       for (const [place, source] of sources.entries()) found[missing[place]!] = source;
       missing = missing.filter((place) => found[place] === null);
     }
     return found;
   };
-  const releaseAll = (): void => [...pins.keys()].forEach(release);
-  return { bring, missing, seek, find, release, releaseAll };
+  const bringFile: Supply['bringFile'] = async (cid, bytesMax) => {
+    const [near] = neighbours.length === 0 ? [] : await find([cid as Cid], wholeLane);
+    return near && near.part === undefined ? near.path : bring(cid, bytesMax);
+  };
+  const releaseAll = (): void => [...holds.keys()].forEach(release);
+  return { bring, bringFile, missing, seek, find, release, releaseAll };
 }
 
 export type ItemRange = { readonly first: number; readonly end: number };
@@ -227,12 +234,14 @@ export function supplyItems(
     for (const items of groupsOf(first, end)) {
       const cids = items.map(cidOf);
       const found = await supply.find(cids, at);
-      const all = await mapLimit(
-        items,
-        laneFetchCountMax,
-        (item, place) => found[place] ?? obtain(item, at),
-        { failFast: true },
-      );
+      const all = found.every((one) => one !== null)
+        ? found
+        : await mapLimit(
+            items,
+            laneFetchCountMax,
+            (item, place) => found[place] ?? obtain(item, at),
+            { failFast: true },
+          );
       for (const [place, one] of all.entries()) {
         const cid = cids[place]!;
         sources.push(

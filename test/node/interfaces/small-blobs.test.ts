@@ -179,3 +179,18 @@ test('a pack file round-trips its blobs, and a malformed one is not misread', ()
   const sizes = packsOf(many(9_000).map((bytes) => ({ digest: bytes, bytes })));
   expect(sizes.map((blobs) => blobs.length)).toEqual([4_096, 4_096, 808]);
 });
+
+test('a hold protects packs and single files until it is released, and nothing after that', async () => {
+  const blobs = await openBlobStore({ directory: await folder(), quotaBytes: 20_000 });
+  const cids = [...(await blobs.putAll(many(40))), await blobs.put(pattern(3_000, 1))];
+  const fillAndCount = async (seed: number): Promise<number> => {
+    for (let at = 0; at < 4; at++) await blobs.put(pattern(9_900, seed + at));
+    return cids.filter((cid) => blobs.storedBytes(cid) !== null).length;
+  };
+  const hold = blobs.hold();
+  await blobs.places(cids, hold);
+  expect(await fillAndCount(10)).toBe(cids.length);
+  hold.release();
+  cids.forEach(hold.add);
+  expect(await fillAndCount(20)).toBe(0);
+});

@@ -3,6 +3,7 @@ import { isList, nameAs, nameBlob, nameText, pinName } from '../../../node/stora
 import type { Blobs } from '../../../node/storage/blobs.ts';
 import { StorageError } from '../../../node/storage/error.ts';
 import { openQuota } from '../../../node/storage/quota.ts';
+import { fileHold } from '../../../node/storage/small-blobs.ts';
 import { assert } from '../../../protocol/assert.ts';
 import { concatBytes } from '../../../protocol/bytes.ts';
 import { type Cid, listBlob } from '../../../protocol/merkle/blob.ts';
@@ -89,6 +90,7 @@ export function openMemoryBlobs({ quotaBytes, now }: MemoryBlobOptions): MemoryB
         if (bytes !== undefined) store(cid, bytes, true);
         return bytes !== undefined;
       }),
+    hold: (isClaim = false) => fileHold(quota, pinName, isClaim),
     places: async (cids) => cids.map(() => null),
     putList: async (entries) => {
       const { cid, bytes } = listBlob(entries);
