@@ -21,6 +21,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   metering: async () => (await import('./metering.ts')).metering,
   languages: async () => (await import('./languages.ts')).programLanguages,
   commands: async () => (await import('./commands.ts')).commands,
+  start: async () => (await import('./start.ts')).start,
   python: async () => (await import('./python.ts')).python,
   sql: async () => (await import('./sql.ts')).sql,
   compiling: async () => (await import('./compiling.ts')).compiling,

@@ -5,14 +5,16 @@ import { fileURLToPath } from 'node:url';
 import { commandsFor, usesCache } from './cli/commands.ts';
 import { runProcess } from './cli/frame/frame.ts';
 import { tuneHeap, tuneHeapForStreaming } from './heap.ts';
+import { resolveImportsDirectly } from './module-paths.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
 
 const words = process.argv.slice(2);
+resolveImportsDirectly();
+if (usesCache(words)) await (await import('./cache/cache.ts')).enableMemo();
 const commands = await commandsFor(words);
 tuneHeap();
-if (usesCache(words)) await (await import('./cache/cache.ts')).enableMemo();
 if (process.argv.includes('sql')) tuneHeapForStreaming();
 await runProcess(
   { version, summary: 'A peer-to-peer network for verifiable computing.', commands },

@@ -13,6 +13,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { lstat } from 'node:fs/promises';
+import { enableCompileCache } from 'node:module';
 import { extname, isAbsolute, join } from 'node:path';
 import { makeFolder } from '../folders.ts';
 import { digest, entryPath, folderMemo, isPrivate, readEntry, writeEntry } from './entries.ts';
@@ -40,7 +41,11 @@ export async function cached(
 
 export async function enableMemo(): Promise<void> {
   const folder = await userFolder();
-  if (folder !== null) installMemo(folderMemo(folder, codeVersion()));
+  if (folder === null) return;
+  installMemo(folderMemo(folder, codeVersion()));
+  // Node checks these entries itself. A clone already has such a cache, and keeps it.
+  const compiled = join(folder, '../compiled');
+  if (await isPrivateFolder(compiled)) enableCompileCache(compiled);
 }
 
 let version: string | undefined;

@@ -10,6 +10,7 @@ import { StageError } from '../../client/jobs/stage-error.ts';
 import { cacheRewritten } from '../../executor/rewrite.ts';
 import { openHost } from '../../job-host/host.ts';
 import { defaultFee } from '../../program/fuel.ts';
+import { installHashes } from '../../runtime/hashes.ts';
 import { openClient, retriesOf, shortened, toldError } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -44,6 +45,7 @@ export async function runJobCommand(
   const faults = checkFaults(values);
   checkName(values.name);
   checkSince(values);
+  await installHashes();
   const client = await chosenNode(values, find, context);
   try {
     const printer = jobPrinter(command.named, context);
