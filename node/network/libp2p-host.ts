@@ -24,6 +24,7 @@ import {
   type NetworkNames,
   streamProtocols,
 } from './limits.ts';
+import { withSodiumCipher } from './noise-cipher.ts';
 import { batching, thrifty } from './packets.ts';
 
 /**
@@ -72,7 +73,7 @@ export async function createHost(
     nodeInfo: { name: protocolName, version: '1', userAgent: protocolName },
     addresses: { listen: [...listen], announce: [...announce] },
     transports: [tcp({ maxConnections: connectionCountMax + handshakeCountMax })],
-    connectionEncrypters: [batching(noise())],
+    connectionEncrypters: [batching(withSodiumCipher(noise()))],
     streamMuxers: [
       thrifty(
         yamux({

@@ -172,7 +172,12 @@ function writer(database: Database, directory: string, { batches, seal }: Opened
       ];
       try {
         if (broken !== null) throw broken;
-        await database.batch(operations, { sync: group.some(({ durable }) => durable) });
+        // The array form of `batch` copies its options into each operation, which is slower.
+        const batch = database.batch();
+        for (const one of operations)
+          if (one.type === 'put') batch.put(one.key, one.value);
+          else batch.del(one.key);
+        await batch.write({ sync: group.some(({ durable }) => durable) });
         for (const { done } of group) done();
       } catch (error) {
         broken ??= failure('write', directory, error);

@@ -3,7 +3,7 @@
  *
  * Unusual or invalid bytes are left to the library, which also produces the error message.
  */
-import { utf8 } from '../bytes.ts';
+import { byteText, utf8 } from '../bytes.ts';
 import { CodecError } from './error.ts';
 import type { Wire } from './schema.ts';
 
@@ -76,6 +76,8 @@ export function writePlain(wire: Wire): Uint8Array {
 type Reading = { readonly bytes: Uint8Array; at: number };
 
 const decoder = new TextDecoder();
+/** For shorter strings, calling the decoder costs more than copying. */
+const shortTextBytesMax = 32;
 
 function take(reading: Reading, depth: number): Wire | undefined {
   const { bytes } = reading;
@@ -110,13 +112,18 @@ function take(reading: Reading, depth: number): Wire | undefined {
   if (major === bytesMajor) return bytes.slice(start, reading.at);
   if (major !== textMajor) return undefined;
   for (let at = start; at < reading.at; at++) if (bytes[at]! > 0x7f) return undefined;
-  return decoder.decode(bytes.subarray(start, reading.at));
+  if (value > shortTextBytesMax) return decoder.decode(bytes.subarray(start, reading.at));
+  return byteText(bytes.slice(start, reading.at));
 }
 
 /** Decodes a canonical item whose strings are all ASCII; undefined for any other bytes. */
 export function readPlain(given: Uint8Array): Wire | undefined {
   // Use a plain Uint8Array, because slices of a Buffer would share its memory.
-  const bytes = new Uint8Array(given.buffer, given.byteOffset, given.length);
+  // Reading `buffer` would move a short array out of the heap, so only do that where it is needed.
+  const bytes =
+    given.constructor === Uint8Array
+      ? given
+      : new Uint8Array(given.buffer, given.byteOffset, given.length);
   const reading = { bytes, at: 0 };
   const wire = take(reading, 0);
   return reading.at === bytes.length ? wire : undefined;

@@ -18,7 +18,8 @@ test('after a write fails on a full disk, the store refuses writes until it is r
   const first = await openLevelStore({ directory, network });
   await first.batch([put('vote', 'before', one)], { durable: true });
   const full = Object.assign(new Error('No space left on device'), { code: 'ENOSPC' });
-  const batch = vi.spyOn(ClassicLevel.prototype, 'batch').mockRejectedValueOnce(full);
+  const failing = { put: () => {}, write: () => Promise.reject(full) };
+  const batch = vi.spyOn(ClassicLevel.prototype, 'batch').mockReturnValueOnce(failing as never);
   // This write is a client's job, not a replica step, so nothing else would stop the node.
   const told = { code: 'STORE_NO_SPACE' };
   const submitted = first.batch([put('submission', 'lost', one)], { durable: true });
