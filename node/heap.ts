@@ -10,17 +10,24 @@ const flags: Readonly<Record<string, string>> = {
   'allocation-site-pretenuring': '--no-allocation-site-pretenuring',
 };
 
+let isTuned = false;
+let isStreaming = false;
+
 /** Sets each flag that the operator has not set. */
 export function tuneHeap(): void {
+  isTuned = true;
   for (const [name, flag] of Object.entries(flags))
     if (!process.execArgv.some((given) => given.includes(name))) setFlagsFromString(flag);
 }
 
 /**
- * For a command that streams large files. V8 would otherwise run a full collection after every 64 MB of
+ * For a process that streams large files or many table pages; does nothing unless `tuneHeap` has run.
+ * V8 would otherwise run a full collection after every 64 MB of
  * buffers, which takes a third of a query's processor time. V8 complains of flags that it does not know.
  */
 export function tuneHeapForStreaming(): void {
+  if (!isTuned || isStreaming) return;
+  isStreaming = true;
   if (process.versions.v8.startsWith('13.6.'))
     setFlagsFromString('--external-memory-accounted-in-global-limit');
 }

@@ -4,7 +4,7 @@
  * Only the last file grows. It is flushed before the next one is created, so a power failure can tear
  * only the last file. Reads may run at any time; the caller runs all other operations one at a time.
  */
-import { closeSync, existsSync, openSync, read } from 'node:fs';
+import { closeSync, existsSync, openSync, read, readSync } from 'node:fs';
 import { type FileHandle, open, readdir, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -12,7 +12,12 @@ import { flushFolder, makeFolder } from '../folders.ts';
 import { systemCode } from '../system-error.ts';
 
 /** Pages that are at most this many bytes apart are read with one system call. */
-const gapBytesMax = 32 * 1024;
+const gapBytesMax = 4 * 1024;
+/**
+ * The newest files are almost always in the system's cache, where a blocking read costs far less than
+ * the thread pool. In case they are not, one call starts blocking reads only for this long.
+ */
+const blocking = { fileCount: 4, ms: 2 };
 
 export type PageExtent = { readonly file: number; readonly offset: number; readonly bytes: number };
 
@@ -127,11 +132,13 @@ export class PageFiles {
    */
   async read(extents: readonly PageExtent[]): Promise<(Uint8Array | null)[]> {
     const found = new Map<PageExtent, Uint8Array>();
+    const blockingUntilMs = performance.now() + blocking.ms;
     const readFile = async ([file, wanted]: [number, PageExtent[]]): Promise<void> => {
       const descriptor = openSync(this.#path(file), 'r');
+      const untilMs = file > this.last - blocking.fileCount ? blockingUntilMs : 0;
       try {
         for (const run of nearbyRuns(wanted))
-          await readRun(descriptor, run, found).catch(ignoreLoss);
+          await readRun(descriptor, run, found, performance.now() < untilMs).catch(ignoreLoss);
       } finally {
         closeSync(descriptor);
       }
@@ -175,11 +182,13 @@ async function readRun(
   descriptor: number,
   run: readonly PageExtent[],
   found: Map<PageExtent, Uint8Array>,
+  mayBlock: boolean,
 ): Promise<void> {
   const start = run[0]!.offset;
   const buffer = Buffer.allocUnsafeSlow(extentEnd(run.at(-1)!) - start);
   for (let at = 0, next = 0; next < run.length; ) {
-    const { bytesRead } = await readAt(descriptor, buffer, at, buffer.length - at, start + at);
+    const range = [descriptor, buffer, at, buffer.length - at, start + at] as const;
+    const bytesRead = mayBlock ? readSync(...range) : (await readAt(...range)).bytesRead;
     at += bytesRead;
     while (next < run.length && extentEnd(run[next]!) <= start + at) {
       const extent = run[next++]!;

@@ -44,7 +44,14 @@ export function keyText(key: unknown): string {
   mark('Z1');
   if (typeof key !== 'string' || key === '' || !key.isWellFormed() || isLonger(key, rowKeyBytesMax))
     throw new InvalidRow(`a key is a text of 1 to ${rowKeyBytesMax} bytes`);
-  return JSON.stringify(key);
+  return quoted(key);
+}
+
+const needsNoEscape = /^[ !#-[\]-~]*$/;
+
+/** Like `JSON.stringify`, but faster for short ASCII strings. */
+export function quoted(text: string): string {
+  return needsNoEscape.test(text) ? `"${text}"` : JSON.stringify(text);
 }
 
 /**
@@ -67,14 +74,30 @@ function canonical(value: unknown, depth: number): string {
     throw new InvalidRow('a number is between -(2^53 - 1) and 2^53 - 1');
   if (typeof value === 'string' && !value.isWellFormed())
     throw new InvalidRow('a text has half a character');
+  if (typeof value === 'string') return quoted(value);
+  if (typeof value === 'number') return `${value}`;
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);
   if (depth >= rowDepthMax) throw new InvalidRow(`a value is at most ${rowDepthMax} deep`);
   if (Array.isArray(value)) return `[${value.map((one) => canonical(one, depth + 1)).join()}]`;
   const fields = value as Readonly<Record<string, unknown>>;
-  const written = Object.keys(fields)
-    .sort()
-    .map((name) => `${canonical(name, depth)}:${canonical(fields[name], depth + 1)}`);
+  // `join` makes a flat string. A tree of concatenations would take many times as much memory.
+  const written = sortedNames(fields).map(
+    (name) => `${canonical(name, depth)}:${canonical(fields[name], depth + 1)}`,
+  );
   return `{${written.join()}}`;
+}
+
+/** Most objects have few fields, for which an insertion sort is faster than `sort`. */
+function sortedNames(fields: object): readonly string[] {
+  const names = Object.keys(fields);
+  if (names.length > 8) return names.sort();
+  for (let next = 1; next < names.length; next++) {
+    const name = names[next]!;
+    let at = next;
+    for (; at > 0 && names[at - 1]! > name; at--) names[at] = names[at - 1]!;
+    names[at] = name;
+  }
+  return names;
 }
 
 /** @throws InvalidRow */

@@ -41,6 +41,7 @@ import {
   linesOfBytes,
   type PageText,
   pageText,
+  quoted,
   textAt,
   tooManyLines,
 } from './row.ts';
@@ -182,14 +183,17 @@ function* addressedRows(
   }
   let end = 0;
   const rows: PlacedRow[] = [];
+  // Successive searches visit many of the same lines.
+  const keys = new Array<string | undefined>(count);
+  const keyAt = (index: number): string => (keys[index] ??= textAt(lineAt(page, index)));
   for (const key of yield* sortedBy([...inbox.keys()], compareKeys)) {
     let messages = inbox.get(key)!;
     // The sort is stable, so each sender's messages stay in order.
     if (round > 1 && messages.length > 1)
       messages = yield* sortedBy(messages, (a, b) => compareKeys(textAt(a), textAt(b)));
-    const first = placeOf(page, key, end);
-    const name = JSON.stringify(key);
-    const exists = first < count && textAt(lineAt(page, first)) === key;
+    const first = placeOf(keyAt, key, end, count);
+    const name = quoted(key);
+    const exists = first < count && keyAt(first) === key;
     end = exists ? first + 1 : first;
     const value = exists ? lineAt(page, first).slice(name.length + 2, -1) : 'null';
     if (rows.push({ key, name, value, messages, first, end }) % stretchLineCount === 0) yield pause;
@@ -198,12 +202,17 @@ function* addressedRows(
 }
 
 /** The index of the first line, starting at `from`, whose key is not less than `key`. */
-function placeOf(page: PageText, key: string, from: number): number {
+function placeOf(
+  keyAt: (index: number) => string,
+  key: string,
+  from: number,
+  count: number,
+): number {
   let low = from;
-  let high = page.starts.length - 1;
+  let high = count;
   // Try `from` first: when every row has a message, that is the line we want.
   for (let middle = low; low < high; middle = (low + high) >> 1)
-    if (compareKeys(textAt(lineAt(page, middle)), key) < 0) low = middle + 1;
+    if (compareKeys(keyAt(middle), key) < 0) low = middle + 1;
     else high = middle;
   return low;
 }
@@ -230,6 +239,7 @@ function* withRows(
   return yield* splitPage(prefix, changedLines({ text, starts }, changed), limits);
 }
 
+/** Not derived from the new text: the `each` value of an edit is one row even if it has line breaks. */
 function changedLines(page: PageText, rows: readonly PlacedRow[]): readonly string[] {
   const next: string[] = [];
   let copied = 0;

@@ -18,6 +18,7 @@ import type { TableReply, TableRequest } from '../../../protocol/table/host.ts';
 import { gatheredCodec } from '../../../protocol/table/round-formats.ts';
 import { abortable, boundedWork, immediate, unhurried } from '../../async.ts';
 import { nativeSha256 } from '../../crypto.ts';
+import { tuneHeapForStreaming } from '../../heap.ts';
 import type { Executor } from '../../interfaces.ts';
 import { nameBlob } from '../../storage/blob-files.ts';
 import type { Blobs } from '../../storage/blobs.ts';
@@ -220,7 +221,9 @@ function seatHost(duty: Duty, task: TableTask, parts: SeatHostParts, signal: Abo
       else {
         unwritten.push({ cid, bytes });
         unwrittenBytes += bytes.length;
-        if (unwrittenBytes >= writeBytes) await writePages();
+        if (unwrittenBytes < writeBytes) continue;
+        tuneHeapForStreaming();
+        await writePages();
       }
     }
     return named.map(({ cid }) => cid);
