@@ -33,7 +33,7 @@ describe('flags in the manual', async () => {
   const anyCommand = new Set(commandFlags.map((name) => name.split(' ').at(-1)!));
   const globalFlags = ['--json', '--quiet', '--verbose', '--no-color', '--help', '--version'];
   /** Flags of other tools that the manual mentions outside their command lines. */
-  const foreignFlags = ['--fuzz', '--git-dir', '--userns'];
+  const foreignFlags = ['--fuzz', '--git-dir', '--global', '--userns'];
   const foreignTools =
     /^(sudo )?(alias|npm|npx|node|clang|cargo|git|docker|kubectl|curl|parallel|nats-server|useradd|systemctl)\b/;
 
