@@ -90,6 +90,11 @@ function describeNode({ node, software, peers }: MetricsParts, registry: Registr
   gauge('anwansi_seated', '1 if the node votes with a seat, 0 if it only observes.', () =>
     node.seat === null ? 0 : 1,
   );
+  gauge(
+    'anwansi_collector_support_seats',
+    'Seats known to support collectors; 0 in a small network.',
+    () => node.state().presence.seats.size,
+  );
   gauge('anwansi_blobs_bytes', 'Bytes of all blobs.', () => node.blobs.bytes());
   const connected: Gauge<'transport'> = new Gauge({
     name: 'anwansi_peers',

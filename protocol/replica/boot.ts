@@ -99,6 +99,7 @@ export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
     final,
     finalRef,
     finalArrivedMs: now,
+    finalItemCount: 0,
     finalCertificate,
     tree: new Map(),
     unsettled: new Map(),

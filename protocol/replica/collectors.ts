@@ -10,7 +10,7 @@ import { ballotCodec } from './wire.ts';
  * A seat gossips a vote this many views before it leads, so that no node takes it for absent (R80). The
  * longer distances cover a seat that lags while views are short.
  */
-const leadDistances = [1, 2, 4, 16];
+export const leadDistances: readonly number[] = [1, 2, 4, 16];
 
 /** Milliseconds for which a directed message may remain without effect before it is gossiped. */
 export function fallbackMs({ rules }: ReplicaState): number {

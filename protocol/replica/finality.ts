@@ -89,6 +89,7 @@ function advance(
   state.final = last.chain;
   state.finalRef = last.ref;
   state.finalArrivedMs = last.arrivedMs;
+  state.finalItemCount = blocks.at(-1)!.items.length;
   state.finalCertificate = certificate;
   const { view } = last.ref;
   if ((state.certified?.certificate.view ?? 0) <= view) state.certified = null;

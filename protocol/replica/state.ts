@@ -123,7 +123,10 @@ type PresenceState = {
 };
 
 /** When a statement was sent, the last chain that lacked it, and its deadline on that chain. */
-export type SentStatement = Moment & {
+export type SentStatement = {
+  /** Our view when it was last sent, and our clock when it was first sent. */
+  view: number;
+  readonly ms: number;
   readonly epoch: number;
   tip: ChainState | null;
   deadlineAt: number | null;
@@ -156,6 +159,8 @@ export type ReplicaState = {
   final: ChainState;
   finalRef: BlockRef;
   finalArrivedMs: number;
+  /** The number of items in that block; 0 after a restart. */
+  finalItemCount: number;
   finalCertificate: Certificate | null;
   readonly tree: Map<Hex, TreeEntry>;
   /** The blocks in the tree that may still become valid, parents first. */

@@ -16,7 +16,9 @@ import type { ReplicaState, SentStatement } from './state.ts';
 import { chainAt } from './tree.ts';
 
 /** The views that may pass without a statement. The first leader may have proposed before it arrived. */
-const waitViews = 2;
+export const waitViews = 2;
+/** A block with this many items may have had no room for our statement, so it is no sign of a loss. */
+const crowdedItemCount = 128;
 
 /**
  * Sends a new statement of ours to the seats that need it. Returns false if it has to be gossiped instead.
@@ -59,6 +61,7 @@ export function gossipOverdueStatements(
   if (sentStatements.size === 0) return null;
   const parent = parentOf(state.engine);
   const tip = parent && chainAt(state, parent.id);
+  const itemCount = (parent && state.tree.get(parent.id)?.items?.length) ?? state.finalItemCount;
   let nextAt: number | null = null;
   for (const [signed, sent] of sentStatements) {
     const chain = tip ?? sent.tip ?? state.final;
@@ -71,6 +74,7 @@ export function gossipOverdueStatements(
       sent.tip = chain;
       sent.deadlineAt = deadlineAt(state, chain, signed.statement);
     }
+    if (tip !== null && itemCount >= crowdedItemCount) sendToLaterLeaders(state, signed, sent);
     const at = gossipAt(state, sent, tip !== null);
     if (at > now) nextAt = Math.min(nextAt ?? at, at);
     else {
@@ -80,6 +84,23 @@ export function gossipOverdueStatements(
     }
   }
   return nextAt;
+}
+
+/** Keeps a statement with the next leaders while blocks are full. @see spec/protocol/collectors.md D19 */
+function sendToLaterLeaders(
+  state: ReplicaState,
+  signed: SignedStatement,
+  sent: SentStatement,
+): void {
+  const { view } = state.engine;
+  const { leaderOf, epoch } = state.rules.engine;
+  if (view !== sent.view + waitViews || epoch !== sent.epoch) return;
+  mark('D19');
+  sent.view = view;
+  const leaders = Array.from({ length: waitViews }, (_, ahead) => leaderOf(view + 1 + ahead));
+  const to = otherThanSelf(state, leaders);
+  const bytes = signedStatementCodec.encode(signed);
+  if (to.length > 0) state.effects.push({ kind: 'send', topic: 'statements', to, bytes });
 }
 
 /** When gossip must start to meet a statement's deadline; null if its phase has not begun. */

@@ -3,11 +3,13 @@
 // Method: whole replicas in virtual time with few connections each, under the faults of `routing.ts`.
 import { afterEach, expect, test } from 'vitest';
 import { jobId } from '../../protocol/job/job.ts';
+import { defaultParameters } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import { isLeaderAbsent } from '../../protocol/replica/leader-timeout.ts';
 import { usesCollectors } from '../../protocol/replica/presence.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { reachEveryLine } from '../support/spec/lines.ts';
 import { adversary } from './adversaries.ts';
 import { epochWorld, runEpochs } from './epochs.ts';
@@ -169,6 +171,17 @@ test('leaders that leave out all statements cost no other seat its payment', () 
   const seen = watch(world);
   expect(runJob(world).unpaid).toBe(0);
   expect(seen.statements).toBeGreaterThan(0);
+});
+
+test('statements that wait behind full blocks go to later leaders, not to gossip', () => {
+  const parameters = { ...defaultParameters(defaultRules), revealWindowMs: 4_000 };
+  const world = started({ genesis: { parameters } });
+  const seen = watch(world);
+  const { header } = world.nodes[0]!.state!.final;
+  const jobs = first(20).map((at) => simulatedJob(world.network, header, { nonce: BigInt(at) }));
+  for (const signed of jobs) world.submit(0, signed);
+  expect(world.run(30_000, () => world.ended(jobs.map(({ job }) => jobId(job))))).toBe(true);
+  expect(seen).toMatchObject({ statements: 0, skips: 0 });
 });
 
 test('one seat without support keeps the network on gossip until it is upgraded', () => {
