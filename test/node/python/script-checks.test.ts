@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { invocationOf } from '../../../node/client/jobs/exec/library.ts';
 import { openHost } from '../../../node/client/jobs/page-host.ts';
 import { firstDifference, statisticIn } from '../../../node/client/jobs/python/cut-check.ts';
+import { problemsOf } from '../../../node/client/jobs/python/input-check.ts';
 import { scriptWork } from '../../../node/client/jobs/python/work.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 
@@ -38,3 +39,24 @@ test('a web page is told that scripts need Node', async () => {
     message: expect.stringContaining('Python scripts need Node'),
   });
 });
+
+test.each([
+  ['\ufeffa,b\n1,2\n', 'utf8', 'byte-order mark', 'sys.stdin.reconfigure(encoding="utf-8-sig")'],
+  ['a,b\r\nZürich,2\r\n', 'latin1', 'not UTF-8', 'sys.stdin.reconfigure(encoding="cp1252")'],
+  ['a;b\n1,5;2\n', 'utf8', 'semicolons', 'delimiter=";"'],
+  ['a\tb\n1\t2\n', 'utf8', 'tabs', 'dialect="excel-tab"'],
+  ['Report,\n\na,b\n1,2\n', 'utf8', 'title', 'next(sys.stdin)'],
+] as const)(
+  'warns about the input %j unless the script handles it',
+  (text, encoding, cause, fix) => {
+    const reader = 'csv.DictReader(sys.stdin)\n';
+    const start = Buffer.from(text, encoding);
+    expect(problemsOf(reader, start)).toEqual([expect.stringContaining(cause)]);
+    expect(problemsOf(reader + fix, start)).toEqual([]);
+  },
+);
+
+test.each(['', 'a\n1\n', ',b\n0,2\n1,3\n', 'a,b\n"x;\ny",2\n', 'a,b\n1,\xc3', '\xff\0'])(
+  'does not warn about the input %j',
+  (text) => expect(problemsOf('csv.reader', Buffer.from(text, 'latin1'))).toEqual([]),
+);

@@ -64,6 +64,8 @@ type LinkedCommand = Required<Pick<JobWork, 'program' | 'parameters' | 'explain'
   readonly name: string;
   readonly setting: CommandSetting;
   /** Runs if the input has several items. Returns a warning or null. */
+  /** Returns warnings about the input, before any of it is run. */
+  readonly checkInput?: (files: readonly InputFile[]) => Promise<readonly string[]>;
   readonly checkCut: typeof checkCut;
 };
 
@@ -113,6 +115,9 @@ export async function linkedWork(
     none: `once, with an empty standard input, because no ${option('input')} is given`,
   };
   emit({ kind: 'note', text: `${name} runs ${runs[cut]}` });
+  // The files of a data set may be in a remote store.
+  const problems = data === undefined ? await command.checkInput?.(files) : undefined;
+  for (const text of problems ?? []) emit({ kind: 'warning', text });
   // An incremental run has several jobs, and one warning is enough.
   let hasWarned = false;
   const preflight: JobWork['preflight'] = async (sandboxed, { items, measured }, isPart) => {

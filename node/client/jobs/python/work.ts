@@ -13,6 +13,7 @@
 import { joinBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { parameterBytesMax } from '../../../../protocol/params.ts';
 import { ClientError } from '../../../program/error.ts';
+import type { InputFile } from '../../../program/input.ts';
 import { invalidOptions } from '../../../program/job-error.ts';
 import { loaderSource } from '../../../python/loader.ts';
 import { sourceVariable } from '../../../python/release.ts';
@@ -31,6 +32,7 @@ import { type JobFile, openFiles } from '../open-files.ts';
 import { keepsFiles } from '../outputs.ts';
 import { scriptCutCheck } from './cut-check.ts';
 import { explainScript, unsupportedPackage } from './explain.ts';
+import { inputWarnings } from './input-check.ts';
 
 export type ScriptRequest = InvocationRequest & {
   readonly script: JobFile;
@@ -52,7 +54,8 @@ export async function scriptWork(request: ScriptRequest, context: EngineContext)
   const files = await sideFiles(request.file, 'file', context);
   const added = await readAdded(request.with, context);
   const { args } = request;
-  let source = requireText(name, script.bytes);
+  const text = requireText(name, script.bytes);
+  let source = text;
   const call = {
     args: [setting.name, name, ...args],
     env: [...env, `${sourceVariable}=${source}`],
@@ -69,6 +72,7 @@ export async function scriptWork(request: ScriptRequest, context: EngineContext)
     parameters,
     name,
     setting,
+    checkInput: (input: readonly InputFile[]) => inputWarnings(text, input),
     checkCut: scriptCutCheck(context),
     explain: explainScript({ ...setting, name }, context),
   };
