@@ -17,7 +17,7 @@ import { chainAt } from './tree.ts';
 
 /** The views that may pass without a statement. The first leader may have proposed before it arrived. */
 export const waitViews = 2;
-/** A block with this many items may have had no room for our statement, so it is no sign of a loss. */
+/** A block with this many items may have had no room for our statement, so it does not indicate a loss. */
 const crowdedItemCount = 128;
 
 /**
@@ -105,9 +105,9 @@ function sendToLaterLeaders(
 
 /** When gossip must start to meet a statement's deadline; null if its phase has not begun. */
 function deadlineAt(state: ReplicaState, chain: ChainState, statement: Statement): number | null {
-  const { waves } = new StateCursor(chain.map).hidden(statement.job, statement.lane)!;
-  const { dueMs, commitClose, closed } = waves[0]!;
-  if (closed !== null) return state.now;
+  const wave = new StateCursor(chain.map).hidden(statement.job, statement.lane)?.waves[0];
+  if (wave === undefined || wave.closed !== null) return state.now;
+  const { dueMs, commitClose } = wave;
   if (statement.kind !== 'commit' && commitClose === null) return null;
   const { commitWindowMs, revealWindowMs } = state.rules.ledger.genesis.parameters;
   const marginMs =
@@ -135,6 +135,7 @@ function gossipAt(state: ReplicaState, sent: SentStatement, hasTip: boolean): nu
  * Removes the published claims of lanes that still wait for a name from a leader's offer. A lane with
  * spare seats would be accepted without that name, so one lost message would cost a seat its payment.
  * @param timeMs - The time of the new block.
+ * @param items - The result of `offeredItems`, whose statements are all about drawn, open lanes.
  * @see spec/protocol/collectors.md D18
  */
 export function withoutEarlyClaims(

@@ -3,6 +3,11 @@
 // Method: whole replicas in virtual time with few connections each, under the faults of `routing.ts`.
 import { afterEach, expect, test } from 'vitest';
 import { jobId } from '../../protocol/job/job.ts';
+import {
+  type Statement,
+  signedStatementCodec,
+  statementMessage,
+} from '../../protocol/job/statement.ts';
 import { defaultParameters } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
@@ -182,6 +187,35 @@ test('statements that wait behind full blocks go to later leaders, not to gossip
   for (const signed of jobs) world.submit(0, signed);
   expect(world.run(30_000, () => world.ended(jobs.map(({ job }) => jobId(job))))).toBe(true);
   expect(seen).toMatchObject({ statements: 0, skips: 0 });
+});
+
+test('pooled claims about jobs, lanes and waves that do not exist stop no leader', () => {
+  const world = started();
+  const claims: Statement[] = [];
+  world.watchers.push((_, effect) => {
+    if (effect.kind === 'log-statement' && effect.signed.statement.kind === 'publish')
+      claims.push(effect.signed.statement);
+  });
+  runJob(world);
+  const { network, nodes } = world;
+  const signed = simulatedJob(network, nodes[0]!.state!.final.header);
+  const job = jobId(signed.job);
+  for (const change of [
+    { job },
+    { job, lane: 99 },
+    { job, wave: 5 },
+    { job: new Uint8Array(32) },
+  ]) {
+    const statement = { ...claims[0]!, ...change };
+    const signature = network
+      .keys(statement.seat)
+      .sign(statementMessage(statement, network.rules.network));
+    const bytes = signedStatementCodec.encode({ statement, signature });
+    for (const { seat } of nodes) world.inject(seat, 'statements', bytes);
+  }
+  expect(nodes[0]!.state!.pool.statements.size).toBe(4);
+  world.submit(0, signed);
+  expect(world.run(5_000, () => world.ended([job]))).toBe(true);
 });
 
 test('one seat without support keeps the network on gossip until it is upgraded', () => {

@@ -75,7 +75,8 @@ export class Routing {
 
   /** What a listener receives of a message, given the faults of both machines. */
   filter(from: SimNode, to: SimNode, topic: Topic, bytes: Uint8Array): Uint8Array | null {
-    const [sender, listener] = [this.faults.get(from.seat), this.faults.get(to.seat)];
+    const sender = this.faults.get(from.seat);
+    const listener = this.faults.get(to.seat);
     if (topic === 'presence' && (sender === 'released' || listener === 'released')) return null;
     if (topic === 'statements' && listener === 'censoring') return null;
     const message = sender === 'lying' && to.seat % 3 > 0 ? readGossip(topic, bytes) : null;

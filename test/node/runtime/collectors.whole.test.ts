@@ -65,7 +65,8 @@ test('18 seats settle a job through collectors, and an observer follows it', asy
 
   const observer = nodes[seats]!;
   const finalView = (): number => observer.state().final.header.view;
-  const [sinceMs, firstView] = [Date.now(), finalView() + 2];
+  const sinceMs = Date.now();
+  const firstView = finalView() + 2;
   const signed = await primesJob(machines, nodes[0]!, 1_000);
   // Blobs travel at most two hops, which does not reach every node of this sparse network.
   for (const { blobs } of nodes) await blobs.put(await readFile(primesProgram));
