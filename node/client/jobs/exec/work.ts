@@ -63,9 +63,9 @@ type LinkedCommand = Required<Pick<JobWork, 'program' | 'parameters' | 'explain'
   /** The name in messages. */
   readonly name: string;
   readonly setting: CommandSetting;
-  /** Runs if the input has several items. Returns a warning or null. */
   /** Returns warnings about the input, before any of it is run. */
   readonly checkInput?: (files: readonly InputFile[]) => Promise<readonly string[]>;
+  /** Runs if the input has several items. Returns a warning or null. */
   readonly checkCut: typeof checkCut;
 };
 
