@@ -66,13 +66,13 @@ export function encodeBatchAnswer(found: readonly (Uint8Array | null)[]): Uint8A
 /**
  * The blobs in an answer, with null for each that the peer does not have. If there are fewer than
  * requested, the rest must be requested again. Returns null if the answer is invalid for this request.
- * @param unpack - Turns an entry into its blob; returns null if the entry is malformed.
+ * @param rebuild - Turns an entry into its blob; returns null if the entry is malformed.
  */
 export function readBatchAnswer(
   digests: readonly Uint8Array[],
   answer: Uint8Array,
   bytesMax: number = smallBlobBytesMax,
-  unpack: (entry: Uint8Array, index: number) => Uint8Array | null = (entry) => entry,
+  rebuild: (entry: Uint8Array, index: number) => Uint8Array | null = (entry) => entry,
 ): readonly (Uint8Array | null)[] | null {
   if (answer.length < 5 || answer[0] !== answerKind) return null;
   const view = new DataView(answer.buffer, answer.byteOffset, answer.length);
@@ -86,7 +86,7 @@ export function readBatchAnswer(
       found.push(null);
       continue;
     }
-    const bytes = length > bytesMax ? null : unpack(answer.subarray(at, at + length), index);
+    const bytes = length > bytesMax ? null : rebuild(answer.subarray(at, at + length), index);
     at += length;
     if (bytes === null || !sameBytes(nativeSha256(bytes), digests[index]!)) return null;
     found.push(bytes);

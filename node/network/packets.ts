@@ -98,7 +98,7 @@ function secured(secure: Secure): Secure {
     const send = raw.send.bind(raw);
     raw.send = (data) => send(data.subarray());
     const result = await secure(raw, options);
-    reuseEndError(result.connection);
+    avoidEndError(result.connection);
     const outbox = gather(result.connection);
     const close = raw.close.bind(raw);
     raw.close = async (closing) => {
@@ -111,20 +111,15 @@ function secured(secure: Secure): Secure {
 
 type FrameDecoder = { lengthDecoder: (data: { readonly length: number }) => number };
 
-const noFrame = new RangeError('no further frame has arrived');
-
 /**
  * The library throws a new error at the end of each packet, and its stack trace costs as much as
- * decrypting. This reuses one error instead.
+ * decrypting. Any length also ends its loop, because an empty buffer lacks even the prefix.
  */
-function reuseEndError(connection: MessageStream): void {
+function avoidEndError(connection: MessageStream): void {
   const { decoder } = connection as { readonly decoder?: FrameDecoder };
   if (decoder === undefined) return;
   const decode = decoder.lengthDecoder;
-  decoder.lengthDecoder = (data) => {
-    if (data.length === 0) throw noFrame;
-    return decode(data);
-  };
+  decoder.lengthDecoder = (data) => (data.length === 0 ? 0 : decode(data));
 }
 
 /** Wraps a connection with an outbox. */

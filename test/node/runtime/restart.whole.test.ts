@@ -36,6 +36,9 @@ reachEveryLine('storage', {
   B24: 'test/integration/table-seats.whole.test.ts',
   B26: 'test/node/runtime/tables/batch-gate.test.ts',
   B25: 'test/node/runtime/tables/pages.test.ts',
+  B27: 'test/node/storage/page-store.whole.test.ts',
+  B28: 'test/node/storage/page-store.whole.test.ts',
+  B29: 'test/node/storage/page-store.whole.test.ts',
 });
 
 const seats = [0, 1, 2, 3];
