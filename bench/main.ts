@@ -11,7 +11,7 @@ import { formatTable } from './table.ts';
 const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   finality: async () => (await import('./finality.ts')).finality,
   share: async () => (await import('./share.ts')).share,
-  heavy: async () => (await import('./heavy.ts')).heavy,
+  large: async () => (await import('./large/large.ts')).large,
   receipt: async () => (await import('./receipts.ts')).receipts,
   tpch: async () => (await import('./tpch.ts')).tpch,
   sqlJob: async () => (await import('./sql-job.ts')).sqlJob,

@@ -12,6 +12,10 @@ export function spread(values: readonly number[]): Spread {
   return { median, least: sorted[0]!, most: sorted.at(-1)!, runs: sorted.length };
 }
 
+export function mean(values: readonly number[]): number {
+  return values.reduce((sum, value) => sum + value, 0) / values.length;
+}
+
 /** A figure that came out once, or always the same. */
 export const exactly = (value: number): Spread => spread([value]);
 
