@@ -156,11 +156,21 @@ function readAccounts(texts: readonly string[]): Genesis['accounts'] {
 const largeSeatCount = 32;
 /** Nodes of earlier releases do not start with a heartbeat of 3 s or more. */
 const largeHeartbeatMs = 2_800;
+/** A collector must verify a vote of every seat within a quarter of a timeout, on a slow machine too. */
+const timeoutMsPerSeat = 8;
 
 /** The default parameters for a new network of this size. */
 export function parametersFor(version: number, seats: number): NetworkParameters {
   const defaults = defaultParameters(version);
-  return seats > largeSeatCount ? { ...defaults, heartbeatMs: largeHeartbeatMs } : defaults;
+  if (seats <= largeSeatCount) return defaults;
+  const timeoutMs = Math.min(timeoutMsPerSeat * seats, defaults.viewTimeoutMaxMs);
+  return {
+    ...defaults,
+    heartbeatMs: largeHeartbeatMs,
+    viewTimeoutMs: Math.max(defaults.viewTimeoutMs, timeoutMs),
+    commitWindowMs: Math.max(defaults.commitWindowMs, timeoutMs),
+    revealWindowMs: Math.max(defaults.revealWindowMs, timeoutMs),
+  };
 }
 
 /**
@@ -197,23 +207,25 @@ export async function readParameters(
       });
     parameters[name] = value;
   }
-  // The longer default must not make a file invalid that only shortens the maximum step.
-  if (tables.heartbeatMs === undefined && parameters.stepMaxMs! < defaults.heartbeatMs)
-    parameters.heartbeatMs = defaultParameters(version).heartbeatMs;
+  // A file that is valid for a small network must be valid for a large one.
+  for (const [less, more] of rising)
+    if (tables[less] === undefined && parameters[less]! > parameters[more]!)
+      parameters[less] = Math.max(defaultParameters(version)[less], parameters[more]!);
   const read = parameters as NetworkParameters;
   checkParameters(read);
   return read;
 }
 
 const hourMs = 3_600_000;
+/** Pairs of parameters of which the first must not exceed the second. */
+const rising: readonly (readonly [keyof NetworkParameters, keyof NetworkParameters])[] = [
+  ['stepMinMs', 'heartbeatMs'],
+  ['heartbeatMs', 'stepMaxMs'],
+  ['viewTimeoutMs', 'viewTimeoutMaxMs'],
+];
 
 /** Checks the conditions that a network needs to make progress. */
 function checkParameters(parameters: NetworkParameters): void {
-  const rising: readonly (readonly [keyof NetworkParameters, keyof NetworkParameters])[] = [
-    ['stepMinMs', 'heartbeatMs'],
-    ['heartbeatMs', 'stepMaxMs'],
-    ['viewTimeoutMs', 'viewTimeoutMaxMs'],
-  ];
   for (const [less, more] of rising)
     if (parameters[less] > parameters[more]) {
       const reason = `${less} (${parameters[less]}) is more than ${more} (${parameters[more]})`;

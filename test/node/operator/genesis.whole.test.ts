@@ -183,7 +183,7 @@ test('warns about a genesis in which no account can pay for jobs', async () => {
   expect((await run([...words, '--account', `${four[0]}=1`])).err).not.toContain('no account');
 });
 
-test('a large network gets a longer heartbeat, unless the parameters file decides otherwise', async () => {
+test('a large network gets a longer heartbeat and timeouts, unless a file sets them', async () => {
   const file = join(folder, 'large.toml');
   const heartbeatOf = async (seats: number, text: string): Promise<number> => {
     writeFileSync(file, text);
@@ -192,7 +192,9 @@ test('a large network gets a longer heartbeat, unless the parameters file decide
   expect(await heartbeatOf(32, '')).toBe(2_000);
   expect(await heartbeatOf(33, '')).toBe(2_800);
   expect(await heartbeatOf(33, 'heartbeatMs = 500')).toBe(500);
-  expect(await heartbeatOf(33, 'stepMaxMs = 2500')).toBe(2_000);
+  expect(await heartbeatOf(33, 'stepMaxMs = 2500')).toBe(2_500);
+  const timeoutOf = async (seats: number) => (await readParameters(null, 4, seats)).viewTimeoutMs;
+  expect(await Promise.all([64, 1_000, 4_096].map(timeoutOf))).toEqual([1_000, 8_000, 24_000]);
   rmSync(file);
 });
 
