@@ -8,7 +8,7 @@ import { createExecutor } from '../../node/executor/pool.ts';
 import { openBlobStore } from '../../node/storage/blobs.ts';
 import { signedTransactionCodec } from '../../protocol/account/transaction.ts';
 import { ledgerRules } from '../../protocol/ledger/chain.ts';
-import { contractsOf } from '../../protocol/ledger/pricing.ts';
+import { contractsOf } from '../../protocol/ledger/contract-calls.ts';
 import { devAccountSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import { presenceMs } from '../../protocol/replica/presence.ts';
 import { signedTransfer } from '../../test/support/ledger/transactions.ts';
