@@ -214,7 +214,7 @@ export function proposeDue(state: ReplicaState): TreeEntry | null {
  * Maximum bytes of a block that is pushed whole. Peers request larger bodies from any node that has
  * them.
  */
-const pushedBytesMax = 32_768;
+export const pushedBytesMax = 32_768;
 
 /**
  * Announces a block by its header. A small body is pushed first, because requesting it would delay a
