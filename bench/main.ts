@@ -148,7 +148,8 @@ function writeReadme({ machine, startedAt, quick, results }: Report): void {
     const place = new RegExp(`(?<=<!-- figures: ${name} -->).*?(?=<!-- end -->)`, 's');
     if (!place.test(text)) console.log(`bench/README.md has no place for the figures of ${name}.`);
     const table = formatTable(rows.filter(({ isDetail }) => !isDetail));
-    text = text.replace(place, () => `\n\n${table}\n\n${taken} ${loadText(result)}\n\n`);
+    const image = chart === undefined ? '' : `![${result.question}](${name}.svg)\n\n`;
+    text = text.replace(place, () => `\n\n${image}${table}\n\n${taken} ${loadText(result)}\n\n`);
     if (chart !== undefined) writeFileSync(new URL(`${name}.svg`, import.meta.url), chart);
   }
   writeFileSync(readme, text);

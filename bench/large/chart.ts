@@ -20,8 +20,12 @@ const workTicks = {
 const ratioTicks = [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10];
 /** Distinguishable with color blindness (Okabe and Ito). */
 const colors = ['#b87d00', '#009e73', '#0072b2', '#b5538a', '#222222'];
-const [left, right, top, bottom] = [72, 690, 70, 450];
-const [workMsMin, workMsMax] = [10, jobLengths['1 hour']];
+const left = 72;
+const right = 690;
+const top = 70;
+const bottom = 450;
+const workMsMin = 10;
+const workMsMax = jobLengths['1 hour'];
 
 const rounded = (value: number): number => Math.round(10 * value) / 10;
 const xOf = (workMs: number): number =>

@@ -22,7 +22,7 @@ import { waitViews } from '../../protocol/replica/statement-routing.ts';
 import { drawSeats } from '../../protocol/sampling/draw.ts';
 import { signPrimes } from '../../test/support/nodes/in-process.ts';
 import { primesItemWidth } from '../job.ts';
-import { realSeat } from './peers.ts';
+import { realSeat, type SimulatedPeers } from './peers.ts';
 import type { SimulatedSeats } from './seats.ts';
 
 /** Enough for every lane of 1,000 seats. */
@@ -83,10 +83,10 @@ export async function playJob(
   let waiting = await exchangeStatements(seats, source, signed);
   const cursor = () => new StateCursor(seats.chain.map);
   for (let views = 0; waiting.length > 0; views++) {
-    if (peers.isDirected && views === waitViews)
-      for (const one of waiting)
-        if (one.statement.seat !== realSeat)
-          await peers.gossip('statements', signedStatementCodec.encode(one));
+    // Statements that full blocks have left out are sent again, to the next leaders.
+    if (peers.isDirected && views > 0 && views % waitViews === 0)
+      for (const one of waiting.filter(({ statement }) => statement.seat !== realSeat))
+        await deliver(peers, one, { leaders: waitViews, members: 0, isMember: false });
     await seats.block(waiting.map((one): BlockItem => ({ kind: 'statement', signed: one })));
     const after = cursor();
     waiting = waiting.filter((one) => !isOrdered(after, one));
@@ -106,7 +106,8 @@ async function exchangeStatements(
   signed: SignedJob,
 ): Promise<readonly SignedStatement[]> {
   const { peers, keys, rules, chain } = seats;
-  const [job, cursor] = [jobId(signed.job), new StateCursor(chain.map)];
+  const job = jobId(signed.job);
+  const cursor = new StateCursor(chain.map);
   const { lanes, perLane } = cursor.job(job)!.plan!;
   const slots = Array.from({ length: lanes }, (_, lane) => {
     const { waves, slots } = cursor.hidden(job, lane)!;
@@ -155,16 +156,27 @@ async function exchangeStatements(
       const statement = { kind, ...slot, ...fields[kind] } as Statement;
       const signature = keys[slot.seat]!.sign(statementMessage(statement, rules.network));
       all.push({ statement, signature });
-      const bytes = signedStatementCodec.encode({ statement, signature });
-      if (!peers.isDirected) {
-        await peers.gossip('statements', bytes);
-        continue;
-      }
-      if (slot.lane === own?.lane || peers.isTurn('leads soon', waitViews + 1))
-        await peers.send('statements', bytes, realSeat);
-      if (peers.isTurn('relays a statement', (perLane + waitViews) * peers.relayCount()))
-        await peers.send('statements', bytes, slot.seat);
+      const recipients = {
+        leaders: waitViews + 1,
+        members: perLane - 1,
+        isMember: slot.lane === own?.lane,
+      };
+      await deliver(peers, { statement, signature }, recipients);
     }
   }
   return all;
+}
+
+/** The real node gets a directed statement as a member of its lane, or in its turn as leader or relay. */
+async function deliver(
+  peers: SimulatedPeers,
+  signed: SignedStatement,
+  to: { readonly leaders: number; readonly members: number; readonly isMember: boolean },
+): Promise<void> {
+  const bytes = signedStatementCodec.encode(signed);
+  if (!peers.isDirected) return peers.gossip('statements', bytes);
+  if (to.isMember || peers.isTurn('leads soon', to.leaders))
+    await peers.send('statements', bytes, realSeat);
+  if (peers.isTurn('relays a statement', (to.leaders + to.members) * peers.relayCount()))
+    await peers.send('statements', bytes, signed.statement.seat);
 }

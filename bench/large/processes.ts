@@ -51,7 +51,7 @@ export async function measureProcesses(
     await measureBlocks(fleet, effort.runs(warmVoteCount / seats));
     const blockMs = await measureBlocks(fleet, 20);
     const short: ProcessJob[] = [];
-    while (short.length < effort.runs(6)) short.push(await measureJob(fleet, jobSubtasks));
+    while (short.length < effort.runs(4)) short.push(await measureJob(fleet, jobSubtasks));
     const jobs = short.slice(-1);
     let items = jobSubtasks;
     for (const lengthMs of lengthsMs) {
@@ -70,11 +70,13 @@ export async function measureProcesses(
 
 async function measureBlocks(fleet: Fleet, count: number): Promise<number> {
   const seats = fleet.machines.length;
-  const [client, keys] = [fleet.client(0), nativeKeys(devAccountSeed(1))];
+  const client = fleet.client(0);
+  const keys = nativeKeys(devAccountSeed(1));
   const actions = [{ kind: 'transfer', to: new Uint8Array(32), tokens: 1n } as const];
   const common = { network: networkId(fleet.layout.genesis), account: keys.publicKey, actions };
   const height = async (): Promise<number> => (await client.status()).final.height;
-  const [first, before] = [await height(), childrenCpu()];
+  const first = await height();
+  const before = childrenCpu();
   for (let sent = 0; sent < count; sent++) {
     const now = Date.now();
     const transaction = { ...common, nonce: BigInt(now), latestMs: now + 30_000, price: 100n };
@@ -103,7 +105,8 @@ async function measureJob(fleet: Fleet, items: number): Promise<ProcessJob> {
     signal: AbortSignal.timeout(waitMsMax),
   });
   const after = childrenCpu();
-  const [allMs, nodesMs] = [after.allMs - before.allMs, after.directMs - before.directMs];
+  const allMs = after.allMs - before.allMs;
+  const nodesMs = after.directMs - before.directMs;
   const { assurance, lanes } = auditReceipt(receipt, devTrust);
   return {
     workMs: (allMs - nodesMs) / assurance!.perLane,

@@ -52,7 +52,8 @@ export class SimulatedSeats {
   }
 
   seal(parent: Uint8Array, view: number) {
-    const [proposer, parentBeacon] = [this.leader(view), parent as Digest];
+    const proposer = this.leader(view);
+    const parentBeacon = parent as Digest;
     const { proof, output } = this.keys[proposer]!.vrfProve(beaconInput(parentBeacon, 0, view));
     const beacon = nextBeacon({ parentBeacon, epoch: 0, view, output });
     return { view, proposer, beacon, vrfProof: proof };
