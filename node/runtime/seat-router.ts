@@ -50,7 +50,9 @@ export function seatRouter(
 ): SeatRouter {
   const claims = new Map<string, RoutesFrame & { key?: Hex | null }>();
   const toldAt = new Map<string, number>();
-  const budget = budgetOfPeers(copiesPerSecondMax, copiesAtOnceMax, now);
+  // Separate, so that nobody can use up a peer's own budget by sending messages through it.
+  const ownBudget = budgetOfPeers(copiesPerSecondMax, copiesAtOnceMax, now);
+  const forwardedBudget = budgetOfPeers(copiesPerSecondMax, copiesAtOnceMax, now);
   let current: { table: RouteTable; seatSet: Uint8Array; frame: Uint8Array } | null = null;
   let isChanged = false;
 
@@ -123,11 +125,13 @@ export function seatRouter(
       if (!pass({ kind: 'message', topic, to, hops: 1, bytes })) network.publish(topic, bytes);
     },
     received: (bytes, from) => {
-      if (!budget(from, 0)) return ignore('PEER_TOO_MANY_FRAMES');
       const frame = tryDecode(directCodec, bytes);
-      const copies = frame?.kind === 'message' ? frame.to.length : 1;
-      budget(from, copies * Math.ceil(bytes.length / copyBytes));
       if (frame === null) return reject('GOSSIP_MALFORMED');
+      const { to = [0], hops = 1 } = frame.kind === 'message' ? frame : {};
+      if (new Set(to).size < to.length) return reject('GOSSIP_MALFORMED');
+      const budget = hops === 1 ? ownBudget : forwardedBudget;
+      if (!budget(from, 0)) return ignore('PEER_TOO_MANY_FRAMES');
+      budget(from, to.length * Math.ceil(bytes.length / copyBytes));
       if (frame.kind === 'message')
         return routes() === null ? ignore('GOSSIP_OTHER_EPOCH') : takeMessage(frame, from);
       const known = claims.get(from);

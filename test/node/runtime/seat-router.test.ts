@@ -100,6 +100,7 @@ test.each([
   ['a vote for this seat', frame(voteBy(5), [0]), 'accept', ['heard']],
   ['a vote for an unknown seat', frame(voteBy(5), [999]), 'accept', ['heard']],
   ['a vote on its last hop', frame(voteBy(5), [9], routeHopCountMax), 'accept', ['heard']],
+  ['a repeated recipient', frame(voteBy(5), [9, 9]), 'reject', []],
   ['a forged vote', frame(voteBy(6)), 'reject', []],
   ['a certificate', frame(ballotCodec.encode(ballot)), 'reject', []],
   ['invalid bytes', Uint8Array.of(1, 2), 'reject', []],
@@ -111,10 +112,11 @@ test.each([
 
 test('ignores a peer that exceeds its budget, and no other peer', () => {
   const { router } = routed();
-  const wide = frame(voteBy(5), new Array(128).fill(9));
+  const wide = frame(voteBy(5), [...new Array(128).keys()], 2);
   for (let sent = 0; sent < copiesAtOnceMax; sent += 128) router.received(wide, 'copier');
   expect(router.received(wide, 'copier')).toMatchObject({ code: 'PEER_TOO_MANY_FRAMES' });
   expect(router.received(wide, 'seat').verdict).toBe('accept');
+  expect(router.received(frame(voteBy(5)), 'copier').verdict, 'its own vote').toBe('accept');
 });
 
 function presenceOf(change: Partial<Presence> = {}): Presence {
