@@ -60,7 +60,10 @@ export function codeVersion(): string {
       .filter(({ name }) => extname(name) === extname(import.meta.filename))
       .map(({ parentPath, name }) => join(parentPath, name)),
   );
-  version = digest([join(root, 'package.json'), ...files.sort()].map((path) => readFileSync(path)));
+  const sqlLinker = join(root, `node/sql/link-engine${extname(import.meta.filename)}`);
+  version = digest(
+    [join(root, 'package.json'), sqlLinker, ...files.sort()].map((path) => readFileSync(path)),
+  );
   return version;
 }
 

@@ -75,12 +75,14 @@ export async function compileAdded(
 }
 
 /** The engine, linked with the example of a variant. @throws PythonError */
-export function linkedEngine(
+export async function linkedEngine(
   variant: ScriptVariant,
   options: PythonBuildOptions,
 ): Promise<Uint8Array> {
-  return cached('python-linked', [pythonRelease.command, variant], async () => {
+  const modules = await readLinkedModules();
+  const key = [pythonRelease.command, variant, modules.shims[2], modules.keeper];
+  return cached('python-linked', key, async () => {
     const engine = await commandEngine(options);
-    return (await linkScript(engine, scriptVariants[variant], await readLinkedModules())).bytes;
+    return (await linkScript(engine, scriptVariants[variant], modules)).bytes;
   });
 }
