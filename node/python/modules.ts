@@ -65,6 +65,8 @@ async function entriesOf(file: SideFile): Promise<readonly ZipEntry[]> {
 }
 
 function isSafe(path: string): boolean {
+  // CPython would run the bytecode of `py.py` for a file that is called `.py`.
+  if (/(^|\/)\.py$/.test(path)) return false;
   return path.length <= pathLengthMax && !/(^|\/)\.{0,2}(\/|$)|[\\\p{Cc}\p{Cs}]/u.test(path);
 }
 

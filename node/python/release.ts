@@ -3,7 +3,7 @@ export const pythonRelease = {
   python: '3.14.2',
   pyodide: '314.0.8',
   /** SHA-256 of the engine, which is a WASI command. */
-  command: '596b283bbf1a8f550beeb03a0dcec821fc47c6c703cecf2aff176c5504c42482',
+  command: '91ef2d05e1b0e0ea6f13e9d8675a7b6fb760bf0980c40871c4d7eba7a128bc84',
   /** The initial size of its memory, in pages. */
   pages: 367,
 } as const;

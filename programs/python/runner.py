@@ -18,6 +18,7 @@ import types
 PRELOADED = """_strptime argparse base64 collections csv dataclasses datetime decimal encodings.utf_8_sig
     hashlib heapq itertools json math pathlib re statistics string typing"""
 LIBRARY = sys.path[0]
+BUFFERS = (_io.BufferedWriter, _io.BufferedRandom)
 # The submitter sees only about this much of standard error.
 TRACEBACK_BYTES_MAX = 780
 LINE_LENGTH_MAX = 200
@@ -36,6 +37,10 @@ def prepare():
     os.environ.clear()
     gc.collect()
     gc.freeze()
+    # close_files would not find frozen files.
+    gc.freeze = lambda: None
+    # Each item starts afresh, so little garbage can pile up.
+    gc.set_threshold(10_000)
     return b""
 
 
@@ -62,7 +67,12 @@ def run_script(arguments, environment):
         report(error)
         status = 1
     atexit._run_exitfuncs()
-    close_files()
+    try:
+        close_files()
+    except Exception as error:
+        error.add_note("A file that the script left open could not be written. Close it in the script.")
+        report(error)
+        status = 1
     return status & 255
 
 
@@ -90,26 +100,39 @@ def execute(source, file):
 
 def close_files():
     """Flushes what the script left open. Shutting the interpreter down would cost far more fuel."""
-    if not getattr(sys.stdout, "closed", False) and hasattr(sys.stdout, "flush"):
+    if is_open(sys.stdout) and not getattr(sys.stdout, "closed", False) and hasattr(sys.stdout, "flush"):
         sys.stdout.flush()
     kinds = (_io._IOBase, getattr(sys.modules.get("zipfile"), "ZipFile", ()))
     objects = gc.get_objects()
     closable = {kind for kind in set(map(type, objects)) if issubclass(kind, kinds)}
-    for file in sorted((one for one in objects if type(one) in closable), key=layer):
-        try:
-            # Closing a text file would close its buffer, which another text file may share.
-            file.flush() if isinstance(file, _io._TextIOBase) else file.close()
-        except ValueError:
-            pass  # It is closed or detached already.
+    files = sorted((one for one in objects if type(one) in closable), key=layer)
+    for file in filter(is_open, files):
+        if isinstance(file, (_io._TextIOBase, *BUFFERS)):
+            file.flush()
+    for file in filter(is_open, files):
+        # Another file may still write to the buffer of a text file, or to a file in memory.
+        if not isinstance(file, (_io._TextIOBase, _io.BytesIO)):
+            file.close()
+
+
+def is_open(file):
+    try:
+        return not file.closed if isinstance(file, _io._IOBase) else True
+    except (ValueError, AttributeError):
+        return False  # It is detached, or its constructor failed.
 
 
 def layer(file):
-    """Orders files so that each comes before the one that it writes to."""
+    """Orders text files, compressors, zip members, zip archives, buffers and raw files."""
     if isinstance(file, _io._TextIOBase):
         return 0
-    if isinstance(file, (_io.BufferedWriter, _io.BufferedRandom)):
-        return 2 if isinstance(file.raw, _io.FileIO) else 1.5
-    return 3 if isinstance(file, _io._RawIOBase) else 1
+    if isinstance(file, BUFFERS):
+        return 4
+    if isinstance(file, _io._RawIOBase):
+        return 5
+    if not isinstance(file, _io._IOBase):
+        return 3
+    return 2 if type(file).__module__ == "zipfile" else 1
 
 
 def run_program(name, a, b):

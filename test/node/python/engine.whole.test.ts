@@ -5,6 +5,8 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
+import { unzipSync } from 'fflate';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { generous } from '../../../node/linker/tree.ts';
 import { bytesPerUnit } from '../../../node/python/build/depth.ts';
@@ -196,6 +198,26 @@ test.each([
   ['import os\nprint(list(os.environ))', '[]'],
 ])('%j prints its result', async (source, output) => {
   expect(await python.run(source)).toBe(`${output}\n`);
+});
+
+test.each([
+  ['io.BufferedWriter(gzip.open(sink, "wb"))', gunzipSync],
+  ['zipfile.ZipFile(sink, "w").open("m", "w")', (bytes: Buffer) => unzipSync(bytes).m!],
+  ['io.BufferedWriter(sink); gc.freeze()', (bytes: Buffer) => bytes],
+])('data in %s is not lost if the script leaves it open', async (file, unpack) => {
+  const output = await python.run(`import gc, gzip, io, os, zipfile
+class Hex(io.RawIOBase):
+    def writable(self): return True
+    def write(self, data): return os.write(1, data.hex().encode()) // 2
+sink = Hex()
+file = ${file}
+file.write(b"data")`);
+  expect(String(Buffer.from(unpack(Buffer.from(output, 'hex'))))).toBe('data');
+});
+
+test('a file that cannot be finished fails the item', async () => {
+  const source = 'import gzip\nwith open("a", "wb") as raw: file = gzip.open(raw, "wb")';
+  expect(await python.run(source)).toMatch(/exit status 1.*left open/);
 });
 
 test('random numbers depend on the item only', async () => {

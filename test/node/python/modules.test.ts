@@ -59,6 +59,7 @@ test.each([
   ['../a.py is not allowed', [wheel('..\\a.py')]],
   ['/a.py is not allowed', [wheel('/a.py')]],
   ['\\u{1b}.py is not allowed', [wheel('\x1b.py')]],
+  ['path .py is not allowed', [{ name: '.py', bytes: code }, wheel('py.py')]],
   ['two different files', [wheel('a.py'), { name: 'a.py', bytes: utf8('') }]],
   ['both a file and a folder', [wheel('a.py', 'a.py/b.py')]],
   ['exceed 16 MiB', [{ name: 'a.whl', bytes: oversized }]],
