@@ -47,7 +47,7 @@ function curveOf({ seats, perLane, ratioAt, measured }: CostCurve, color: string
     (_, at) => workMsMin * (workMsMax / workMsMin) ** (at / 60),
   );
   const last = ratioAt(workMsMax);
-  const label = `${seats.toLocaleString('en-US')} seats (l = ${perLane}): ${last.toPrecision(2)}`;
+  const label = `${perLane} of ${seats.toLocaleString('en-US')} seats: ${last.toPrecision(2)}`;
   return [
     line(`M${works.map((ms) => `${xOf(ms)} ${yOf(ratioAt(ms))}`).join('L')}`, color, dashed),
     line(`M${xOf(breakEvenMs(ratioAt))} ${yOf(1) - 6}v12`, color, 'stroke-width="2"'),
@@ -67,11 +67,7 @@ export function costChart(curves: readonly CostCurve[]): string {
     `<title>${title}</title>`,
     '<rect width="890" height="540" fill="white"/>',
     text(left, 30, title, 'font-size="18" font-weight="bold"'),
-    text(
-      left,
-      52,
-      'Processor time of the whole network. Each item runs on l of the seats. Lower is better.',
-    ),
+    text(left, 52, 'Processor time of the whole network. Lower is better.'),
     `<path d="M${left} ${top}H${right}V${yOf(1)}H${left}z" fill="#fcebe6"/>`,
     ...ratioTicks.flatMap((ratio) => [
       line(`M${left} ${yOf(ratio)}H${right}`, ratio === 1 ? 'black' : '#e0e0e0'),
@@ -93,8 +89,9 @@ export function costChart(curves: readonly CostCurve[]): string {
       'Replicas are cheaper',
       `${atRight} font-weight="bold" fill="#a33b1e"`,
     ),
-    text(right - 8, yOf(1) - 8, `Break-even at ${range.join(' to ')} s of work`, atRight),
+    text(right - 8, yOf(1) - 8, `Computed break-even: ${range.join(' to ')} s of work`, atRight),
     text(left + 8, bottom - 14, 'Anwansi is cheaper', 'font-weight="bold"'),
+    text(right + 12, yOf(1) + 4, 'Each item runs on'),
     ...curves.flatMap((curve, at) => curveOf(curve, colors[at]!)),
     dot(left + 5, 518, 'gray', 'gray'),
     text(left + 16, 522, 'Measured on real processes'),

@@ -1,5 +1,6 @@
 /** Measures whole networks of real processes: a block, and jobs of a given length. */
 import { readFile } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
 import { wait } from '../../node/async.ts';
 import { run } from '../../node/client/index.ts';
 import { nativeKeys } from '../../node/crypto.ts';
@@ -42,11 +43,14 @@ export async function measureProcesses(
   lengthsMs: readonly number[],
   effort: Effort,
 ): Promise<ProcessCosts> {
-  const fleet = await startFleet(seats, { parameters: longTimeouts, readyMsMax: waitMsMax });
+  // Shared cores stretch a job, which would pay for more heartbeats than with a core for each seat.
+  const heartbeatMs = 2_000 * Math.min(Math.ceil(seats / availableParallelism()), 4);
+  const parameters = { ...longTimeouts, heartbeatMs };
+  const fleet = await startFleet(seats, { parameters, readyMsMax: waitMsMax });
   try {
     // Chain time begins at the genesis, before the processes have started.
     const signal = AbortSignal.timeout(waitMsMax);
-    while (Date.now() - (await fleet.client(0).status()).final.timeMs > 5_000)
+    while (Date.now() - (await fleet.client(0).status()).final.timeMs > heartbeatMs + 3_000)
       await wait(200, signal);
     await measureBlocks(fleet, effort.runs(warmVoteCount / seats));
     const blockMs = await measureBlocks(fleet, 20);

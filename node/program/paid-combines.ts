@@ -38,10 +38,10 @@ const doublingFuel = 2 ** 20;
 /** Up to this many seats, a job has few lanes anyway. */
 const smallNetworkSeats = 17;
 /**
- * The work that justifies a lane, per seat of the network: a few milliseconds. That is about ten times
- * what a node spends on the statements of one lane member.
+ * The work that justifies a lane, per seat of the network: about 10 ms, a few times what a node spends on
+ * one lane member. More would delay the job, because a lane with one subtask runs on one core.
  */
-const laneFuelPerSeat = 2 ** 24;
+const laneFuelPerSeat = 2 ** 26;
 /** Fewer lanes may raise the fuel that a job pays for by at most this factor. */
 const fewerLanesFactorMax = 1.25;
 

@@ -131,8 +131,8 @@ const large = { seats: 256, lanes: 17 };
 
 test('in a large network, the number of lanes follows the measured work', () => {
   const subtasksOf = (count: number) => paidTerms(questionOf(growths.sum, count, large)).subtasks;
-  expect([1, 300, 4_000, 5_000, 40_000].map(subtasksOf)).toEqual([1, 1, 1, 2, 10]);
-  expect(subtasksOf(100_000)).toBeGreaterThanOrEqual(256);
+  expect([1, 300, 16_000, 20_000, 160_000].map(subtasksOf)).toEqual([1, 1, 1, 2, 10]);
+  expect(subtasksOf(400_000)).toBeGreaterThanOrEqual(256);
 });
 
 test.each<[string, Growth, Partial<PaidQuestion>]>([
