@@ -118,14 +118,19 @@ export function rememberingSuite(suite: CryptoSuite): CryptoSuite {
   };
 }
 
+/** Room for the inputs of a vote or a statement. */
+const scratch = Buffer.alloc(1_024);
+
 /** The cache key: all input bytes with their lengths, so that it is unambiguous. */
 function name(...parts: readonly Uint8Array[]): string {
-  return parts
-    .map((part) => {
-      const { buffer, byteOffset, byteLength } = part;
-      return `${byteLength}:${Buffer.from(buffer, byteOffset, byteLength).toString('latin1')}`;
-    })
-    .join('');
+  const bytes = parts.reduce((sum, part) => sum + 4 + part.length, 0);
+  const joined = bytes <= scratch.length ? scratch : Buffer.alloc(bytes);
+  let at = 0;
+  for (const part of parts) {
+    joined.set(part, joined.writeUInt32BE(part.length, at));
+    at += 4 + part.length;
+  }
+  return joined.toString('latin1', 0, bytes);
 }
 
 /** The keys of a seat, from its 32-byte seed: identical to those of `portableKeys`. */
