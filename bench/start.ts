@@ -1,12 +1,14 @@
 /** Measures whole commands, from `--version` to large inputs, against an earlier release. */
+
+import { execFile } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { adder, linesOf } from './items.ts';
 import { paired, take } from './measure.ts';
 import { queryOf, writeTable } from './sql-job.ts';
-import { command } from './watched-command.ts';
 
 const on = (seats: number): string[] => ['--api', 'embedded', '--nodes', `${seats}`];
 const query = (file: string): string[] => ['sql', queryOf(`'${file}'`), '--format', 'csv'];
@@ -37,7 +39,12 @@ async function run(effort: Effort): Promise<readonly Row[]> {
   if (released === undefined) throw new Error('set BENCH_RELEASED to a checkout after `npm ci`');
   const folder = temporaryFolder('start');
   const timed = (root: string, words: readonly string[]) =>
-    take(() => command(process.execPath, [join(root, 'node/anwansi.mjs'), ...words], folder));
+    take(() =>
+      promisify(execFile)(process.execPath, [join(root, 'node/anwansi.mjs'), ...words], {
+        cwd: folder,
+        timeout: 600_000,
+      }),
+    );
   const own = join(import.meta.dirname, '..');
   try {
     await writeInputs(folder);
@@ -49,7 +56,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
       for (let left = effort.runs(runs); left > 0; left--) {
         const now = await timed(own, words);
         const before = await timed(released, words);
-        if (words.length > 1 && rounded(now.value.output) !== rounded(before.value.output))
+        if (words.length > 1 && rounded(now.value.stdout) !== rounded(before.value.stdout))
           throw new Error(`${what}: the releases print different results`);
         ours.push(now.cpuMs);
         theirs.push(before.cpuMs);
