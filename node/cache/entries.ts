@@ -1,6 +1,19 @@
 /** Reads and writes the files of a cache folder. Each ends with a checksum of its name and content. */
 import { createHash, randomUUID } from 'node:crypto';
-import { appendFileSync, closeSync, fstatSync, lstatSync, openSync, readdirSync, readFileSync, renameSync, rmSync, type Stats, utimesSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  closeSync,
+  fstatSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  type Stats,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { CacheKey, Memo } from './memo.ts';
 
@@ -29,7 +42,8 @@ export function entryPath(folder: string, kind: string, key: CacheKey): string {
 }
 
 export function folderMemo(folder: string, version: string): Memo {
-  const pathOf = (kind: string, key: CacheKey): string => entryPath(folder, kind, [version, ...key]);
+  const pathOf = (kind: string, key: CacheKey): string =>
+    entryPath(folder, kind, [version, ...key]);
   return {
     folder,
     version,

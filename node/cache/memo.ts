@@ -34,7 +34,12 @@ export async function remembered(
   return made;
 }
 
-export async function rememberedJson<T>(kind: string, key: CacheKey, make: () => Promise<T>): Promise<T> {
-  const encode = async (): Promise<Uint8Array> => new TextEncoder().encode(JSON.stringify(await make()));
+export async function rememberedJson<T>(
+  kind: string,
+  key: CacheKey,
+  make: () => Promise<T>,
+): Promise<T> {
+  const encode = async (): Promise<Uint8Array> =>
+    new TextEncoder().encode(JSON.stringify(await make()));
   return JSON.parse(new TextDecoder().decode(await remembered(kind, key, encode))) as T;
 }

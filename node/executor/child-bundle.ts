@@ -9,7 +9,9 @@ let entry: Promise<string> | undefined;
 
 /** The file that children should run. */
 export function childEntry(): Promise<string> {
-  entry ??= childPath.endsWith('.ts') ? bundled().catch(() => childPath) : Promise.resolve(childPath);
+  entry ??= childPath.endsWith('.ts')
+    ? bundled().catch(() => childPath)
+    : Promise.resolve(childPath);
   return entry;
 }
 

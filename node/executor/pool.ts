@@ -107,7 +107,11 @@ function openingFuelAt(path: string): bigint {
   }
 }
 
-function commandFor(hardening: Hardening, readable: readonly string[], entry: string): ChildCommand {
+function commandFor(
+  hardening: Hardening,
+  readable: readonly string[],
+  entry: string,
+): ChildCommand {
   try {
     return childCommand(hardening, readable, entry);
   } catch (cause) {

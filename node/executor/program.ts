@@ -10,7 +10,6 @@ import {
 import type { ProgramExports } from '../../protocol/wasm/abi.ts';
 import { type Admission, admitProgram } from '../../protocol/wasm/admit.ts';
 import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
-import { rewriteProgram } from './rewrite.ts';
 import { engine, type Module, validateModule } from './engine.ts';
 import {
   type Argument,
@@ -22,6 +21,7 @@ import {
   HostFailure,
 } from './instance.ts';
 import { renewable, renewInstances } from './instance-reset.ts';
+import { rewriteProgram } from './rewrite.ts';
 import { functionNames } from './trap-place.ts';
 
 /** An admitted, rewritten and compiled program. */

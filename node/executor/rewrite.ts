@@ -35,7 +35,8 @@ export function rewriteProgram(bytes: Uint8Array, rewriter: number): Instrumente
 /** Makes sure that the cache, if there is one, has the code of a program. */
 export function cacheRewritten(bytes: Uint8Array): void {
   if (currentMemo() === undefined || bytes.length < cachedBytesMin) return;
-  if (rewriteProgram(bytes, rewriterVersion).kind !== 'ok') rewriteProgram(bytes, largeRewriterVersion);
+  if (rewriteProgram(bytes, rewriterVersion).kind !== 'ok')
+    rewriteProgram(bytes, largeRewriterVersion);
 }
 
 /** Null if the module is malformed or beyond a limit. */

@@ -1,14 +1,14 @@
 /** The command that starts a sandbox process, with the restrictions that this computer supports. */
 import { execFile } from 'node:child_process';
 import { existsSync, realpathSync, statSync } from 'node:fs';
-import { cpus, hostname } from 'node:os';
 import { findPackageJSON } from 'node:module';
+import { cpus, hostname } from 'node:os';
 import { dirname, extname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { currentMemo, rememberedJson } from '../cache/memo.ts';
-import { rewrittenKind } from './rewrite.ts';
 import { openFilesFolder } from './inherited-files.ts';
+import { rewrittenKind } from './rewrite.ts';
 
 /** Maximum private memory of a child, in bytes: many times the 256 MiB of a program. */
 const dataBytesMax = 3 * 1024 ** 3;
@@ -77,11 +77,20 @@ async function supportedFlags(): Promise<readonly string[]> {
 /** Identifies this Node binary and this processor. */
 export function engineIdentity(): readonly string[] {
   const binary = statSync(process.execPath, { throwIfNoEntry: false });
-  return [process.execPath, process.versions.v8, `${binary?.size} ${binary?.ctimeMs}`, hostname(), `${cpus()[0]?.model}`];
+  return [
+    process.execPath,
+    process.versions.v8,
+    `${binary?.size} ${binary?.ctimeMs}`,
+    hostname(),
+    `${cpus()[0]?.model}`,
+  ];
 }
 
 async function probe(): Promise<Hardening> {
-  const [wrapping, engineFlags] = await Promise.all([probeWrapping(), rememberedJson('v8-flags', engineIdentity(), supportedFlags)]);
+  const [wrapping, engineFlags] = await Promise.all([
+    probeWrapping(),
+    rememberedJson('v8-flags', engineIdentity(), supportedFlags),
+  ]);
   return { ...wrapping, engineFlags };
 }
 
@@ -120,9 +129,12 @@ const pathOf = (file: URL): string => fileURLToPath(file).replace(/\.ts$/, exten
 /** The file that a child runs. */
 export const childPath = pathOf(new URL('./child.ts', import.meta.url));
 /** The folders of its imports, which contain nothing but source files. */
-export const childFolders: readonly string[] = ['.', '../cache', '../../protocol', '../../contracts-sim'].map(
-  (path) => resolve(fileURLToPath(new URL(path, import.meta.url))),
-);
+export const childFolders: readonly string[] = [
+  '.',
+  '../cache',
+  '../../protocol',
+  '../../contracts-sim',
+].map((path) => resolve(fileURLToPath(new URL(path, import.meta.url))));
 
 /** The folders of the packages that the turn of a machine needs, for its codec and its hashes. */
 function packageFolders(): readonly string[] {

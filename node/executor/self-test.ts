@@ -1,9 +1,9 @@
 /** Checks that this computer's WebAssembly engine gives the specified results. */
 import { readFile } from 'node:fs/promises';
 import { guardPicosecondsPerFuel } from '../../protocol/params.ts';
+import { rememberedJson } from '../cache/memo.ts';
 import type { EngineReport, EngineVectors } from './engine-vectors.ts';
 import { ExecutorError, startError } from './process.ts';
-import { rememberedJson } from '../cache/memo.ts';
 import { engineIdentity } from './sandbox.ts';
 import type { Task, TaskResult } from './task.ts';
 
@@ -43,11 +43,13 @@ export function engineReport(): Promise<EngineReport> | null {
  * @throws ExecutorError `EXECUTOR_ENGINE`; `EXECUTOR_START` if no child could run the test.
  */
 export function testEngine(run: (task: Task) => Promise<TaskResult>): Promise<EngineReport> {
-  tested ??= rememberedJson('self-test', engineIdentity(), () => test(run)).catch((error: unknown) => {
-    // A lost child says nothing about the engine, so the next executor tests again.
-    tested = null;
-    throw error;
-  });
+  tested ??= rememberedJson('self-test', engineIdentity(), () => test(run)).catch(
+    (error: unknown) => {
+      // A lost child says nothing about the engine, so the next executor tests again.
+      tested = null;
+      throw error;
+    },
+  );
   return tested;
 }
 
