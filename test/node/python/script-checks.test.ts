@@ -6,7 +6,7 @@ import { invocationOf } from '../../../node/client/jobs/exec/library.ts';
 import { openHost } from '../../../node/client/jobs/page-host.ts';
 import { firstDifference, statisticIn } from '../../../node/client/jobs/python/cut-check.ts';
 import { problemsOf } from '../../../node/client/jobs/python/input-check.ts';
-import { scriptWork } from '../../../node/client/jobs/python/work.ts';
+import { clockWarning, scriptWork } from '../../../node/client/jobs/python/work.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 
 test('short outputs differ exactly if their text does', () => {
@@ -60,3 +60,10 @@ test.each(['', 'a\n1\n', ',b\n0,2\n1,3\n', 'a,b\n"x;\ny",2\n', 'a,b\n1,\xc3', '\
   'does not warn about the input %j',
   (text) => expect(problemsOf('csv.reader', Buffer.from(text, 'latin1'))).toEqual([]),
 );
+
+test('warns about a script that asks for the current date', () => {
+  for (const source of ['date.today()', 'dt.now(UTC)', 'time.gmtime()'])
+    expect(clockWarning(source)).toContain('1970');
+  for (const source of ['args.today', 'time.gmtime(stamp)'])
+    expect(clockWarning(source)).toBeNull();
+});

@@ -55,6 +55,8 @@ export async function scriptWork(request: ScriptRequest, context: EngineContext)
   const added = await readAdded(request.with, context);
   const { args } = request;
   const text = requireText(name, script.bytes);
+  const warning = clockWarning(text);
+  if (warning !== null) context.emit({ kind: 'warning', text: warning });
   let source = text;
   const call = {
     args: [setting.name, name, ...args],
@@ -77,6 +79,14 @@ export async function scriptWork(request: ScriptRequest, context: EngineContext)
     explain: explainScript({ ...setting, name }, context),
   };
   return linkedWork(command, request, context);
+}
+
+/** `time.time()` is left out, because scripts mostly use it to measure durations. */
+export function clockWarning(source: string): string | null {
+  const call = /\.((?:today|now|utcnow)(?=\()|(?:localtime|gmtime)(?=\(\)))/.exec(source)?.[1];
+  return call === undefined
+    ? null
+    : `the script calls ${call}(), but the sandbox's clock starts in 1970: pass the date as an argument`;
 }
 
 async function readScript(script: JobFile, { host }: EngineContext): Promise<SideFile> {
