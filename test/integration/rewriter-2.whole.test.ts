@@ -147,6 +147,7 @@ test(
     expect(run('verify m --trust dev --input ab.csv --reexecute 1')).toEqual(
       ended(0, /matmul-masked 1.0.0[\s\S]*come to the same/),
     );
+    expect(run('verify m --trust dev -v')).toEqual(ended(0, /input noise: each validator masks/));
   },
 );
 

@@ -1,10 +1,12 @@
 /** Prints the verifier's report: what was computed, the result, its assurance, and the verdict. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { developmentSentence } from '../../../protocol/receipt/signers.ts';
 import type { AuditVerdict } from '../../../protocol/receipt/verdict.ts';
 import { reportDocument } from '../../client/verify/document.ts';
 import type { Fact, ReportFinding } from '../../client/verify/evidence.ts';
+import { inputNoiseText } from '../../client/verify/input-noise.ts';
 import type { ComparedOutput } from '../../client/verify/job.ts';
 import type { VerifyReport } from '../../client/verify/verify.ts';
 import { tableLines } from '../../sql/format.ts';
@@ -59,6 +61,7 @@ function bodyLines(report: VerifyReport, out: string | null, output: Output): re
   const facts = report.facts.flatMap(factLines);
   if (!('outputs' in report)) return facts.map(withoutVerdict);
   const { result, proved, outputs } = report;
+  if (result !== null) output.detail(`note  input noise: ${inputNoiseText(report.audit)}`);
   return [
     ...facts,
     ...(result === null ? [] : resultLines(result, out, proved!.rows)),
