@@ -7,7 +7,7 @@ import type { Topic } from '../protocol/replica/input.ts';
 export type { FoldFuel, Topic };
 
 /** Request/response protocols over streams. */
-export type StreamProtocol = 'sync' | 'blob' | 'places' | 'address';
+export type StreamProtocol = 'sync' | 'blob' | 'places' | 'address' | 'names';
 
 /** Callbacks from the network. `judge` is pure and fast; the others must not throw. */
 export type NetworkHandlers = {

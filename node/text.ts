@@ -91,3 +91,17 @@ export function oneLine(text: string): string {
     (character) => `\\u{${character.codePointAt(0)!.toString(16)}}`,
   );
 }
+
+/** Quotes an untrusted name, so that it cannot pass for the text around it or for several names. */
+export function quotedName(name: string): string {
+  return oneLine(JSON.stringify(name));
+}
+
+/** `"Acme Bank" (https://acme.example, key 5d1c09a2b7e4)`. */
+export function validatorText({
+  key,
+  name,
+  url,
+}: Readonly<Record<'key' | 'name' | 'url', string>>): string {
+  return `${quotedName(name)} (${url === '' ? '' : `${oneLine(url)}, `}key ${key.slice(0, 12)})`;
+}

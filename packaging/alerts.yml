@@ -11,7 +11,7 @@ groups:
         expr: time() - anwansi_chain_head_timestamp_seconds > 60
         for: 1m
         annotations:
-          summary: No new final block for a minute. See `anwansi node status`.
+          summary: No new final block for a minute, or chain time is catching up. See `anwansi node status`.
       - alert: AnwansiNotSynced
         expr: anwansi_sync_state < 2
         for: 10m

@@ -159,7 +159,14 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       { policy: { ...policy, tiers: ['proved'] } },
     ])
       expect(verdictFor(other)).toBe('CANNOT TELL');
-    for (const wrong of [{ height: 1 }, { more: 1 }, { policy: { ...policy, loss: '-1' } }]) {
+    const named = { key: known.network, name: 'Acme', url: '' };
+    expect(verdictFor({ names: [named] })).toBe('VERIFIED');
+    for (const wrong of [
+      { height: 1 },
+      { names: [named, named] },
+      { more: 1 },
+      { policy: { ...policy, loss: '-1' } },
+    ]) {
       const text = JSON.stringify({ ...known, ...wrong });
       writeFileSync(file, text);
       expect(() => parseTrust(text)).toThrow();

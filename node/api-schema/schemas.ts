@@ -26,7 +26,7 @@ export const bytesType = 'application/octet-stream';
 export const eventsType = 'text/event-stream';
 
 const hexText = z.string().regex(/^([0-9a-f]{2})*$/);
-const digestText = z.string().regex(/^[0-9a-f]{64}$/);
+export const digestText = z.string().regex(/^[0-9a-f]{64}$/);
 /** Amounts and other 64-bit numbers, as decimal strings. */
 const bigText = z.string().regex(/^\d{1,20}$/);
 const timeText = z.iso.datetime();
@@ -103,6 +103,10 @@ export const statusSchema = z
     quorum: z.number().int(),
     /** How this node's clock compares with those of the seats; missing in older nodes. */
     clock: clockSchema.optional(),
+    /** Present while chain time at this node catches up with its clock. The time left is an estimate. */
+    catchUp: z
+      .object({ behindMs: z.number().int(), remainingMs: z.number().int().nullable() })
+      .optional(),
     /** Warnings that do not stop the node; missing in older nodes. */
     warnings: z.array(reasonSchema).optional(),
     openJobs: z.number().int(),

@@ -1,5 +1,6 @@
 /** The dependencies of the API, and the events that it logs. */
 
+import type { SignedName } from '../../protocol/account/validator-name.ts';
 import type { DutyView } from '../api-schema/duty-view.ts';
 import type { Finding, Peer } from '../api-schema/schemas.ts';
 import type { Executor } from '../interfaces.ts';
@@ -47,6 +48,8 @@ export type ApiParts = {
   readonly addresses: () => readonly string[];
   /** Without it, there are no routes for address records. */
   readonly directory?: AddressDirectory;
+  /** The name statements of validators. Default: none. */
+  readonly names?: () => readonly SignedName[];
   readonly findings: () => Promise<readonly Finding[]>;
   readonly duties: PageOf<DutyView>;
   /** Returns a proof of a key's presence or absence in the last final state. */

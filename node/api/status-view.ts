@@ -58,6 +58,8 @@ export function statusOf(
     node.failure() === null
       ? syncOf(state, hearing, { now, startedAt, clock, isBehind: isBehindChain(node, now) })
       : ['stalled', 'NODE_STOPPED'];
+  const openJobs = new StateCursor(map).open().length;
+  const catchUp = sync === 'stalled' ? null : catchUpOf(node, clock, openJobs);
   return {
     protocol: 'anwansi/1',
     software,
@@ -76,10 +78,26 @@ export function statusOf(
     heard: [...hearing.heard],
     quorum: hearing.needed,
     clock,
+    ...(catchUp && { catchUp }),
     warnings: [keyWarning(node, now), rulesWarning(node)].filter((one) => one !== null),
-    openJobs: new StateCursor(map).open().length,
+    openJobs,
     startedAt: new Date(startedAt).toISOString(),
   };
+}
+
+/** Null if chain time is current, or only seems to lag because this node's clock is fast. */
+function catchUpOf(
+  node: AnwansiNode,
+  clock: ClockView,
+  openJobs: number,
+): Status['catchUp'] | null {
+  const lag = node.chainLag();
+  if (lag === null) return null;
+  const { behindMs, remainingMs, isConstant } = lag;
+  // Only open jobs slow down a chain that really is behind.
+  const isClockFast =
+    (isConstant && openJobs === 0) || (clock.aheadMs > 0 && behindMs - clock.aheadMs <= stallMs);
+  return isClockFast ? null : { behindMs, remainingMs };
 }
 
 type Sync = readonly [Status['sync'], code: string | null];

@@ -1,4 +1,6 @@
 /** The routes for the node itself: health, status, peers, and the duties of its seat. */
+import { hex } from '../../protocol/bytes.ts';
+import type { NameView } from '../api-schema/name-view.ts';
 import { routes } from '../api-schema/routes/routes.ts';
 import type { Health, Peer, Status } from '../api-schema/schemas.ts';
 import type { Backlog } from './back-pressure.ts';
@@ -23,10 +25,21 @@ export function statusRoutes(parts: ApiParts, backlog: Backlog): readonly Route[
       return json(readOnly ? { ...status(), readOnly } : status());
     }),
     route(routes.epoch, () => json(epochOf(node))),
+    route(routes.names, () => json({ data: nameViews(parts) })),
     route(routes.dissent, ({ query: { program } }) => json(node.dissent(program))),
     ...healthRoutes(async () => healthOf(status(), await parts.findings())),
     ...pageRoutes(parts),
   ];
+}
+
+function nameViews({ node, names }: ApiParts): NameView[] {
+  const byKey = new Map(names?.().map((signed) => [hex(signed.statement.key), signed]));
+  return node.rules.seats.flatMap(({ publicKey }, seat) => {
+    const key = hex(publicKey);
+    const signed = byKey.get(key);
+    if (signed === undefined || signed.statement.name === '') return [];
+    return [{ seat, ...signed.statement, key, signature: hex(signed.signature) }];
+  });
 }
 
 function healthRoutes(health: () => Promise<Health>): readonly Route[] {

@@ -146,7 +146,13 @@ export const topics: readonly Topic[] = [
   'rules',
   'presence',
 ];
-export const streamProtocols: readonly StreamProtocol[] = ['sync', 'blob', 'places', 'address'];
+export const streamProtocols: readonly StreamProtocol[] = [
+  'sync',
+  'blob',
+  'places',
+  'address',
+  'names',
+];
 
 /** Number of bytes of the network id in names: 64 bits avoid accidental collisions. */
 const prefixBytes = 8;

@@ -11,7 +11,7 @@
  * - *Peers*: `dial-peers.ts` redials known peers with backoff, `discovery.ts` finds new ones, and
  *   `ban-and-repair.ts` bans peers with a low score.
  * - *Blobs* (`blob-fetch.ts`) come from several peers at once; `peer-choice.ts` picks the peers.
- * - `directory.ts` stores and finds address records.
+ * - `directory.ts` stores and finds address records. `name-exchange.ts` spreads the names of validators.
  * - `relay.ts` sends requests to nodes that cannot be dialed, through a common peer. `relay-quota.ts`
  *   limits these requests and reserves capacity for seats.
  *
@@ -21,6 +21,7 @@
  * All limits are in `limits.ts`. The rules that other implementations need are in
  * spec/protocol/network.md.
  */
+
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import type { IdentifyResult, PeerId, PrivateKey } from '@libp2p/interface';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
@@ -51,6 +52,7 @@ import {
   strangerMs,
   type Unreachable,
 } from './limits.ts';
+import { type NameExchange, nameExchange } from './name-exchange.ts';
 import { createAsker, type Requester } from './requests.ts';
 import { registerAnswers } from './responses.ts';
 
@@ -88,6 +90,7 @@ export type KnownPeer = {
 
 export type Libp2pNetwork = Network & {
   readonly directory: AddressDirectory;
+  readonly validatorNames: NameExchange;
   /** Our multiaddrs, announced ones first, with our peer id; empty while stopped. */
   readonly addresses: () => readonly string[];
   /**
@@ -146,10 +149,11 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
   };
   const start = async (handlers: NetworkHandlers): Promise<void> => {
     assert(running === null, 'a network is started once until it is stopped');
-    const answer: NetworkHandlers['answer'] = (protocol, body, from, sent) =>
-      protocol === 'address'
-        ? directory.answer(body, from)
-        : handlers.answer(protocol, body, from, sent);
+    const answer: NetworkHandlers['answer'] = (protocol, body, from, sent) => {
+      if (protocol === 'address') return directory.answer(body, from);
+      if (protocol === 'names') return validatorNames.answer(body);
+      return handlers.answer(protocol, body, from, sent);
+    };
     running = await startAny(setup, [bound, listen], { ...handlers, answer });
     bound = boundAgain(listen, listeningOf(running.host));
     redial.start();
@@ -165,9 +169,11 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
     return running.asker.ask(peer, protocol, body, signal, bytesMax);
   };
   const directory = addressDirectory({ self, peers: () => [...here], request }, options.network);
+  const validatorNames = nameExchange({ peers: () => [...here], request }, options.network);
   return {
     self,
     directory,
+    validatorNames,
     start: (handlers) => inTurn(() => start(handlers)),
     stop: () => inTurn(stop),
     publish: (topic, bytes) => running?.gossip.publish(topic, bytes),

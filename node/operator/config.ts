@@ -1,8 +1,14 @@
 /** The settings of a node. Flags override environment variables, which override the file and the defaults. */
+
 import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
+import {
+  isValidatorName,
+  isValidatorUrl,
+  validatorNameLengthMax,
+} from '../../protocol/account/validator-name.ts';
 import { defaultHost, defaultPorts } from '../defaults.ts';
 import { readBounded } from '../files.ts';
 import { type StoreSettings, seatStoresSchema } from '../object-store/allowed.ts';
@@ -53,6 +59,22 @@ export const configSchema = z.strictObject({
         'Peers to connect to, preferably with /p2p/ID. The node finds the others through them.',
       ),
     discover: z.boolean().default(true).describe('Whether to search for more peers.'),
+    validator_name: z
+      .string()
+      .refine(
+        isValidatorName,
+        `expected up to ${validatorNameLengthMax} letters, digits, single spaces and . , & ' ( ) + / -`,
+      )
+      .optional()
+      .describe('Public name of this validator, such as Acme Bank.'),
+    validator_url: z
+      .string()
+      .refine(
+        isValidatorUrl,
+        'expected https://HOST or https://HOST/PATH, with the host in lower case',
+      )
+      .optional()
+      .describe('Web page that is shown with that name.'),
   }),
   api: z.strictObject({
     host: z

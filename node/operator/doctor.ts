@@ -6,6 +6,7 @@ import { networkInterfaces } from 'node:os';
 import { concatBytes, unhex } from '../../protocol/bytes.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { guardPicosecondsPerFuel } from '../../protocol/params.ts';
+import { catchUpText } from '../api-schema/catch-up-text.ts';
 import {
   type Client,
   createClient,
@@ -153,6 +154,16 @@ function clock(status: Status, now: number, local: boolean): Finding {
       consequence: 'A seat with this clock votes for no block in time, and its jobs look old.',
       remedy: 'Set the clock: `timedatectl set-ntp true`, or whatever keeps time here.',
     };
+  if (status.catchUp !== undefined)
+    return {
+      name: 'clock',
+      state: 'warning',
+      cause: catchUpText(status.catchUp),
+      consequence:
+        'New jobs and transactions wait, except on a development network, so that they get the right date.',
+      remedy:
+        'Keep the nodes running. This is normal after a late first start or an outage, and it is slower while jobs are open.',
+    };
   if (-aheadMs > oldMs && local && isCatchingUp(status))
     return {
       name: 'clock',
@@ -177,7 +188,7 @@ function clock(status: Status, now: number, local: boolean): Finding {
 }
 
 /**
- * Whether old block times are expected. After an outage, block time lags while jobs are open.
+ * Whether old block times are expected of a node that is too old to report `catchUp`.
  * @see spec/protocol/replica.md R72
  */
 function isCatchingUp({ sync, openJobs, clock: seen }: Status): boolean {

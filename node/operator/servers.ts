@@ -45,6 +45,7 @@ const apiServer: ServerStart = async (parts) => {
     peers,
     addresses: network.addresses,
     directory: network.directory,
+    names: network.validatorNames.list,
     findings: async () => [
       ...(await findingsOf({ node, peers, directory: paths.data })),
       ...(fleet?.findings() ?? []),

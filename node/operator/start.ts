@@ -37,6 +37,7 @@ import { nativeKeys } from '../crypto.ts';
 import { createExecutor } from '../executor/pool.ts';
 import { makeFolder, writeWhole } from '../files.ts';
 import type { Executor } from '../interfaces.ts';
+import { nameRoundMs } from '../network/name-exchange.ts';
 import { createLibp2pNetwork, type KnownPeer, type Libp2pNetwork } from '../network/network.ts';
 import { withRelays } from '../network/relay.ts';
 import { targetOf } from '../network/route.ts';
@@ -171,6 +172,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   opened.add('the log of the node', followed);
   opened.add('the renewal of the trust file', keepTrustRenewed(node, paths.trust, log));
   opened.add('the readiness for other rules', followReadiness(node, paths, log));
+  opened.add('the exchange of names', exchangeNames(node, direct, holder.keys, config));
 
   const servers: RunningServer[] = [];
   const parts = { node, network, executor, scratch, genesis, config, paths, log, fleet };
@@ -187,6 +189,21 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     if (failures.length > 0) throw failures[0];
   };
   return { node, network, genesis, servers, failed, stop };
+}
+
+/** Publishes this validator's name and collects the others. Returns a function that stops it. */
+function exchangeNames(
+  node: AnwansiNode,
+  { validatorNames }: Libp2pNetwork,
+  keys: SeatKeys | null,
+  config: Config,
+): () => void {
+  const { validator_name: name = '', validator_url: url = '' } = config.network;
+  const round = (): void =>
+    void validatorNames.round(node.rules.seats, keys && { keys, name, url });
+  const timer = setInterval(round, nameRoundMs).unref();
+  round();
+  return () => clearInterval(timer);
 }
 
 /** Notes, for each peer that is not connected, whether requests still reach it through a relay. */

@@ -18,6 +18,7 @@ import type { JobLabel } from './job-label.ts';
 import type { StoreFailure, StoreTrouble } from './lanes/item-locations.ts';
 import type { MachineLists } from './machines/catalog.ts';
 import type { NodeOutputs } from './outputs.ts';
+import type { ChainLag } from './stats/chain-lag.ts';
 import type { NodeTables } from './tables/tables.ts';
 
 /** The events delivered to watchers. Each is a fact about this node, not a guarantee. */
@@ -133,6 +134,8 @@ export type AnwansiNode = {
   readonly seatsHeardSince: (ms: number) => ReadonlySet<number>;
   /** For each recently heard seat, the milliseconds that its clock is ahead of ours. */
   readonly clocksAhead: () => ReadonlyMap<number, number>;
+  /** How far chain time is behind our clock; null if it is current. */
+  readonly chainLag: () => ChainLag | null;
   /** The latest vote by our seat that someone else must have cast; null if there is none. */
   readonly unknownVote: () => UnknownVote | null;
   /** Starts signaling that our seat is ready for a rules version; null stops signaling. */

@@ -30,6 +30,7 @@ import type { AnwansiNode } from './node-interface.ts';
 import { nodeOutputs } from './outputs.ts';
 import { makeReceipt, stateProofOf } from './receipts.ts';
 import { fetch, type Parts, suite } from './resources.ts';
+import { createLagMeter } from './stats/chain-lag.ts';
 import { dutyPageMax, readDuties } from './stats/duty-history.ts';
 import { dutySummary } from './stats/duty-summary.ts';
 import { transactionAnswers } from './transactions.ts';
@@ -50,6 +51,10 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
   const { blobs, store, listeners, options } = parts;
   const { genesis } = options;
   const seatNow = (): number | null => driver.state().rules.seat;
+  const meter = createLagMeter(driver.state().final.header.timeMs, genesis.parameters.heartbeatMs);
+  listeners.add((event) => {
+    if (event.kind === 'final') meter.note(event.chain.header.timeMs);
+  });
   return {
     get rules() {
       return driver.state().rules.ledger;
@@ -87,6 +92,7 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
       for (const [heard, at] of parts.lastHeard) if (at >= ms) seats.add(heard);
       return seats;
     },
+    chainLag: meter.lag,
     clocksAhead: () => parts.clocks.ahead(),
     unknownVote: () => parts.unknownVote,
     receipt: async (job) => {

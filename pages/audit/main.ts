@@ -155,7 +155,12 @@ async function audit(): Promise<void> {
     byId('notice').textContent = `No verdict: ${visible(report)}.`;
     return;
   }
-  const { sections, needsTrust } = reportView(report, name, 'drop yours on this page');
+  const { sections, needsTrust } = reportView(
+    report,
+    name,
+    'drop yours on this page',
+    trust?.trust ?? null,
+  );
   byId('report').replaceChildren(...sections);
   byId('report').querySelector('.question')?.append(buttons);
   showButtons(report);

@@ -2,11 +2,14 @@
 
 import type { JobReport } from '../../node/client/verify/chain.ts';
 import type { Fact, ReportFinding } from '../../node/client/verify/evidence.ts';
+import { jobParts } from '../../node/client/verify/job.ts';
 import { capitalized, sentence } from '../../node/client/verify/text.ts';
+import { validatorsOf } from '../../node/client/verify/validators.ts';
 import type { VerifyReport } from '../../node/client/verify/verify.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { sourceOf } from '../../protocol/receipt/job/question.ts';
 import { developmentSentence } from '../../protocol/receipt/signers.ts';
+import type { Trust } from '../../protocol/receipt/trust/trust.ts';
 import { element, visible } from '../elements.ts';
 import { resultView, textView } from './result.ts';
 import { seatsView } from './seats.ts';
@@ -51,8 +54,14 @@ const trustCodes = [
 /**
  * @param file - The name of the verified file.
  * @param howToGive - Tells the reader how to supply a copy that was not compared.
+ * @param trust - The trust file that it was verified with, if that can have names.
  */
-export function reportView(report: VerifyReport, file: string, howToGive: string): ReportView {
+export function reportView(
+  report: VerifyReport,
+  file: string,
+  howToGive: string,
+  trust: Trust | null = null,
+): ReportView {
   const { code, result, facts, assumptions, warnings } = report;
   const job = 'outputs' in report ? report : null;
   const hashes = job?.proved?.hashesOnly ?? null;
@@ -65,7 +74,7 @@ export function reportView(report: VerifyReport, file: string, howToGive: string
     code === null
       ? section('How sure it is', ...[...assumptions, ...warnings].map(paragraph))
       : null,
-    job && drawnView(job),
+    job && drawnView(job, trust),
     findingsView(report.findings),
   ];
   return {
@@ -74,13 +83,17 @@ export function reportView(report: VerifyReport, file: string, howToGive: string
   };
 }
 
-function drawnView({ audit, staged }: JobReport): HTMLElement | null {
+function drawnView(
+  { audit, staged, validators }: JobReport,
+  trust: Trust | null = null,
+): HTMLElement | null {
   const jobs = staged === undefined ? [audit] : audit.segments!;
   // A seat's number has the same meaning only among jobs of one seat set.
   const seatSets = new Set(jobs.map(({ record }) => record?.plan && hex(record.plan.seatSetHash)));
   if (seatSets.size > 1 || jobs.some(({ lanes }) => lanes === null)) return null;
   const lanes = jobs.flatMap((job) => job.lanes!).map((one, lane) => ({ ...one, lane }));
-  return seatsView(lanes, audit.assurance!.seats);
+  const named = validators === null ? [] : validatorsOf(jobParts(jobs[0]!)[0]!, trust);
+  return seatsView(lanes, audit.assurance!.seats, named);
 }
 
 export function section(title: string, ...children: readonly (Node | string)[]): HTMLElement {

@@ -1,4 +1,6 @@
 /** Lists the seats that were drawn for a job, each once, with what it did. */
+import type { NamedValidator } from '../../node/client/verify/validators.ts';
+import { quotedName } from '../../node/text.ts';
 import type { LaneReport } from '../../protocol/receipt/job/lane.ts';
 import { count, element } from '../elements.ts';
 
@@ -15,7 +17,11 @@ const signs: Readonly<Record<SeatVerdict, readonly [sign: string, meaning: strin
   agreed: ['✓', 'agreed'],
 };
 
-export function seatsView(lanes: readonly LaneReport[], seatCount: number): HTMLElement {
+export function seatsView(
+  lanes: readonly LaneReport[],
+  seatCount: number,
+  named: readonly NamedValidator[],
+): HTMLElement {
   const slots = lanes.flatMap(({ lane, seats }) => seats.map((slot) => ({ ...slot, lane })));
   const drawn = [...new Set(slots.map(({ seat }) => seat))].sort((a, b) => a - b);
   const rows = drawn.map((seat) => {
@@ -26,11 +32,15 @@ export function seatsView(lanes: readonly LaneReport[], seatCount: number): HTML
       return parts === 0 ? [] : [{ verdict, words: signs[verdict][1] + where }];
     });
     const { verdict } = outcomes[0]!;
+    const name = named[seat]?.name;
     return element(
       'li',
       {},
       element('span', { className: `seat ${verdict}`, ariaHidden: 'true' }, signs[verdict][0]),
-      ` Seat ${seat} ${outcomes.map(({ words }) => words).join(', ')}`,
+      ' ',
+      name ? element('bdi', {}, quotedName(name)) : null,
+      name ? ` (seat ${seat})` : `Seat ${seat}`,
+      ` ${outcomes.map(({ words }) => words).join(', ')}`,
     );
   });
   const parts = lanes.length === 1 ? '' : `, for the ${lanes.length} parts of the job`;

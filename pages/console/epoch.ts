@@ -2,8 +2,8 @@
 import { readinessTexts } from '../../node/api-schema/readiness-text.ts';
 import type { EpochSeat, EpochView } from '../../node/client/http/http.ts';
 import { spanText } from '../../node/text.ts';
-import { byId, element } from '../elements.ts';
-import { say } from './overview.ts';
+import { byId } from '../elements.ts';
+import { say, showLines } from './overview.ts';
 
 /** Maximum number of changes listed; the rest are only counted. */
 const changesShownMax = 8;
@@ -26,9 +26,7 @@ export function showEpoch(view: EpochView): void {
   say(byId('epoch-rules'), ready.map((text) => `${text}.`).join(' '));
   const more = changes.length - changesShownMax;
   const lines = more > 1 ? [...changes.slice(0, changesShownMax), `And ${more} more.`] : changes;
-  const list = byId('epoch-changes');
-  if (list.textContent !== lines.join(''))
-    list.replaceChildren(...lines.map((line) => element('li', {}, line)));
+  showLines(byId('epoch-changes'), lines);
 }
 
 function changesOf({ seat, key, joins, leaves }: EpochSeat): readonly string[] {

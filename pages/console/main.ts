@@ -21,7 +21,7 @@ import { openJobPanel } from './job.ts';
 import { openJobList } from './jobs.ts';
 import { openMachines } from './machines.ts';
 import { watchNetwork } from './network.ts';
-import { showBlocks, showDissent, showStatus } from './overview.ts';
+import { showBlocks, showDissent, showNames, showStatus } from './overview.ts';
 import { openTablePanel } from './tables.ts';
 import { openToken } from './token.ts';
 import { serveTasks } from './worker.ts';
@@ -46,6 +46,8 @@ function openConsole(): void {
         return showStatus(change.status);
       case 'epoch':
         return showEpoch(change.epoch);
+      case 'names':
+        return showNames(change.names);
       case 'dissent':
         return showDissent(change.dissent);
       case 'blocks':

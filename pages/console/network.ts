@@ -1,5 +1,6 @@
 /** Polls a network through the node that served this page, while the page is visible. */
 
+import type { NameView } from '../../node/api-schema/name-view.ts';
 import { wait } from '../../node/async.ts';
 import {
   ApiError,
@@ -11,6 +12,7 @@ import {
   type JobView,
   type Status,
 } from '../../node/client/http/http.ts';
+import { declaredNames } from '../../node/client/http/names.ts';
 import { isDevGenesis } from '../../protocol/receipt/trust/trust.ts';
 import { failureText } from './labels.ts';
 
@@ -19,6 +21,7 @@ export type NetworkChange =
   | { readonly kind: 'status'; readonly status: Status }
   | { readonly kind: 'epoch'; readonly epoch: EpochView }
   | { readonly kind: 'dissent'; readonly dissent: DissentView }
+  | { readonly kind: 'names'; readonly names: readonly NameView[] }
   /** The latest final blocks, highest first. */
   | { readonly kind: 'blocks'; readonly blocks: readonly BlockView[] }
   /** The latest jobs, newest first. */
@@ -97,6 +100,7 @@ async function follow(
       }
       if (hasNews) emit({ kind: 'jobs', jobs: (await node.jobs({ limit: jobCount })).data });
       if (hasNews) emit({ kind: 'dissent', dissent: await node.dissent() });
+      if (polls % quietPolls === 0) emit({ kind: 'names', names: await declaredNames(node) });
       polls += 1;
     } catch (error) {
       const isRefused = error instanceof ApiError && error.code === 'API_UNAUTHORIZED';

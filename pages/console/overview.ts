@@ -1,7 +1,10 @@
 /** Shows the state of the network, its seats, and its latest blocks. */
+
+import { catchUpText } from '../../node/api-schema/catch-up-text.ts';
 import { dissentTexts } from '../../node/api-schema/dissent-view.ts';
+import type { NameView } from '../../node/api-schema/name-view.ts';
 import type { BlockView, DissentView, Status } from '../../node/client/http/http.ts';
-import { seatsText } from '../../node/text.ts';
+import { seatsText, validatorText } from '../../node/text.ts';
 import { arrange, byId, count, element, visible } from '../elements.ts';
 import { clockText } from './labels.ts';
 
@@ -17,10 +20,11 @@ const syncWords = {
 } as const;
 
 export function showStatus(status: Status): void {
-  const { sync, reason, network, software } = status;
+  const { sync, reason, network, software, catchUp } = status;
   const state = byId('state');
   state.className = sync;
-  say(state, reason === null ? syncWords[sync] : `${syncWords[sync]} ${visible(reason.meaning)}`);
+  const why = reason === null ? '' : ` ${visible(reason.meaning)}`;
+  say(state, `${syncWords[sync]}${why}${catchUp ? ` Its ${catchUpText(catchUp)}.` : ''}`);
   showSeats(status);
   say(byId('about'), `Network ${network.slice(0, 12)}, ${visible(software)}`);
 }
@@ -53,9 +57,21 @@ export function showDissent(view: DissentView): void {
     byId('dissent'),
     `Dissent from accepted results: ${all}. No error bound rests on this count.`,
   );
-  const list = byId('dissenters');
-  if (list.textContent !== named.join(''))
-    list.replaceChildren(...named.map((line) => element('li', {}, line)));
+  showLines(byId('dissenters'), named);
+}
+
+export function showNames(names: readonly NameView[]): void {
+  byId('names-panel').hidden = names.length === 0;
+  showLines(
+    byId('names'),
+    names.slice(0, seatsShownMax).map((one) => `Seat ${one.seat}: ${validatorText(one)}`),
+  );
+}
+
+/** Sets the items of a list, unless they are unchanged. */
+export function showLines(list: HTMLElement, lines: readonly string[]): void {
+  if (list.textContent !== lines.join(''))
+    list.replaceChildren(...lines.map((line) => element('li', {}, line)));
 }
 
 const itemWords: Readonly<Record<string, string>> = {

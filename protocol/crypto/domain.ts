@@ -69,6 +69,7 @@ export type SignatureDomain =
   | 'seat-peer'
   | 'presence'
   | 'address'
+  | 'validator-name'
   | 'entries';
 
 /**

@@ -129,6 +129,20 @@ export function followHandovers(
   return sets;
 }
 
+/** The seat sets of a file whose handovers have been verified, starting with the seats of the genesis. */
+export function seatSetsOf(
+  seats: readonly Seat[],
+  verified: readonly Handover[],
+): readonly SeatSet[] {
+  const sets: SeatSet[] = [{ digest: seatSetHash(0, seats), seats }];
+  for (const { epoch, change } of verified)
+    sets.push({
+      digest: epochCodec.decode(epoch).next as Digest,
+      seats: changed(sets.at(-1)!.seats, change),
+    });
+  return sets;
+}
+
 function nextSeats(
   { digest, seats }: SeatSet,
   { header, votes, epoch: entry, epochProof, change }: Handover,

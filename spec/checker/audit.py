@@ -496,7 +496,12 @@ def read_trust(text):
     except ValueError:
         raise Refused('V8: not JSON') from None
     schema, network, height, header, seats, policy = fields(
-        trust, 'schema', 'network', 'height', 'headerHash', 'seats', 'policy', optional=['renewed'])
+        trust, 'schema', 'network', 'height', 'headerHash', 'seats', 'policy',
+        optional=['renewed', 'names'])
+    need(type(trust.get('names', [])) is list, 'V8: the names are not a list')
+    named = [fields(one, 'key', 'name', 'url') for one in trust.get('names', [])]
+    need(all(type(name) is str and name and type(url) is str for _, name, url in named)
+         and len({raw(key, 32) for key, _, _ in named}) == len(named), 'V8: the names')
     need(schema == 'anwansi/trust/1' and height == 0, 'V8: another schema or height')
     need(type(seats) is list and 4 <= len(seats) <= 4_096, 'V8: not 4 to 4,096 seats')
     seats = [fields(seat, 'publicKey', 'vrfPublicKey', 'possession') for seat in seats]

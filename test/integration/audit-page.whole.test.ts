@@ -319,6 +319,22 @@ describe('the page', () => {
     await page.close();
   });
 
+  browse('shows the names of the trust file as text', async () => {
+    const file = JSON.parse(readFileSync(released('trust.json'), 'utf8'));
+    const names = file.seats.map(({ publicKey }: { publicKey: string }, seat: number) => ({
+      key: publicKey,
+      name: `<img src=x>\u202e${seat}`,
+      url: 'javascript:1',
+    }));
+    const trust = { name: 'trust.json', bytes: Buffer.from(JSON.stringify({ ...file, names })) };
+    const page = await openPage();
+    const shown = await report(page, trust, 'mean.receipt');
+    expect(shown).toMatch(/Computed (in parts )?by "<img src=x>.*, \d of the 4 validators/);
+    expect(shown).toMatch(/"<img src=x>\\u\{202e\}(\d)"\s+\(seat \1\)/);
+    expect(await page.locator('img, a[href^=javascript]').count()).toBe(0);
+    await page.close();
+  });
+
   browse('accepts a trust file together with the receipt, and shows JSON verbatim', async () => {
     const page = await openPage();
     expect(await report(page, 'trust.json', 'mean.receipt')).toMatch(/^VERIFIED\n/);

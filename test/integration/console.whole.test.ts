@@ -141,6 +141,26 @@ describe('the page', () => {
     await page.close();
   });
 
+  browse('shows declared names as text', async () => {
+    const page = await openPage();
+    const url = `https://${'a'.repeat(100)}.example`;
+    const one = {
+      seat: 2,
+      key: 'ab'.repeat(32),
+      name: '<b>Acme</b>',
+      url,
+      timeMs: 1,
+      signature: '0'.repeat(128),
+    };
+    await page.route('**/v1/names', (route) => route.fulfill({ json: { data: [one] } }));
+    await page.reload();
+    expect(await page.locator('#names li').innerText()).toBe(
+      `Seat 2: "<b>Acme</b>" (${url}, key abababababab)`,
+    );
+    await fitsPhone(page);
+    await page.close();
+  });
+
   browse('shows new blocks live, and which seats are participating', async () => {
     const page = await openPage();
     await page.locator('#blocks li').first().waitFor();

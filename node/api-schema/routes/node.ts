@@ -1,6 +1,8 @@
 /** Declares the routes for the node itself: status, health, metrics and web pages. */
+
 import { z } from '@hono/zod-openapi';
 import { dissentSchema } from '../dissent-view.ts';
+import { namesSchema } from '../name-view.ts';
 import {
   dutySchema,
   dutySummarySchema,
@@ -28,6 +30,13 @@ export const nodeDeclarations = {
     path: '/v1/epoch',
     summary: 'The epoch: its seats with their owners and bonds, who comes and goes, and when',
     answers: jsonAnswer('The epoch.', epochSchema),
+    problems: [],
+  },
+  names: {
+    method: 'get',
+    path: '/v1/names',
+    summary: 'The names that the current validators have declared, each signed by its key',
+    answers: jsonAnswer('The names, in the order of the seats.', namesSchema),
     problems: [],
   },
   dissent: {

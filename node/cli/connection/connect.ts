@@ -4,6 +4,7 @@ import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { readTokenFile } from '../../api/token-file.ts';
 import { ApiError } from '../../client/http/error.ts';
 import type { Client, Page } from '../../client/http/http.ts';
+import type { Retrier } from '../../client/http/retry.ts';
 import { codeEntry } from '../../codes.ts';
 import { nativeSha256 } from '../../crypto.ts';
 import { defaultHost, defaultPorts } from '../../defaults.ts';
@@ -152,4 +153,9 @@ export function agoText(timeMs: number, now = Date.now()): string {
 /** Returns a callback that reports that the node is unavailable and that the command is waiting. */
 export function toldAway(url: string, { output }: Context): () => void {
   return () => output.note(`the node at ${url} does not answer: waiting for it`);
+}
+
+/** A retry policy that tells the user why a submission waits. */
+export function waitNotes(url: string, context: Context): Omit<Retrier, 'signal'> {
+  return { away: toldAway(url, context), catchingUp: context.output.note };
 }

@@ -7,7 +7,7 @@ import type { Client } from '../../client/http/http.ts';
 import { codeEntry } from '../../codes.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
-import { shortened, toldAway } from './connect.ts';
+import { shortened, waitNotes } from './connect.ts';
 
 /**
  * Signs and submits a transaction, and waits until it is final.
@@ -30,7 +30,7 @@ export async function orderActions(
       keys,
       signal,
       actions,
-      retryPolicy: { away: toldAway(client.url, context) },
+      retryPolicy: waitNotes(client.url, context),
       sending: (sent) => {
         const raised = price > 0n && sent.price > price;
         price = sent.price;

@@ -14,7 +14,7 @@ import { createExecutor } from '../../executor/pool.ts';
 import { auditSupplied, type SettledReceipt, settleReceipt } from '../../program/audit-result.ts';
 import { folderFiles } from '../../program/files.ts';
 import { ownKeys } from '../account/keys.ts';
-import { scratchFolder, toldAway } from '../connection/connect.ts';
+import { scratchFolder, waitNotes } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { chosenTrust } from '../verify/choose-trust.ts';
@@ -48,7 +48,7 @@ export async function remoteConnection(
 ): Promise<JobConnection> {
   const { signal } = context;
   const scratch = scratchFolder(context);
-  const retryPolicy = { away: toldAway(client.url, context) };
+  const retryPolicy = waitNotes(client.url, context);
   const files = folderFiles(scratch);
   const gateway = await remoteGateway(client, {
     files,

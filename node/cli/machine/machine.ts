@@ -25,7 +25,7 @@ import {
   ownKeys,
   parseTokens,
 } from '../account/keys.ts';
-import { askNode, everyPage, shortened, toldAway } from '../connection/connect.ts';
+import { askNode, everyPage, shortened, waitNotes } from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import { catalogued, orderActions } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -86,7 +86,7 @@ export function acting(
       node: client,
       keys,
       signal,
-      retryPolicy: { away: toldAway(client.url, context) },
+      retryPolicy: waitNotes(client.url, context),
     });
     try {
       const [data, ...lines] = (await work({ account, client, genesis })) ?? [];

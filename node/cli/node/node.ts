@@ -1,7 +1,9 @@
 /** The commands `node init`, `node status`, `node peers`, `node duties` and `node doctor`. */
 
 import { hex } from '../../../protocol/bytes.ts';
+import { catchUpText } from '../../api-schema/catch-up-text.ts';
 import { dissentTexts } from '../../api-schema/dissent-view.ts';
+import type { NameView } from '../../api-schema/name-view.ts';
 import { ApiError } from '../../client/http/error.ts';
 import type { Client, DutyView, Finding, Peer, Status } from '../../client/http/http.ts';
 import { defaultConfigFile, defaultPorts } from '../../defaults.ts';
@@ -11,7 +13,7 @@ import { formatValidator, seatOf } from '../../operator/genesis.ts';
 import { makeKeys, readKey } from '../../operator/keys.ts';
 import { settledApi } from '../../operator/local-settings.ts';
 import { operatorPaths } from '../../operator/paths.ts';
-import { plainText, shellWord } from '../../text.ts';
+import { plainText, shellWord, validatorText } from '../../text.ts';
 import {
   agoText,
   askNode,
@@ -81,15 +83,18 @@ export const nodeStatus = defineCommand({
       const status = await client.status({ signal });
       const epoch = await unlessOlder(client.epoch({ signal }));
       const dissent = await unlessOlder(client.dissent({ signal }));
+      const { declaredNames } = await import('../../client/http/names.ts');
+      const names = await declaredNames(client, { signal });
       const lines = [
         ...statusLines(status, client.url),
+        ...nameLines(names),
         ...(epoch === null ? [] : epochLines(epoch)),
         ...(dissent === null ? [] : dissentTexts(dissent)).map(
           (text, at) => `${(at === 0 ? 'dissent' : '').padEnd(10)}${plainText(text, 160)}`,
         ),
       ];
       const now = epoch === null ? {} : { epoch: { ...epoch, state: ownState(epoch).state } };
-      output.result({ api: client.url, ...status, ...now, dissent }, lines.join('\n'));
+      output.result({ api: client.url, ...status, ...now, dissent, names }, lines.join('\n'));
       return undefined;
     }),
 });
@@ -102,6 +107,21 @@ async function unlessOlder<T>(answer: Promise<T>): Promise<T | null> {
     if (error instanceof ApiError && error.detail.status === 404) return null;
     throw error;
   }
+}
+
+/** Maximum number of names in the text of the status. */
+const nameCountMax = 32;
+
+function nameLines(names: readonly NameView[]): readonly string[] {
+  if (names.length === 0) return [];
+  const more = names.length - nameCountMax;
+  return [
+    'names     declared by the validators themselves, not verified',
+    ...names
+      .slice(0, nameCountMax)
+      .map((one) => `          seat ${one.seat}: ${validatorText(one)}`),
+    ...(more > 0 ? [`          and ${more} more, which --json lists`] : []),
+  ];
 }
 
 function statusLines(status: Status, url: string): readonly string[] {
@@ -117,6 +137,7 @@ function statusLines(status: Status, url: string): readonly string[] {
     `sync      ${sync}${reason === null ? '' : `: ${plainText(reason.meaning, 160)}`}`,
     ...(reason === null ? [] : [`          ${plainText(reason.remedy, 160)}`]),
     `final     height ${final.height}, ${agoText(final.timeMs)}, ${final.hash}`,
+    ...(status.catchUp ? [`time      ${catchUpText(status.catchUp)}`] : []),
     `seat      ${seat === null ? 'none: an observer' : seat}, of ${seats}`,
     `heard     ${heard.length} seats${silent}; a quorum takes ${quorum}`,
     ...(clock?.text ? [`clock     ${plainText(clock.text, 300)}`] : []),

@@ -6,7 +6,7 @@ import { TableError } from '../../client/tables/error.ts';
 import type { TableAccount } from '../../client/tables/tables.ts';
 import { plainText, withoutControls } from '../../text.ts';
 import { accountKey, keyFile, keysOf } from '../account/keys.ts';
-import { askNode, nodeOptions, shortened, toldAway } from '../connection/connect.ts';
+import { askNode, nodeOptions, shortened, waitNotes } from '../connection/connect.ts';
 import { dataDirOption } from '../connection/data-directory.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import { catalogued } from '../connection/transaction.ts';
@@ -66,7 +66,7 @@ export function withTables(
     const tables = await openTables({
       node,
       signal,
-      retryPolicy: { away: toldAway(node.url, context) },
+      retryPolicy: waitNotes(node.url, context),
       keys: needsKey ? await keysOf(values, genesis, context) : undefined,
       trust: values.trust === undefined ? undefined : trust,
       executor: () => sandboxFor(context),

@@ -10,11 +10,13 @@
  * - `identifiers.ts` rejects an id that was pasted in place of a public key.
  * - `addresses.ts` publishes and looks up signed address records.
  */
+
 import { type SignedTransaction, transactionId } from '../../../protocol/account/transaction.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { awakeTimer, wait } from '../../async.ts';
 import { ClientError } from '../../program/error.ts';
+import { awaitChainTime } from '../http/catch-up.ts';
 import { ApiError, isOverload } from '../http/error.ts';
 import type { Client, Status, TransactionView } from '../http/http.ts';
 import { type Retrier, retryWhileDown } from '../http/retry.ts';
@@ -98,9 +100,13 @@ export async function transactOn(
   { genesis, status: first, firstPauseMs = pauseMs.first }: TransactionBasis,
   request: TransactionRequest,
 ): Promise<TransactionOutcome> {
-  const { node, signal } = request;
+  const { node, signal = new AbortController().signal } = request;
+  // An accusation cannot wait: the bond could be released while chain time runs fast.
+  const isUrgent = request.actions.some(({ kind }) => kind === 'accuse');
+  const retrier = { ...retryPolicyOf(request), signal };
   let status = first;
   for (let renewals = 0; ; renewals++) {
+    if (!isUrgent) status = await awaitChainTime(node, { genesis, status }, retrier);
     const bidder = createBidder(request, genesis, status);
     const { isHeldUp, ...outcome } = await follow(bidder, request, status, firstPauseMs);
     if (!isHeldUp || outcome.reason !== lateCode || renewals === renewalCountMax) return outcome;

@@ -14,6 +14,8 @@ export type Retrier = {
   readonly awayMs?: number;
   /** Called at the start of each outage. */
   readonly away?: () => void;
+  /** Called with a progress message while a submission waits for chain time to catch up. */
+  readonly catchingUp?: (text: string) => void;
 };
 
 /** Retries until the node responds or refuses. @throws the last error; the signal's reason */

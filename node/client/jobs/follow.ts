@@ -1,4 +1,5 @@
 /** Follows a submitted job until it ends, and resubmits it if it was lost. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
@@ -6,9 +7,10 @@ import { jobLifeMsMax } from '../../../protocol/params.ts';
 import { stallMs } from '../../api-schema/schemas.ts';
 import { awakeClock, wait } from '../../async.ts';
 import { ClientError } from '../../program/error.ts';
+import { noQuorum } from '../http/catch-up.ts';
 import { ApiError } from '../http/error.ts';
 import { awayMsMax } from '../http/retry.ts';
-import type { Gateway, JobSnapshot, NetworkStatus } from './gateway.ts';
+import type { Gateway, JobSnapshot } from './gateway.ts';
 import { type PreparedJob, renewJob } from './prepare.ts';
 
 /** Milliseconds between two updates of the elapsed time. */
@@ -167,19 +169,6 @@ async function watchNetwork(
 function notIncluded({ signed, renewals }: PreparedJob): ClientError {
   const includeBy = new Date(signed.job.includeByMs).toISOString();
   return new ClientError({ code: 'NOT_INCLUDED', includeBy, renewals });
-}
-
-/** The error that lists the missing seats. */
-function noQuorum({ heard, quorum, seats }: NetworkStatus): ClientError {
-  const missing = Array.from({ length: seats }, (_, seat) => seat).filter(
-    (seat) => !heard.includes(seat),
-  );
-  return new ClientError({
-    code: 'NETWORK_NO_QUORUM',
-    heard: heard.length,
-    needed: quorum,
-    missing,
-  });
 }
 
 // Resubmits a job that was lost through no fault of its own and can no longer be included.

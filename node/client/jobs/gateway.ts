@@ -1,4 +1,5 @@
 /** The operations that a submitter needs of a network, on top of the HTTP client. */
+
 import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { jobId, type SignedJob } from '../../../protocol/job/job.ts';
@@ -19,6 +20,7 @@ import type { Files, StoredPlace } from '../../interfaces.ts';
 import { encodePlaces, type StoreCause } from '../../object-store/places.ts';
 import { ClientError } from '../../program/error.ts';
 import { plainText } from '../../text.ts';
+import { awaitChainTime } from '../http/catch-up.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { type Retrier, retryStreamWhileDown, retryWhileDown } from '../http/retry.ts';
@@ -80,6 +82,7 @@ export type Gateway = {
   readonly rules: number;
   /** The number of seats when the gateway was opened. */
   readonly seats: number;
+  /** Waits while chain time catches up with the clock. */
   readonly anchor: (signal: AbortSignal) => Promise<Anchor>;
   /** Uploads a blob. Bytes that the node already has are not sent again. */
   readonly putBlob: (bytes: Uint8Array, signal: AbortSignal) => Promise<Cid>;
@@ -165,7 +168,8 @@ export async function remoteGateway(
     },
     seats: status.seats,
     anchor: async (signal) => {
-      const now = await client.status({ signal });
+      const basis = { genesis, status: await client.status({ signal }) };
+      const now = await awaitChainTime(client, basis, { ...retryPolicy, signal });
       const { final, openJobs, backlogMs } = now;
       rules = Math.max(rules, rulesOf(now, genesis));
       const { height, hash, timeMs } = final;

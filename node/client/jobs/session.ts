@@ -57,7 +57,10 @@ export async function openJobSession(
   const { signal, emit } = context;
   const { files } = executor;
   // Waits for a node that restarts while the job runs.
-  const retryPolicy = { away: () => emit({ kind: 'node-away' }) };
+  const retryPolicy = {
+    away: () => emit({ kind: 'node-away' }),
+    catchingUp: (text: string) => emit({ kind: 'note', text }),
+  };
   const gateway = await remoteGateway(node, { files, signal, jobName, retryPolicy });
   if (keys === undefined && !isDevGenesis(gateway.genesis))
     throw new ClientError({ code: 'ACCOUNT_KEY_NEEDED' });

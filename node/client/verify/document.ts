@@ -22,7 +22,7 @@ type JsonFields = Readonly<Record<string, unknown>>;
 
 /** @param out - The file to which the result was written; in a chain, the result of the first job. */
 export function reportDocument(report: VerifyReport, out: string | null = null): JsonFields {
-  const { kind, verdict, code, findings, dependencies, signers } = report;
+  const { kind, verdict, code, findings, dependencies, signers, validators } = report;
   return {
     kind,
     verdict,
@@ -31,6 +31,7 @@ export function reportDocument(report: VerifyReport, out: string | null = null):
     dependencies,
     certainty: [...report.assumptions, ...report.warnings],
     signers: signers && signersDocument(signers),
+    ...(validators && { validators }),
     ...kindDocument(report, out),
   };
 }

@@ -1,6 +1,7 @@
 /** What the reader of one kind of file finds out. `report.ts` turns it into a verdict. */
 
 import type { Assurance } from '../../../protocol/receipt/job/assurance.ts';
+import type { Receipt } from '../../../protocol/receipt/job/receipt.ts';
 import type { Signers } from '../../../protocol/receipt/signers.ts';
 import type { StateTerms } from '../../../protocol/receipt/state/terms.ts';
 import type { SignedHistory } from '../../../protocol/receipt/trust/renewal.ts';
@@ -27,7 +28,12 @@ export type SignedPart = {
   /** Whether the result depends on it. */
   readonly isUsed: boolean;
   readonly signers: Signers;
-  readonly history: SignedHistory & { readonly genesis: Uint8Array };
+  readonly history: SignedHistory & Pick<Receipt, 'genesis' | 'votes'>;
+  /** For a valid job: the hash of the seats that it was drawn from, and those that agreed in each lane. */
+  readonly computed?: {
+    readonly seatSet: Uint8Array;
+    readonly agreed: readonly (readonly number[])[];
+  };
 };
 
 /** Why the result can be believed. Each bound is printed and compared with the reader's policy. */

@@ -153,12 +153,18 @@ function auditOptions(
   return { ...options, reexecute: { count: copies.reexecute.count, seed, cids } };
 }
 
-export function jobParts({ jobId, signers, receipt }: Audit): readonly SignedPart[] {
+export function jobParts({ jobId, signers, receipt, record, lanes }: Audit): readonly SignedPart[] {
   if (signers === null) return [];
   const name = jobId === null ? 'a job' : `job ${hex(jobId)}`;
   // Without an id the receipt is not valid, and its findings say so.
   const id = jobId === null ? hex(receipt!.final.stateRoot) : name;
-  return [{ name, id, isUsed: true, signers, history: receipt! }];
+  const computed = lanes && {
+    seatSet: record!.plan!.seatSetHash,
+    agreed: lanes.map(({ seats }) =>
+      seats.filter(({ verdict }) => verdict === 'agreed').map(({ seat }) => seat),
+    ),
+  };
+  return [{ name, id, isUsed: true, signers, history: receipt!, ...(computed && { computed }) }];
 }
 
 function provedJob(

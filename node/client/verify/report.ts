@@ -9,6 +9,7 @@
  * - Each dependency is shown as compared or not compared, and one that does not match is refused.
  * - What the file proves is withheld unless the verdict is `verified`.
  */
+
 import { assert, unreachable } from '../../../protocol/assert.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { jointSigners, type Signers, signerWarnings } from '../../../protocol/receipt/signers.ts';
@@ -27,6 +28,7 @@ import {
   reportFinding,
   type SignedPart,
 } from './evidence.ts';
+import { type VouchingValidators, validatorsFact, vouchingValidators } from './validators.ts';
 
 /** The fields of a report that every kind of file has. */
 export type CommonReport = {
@@ -57,6 +59,8 @@ export type CommonReport = {
   readonly findings: readonly ReportFinding[];
   /** The signers of all parts together; null if no quorum signed any. */
   readonly signers: Signers | null;
+  /** Who computed or signed it; null unless it is verified with a trust file that has names. */
+  readonly validators: VouchingValidators | null;
   /** The part with the latest epoch, for `renewTrust`; null unless verified. */
   readonly history: SignedPart['history'] | null;
 };
@@ -78,6 +82,7 @@ export function conclude<Fields extends KindFields>(
     'a verified file has an outcome, a signed part and a bound',
   );
   const signers = parts.map((part) => part.signers);
+  const validators = isVerified ? vouchingValidators(parts, trust) : null;
   const asked = verdict === 'refuted' ? [] : question;
   return {
     ...fields,
@@ -92,6 +97,7 @@ export function conclude<Fields extends KindFields>(
     facts: [
       ...asked.map((row) => (isDependency(row) ? factOf(row) : row)),
       ...(outcome?.facts ?? []),
+      ...(validators === null ? [] : [validatorsFact(validators)]),
     ],
     dependencies: asked.filter(isDependency),
     assumptions: isVerified ? [...new Set(bounds.flatMap(boundSentences))] : [],
@@ -100,6 +106,7 @@ export function conclude<Fields extends KindFields>(
     notes: evidence.notes ?? [],
     findings,
     signers: signers.length === 0 ? null : jointSigners(signers),
+    validators,
     history: isVerified ? latestPart(parts).history : null,
   };
 }

@@ -60,6 +60,9 @@ export type Renewal = {
   readonly confirmed?: { readonly epoch: number; readonly timeMs: number };
 };
 
+/** The reader's name for a validator. `key` is its public key in hexadecimal, and `url` may be empty. */
+export type AcceptedName = { readonly key: string; readonly name: string; readonly url: string };
+
 /** A network that the reader trusts, identified by the one header that the reader knows. */
 export type Checkpoint = {
   readonly kind: 'checkpoint';
@@ -69,6 +72,8 @@ export type Checkpoint = {
   readonly seats: readonly Seat[];
   readonly policy: Policy;
   readonly renewed?: Renewal;
+  /** For display only: no verdict depends on them, and a renewal does not change them. */
+  readonly names?: readonly AcceptedName[];
 };
 
 /** What an auditor trusts before reading a receipt. */
@@ -139,6 +144,7 @@ export function formatTrust({
   seats,
   policy,
   renewed,
+  names,
 }: Checkpoint): string {
   const written = {
     schema: trustSchema,
@@ -155,6 +161,7 @@ export function formatTrust({
       ...renewed,
       changes: renewed.changes.map((change) => ({ ...change, seats: hex(change.seats) })),
     },
+    names,
   };
   return `${JSON.stringify(written, null, 2)}\n`;
 }
@@ -170,6 +177,7 @@ export function parseTrust(text: string): Checkpoint {
     'file',
     ['schema', 'network', 'height', 'headerHash', 'seats', 'policy'],
     'renewed',
+    'names',
   );
   if (file.schema !== trustSchema) refuse('schema', `"${trustSchema}"`);
   const height = count(file.height, 'height', 'a count of blocks');
@@ -188,6 +196,7 @@ export function parseTrust(text: string): Checkpoint {
     seats: (seats as unknown[]).map((seat, index) => parseSeat(seat, `seats[${index}]`)),
     policy: parsePolicy(file.policy),
     ...(file.renewed === undefined ? {} : { renewed: parseRenewal(file.renewed) }),
+    ...(file.names === undefined ? {} : { names: parseNames(file.names) }),
   };
   mark('V9');
   return trust;
@@ -200,6 +209,20 @@ function parseSeat(value: unknown, at: string): Seat {
     vrfPublicKey: bytes(seat.vrfPublicKey, `${at}.vrfPublicKey`, publicKeyBytes),
     possession: bytes(seat.possession, `${at}.possession`, vrfProofBytes),
   };
+}
+
+function parseNames(value: unknown): readonly AcceptedName[] {
+  if (!Array.isArray(value)) refuse('names', 'a list');
+  const names = value.map((entry: unknown, index) => {
+    const at = `names[${index}]`;
+    const { key, name, url } = fields(entry, at, ['key', 'name', 'url']);
+    if (typeof name !== 'string' || name === '') refuse(`${at}.name`, 'a string that is not empty');
+    if (typeof url !== 'string') refuse(`${at}.url`, 'a string');
+    return { key: hex(bytes(key, `${at}.key`, publicKeyBytes)), name, url };
+  });
+  if (new Set(names.map(({ key }) => key)).size < names.length)
+    refuse('names', 'each key only once');
+  return names;
 }
 
 function parseRenewal(value: unknown): Renewal {

@@ -6,6 +6,7 @@ import type {
   NodeFailure,
   UnknownVote,
 } from '../../../node/runtime/node-interface.ts';
+import type { ChainLag } from '../../../node/runtime/stats/chain-lag.ts';
 import type { Submission } from '../../../node/storage/jobs.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { jobId } from '../../../protocol/job/job.ts';
@@ -21,6 +22,7 @@ export type NodeSetup = {
   readonly heard?: readonly number[];
   /** How far the clocks of seats are ahead, in milliseconds. Default: none are ahead. */
   readonly clocks?: readonly (readonly [seat: number, aheadMs: number])[];
+  readonly lag?: ChainLag | null;
   readonly unknownVote?: UnknownVote;
   readonly seat?: number | null;
   readonly startedAt?: number;
@@ -75,6 +77,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     label: async () => null,
     seatsHeardSince: () => new Set(options.heard ?? all),
     clocksAhead: () => new Map(options.clocks),
+    chainLag: () => options.lag ?? null,
     unknownVote: () => options.unknownVote ?? null,
     storeTrouble: () => null,
     storeRefusal: notForViews,

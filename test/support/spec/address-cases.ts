@@ -1,5 +1,7 @@
-/** Generates reproducible address records. */
+/** Generates reproducible address records and name statements. */
+
 import { signedAddressCodec } from '../../../protocol/account/address-record.ts';
+import { nameListCodec } from '../../../protocol/account/validator-name.ts';
 import { timeMsMax } from '../../../protocol/params.ts';
 import { wireType } from './wire-cases.ts';
 
@@ -16,5 +18,15 @@ export const addressTypes = [
       expiresMs: d.int(timeMsMax),
     },
     signature: d.bytes(64),
+  })),
+  wireType(nameListCodec, (d) => ({
+    names: d.many(
+      3,
+      () => ({
+        statement: { key: d.bytes(32), name: d.text(8), url: d.text(16), timeMs: d.int(timeMsMax) },
+        signature: d.bytes(64),
+      }),
+      1,
+    ),
   })),
 ];

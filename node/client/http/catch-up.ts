@@ -1,0 +1,72 @@
+/** Delays a submission while chain time catches up with the clock, so that it gets the right date. */
+import { ProtocolError } from '../../../protocol/errors.ts';
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
+import { catchUpText } from '../../api-schema/catch-up-text.ts';
+import { wait } from '../../async.ts';
+import { ClientError } from '../../program/error.ts';
+import { spanText } from '../../text.ts';
+import type { Client, Status } from './http.ts';
+import { type Retrier, retryWhileDown } from './retry.ts';
+
+const pollMs = 1_000;
+/** Number of polls between two reports, and number of polls without progress that end the wait. */
+const reportPolls = 30;
+const stuckPollsMax = 60;
+
+/**
+ * Returns the first status in which chain time is current. Only the node's clock is used.
+ * @throws ClientError NETWORK_NO_QUORUM, NETWORK_TIME_BEHIND; errors of the node; the signal's reason
+ */
+export async function awaitChainTime(
+  node: Pick<Client, 'status'>,
+  { genesis, status: first }: { readonly genesis: Genesis; readonly status: Status },
+  retrier: Retrier,
+): Promise<Status> {
+  // A development network is often resumed after days, and its dates prove nothing.
+  if (first.catchUp === undefined || isDevGenesis(genesis)) return first;
+  const { signal, catchingUp } = retrier;
+  let status = first;
+  let best = { behindMs: first.catchUp.behindMs, poll: 0 };
+  let reported = { poll: -reportPolls, hasEstimate: false };
+  for (let poll = 0; status.catchUp !== undefined || status.sync === 'stalled'; poll++) {
+    if (status.reason?.code === 'NETWORK_NO_QUORUM') throw noQuorum(status);
+    const { behindMs = best.behindMs, remainingMs = null } = status.catchUp ?? {};
+    if (behindMs < best.behindMs) best = { behindMs, poll };
+    if (poll - best.poll >= stuckPollsMax) throw new TimeBehindError(behindMs);
+    const hasEstimate = remainingMs !== null;
+    if (poll - reported.poll >= reportPolls || (hasEstimate && !reported.hasEstimate)) {
+      reported = { poll, hasEstimate };
+      catchingUp?.(`waiting to submit: ${catchUpText({ behindMs, remainingMs })}`);
+    }
+    await wait(pollMs, signal);
+    status = await retryWhileDown(() => node.status({ signal }), retrier);
+  }
+  return status;
+}
+
+class TimeBehindError extends ProtocolError<{ code: 'NETWORK_TIME_BEHIND'; behindMs: number }> {
+  constructor(behindMs: number) {
+    super(
+      { code: 'NETWORK_TIME_BEHIND', behindMs },
+      `chain time is ${spanText(behindMs)} behind the node's clock, and the gap is not closing`,
+    );
+  }
+}
+
+/** The error that lists the missing seats. */
+export function noQuorum({
+  heard,
+  quorum,
+  seats,
+}: Pick<Status, 'quorum' | 'seats'> & { readonly heard: readonly number[] }): ClientError {
+  const missing = Array.from({ length: seats }, (_, seat) => seat).filter(
+    (seat) => !heard.includes(seat),
+  );
+  return new ClientError({
+    code: 'NETWORK_NO_QUORUM',
+    heard: heard.length,
+    needed: quorum,
+    missing,
+  });
+}

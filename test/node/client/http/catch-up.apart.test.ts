@@ -1,0 +1,100 @@
+// Goal: a node reports chain time that catches up, and clients wait for it without ever hanging.
+// Method: feed the meter with blocks on a virtual clock, and give the client scripted statuses.
+import { afterEach, describe, expect, test, vi } from 'vitest';
+import { statusOf } from '../../../../node/api/status-view.ts';
+import { awaitChainTime } from '../../../../node/client/http/catch-up.ts';
+import type { Status } from '../../../../node/client/http/http.ts';
+import { type ChainLag, createLagMeter } from '../../../../node/runtime/stats/chain-lag.ts';
+import { busy } from '../../../support/ledger/steps.ts';
+import { devWorld } from '../../../support/ledger/world.ts';
+import { type NodeSetup, viewNode } from '../../../support/nodes/view-node.ts';
+
+const hourMs = 3_600_000;
+const idle = devWorld(4);
+
+function statusWith(lag: ChainLag | null, setup: Partial<NodeSetup> = {}): Status {
+  const node = viewNode({ rules: idle.rules, chain: idle.tip, lag, ...setup });
+  const nowMs = node.state().final.header.timeMs + (lag?.behindMs ?? 0);
+  return statusOf(node, { software: 'test', peers: 3, addresses: [] }, nowMs);
+}
+
+/** The lag after some blocks, which each take `eachMs` and advance chain time by `stepMs`. */
+function lagAfter(behindMs: number, blocks: number, eachMs: number, stepMs = 4_000) {
+  let nowMs = behindMs;
+  const meter = createLagMeter(0, 2_000, () => nowMs);
+  for (let block = 1; block <= blocks; block++) {
+    nowMs += eachMs;
+    meter.note(Math.min(block * stepMs, nowMs));
+  }
+  return meter.lag();
+}
+
+describe('a node', () => {
+  test.each([20, 250, 1_000])('predicts the time left with a block every %i ms', (eachMs) => {
+    const blocksLeft = Math.ceil(lagAfter(hourMs, 100, eachMs)!.remainingMs! / eachMs);
+    expect(lagAfter(hourMs, 100 + blocksLeft, eachMs)).toBeNull();
+    expect(lagAfter(hourMs, 95 + blocksLeft, eachMs)).not.toBeNull();
+  });
+
+  test('reports a late start before the first block, but not a short outage', () => {
+    expect(statusWith(lagAfter(hourMs, 0, 0)).catchUp).toEqual({
+      behindMs: hourMs,
+      remainingMs: null,
+    });
+    expect(statusWith(lagAfter(50_000, 2, 100))).not.toHaveProperty('catchUp');
+  });
+
+  test('does not mistake its own fast clock or a stalled network for catching up', () => {
+    const constant = lagAfter(hourMs, 10, 2_000, 2_000);
+    expect(statusWith(constant).catchUp).toBeUndefined();
+    const { rules, tip: chain } = busy(1).world;
+    expect(statusWith(constant, { rules, chain }).catchUp).toBeDefined();
+    const clocks = [1, 2, 3].map((seat) => [seat, -hourMs] as const);
+    expect(statusWith(constant, { rules, chain, clocks }).catchUp).toBeUndefined();
+    expect(statusWith(lagAfter(hourMs, 0, 0), { heard: [0] }).catchUp).toBeUndefined();
+  });
+});
+
+describe('a client', () => {
+  afterEach(() => void vi.useRealTimers());
+  const real: typeof idle.genesis = { ...idle.genesis, seats: idle.genesis.seats.toReversed() };
+  const current = statusWith(null);
+  const stalled = statusWith(lagAfter(hourMs, 0, 0), { heard: [0] });
+  const behind = (behindMs: number): Status => ({
+    ...current,
+    catchUp: { behindMs, remainingMs: 5_000 },
+  });
+
+  async function submit(statusAt: (poll: number) => Status, genesis = real) {
+    vi.useFakeTimers({ now: new Date('2099-01-01') });
+    let polls = 0;
+    const notes: string[] = [];
+    const waiting = awaitChainTime(
+      { status: async () => statusAt(++polls) },
+      { genesis, status: statusAt(0) },
+      { signal: new AbortController().signal, catchingUp: (text) => notes.push(text) },
+    ).catch(({ code }) => code);
+    await vi.runAllTimersAsync();
+    return { end: await waiting, polls, notes };
+  }
+
+  test('waits as long as the gap closes, and says why', async () => {
+    const { end, polls, notes } = await submit((poll) =>
+      poll < 90 ? behind(hourMs - poll * 9_000) : current,
+    );
+    expect([end, polls, notes.length]).toEqual([current, 90, 3]);
+    expect(notes[0]).toMatch(/60 min behind .*about 5 s left/);
+  });
+
+  test('does not wait for its own wrong clock, a stalled network or a development network', async () => {
+    expect(await submit(() => current)).toMatchObject({ polls: 0 });
+    expect(await submit(() => stalled)).toMatchObject({ polls: 0, end: stalled });
+    expect(await submit(() => behind(hourMs), idle.genesis)).toMatchObject({ polls: 0 });
+  });
+
+  test('fails if the gap stays, or the network loses its quorum', async () => {
+    expect(await submit(() => behind(hourMs))).toMatchObject({ end: 'NETWORK_TIME_BEHIND' });
+    const lost = await submit((poll) => (poll < 3 ? behind(hourMs) : stalled));
+    expect(lost).toMatchObject({ end: 'NETWORK_NO_QUORUM', polls: 3 });
+  });
+});
