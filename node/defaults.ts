@@ -28,3 +28,6 @@ export const defaultPorts = {
 } as const;
 
 export const defaultConfigFile = 'config.toml';
+
+/** The pause between two checks of all table pages on a node's disk. */
+export const defaultScrubIntervalMs = 24 * 3_600_000;

@@ -31,3 +31,17 @@ groups:
         expr: changes(anwansi_node_start_time_seconds[1h]) > 3
         annotations:
           summary: The node restarts again and again. Its log has the reason.
+      - alert: AnwansiPagesUnderreplicated
+        expr: anwansi_table_pages_underreplicated > 0
+        for: 30m
+        annotations:
+          summary: Table pages have too few copies. `anwansi table status` shows which holder lacks them.
+      - alert: AnwansiPagesUnavailable
+        expr: anwansi_table_pages_unavailable > 0
+        for: 10m
+        annotations:
+          summary: No reachable holder has some table pages. Start the holders, or use `anwansi table restore`.
+      - alert: AnwansiPagesDamaged
+        expr: increase(anwansi_table_pages_damaged_total[1h]) > 0
+        annotations:
+          summary: The node found damaged table pages and fetches them again. Check its disk.

@@ -157,3 +157,6 @@ export function transitionView(record: TransitionRecord): TransitionView {
     failure: outcome.kind === 'failed' ? outcome.failure : null,
   };
 }
+
+export const restoreSchema = z.object({ state: z.enum(['available', 'restored', 'lost']) });
+export type RestoreState = z.infer<typeof restoreSchema>['state'];

@@ -42,7 +42,8 @@ export function createMetrics(parts: MetricsParts): Metrics {
   const registry = new Registry();
   if (parts.process) collectDefaultMetrics({ register: registry });
   describeNode(parts, registry);
-  for (const { name, help, read } of parts.measures) {
+  countDamagedPages(parts.node, registry);
+  for (const { name, help, read } of [...pageMeasures(parts.node), ...parts.measures]) {
     const gauge: Gauge = new Gauge({
       name,
       help,
@@ -121,6 +122,43 @@ function describeNode({ node, software, peers }: MetricsParts, registry: Registr
         if (state === 'ordered' || state === 'running') counts[state]++;
       }
       for (const [state, count] of Object.entries(counts)) jobs.set({ state }, count);
+    },
+  });
+}
+
+function pageMeasures({ tables }: AnwansiNode): readonly Measure[] {
+  return [
+    {
+      name: 'anwansi_table_pages_underreplicated',
+      help: 'Table pages that at least one holder lacks or does not answer for.',
+      read: () => tables.health().underreplicated,
+    },
+    {
+      name: 'anwansi_table_pages_unavailable',
+      help: 'Table pages that no reachable holder has.',
+      read: () => tables.health().unavailable,
+    },
+    {
+      name: 'anwansi_table_pages_handing_over',
+      help: 'Table pages that this node keeps until their holders have them.',
+      read: () => tables.health().handingOver,
+    },
+    {
+      name: 'anwansi_table_scrub_timestamp_seconds',
+      help: 'End of the last complete check of the pages on this disk; 0 if none since the start.',
+      read: () => tables.health().scrubbedMs / 1000,
+    },
+  ];
+}
+
+function countDamagedPages({ tables }: AnwansiNode, registry: Registry): void {
+  const damaged: Counter = new Counter({
+    name: 'anwansi_table_pages_damaged_total',
+    help: 'Table pages that were found damaged or missing on this disk.',
+    registers: [registry],
+    collect: () => {
+      damaged.reset();
+      damaged.inc(tables.health().damaged);
     },
   });
 }

@@ -28,6 +28,7 @@ import {
   type TransitionView,
   transitionView,
 } from '../api-schema/table-views.ts';
+import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
@@ -42,6 +43,7 @@ export function tableRoutes(parts: ApiParts): readonly Route[] {
     ...transitionRoutes(parts, reader),
     rowRoute(parts, reader),
     ...versionRoutes(parts, reader),
+    ...restoreRoutes(parts, reader),
   ];
 }
 
@@ -225,5 +227,38 @@ function versionRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
       const page = pages[params.index] ?? unknown(`no page ${params.index}`);
       return bytesResponse(await reader.page(unhex(params.address)!, page, signal), bytesType);
     }),
+  ];
+}
+
+/** Maximum concurrent restore requests. Each buffers its whole body. */
+const restoreCountMax = { lists: 2, pages: 16 };
+
+function restoreRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
+  const listSlots = places(restoreCountMax.lists, 'uploads of lists');
+  const pageSlots = places(restoreCountMax.pages, 'uploads of pages');
+  const versionAt = ({ address, version }: ParamsOf<typeof routes.restoreTableList>) => {
+    const { store, table, head } = tableAt(node, address);
+    if (head.isDeleted) unknown(`no table at ${address}: it was deleted`);
+    const root = rootOfVersion(store, table, head, version) ?? unknown(`no version ${version}`);
+    return { table, root };
+  };
+  return [
+    route(routes.restoreTableList, ({ params, body, request: { signal } }) =>
+      listSlots(async () => {
+        const { table, root } = versionAt(params);
+        const offered = { cid: root, prefix: null, bytes: await body() };
+        return json({ state: await node.tables.offer(table, offered, signal) });
+      }),
+    ),
+    route(routes.restoreTablePage, ({ params, body, request: { signal } }) =>
+      pageSlots(async () => {
+        const bytes = await body();
+        const { table, root } = versionAt(params);
+        const { pages } = await reader.list(table, root, signal);
+        const { cid, prefix, rows } = pages[params.index] ?? unknown(`no page ${params.index}`);
+        if (rows === 0) return json({ state: 'available' });
+        return json({ state: await node.tables.offer(table, { cid, prefix, bytes }, signal) });
+      }),
+    ),
   ];
 }

@@ -9,7 +9,7 @@ import {
   isValidatorUrl,
   validatorNameLengthMax,
 } from '../../protocol/account/validator-name.ts';
-import { defaultHost, defaultPorts } from '../defaults.ts';
+import { defaultHost, defaultPorts, defaultScrubIntervalMs } from '../defaults.ts';
 import { readBounded } from '../files.ts';
 import { type StoreSettings, seatStoresSchema } from '../object-store/allowed.ts';
 import { savedText } from '../saved-text.ts';
@@ -134,6 +134,14 @@ export const configSchema = z.strictObject({
       .max(Number.MAX_SAFE_INTEGER)
       .default(16 * 1024 * 1024 * 1024)
       .describe('Disk space for programs, items and results, in bytes.'),
+  }),
+  tables: z.strictObject({
+    scrub_interval_seconds: z
+      .int()
+      .min(1)
+      .max(14 * 24 * 3_600)
+      .default(defaultScrubIntervalMs / 1_000)
+      .describe('Pause between two checks of all table pages on this disk, in seconds.'),
   }),
   fleet: z.strictObject({
     url: fleetUrl.optional().describe('NATS server of a fleet of workers, as tls://HOST:PORT.'),

@@ -62,6 +62,8 @@ export type NodeOptions = {
   /** The node's data directory. */
   readonly directory: string;
   readonly blobQuotaBytes: number;
+  /** The pause between two checks of all table pages on the disk. */
+  readonly scrubIntervalMs?: number;
   /** Set if the node's whole network runs in one process, with one client and one executor. */
   readonly embedded?: EmbeddedSeat | undefined;
   readonly fault?: FaultName | null;
@@ -172,6 +174,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
   const tables = await openTables({
     directory: join(directory, 'tables'),
     retiredBytesMax: quotaBytes * retiredShare,
+    scrubIntervalMs: options.scrubIntervalMs,
     rules,
     keys,
     network,

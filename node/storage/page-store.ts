@@ -26,8 +26,6 @@ import {
 
 /** Milliseconds for which a replaced version, and the refusals of a transition, stay readable. */
 export const retiredMs = 24 * 3_600_000;
-/** Epochs for which a former holder keeps the pages that are still in the table. */
-const handoverEpochCount = 2;
 /** The size of a full page file. A start verifies one file, and a collection copies one at a time. */
 const pageFileBytes = 32 * 1024 * 1024;
 
@@ -72,11 +70,15 @@ export type TableShelf = {
   ) => Promise<void>;
   /** Durably marks the given pages as held, if they are stored. Returns whether all of them are. */
   readonly hold: (table: Uint8Array, names: Iterable<Hex>) => Promise<boolean>;
+  /** The held pages. `leftEpoch` is set for those that belong to other seats. */
+  readonly held: (table: Uint8Array) => readonly Readonly<Pick<Lease, 'name' | 'leftEpoch'>>[];
   /**
-   * Removes reasons that no longer apply. Pages that were held are kept for another day. Returns whether
-   * pages are being handed over, in which case a later epoch will release them.
+   * Removes reasons that no longer apply. Replaced pages are kept for another day. Pages that now belong
+   * to other seats stay held until `release`.
    */
-  readonly settle: (table: Uint8Array, needs: TableNeeds) => Promise<boolean>;
+  readonly settle: (table: Uint8Array, needs: TableNeeds) => Promise<void>;
+  /** Stops holding those of the given pages that belong to other seats. They are kept for another day. */
+  readonly release: (table: Uint8Array, names: readonly Hex[], timeMs: number) => Promise<void>;
   /** Removes all data of a table. */
   readonly drop: (table: Uint8Array) => Promise<void>;
   /** Removes expired leases and the oldest retired ones beyond their limit, and frees disk space. */
@@ -92,7 +94,7 @@ export type TableShelfOptions = {
   readonly blobs: Pick<Blobs, 'claim' | 'release'>;
   /** Size limit for all data that is only kept until an expiry time. */
   readonly retiredBytesMax: number;
-  /** Called when a table has lost a page. */
+  /** Called for each page that a table has lost. */
   readonly damaged: (table: Uint8Array) => void;
 };
 
@@ -157,19 +159,26 @@ export async function openTableShelf(
       }),
     settle: (table, needs) =>
       inTurn(async () => {
-        let isHandingOver = false;
         const changed: Lease[] = [];
         const ended: Lease[] = [];
         for (const lease of leasesOf(table)?.active ?? []) {
           const next = settledLease(lease, needs);
-          isHandingOver ||= next.leftEpoch !== null;
           if (!next.isHeld && next.runMs === null && next.untilMs <= needs.timeMs)
             ended.push(lease);
           else if (next !== lease) changed.push(next);
         }
         await leases.write(changed);
         await remove(ended);
-        return isHandingOver;
+      }),
+    held: (table) =>
+      [...(leasesOf(table)?.active ?? [])].filter(({ isPage, isHeld }) => isPage && isHeld),
+    release: (table, names, timeMs) =>
+      inTurn(() => {
+        const all = leasesOf(table)?.all;
+        const leaving = names
+          .flatMap((name) => all?.get(name) ?? [])
+          .filter(({ leftEpoch }) => leftEpoch !== null);
+        return leases.write(leaving.map((lease) => releasedLease(lease, timeMs)));
       }),
     drop: (table) => inTurn(() => remove([...(leasesOf(table)?.all.values() ?? [])])),
     expire: (timeMs) =>
@@ -225,7 +234,7 @@ async function openPageDisk(options: TableShelfOptions, fileBytes: number) {
       while (!isClosed) {
         const lost = await inTurn(() => collectFile(disk));
         if (lost === null) return;
-        for (const table of new Set(lost.map(({ table }) => table))) options.damaged(unhex(table)!);
+        for (const { table } of lost) options.damaged(unhex(table)!);
       }
     } finally {
       isCollecting = false;
@@ -281,8 +290,10 @@ function settledLease(before: Lease, { versions, runMs, epoch, timeMs }: TableNe
   const lease = before.runMs !== null && before.runMs < runMs ? { ...before, runMs: null } : before;
   if (!lease.isHeld || versions === null || versions.own.has(lease.name)) return lease;
   mark('B25');
-  const released = { ...lease, isHeld: false, leftEpoch: null, untilMs: timeMs + retiredMs };
-  if (!versions.all.has(lease.name)) return released;
-  if (lease.leftEpoch === null) return { ...lease, leftEpoch: epoch };
-  return epoch < lease.leftEpoch + handoverEpochCount ? lease : released;
+  if (!versions.all.has(lease.name)) return releasedLease(lease, timeMs);
+  return lease.leftEpoch === null ? { ...lease, leftEpoch: epoch } : lease;
+}
+
+function releasedLease(lease: Lease, timeMs: number): Lease {
+  return { ...lease, isHeld: false, leftEpoch: null, untilMs: timeMs + retiredMs };
 }

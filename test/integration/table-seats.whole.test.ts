@@ -10,6 +10,7 @@ import { wait } from '../../node/async.ts';
 import { loadProgram } from '../../node/authoring/load-program.ts';
 import { nativeKeys } from '../../node/crypto.ts';
 import type { Executor } from '../../node/interfaces.ts';
+import { requestedPageCount } from '../../node/network/page-requests.ts';
 import { driveTable, TableBlobs } from '../../node/program/local-table.ts';
 import { type AnwansiNode, type NodeOptions, startNode } from '../../node/runtime/node.ts';
 import { concatBytes, hex, utf8 } from '../../protocol/bytes.ts';
@@ -299,7 +300,7 @@ test.each([
 );
 
 test(
-  'when a seat leaves, others take over its pages and it keeps them for two epochs',
+  'when a seat leaves, it keeps its pages until all their new holders have them',
   async () => {
     const leaver = nativeKeys(devSeatSeed(4));
     const { accounts: funded } = devGenesis({
@@ -312,7 +313,16 @@ test(
       epochMs: 3_000,
       accounts: [{ key: leaver.publicKey, tokens: 1_000_000n }, ...funded],
     });
-    await start(range(5));
+    let isServing = true;
+    const counting = (options: NodeOptions): NodeOptions => {
+      const { network } = options;
+      const request: typeof network.request = (peer, protocol, body, signal) =>
+        !isServing && protocol === 'blob' && requestedPageCount(body) > 0
+          ? Promise.reject(new Error('no pages'))
+          : network.request(peer, protocol, body, signal);
+      return { ...options, network: { ...network, request }, scrubIntervalMs: 500 };
+    };
+    await start(range(5), counting);
     const node = nodes[0]!;
     const table = await createTableAt(node, 'bank', bank);
     const many = accountsBatch(5 * rows);
@@ -326,15 +336,20 @@ test(
     // Control: while the seat is still active, the others do not hold its share.
     expect(heldBy(range(4))).toBeLessThan(3 * bytes);
 
+    const share = heldBy([4]);
+    isServing = false;
     const leave = signedTransfer(leaver, leaver.publicKey, node.state().final, {
       ...{ price: 1n, priceMax: 10_000n, actions: [{ kind: 'leave', key: leaver.publicKey }] },
     });
     expect(node.submitTransaction(leave).verdict).toBe('accept');
     await until('it has left', () => nodes[4]!.seat === null);
     const { epoch } = nodes[4]!.rules;
+    await until('three epochs have passed', () => nodes[4]!.rules.epoch >= epoch + 3);
+    expect(heldBy([4])).toBe(share);
+    expect(nodes[4]!.tables.health().handingOver).toBeGreaterThan(0);
+    isServing = true;
     await until('the others have its share', () => heldBy(range(4)) === 3 * bytes);
     await until('it has let go', () => heldBy([4]) === 0);
-    expect(nodes[4]!.rules.epoch).toBeGreaterThanOrEqual(epoch + 2);
     await stop(4);
     const record = await applyAt(node, table, { batch: transfers });
     expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));

@@ -2,8 +2,11 @@
 import { z } from '@hono/zod-openapi';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
-import { pageOf } from '../schemas.ts';
+import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
+import { pageLimits } from '../../../protocol/table/page.ts';
+import { bytesType, pageOf } from '../schemas.ts';
 import {
+  restoreSchema,
   tableHoldingSchema,
   tablePageSchema,
   tableRowSchema,
@@ -31,6 +34,11 @@ const ofVersion = z.strictObject({ address: hex32, version: number });
 function isKey(key: string): boolean {
   return key !== '' && key.isWellFormed() && utf8(key).length <= rowKeyBytesMax;
 }
+
+const restoreAnswers = jsonAnswer(
+  '`available` if a node still has it; otherwise `restored` if the body matches its id, or `lost`.',
+  restoreSchema,
+);
 
 export const tableDeclarations = {
   tables: {
@@ -138,5 +146,23 @@ export const tableDeclarations = {
     params: ofVersion.extend({ index: number }),
     answers: { 200: { description: 'Lines of `[key, value]`.', content: bytesContent } },
     problems: [404, 503],
+  },
+  restoreTableList: {
+    method: 'post',
+    path: '/v1/tables/{address}/versions/{version}/list/restore',
+    summary: 'Restore the list of pages if it is lost; an empty body only checks',
+    params: ofVersion,
+    body: { types: [bytesType], bytesMax: listBlobBytesMax },
+    answers: restoreAnswers,
+    problems: [404, 429, 507],
+  },
+  restoreTablePage: {
+    method: 'post',
+    path: '/v1/tables/{address}/versions/{version}/pages/{index}/restore',
+    summary: 'Restore a page if it is lost; an empty body only checks',
+    params: ofVersion.extend({ index: number }),
+    body: { types: [bytesType], bytesMax: pageLimits.bytes },
+    answers: restoreAnswers,
+    problems: [404, 429, 503, 507],
   },
 } as const satisfies RouteDeclarations;

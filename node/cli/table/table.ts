@@ -35,6 +35,7 @@ import {
   withTables,
 } from './open.ts';
 import { tableLines, tableReadCommands } from './read.ts';
+import { restore } from './restore.ts';
 
 /** Limits how many refusals are printed. */
 const shownCountMax = 5;
@@ -331,4 +332,4 @@ const remove = defineCommand({
     }),
 });
 
-export const tableCommands = [create, apply, ...tableReadCommands, configure, cancel, remove];
+export const tableCommands = [create, apply, ...tableReadCommands, restore, configure, cancel, remove];

@@ -44,6 +44,7 @@ import { quoted, TableError } from './error.ts';
 import type { BatchTicket } from './follow.ts';
 import { pagesOf } from './pages.ts';
 import { provedRecord, provedRow, provedVersion } from './read.ts';
+import { type RestoredTable, restoreTable } from './restore.ts';
 import { liveTable, ofKnownTable, orderChange, type TableSession } from './session.ts';
 
 export { TableError };
@@ -121,6 +122,8 @@ export type TableAccount = {
   readonly log: (table: string, page?: PageOptions) => Promise<Page<TransitionView>>;
   readonly status: (table: string) => Promise<TableView>;
   readonly holdings: (table: string) => Promise<readonly TableHoldingView[]>;
+  /** Restores lost pages from exported rows. Rejects with TABLE_PAGES_LOST if any page stays lost. */
+  readonly restore: (table: string, rows: Streamed<TableRow>) => Promise<RestoredTable>;
   /** Lists the tables of one owner, or all tables. */
   readonly list: (owner?: Uint8Array, page?: PageOptions) => Promise<Page<TableView>>;
   /** Omitted settings keep their values. */
@@ -176,6 +179,7 @@ export async function openTables(options: TablesOptions): Promise<TableAccount> 
     log: (table, page) => ofKnownTable(ask.transitions(address(table), page)),
     status: (table) => liveTable(session, address(table)),
     holdings: (table) => ofKnownTable(ask.holdings(address(table))),
+    restore: (table, rows) => restoreTable(session, address(table), rows),
     list: (owner, page) => ask.tables(page, owner && hex(owner)),
     configure: async (name, requested) => {
       const table = address(name);

@@ -24,7 +24,7 @@ import { bucketOf } from '../../../protocol/table/holders.ts';
 import { emptyTableList } from '../../../protocol/table/page.ts';
 import type { TableSize } from '../../../protocol/table/round-formats.ts';
 import { leaseName } from '../../storage/page-leases.ts';
-import type { TableNeeds, TableShelf } from '../../storage/page-store.ts';
+import type { TableShelf } from '../../storage/page-store.ts';
 import { scheduleTables } from './schedule.ts';
 import type { ListedPage, PageListing, TableSupply } from './supply.ts';
 
@@ -52,8 +52,6 @@ export type TableHolder = {
   readonly look: (table: Uint8Array) => void;
   /** Like `look`, but assumes that some of the table's stored data may be lost. */
   readonly doubt: (table: Uint8Array) => void;
-  /** Rechecks the tables for which this seat still holds pages that were reassigned to other seats. */
-  readonly lookAtHandovers: () => void;
   /** Call after each final block to resend any `stored` transaction that was lost. */
   readonly tick: () => void;
   readonly stop: () => Promise<void>;
@@ -189,11 +187,6 @@ export function startHolder(parts: HolderParts): TableHolder {
   const confirmations = startConfirmations(parts);
   /** For each table, the epoch and roots that were last settled. */
   const settled = new Map<Hex, string>();
-  const handovers = new Set<Hex>();
-  const settle = async (table: Uint8Array, needs: TableNeeds): Promise<void> => {
-    if (await shelf.settle(table, needs)) handovers.add(hex(table));
-    else handovers.delete(hex(table));
-  };
 
   /** Returns false if data is still missing that a later attempt may obtain. */
   const reconcile = async (name: Hex): Promise<boolean> => {
@@ -206,7 +199,6 @@ export function startHolder(parts: HolderParts): TableHolder {
     if (head === null) return true;
     if (head.isDeleted) {
       settled.delete(name);
-      handovers.delete(name);
       await shelf.drop(table);
       return true;
     }
@@ -224,7 +216,7 @@ export function startHolder(parts: HolderParts): TableHolder {
     const own = new Set<Hex>();
     const all = new Set<Hex>();
     if (settled.get(name) === state || isNeedless) {
-      await settle(table, { ...needs, versions: isNeedless ? { own, all } : null });
+      await shelf.settle(table, { ...needs, versions: isNeedless ? { own, all } : null });
       return true;
     }
     settled.delete(name);
@@ -243,9 +235,9 @@ export function startHolder(parts: HolderParts): TableHolder {
       if (size === next && held.isWhole && isSeat)
         confirmations.add(name, size.root, rules.seatSet);
     }
-    await settle(table, { ...needs, versions: isKnown ? { own, all } : null });
-    // A former seat has pinned the list again. The next epoch releases it once its pages are gone.
-    if (!isSeat) handovers.add(name);
+    await shelf.settle(table, { ...needs, versions: isKnown ? { own, all } : null });
+    // A former seat has pinned the list again. If its pages are gone, the retry releases the list.
+    if (!isSeat && shelf.bytes(table).held === 0) return false;
     if (isWhole) settled.set(name, state);
     return isWhole;
   };
@@ -267,7 +259,6 @@ export function startHolder(parts: HolderParts): TableHolder {
         work.add(hex(table));
       });
     },
-    lookAtHandovers: () => handovers.forEach(work.add),
     tick: confirmations.repeat,
     stop: async () => {
       stopped.abort();

@@ -8,39 +8,39 @@
  * - `supply.ts` gets pages and lists for both of these and for readers, through
  *   `../../network/page-fetch.ts`.
  * - `../../storage/page-store.ts` stores the pages and tracks why each is kept.
+ * - `maintenance.ts` scrubs the held pages, and counts their copies through `copies.ts`.
+ * - `restore.ts` accepts lost pages from clients.
  * - `catalog.ts` lists the tables of the final state.
  *
  * This file connects them, and pins table programs and queued batches.
  */
-import { randomInt } from 'node:crypto';
 import { type Hex, hex, sameBytes } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { LedgerRules } from '../../../protocol/ledger/chain.ts';
-import { tableHolders } from '../../../protocol/ledger/tables/storing.ts';
 import { blobCid, cidCodec, isCid } from '../../../protocol/merkle/blob.ts';
 import { rawCodec } from '../../../protocol/merkle/cid.ts';
+import type { RestoreState } from '../../api-schema/table-views.ts';
+import { defaultScrubIntervalMs } from '../../defaults.ts';
+import { type AskSeat, surveyCopies } from './copies.ts';
+import { type MaintenanceParts, type PageMaintenance, startMaintenance } from './maintenance.ts';
+import { type OfferedPage, restorePage } from './restore.ts';
 import type { Network } from '../../interfaces.ts';
 import { pageFetcher } from '../../network/page-fetch.ts';
 import {
   answerTableRequest,
-  askedPageCountMax,
-  encodePageRequest,
-  readPageAnswer,
 } from '../../network/page-requests.ts';
-import { peerKeys, seatProof } from '../../network/seat-peers.ts';
+import { type PeerKeys, peerKeys, seatProof } from '../../network/seat-peers.ts';
 import { openTableShelf } from '../../storage/page-store.ts';
 import type { Driver } from '../driver.ts';
 import type { KeptPrograms } from '../machines/programs.ts';
 import { createTableIndex, type ListedTable, type TableIndex } from './catalog.ts';
-import { type FinalView, shareOf, startHolder } from './holder.ts';
+import { type FinalView, startHolder } from './holder.ts';
 import type { TableLaneParts } from './lane.ts';
 import { type TableSupplyParts, tableSupply } from './supply.ts';
 
 /** Timeouts in milliseconds: for peers to supply a reader's page, and for a seat to list its pages. */
 const readTimeoutMs = 1_000;
 const holdingMsMax = 5_000;
-/** Number of pages that a seat must send as a sample of those it claims to have. */
-const sampleCount = 4;
 
 export type WantedTableBlob = {
   readonly cid: Uint8Array;
@@ -76,6 +76,14 @@ export type NodeTables = {
     table: Uint8Array,
     signal: AbortSignal,
   ) => Promise<readonly TableHolding[] | null>;
+  /** Stores a page or list of an existing table if it is lost and the bytes match its id. */
+  readonly offer: (
+    table: Uint8Array,
+    page: OfferedPage,
+    signal: AbortSignal,
+  ) => Promise<RestoreState>;
+  /** `damaged` counts the pages that were found damaged or missing on disk since the start. */
+  readonly health: () => ReturnType<PageMaintenance['report']> & { readonly damaged: number };
   /** Bytes of a table's pages on this node: those it stores as a holder, and the total. */
   readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
 };
@@ -99,6 +107,7 @@ export type TableKeeping = {
 export type TableKeepingParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & {
   readonly directory: string;
   readonly retiredBytesMax: number;
+  readonly scrubIntervalMs?: number | undefined;
   /** The genesis rules. */
   readonly rules: LedgerRules;
   readonly keys: SeatKeys | null;
@@ -111,7 +120,16 @@ const emptyPageCid = blobCid(new Uint8Array(0));
 
 export async function openTables(parts: TableKeepingParts): Promise<TableKeeping> {
   const { network, keys, failed } = parts;
-  const shelf = await openTableShelf({ ...parts, damaged: (table) => holder.doubt(table) });
+  const stopped = new AbortController();
+  let damaged = 0;
+  let maintenance: PageMaintenance;
+  const shelf = await openTableShelf({
+    ...parts,
+    damaged: (table) => {
+      damaged++;
+      holder.doubt(table);
+    },
+  });
   const index = createTableIndex();
   let driver: Pick<Driver, 'state' | 'take'>;
   let final: FinalView;
@@ -124,12 +142,9 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     fetchPages: pageFetcher(network, keysOf),
     rules: () => final.rules,
   });
+  const shared = { shelf, supply, index, keys, failed, blobs: parts.blobs, final: () => final };
   const holder = startHolder({
-    shelf,
-    supply,
-    keys,
-    failed,
-    final: () => final,
+    ...shared,
     submit: (signed) => void driver.take({ kind: 'submitted-transaction', signed }),
     isWaiting: (id) => driver.state().pool.transactions.own.has(id),
   });
@@ -153,33 +168,11 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     }
     return prefix === null ? supply.blob(cid, bytesMax, limits) : null;
   };
-  const holdings: NodeTables['holdings'] = async (table, signal) => {
-    const { rules } = final;
-    const head = index.store().head(table).get();
-    const listing =
-      head && (await supply.list(head.root, { signal, fetchTimeoutMs: readTimeoutMs }));
-    if (head === null || listing === null) return null;
-    const peers = new Map([...(await keysOf(holdingMsMax))].map(([peer, key]) => [key, peer]));
-    const holders = tableHolders(head, rules);
-    return Promise.all(
-      rules.seats.map(async ({ publicKey }, seat) => {
-        const cids = shareOf(table, holders, seat, listing.pages).map(({ cid }) => cid);
-        const peer = peers.get(hex(publicKey));
-        const ask = (body: Uint8Array): Promise<Uint8Array> =>
-          peer === undefined
-            ? answer(body)
-            : network.request(
-                peer,
-                'blob',
-                body,
-                AbortSignal.any([signal, AbortSignal.timeout(holdingMsMax)]),
-              );
-        const isHere =
-          peer !== undefined || (keys !== null && sameBytes(publicKey, keys.publicKey));
-        const held = isHere ? await countHeld(table, cids, ask).catch(() => null) : null;
-        return { seat, due: cids.length, held };
-      }),
-    );
+  const offer: NodeTables['offer'] = async (table, page, signal) => {
+    const { adversary } = index.store().head(table).get()!;
+    const state = await restorePage(shared, { table, adversary }, page, signal);
+    if (state === 'restored') holder.doubt(table);
+    return state;
   };
   const answer: TableKeeping['answer'] = (body) =>
     answerTableRequest(
@@ -187,9 +180,18 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       () => (proof ??= seatProof(parts.rules.network, network.self, keys)),
       body,
     );
+  const seats = seatRequests(parts, keysOf, answer);
 
   return {
-    face: { list: index.list, addresses: index.addresses, read, holdings, bytes: shelf.bytes },
+    face: {
+      list: index.list,
+      addresses: index.addresses,
+      read,
+      holdings: (table, signal) => holdingsOf(shared, seats, table, signal),
+      offer,
+      health: () => ({ ...maintenance.report(), damaged }),
+      bytes: shelf.bytes,
+    },
     lane: { shelf, supply, wrote: holder.look, running: new Map() },
     noteKey: index.noteKey,
     restore: (chain) => {
@@ -202,6 +204,11 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       final = { chain: final.chain, rules: driver.state().rules.ledger };
       restored.forEach(holder.look);
       restored = [];
+      const { signal } = stopped;
+      maintenance = startMaintenance(
+        { ...shared, signal, ask: seats.asker(signal), released: holder.look },
+        parts.scrubIntervalMs ?? defaultScrubIntervalMs,
+      );
     },
     follow: (next) => {
       const before = final;
@@ -213,12 +220,14 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       }
       if (!sameBytes(next.rules.seatSet, before.rules.seatSet))
         for (const { address } of index.list()) holder.look(address);
-      else if (next.rules.epoch !== before.rules.epoch) holder.lookAtHandovers();
       holder.tick();
       shelf.expire(next.chain.header.timeMs).catch(failed);
     },
     answer,
-    stop: holder.stop,
+    stop: async () => {
+      stopped.abort();
+      await Promise.all([holder.stop(), maintenance?.stopped]);
+    },
     close: shelf.close,
   };
 }
@@ -248,20 +257,56 @@ function inputPinner(
   };
 }
 
-/** Counts how many of the given pages a seat has. @throws if the seat does not answer */
-async function countHeld(
+type SeatRequests = {
+  /** The peer id of each connected seat, including our own, by its key. */
+  readonly peers: () => Promise<ReadonlyMap<Hex | null, string>>;
+  readonly asker: (signal: AbortSignal) => AskSeat;
+};
+
+function seatRequests(
+  { network, keys }: TableKeepingParts,
+  keysOf: PeerKeys,
+  answer: TableKeeping['answer'],
+): SeatRequests {
+  const peers: SeatRequests['peers'] = async () => {
+    const found = new Map([...(await keysOf(holdingMsMax))].map(([peer, key]) => [key, peer]));
+    return keys === null ? found : found.set(hex(keys.publicKey), network.self);
+  };
+  return {
+    peers,
+    asker: (signal) => async (key, body) => {
+      const peer = (await peers()).get(key);
+      if (peer === undefined) return null;
+      const either = AbortSignal.any([signal, AbortSignal.timeout(holdingMsMax)]);
+      const sent =
+        peer === network.self ? answer(body) : network.request(peer, 'blob', body, either);
+      return sent.catch(() => null);
+    },
+  };
+}
+
+async function holdingsOf(
+  { index, supply, final }: Pick<MaintenanceParts, 'index' | 'supply' | 'final'>,
+  seats: SeatRequests,
   table: Uint8Array,
-  cids: readonly Uint8Array[],
-  ask: (body: Uint8Array) => Promise<Uint8Array>,
-): Promise<number> {
-  const claimed: Uint8Array[] = [];
-  for (let at = 0; at < cids.length; at += askedPageCountMax.presence) {
-    const asked = cids.slice(at, at + askedPageCountMax.presence);
-    const has = await ask(encodePageRequest('presence', table, asked));
-    claimed.push(...asked.filter((_, place) => has[place] === 1));
-  }
-  if (claimed.length === 0) return 0;
-  const sample = Array.from({ length: sampleCount }, () => claimed[randomInt(claimed.length)]!);
-  const sent = readPageAnswer(sample, await ask(encodePageRequest('pages', table, sample)));
-  return sent === null || sent.includes(null) ? 0 : claimed.length;
+  signal: AbortSignal,
+): Promise<readonly TableHolding[] | null> {
+  const { rules } = final();
+  const head = index.store().head(table).get();
+  const listing = head && (await supply.list(head.root, { signal, fetchTimeoutMs: readTimeoutMs }));
+  if (head === null || listing === null) return null;
+  const peers = await seats.peers();
+  const copies = await surveyCopies({
+    table,
+    adversary: head.adversary,
+    pages: listing.pages,
+    rules,
+    ask: seats.asker(signal),
+    isSampled: true,
+  });
+  return copies.map(({ due, held }, seat) => ({
+    seat,
+    due: due.length,
+    held: held !== null && peers.has(hex(rules.seats[seat]!.publicKey)) ? held.length : null,
+  }));
 }

@@ -57,6 +57,8 @@ test('a page is kept for its run, its holder, the handover or a day, and no long
   expect(await shelf.hold(table, names(a, b))).toBe(true);
   await shelf.settle(table, needs);
   expect(await kept()).toBe('abc');
+  await shelf.release(table, [...names(a, b)], needs.timeMs);
+  expect(shelf.held(table)).toHaveLength(2);
   await shelf.settle(table, { ...needs, runMs: 6, versions: null });
   expect(await kept()).toBe('ab');
   expect(await shelf.hold(table, names(a, c))).toBe(false);
@@ -69,8 +71,9 @@ test('a page is kept for its run, its holder, the handover or a day, and no long
   expect(await kept()).toBe('ab');
   await shelf.expire(10 + retiredMs);
   expect(await kept()).toBe('b');
-  await shelf.settle(table, { ...needs, epoch: 4, versions });
-  // The page is kept for now, because epochs can be too short for the new holders to fetch it.
+  await shelf.settle(table, { ...needs, epoch: 400, versions });
+  expect(shelf.held(table)).toMatchObject([{ name: hex(b.cid), leftEpoch: 2 }]);
+  await shelf.release(table, [hex(b.cid)], needs.timeMs);
   expect([await kept(), shelf.bytes(table).held]).toEqual(['b', 0]);
   await shelf.expire(needs.timeMs + retiredMs);
   expect(await kept()).toBe('');
