@@ -31,3 +31,6 @@ export const defaultConfigFile = 'config.toml';
 
 /** The pause between two checks of all table pages on a node's disk. */
 export const defaultScrubIntervalMs = 24 * 3_600_000;
+
+/** The lowest memory cap of a peer: the pieces of a blob must fit in its share for pending writes. */
+export const peerMemoryBytesMin = 2 ** 25;

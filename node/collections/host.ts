@@ -103,12 +103,13 @@ export function lastingDialer(url: string, warn: (problem: string) => void): Dia
 export async function serveStore(
   store: PeerStore,
   options: PeerServerOptions &
+    Pick<PeerOptions, 'memoryMax'> &
     Required<Pick<PeerOptions, 'warn'>> & {
       readonly peers: readonly string[];
       readonly gossip?: readonly string[];
     },
 ): Promise<PeerServer> {
-  const peer = openNodePeer({ store, warn: options.warn });
+  const peer = openNodePeer({ store, warn: options.warn, memoryMax: options.memoryMax });
   const openAll = async (): Promise<void> => {
     for (const definition of await peer.definitions()) openDefined(peer, definition);
   };
@@ -137,6 +138,7 @@ export const collectionsServer: ServerStart = async ({ config: { collections }, 
   const { token_file: file } = collections;
   const { url, close } = await serveStore(storeOfDataDirectory(paths), {
     ...collections,
+    memoryMax: collections.memory_max_bytes,
     token: file === undefined ? undefined : await readTokenFile(file),
     warn: (reason) => log.warn({ module: 'collections', reason }, 'replication has a problem'),
   });

@@ -2,10 +2,8 @@
 import type { CollectionScope, EntryDraft } from '../../protocol/collections/collection.ts';
 import { type EntryBody, heapBytesOf, weightOf } from '../../protocol/collections/entry.ts';
 import { CollectionError } from '../../protocol/collections/error.ts';
+import { peerMemoryBytesMin } from '../defaults.ts';
 import type { PeerStore } from './store.ts';
-
-/** The pieces of a blob that are written together must fit in the share for pending writes. */
-const memoryBytesMin = 2 ** 25;
 
 const heapBytesOfWrite = ({ key, bytes = 0 }: EntryDraft): number =>
   heapBytesOf(1, key.length + bytes);
@@ -25,7 +23,7 @@ export class MemoryCap {
   #waitingBytes = 0;
 
   constructor(bytesMax: number = Infinity) {
-    if (!(bytesMax >= memoryBytesMin))
+    if (!(bytesMax >= peerMemoryBytesMin))
       throw new CollectionError('COLLECTION_DEFINITION', 'memoryMax is at least 32 MiB, in bytes');
     this.#bytesMax = bytesMax;
     this.unsentBytesMax = bytesMax / 8;

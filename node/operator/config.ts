@@ -9,7 +9,7 @@ import {
   isValidatorUrl,
   validatorNameLengthMax,
 } from '../../protocol/account/validator-name.ts';
-import { defaultHost, defaultPorts, defaultScrubIntervalMs } from '../defaults.ts';
+import { defaultHost, defaultPorts, defaultScrubIntervalMs, peerMemoryBytesMin } from '../defaults.ts';
 import { readBounded } from '../files.ts';
 import { type StoreSettings, seatStoresSchema } from '../object-store/allowed.ts';
 import { savedText } from '../saved-text.ts';
@@ -126,6 +126,11 @@ export const configSchema = z.strictObject({
       .max(1_024)
       .default([])
       .describe('URLs of servers, with a random one of which it exchanges entries each second.'),
+    memory_max_bytes: z
+      .int()
+      .min(peerMemoryBytesMin)
+      .optional()
+      .describe('Memory cap for replicating collections, in bytes.'),
   }),
   blobs: z.strictObject({
     quota_bytes: z

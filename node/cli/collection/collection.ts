@@ -10,7 +10,7 @@ import { readTokenFile } from '../../api/token-file.ts';
 import { fired } from '../../async.ts';
 import { putBlob, streamBlob } from '../../collections/blobs.ts';
 import { type Collection, checkHeldKey, isPublicKey } from '../../collections/collection.ts';
-import { defaultHost, defaultPorts } from '../../defaults.ts';
+import { defaultHost, defaultPorts, peerMemoryBytesMin } from '../../defaults.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 import { systemReason } from '../../system-error.ts';
 import { withoutControls } from '../../text.ts';
@@ -444,11 +444,18 @@ const collectionServe = defineCommand({
       placeholder: 'URL',
       describe: 'Sites whose pages may connect without a token, from a browser on this machine.',
     },
+    memoryMax: {
+      kind: 'integer',
+      placeholder: 'BYTES',
+      min: peerMemoryBytesMin,
+      max: Number.MAX_SAFE_INTEGER,
+      describe: 'Memory cap for replication, at least 32 MiB. Default: no cap.',
+    },
   },
   stopMsMax: 10_000,
   run: async (
     context,
-    { dataDir, host, port, peer: peers, gossip, tokenFile, origin: origins },
+    { dataDir, host, port, peer: peers, gossip, tokenFile, origin: origins, memoryMax },
   ) => {
     const [{ serveStore, storeOfDataDirectory }, { warnOf }] = await Promise.all([
       import('../../collections/host.ts'),
@@ -464,6 +471,7 @@ const collectionServe = defineCommand({
       gossip,
       token,
       origins,
+      memoryMax,
       warn,
     });
     context.onExit(close);
