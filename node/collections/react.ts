@@ -27,6 +27,7 @@ export {
   type NamedRule,
   type Reaction,
   type ReactionRule,
+  type RuleScope,
   rules,
   type StatedFact,
 } from '../../protocol/collections/rules.ts';

@@ -11,6 +11,8 @@ import {
   groupOf,
   isMonotone,
   kindsOf,
+  privateOwners,
+  refuseForeignKinds,
   type NamedRule,
   picks,
   type StatedFact,
@@ -58,6 +60,7 @@ export function reportRules(
   all: readonly NamedRule[],
   examples: readonly StatedFact[],
 ): RulesReport {
+  const owners = privateOwners(all);
   const givenKinds = all.map(() => new Set<string>());
   const watched = all.map(
     (rule, at): NamedRule => ({
@@ -78,6 +81,7 @@ export function reportRules(
       throw new CollectionError('RULES_INVALID', `rule ${rule}: ${cause}`, { cause });
     }
   });
+  for (const [at, rule] of all.entries()) refuseForeignKinds(owners, rule, [...givenKinds[at]!]);
   // A rule that matches the output of a rule that needs a cut needs one too. The set grows during the
   // loop.
   const waiting = new Set([...all.keys()].filter((at) => !isMonotone(all[at]!, all)));

@@ -29,7 +29,12 @@ export type NamedRule = ReactionRule & {
   readonly takes: readonly string[];
   /** Identifies the set that the rule belongs to. */
   readonly set?: symbol;
+  /** The full names of the set's private kinds. */
+  readonly privateKinds?: readonly string[];
 };
+
+/** Kinds that only one set can produce and match. Outside its rules, each appears as `NAME/KIND`. */
+export type RuleScope = { readonly name: string; readonly private: readonly string[] };
 
 /** Maximum facts that a rule matches. Matching time is polynomial, with this as the exponent. */
 const matchedCountMax = 4;
@@ -37,9 +42,11 @@ const matchedCountMax = 4;
 const firingCountMax = 100_000;
 
 /** Defines a set of rules. Combine sets by concatenating them. @throws CollectionError RULES_INVALID */
-export function rules(byName: Readonly<Record<string, ReactionRule>>): readonly NamedRule[] {
+export function rules(byName: Readonly<Record<string, ReactionRule>>, scope: RuleScope): readonly NamedRule[];
+export function rules(byName: Readonly<Record<string, ReactionRule>>): readonly NamedRule[];
+export function rules(byName: Readonly<Record<string, ReactionRule>>, scope?: RuleScope): readonly NamedRule[] {
   const set = Symbol();
-  return Object.entries(byName).map(([name, rule]) => {
+  const all = Object.entries(byName).map(([name, rule]) => {
     const takes = rule?.takes ?? [];
     const reads = rule?.reads ?? [];
     const count = Array.isArray(takes) && Array.isArray(reads) ? takes.length + reads.length : 0;
@@ -50,6 +57,55 @@ export function rules(byName: Readonly<Record<string, ReactionRule>>): readonly 
       );
     return { ...rule, takes, reads, name, set };
   });
+  // `list.flatMap(rules)` passes an index as the second argument.
+  return scope === undefined || typeof scope === 'number' ? all : scopedRules(all, scope);
+}
+
+function scopedRules(all: readonly NamedRule[], scope: RuleScope): readonly NamedRule[] {
+  if (typeof scope?.name !== 'string' || scope.name === '' || !Array.isArray(scope.private))
+    throw new CollectionError('RULES_INVALID', 'expected { name, private: [KIND] } after the rules');
+  for (const kind of scope.private)
+    if (!all.some((rule) => kindsOf(rule).includes(kind)))
+      throw new CollectionError(
+        'RULES_INVALID',
+        `no rule of ${scope.name} takes or reads its private kind ${kind}`,
+      );
+  const fullName = (kind: string): string =>
+    scope.private.includes(kind) ? `${scope.name}/${kind}` : kind;
+  return all.map((rule) => ({
+    ...rule,
+    takes: rule.takes.map(fullName),
+    reads: rule.reads!.map(fullName),
+    privateKinds: scope.private.map(fullName),
+    gives: (...bodies) =>
+      fire({ gives: rule.gives.bind(rule) }, bodies)!.map(([kind, body]) => [fullName(kind), body]),
+  }));
+}
+
+/**
+ * The set that owns each private kind.
+ * @throws CollectionError RULES_INVALID if a rule matches a private kind of another set
+ */
+export function privateOwners(all: readonly NamedRule[]): ReadonlyMap<string, NamedRule['set']> {
+  const owners = new Map(
+    all.flatMap(({ privateKinds = [], set }) => privateKinds.map((kind) => [kind, set] as const)),
+  );
+  for (const rule of all) refuseForeignKinds(owners, rule, kindsOf(rule));
+  return owners;
+}
+
+/** @throws CollectionError RULES_INVALID */
+export function refuseForeignKinds(
+  owners: ReturnType<typeof privateOwners>,
+  { name, set }: NamedRule,
+  kinds: readonly string[],
+): void {
+  const foreign = kinds.find((kind) => owners.has(kind) && owners.get(kind) !== set);
+  if (foreign !== undefined)
+    throw new CollectionError(
+      'RULES_INVALID',
+      `rule ${name} uses ${foreign}, which is private to another set: rename the kind or the set`,
+    );
 }
 
 export const kindsOf = ({ takes, reads = [] }: NamedRule): readonly string[] => [
@@ -125,6 +181,7 @@ export type Reaction = {
 /** Runs rules over entries in the given order. @throws CollectionError RULES_ENDLESS */
 export function react(all: readonly NamedRule[], entries: readonly NamedEntry[]): Reaction {
   mark('P19');
+  const owners = privateOwners(all);
   const live = new Set<Fact>();
   const given: Fact[] = [];
   const errors = new Map<string, unknown>();
@@ -157,10 +214,9 @@ export function react(all: readonly NamedRule[], entries: readonly NamedEntry[])
   ];
   const attempt = (rule: NamedRule, taken: readonly Fact[]): readonly StatedFact[] | null => {
     try {
-      return fire(
-        rule,
-        taken.map(({ body }) => body),
-      );
+      const stated = fire(rule, taken.map(({ body }) => body));
+      refuseForeignKinds(owners, rule, stated?.map(([kind]) => kind) ?? []);
+      return stated;
     } catch (error) {
       if (!errors.has(rule.name)) errors.set(rule.name, error);
       return null;
@@ -208,7 +264,7 @@ export function react(all: readonly NamedRule[], entries: readonly NamedEntry[])
   };
   for (const { name, value } of entries) {
     const stated = unpackValue<unknown>(latest, value);
-    if (!isStatedFact(stated)) continue;
+    if (!isStatedFact(stated) || owners.has(stated[0])) continue;
     const queue: Fact[] = [{ name, kind: stated[0], body: stated[1] }];
     certain.add(queue[0]!);
     for (const fact of queue)

@@ -147,3 +147,32 @@ test('a monotone rule is certain without messages, and others need a sync and a 
   expect(late).toHaveLength(early.length + 1);
   expect(Math.min(beforeCut, sent.messages - beforeCut)).toBeGreaterThan(0);
 });
+
+/** A set that turns `NAME in` into `NAME out` by way of the kind `tmp`. */
+const pipeline = (name: string, kindsToHide = ['tmp']) =>
+  rules(
+    {
+      begin: { takes: [`${name} in`], gives: (body) => [['tmp', body]] },
+      end: { takes: ['tmp'], gives: (body) => [[`${name} out`, body]] },
+    },
+    { name, private: kindsToHide },
+  );
+
+test('two sets can use the same private kind, but clash on a public one', () => {
+  const inputs = ['a in', 'b in'].map((kind): StatedFact => [kind, 1]);
+  const both = (hidden: string[]) => [...pipeline('a', hidden), ...pipeline('b', hidden)];
+  expect(kinds(react(both([]), entriesOf(inputs)).facts)).toEqual(['a out', 'a out']);
+  expect(kinds(react(both(['tmp']), entriesOf(inputs)).facts)).toEqual(['a out', 'b out']);
+  expect(reportRules(both(['tmp']), inputs)).toMatchObject({ coordinationFree: true, contested: [] });
+});
+
+test('neither an entry nor another set can use a private kind', () => {
+  const forged = ['tmp', 'a/tmp', 'go'].map((kind): StatedFact => [kind, 1]);
+  const all = [...pipeline('a'), ...rules({ forge: { takes: ['go'], gives: () => [['a/tmp', 1]] } })];
+  const { given, errors } = react(all, entriesOf(forged));
+  expect([given, [...errors.keys()]]).toEqual([[], ['forge']]);
+  expect(() => reportRules(all, forged)).toThrow('private to another set');
+  expect(() => react([...pipeline('a'), ...pipeline('a')], [])).toThrow('private to another set');
+  expect(() => pipeline('a', ['temp'])).toThrow('private kind temp');
+  expect(() => pipeline('')).toThrow('expected { name');
+});
