@@ -35,6 +35,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   tables: async () => (await import('./tables.ts')).tables,
   tableSpeed: async () => (await import('./table-speed.ts')).tableSpeed,
   tableSize: async () => (await import('./table-size.ts')).tableSize,
+  tableReads: async () => (await import('./table-reads.ts')).tableReads,
   collections: async () => (await import('./collections.ts')).collections,
   stores: async () => (await import('./stores.ts')).stores,
   fleetTask: async () => (await import('./fleet.ts')).fleetTask,
