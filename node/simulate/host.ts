@@ -2,14 +2,14 @@
 import type { Algebra } from '../../protocol/collections/algebras.ts';
 import { sentJson } from '../program/machine-json.ts';
 import { demand, demandWhole } from './error.ts';
-import type { HostMessage, MachineAnswer, MachineCall } from './ledger.ts';
+import type { HostMessage, MachineAnswer, MachineCall } from './call.ts';
 import type { Reach, SimulatedLinks } from './network.ts';
 import { type SimulatedCollection, SimulatedReplica } from './replica.ts';
 
 export type SimulatedHost = {
   readonly name: string;
   readonly isUp: boolean;
-  /** Sends a message to a host or a machine. The options apply only to machines. */
+  /** Sends a message to a host, a machine or a table. The options do not apply to hosts. */
   send(
     to: string,
     method: string,

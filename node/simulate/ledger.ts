@@ -1,9 +1,10 @@
-/** Machines on the real ledger, whose lanes are run here instead of by seats. */
+/** Machines and tables on the real ledger, whose lanes are run here instead of by seats. */
 import { fees } from '../../contracts-sim/fees.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { hash, zeroDigest } from '../../protocol/crypto/hash.ts';
 import { genesisChain, type LedgerRules, ledgerRules } from '../../protocol/ledger/chain.ts';
 import { type MachineLedger, machineLedger } from '../../protocol/ledger/machines/store.ts';
+import type { ClosedLane } from '../../protocol/ledger/job-record.ts';
 import { laneInput } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { beginTasks, endTasks, hasTaskBacklog } from '../../protocol/ledger/task-scheduler.ts';
@@ -25,6 +26,9 @@ import {
   replyTo,
 } from '../program/machine.ts';
 import { sentJson } from '../program/machine-json.ts';
+import type { HostMessage, MachineAnswer, MachineCall } from './call.ts';
+import { SimulatedJobs, type SimulatedLaneResult } from './jobs.ts';
+import { SimulatedTables } from './tables.ts';
 import { demand, SimulationError } from './error.ts';
 import { answerAll, type SimulatedProgram } from './program.ts';
 import { type Schedule, tickMs } from './schedule.ts';
@@ -40,30 +44,6 @@ const preparingBlockCountMax = 1_000;
 const seats = 4;
 /** The account that creates the machines. No host can have this name. */
 const maker = 'the set-up';
-
-export type HostMessage = {
-  readonly from: string;
-  readonly method: string;
-  readonly value: unknown;
-  /** If a machine expects an answer, the name to send `answer` to. */
-  readonly reply?: string;
-};
-
-export type MachineAnswer = {
-  /** The code and detail if the message failed. */
-  readonly failure: string | null;
-  readonly value: unknown;
-};
-
-export type MachineCall = {
-  readonly from: string;
-  readonly to: string;
-  readonly method: string;
-  readonly value: unknown;
-  readonly tokens?: bigint | undefined;
-  readonly budget?: bigint | undefined;
-  readonly answered?: ((answer: MachineAnswer) => void) | undefined;
-};
 
 type LedgerParts = {
   readonly seed: number;
@@ -81,9 +61,22 @@ function simulatedRules(): LedgerRules {
   return ledgerRules({ ...genesis, epochMs: 0 }, nativeSuite, fees);
 }
 
+const jobEnds = {
+  settled: { state: 'settled', reason: 'JOB_SETTLED' },
+  failed: { state: 'failed', reason: 'JOB_ITEM_FAILED' },
+  expired: { state: 'expired', reason: 'JOB_OUT_OF_WAVES' },
+} as const;
+
+function settledLane(valueCid: Uint8Array): ClosedLane {
+  const claim = { laneRoot: zeroDigest, valueCid, mapFuel: 0n };
+  return { outcome: 'accepted', claim, closed: null, waves: [], logRoot: zeroDigest, logSize: 0 };
+}
+
 export class SimulatedLedger {
   /** The calls that will go into the next block. */
   readonly calls: MachineCall[] = [];
+  readonly jobs = new SimulatedJobs();
+  readonly tables: SimulatedTables;
   readonly #rules = (knownRules ??= simulatedRules());
   readonly #parts: LedgerParts;
   readonly #programs = new Map<string, SimulatedProgram>();
@@ -100,7 +93,8 @@ export class SimulatedLedger {
     this.#last =
       snapshot === undefined
         ? { map: genesisChain(this.#rules).map, height: 0, timeMs: 0, due: {} }
-        : parseSnapshot(snapshot, this.#rules.version);
+        : parseSnapshot(snapshot, this.#rules.version, this.jobs.blobs);
+    this.tables = new SimulatedTables({ ledger: () => this.#ledger, jobs: this.jobs, owner: addressOf(maker), log: parts.log });
     this.#ledger = this.#open(this.#last);
   }
 
@@ -108,17 +102,23 @@ export class SimulatedLedger {
     return this.#last.timeMs;
   }
 
+  /** Whether a job is open, or work is waiting for a block. */
+  get isBusy(): boolean {
+    return this.#ledger.cursor.open().length > 0 || hasTaskBacklog(this.#ledger);
+  }
+
   snapshot(): string {
-    return formatSnapshot(this.#last, this.#rules.version);
+    return formatSnapshot(this.#last, this.#rules.version, this.jobs.blobs);
   }
 
   /**
-   * Creates the missing machines, gives every account capabilities for all hosts and machines, and
-   * sends the first messages to new machines.
+   * Creates the missing machines and tables, gives every account capabilities for all hosts and
+   * machines, and sends the first messages to those that are new.
    */
   async populate(
     hosts: readonly string[],
     machines: ReadonlyMap<string, SimulatedProgram>,
+    tables: ReadonlyMap<string, SimulatedProgram>,
     first: readonly Omit<MachineCall, 'from'>[],
   ): Promise<void> {
     const { cursor, entry, counts, machine } = this.#ledger;
@@ -142,6 +142,10 @@ export class SimulatedLedger {
       demand(held === program.id, `in the snapshot, ${name} has another program`);
       this.#names.set(hex(to), name);
     }
+    for (const [name, program] of tables) {
+      this.#programs.set(program.id, program);
+      if (this.tables.declare(name, program)) made.add(name);
+    }
     for (const account of this.#accounts) {
       this.#names.set(hex(addressOf(account)), account);
       for (const [name, capability] of grants) {
@@ -160,7 +164,7 @@ export class SimulatedLedger {
     this.calls.push({ ...call, from: maker, answered });
     for (let count = 0; count < preparingBlockCountMax; count++) {
       await this.block(true);
-      if (this.#ledger.cursor.open().length === 0 && !hasTaskBacklog(this.#ledger)) return;
+      if (!this.isBusy) return;
     }
     throw new SimulationError('SIMULATION_ENDLESS', `the machines do not rest after ${what}`);
   }
@@ -187,9 +191,11 @@ export class SimulatedLedger {
     cursor.load = { weight: 0, transactions: 0, priced: 0, weighed: new Set(), faulted: new Map() };
     cursor.setOrdered([]);
     beginTasks(cursor, block, this.#rules);
-    for (const call of this.calls.splice(0)) await this.#send(call);
+    for (const call of this.calls.splice(0))
+      await (this.tables.has(call.to) ? this.tables.send(addressOf(call.from), call) : this.#send(call));
     for (const id of cursor.open()) if (endsAll || due[hex(id)]! <= timeMs) this.#endJob(id);
     endTasks(cursor, block, this.#rules, []);
+    this.tables.endBlock();
     cursor.setRecent({ ...own, hash: zeroDigest });
     for (let at = serial; at < counts().next; at++)
       for (const account of this.#accounts) this.#receive(account, at);
@@ -294,26 +300,37 @@ export class SimulatedLedger {
 
   /** Ends a job by making the state changes that the seats' statements would make. */
   #endJob(id: Uint8Array): void {
-    const { cursor, result, earners, finished } = this.#ledger;
-    const value = this.#runLane(id);
-    if (value === null) this.#parts.log(`${this.#laneName(id)} has no result`);
-    const end = value
-      ? ({ state: 'settled', reason: 'JOB_SETTLED' } as const)
-      : ({ state: 'expired', reason: 'JOB_OUT_OF_WAVES' } as const);
-    cursor.setJob(id, { ...cursor.job(id)!, ...end });
+    const { cursor, result, earners, finished, credit } = this.#ledger;
+    const outcome = this.#runLane(id);
+    if (outcome === null) this.#parts.log(`${this.#laneName(id)} has no result`);
+    const value = outcome === 'failed' ? null : outcome;
+    const record = cursor.job(id)!;
+    const end = jobEnds[outcome instanceof Uint8Array ? 'settled' : (outcome ?? 'expired')];
+    // The ledger reads some values itself. Of the others, the next job gets the content id.
+    const isRead = record.tier === 'ledger';
+    const lanes = value === null || isRead ? [] : [settledLane(this.jobs.put(value))];
+    // There are no seats to pay.
+    credit(record.submitter, record.escrow);
+    cursor.setJob(id, { ...record, ...end, lanes, escrow: 0n });
     cursor.setOpen(cursor.open().filter((other) => hex(other) !== hex(id)));
-    result(id).set(value);
+    result(id).set(isRead ? value : null);
     earners(id).set([]);
     finished().set([...(finished().get() ?? []), id]);
   }
 
-  /** Returns null for a `compute` job, for an unknown program, or if the schedule injects a failure. */
-  #runLane(id: Uint8Array): Uint8Array | null {
+  /** Returns null for an unknown program or input, or if the schedule injects a failure. */
+  #runLane(id: Uint8Array): SimulatedLaneResult {
     const task = this.#ledger.task(id).get()!;
+    const isFaulty = (): boolean => this.#parts.schedule.fault('fail', this.#laneName(id)) !== null;
+    if (task.kind === 'compute' || task.kind === 'finish') {
+      const outcome = this.jobs.compute(task);
+      return outcome === null || isFaulty() ? null : outcome;
+    }
+    if (task.kind === 'gather' || task.kind === 'step')
+      return isFaulty() ? null : this.jobs.tableLane(task, this.#programOf(task.job.program));
     if (task.kind !== 'shared') return null;
     const programs = task.turns.map(({ program }) => this.#programOf(program));
-    if (programs.includes(undefined)) return null;
-    if (this.#parts.schedule.fault('fail', this.#laneName(id)) !== null) return null;
+    if (programs.includes(undefined) || isFaulty()) return null;
     const turns = laneInput(this.#ledger, task, this.#ledger.price);
     const done = answerAll(runSharedLane(turns), (step) => programs[step.turn]!.call(step));
     for (const [turn, { outcomes }] of done.entries())

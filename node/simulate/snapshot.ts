@@ -8,6 +8,7 @@ import {
   mapUpdate,
   type StateMap,
 } from '../../protocol/merkle/map.ts';
+import { blobCid, verifyListBlob } from '../../protocol/merkle/blob.ts';
 import { demand, SimulationError } from './error.ts';
 
 export type BlockState = {
@@ -26,22 +27,30 @@ const snapshotSchema = z.strictObject({
   due: z.record(z.hex(), z.int()),
   root: z.hex(),
   entries: z.array(z.strictObject({ key: bytes, value: bytes })),
+  blobs: z.record(z.hex(), bytes).default({}),
 });
 
-export function formatSnapshot({ map, ...block }: BlockState, rules: number): string {
+export function formatSnapshot({ map, ...block }: BlockState, rules: number, blobs: ReadonlyMap<string, Uint8Array>): string {
   const entries = [...mapEntries(map)].map(({ key, value }) => ({
     key: hex(key),
     value: hex(value),
   }));
-  return JSON.stringify({ rules, ...block, root: hex(mapRoot(map)), entries });
+  const stored = [...blobs].map(([cid, blob]) => [cid, hex(blob)]);
+  return JSON.stringify({ rules, ...block, root: hex(mapRoot(map)), entries, ...(stored.length > 0 && { blobs: Object.fromEntries(stored) }) });
 }
 
-export function parseSnapshot(text: string, version: number): BlockState {
+/** Adds the snapshot's blobs to `store`. */
+export function parseSnapshot(text: string, version: number, store: Map<string, Uint8Array>): BlockState {
   try {
-    const { rules, root, entries, ...block } = snapshotSchema.parse(JSON.parse(text));
+    const { rules, root, entries, blobs, ...block } = snapshotSchema.parse(JSON.parse(text));
     const map = mapUpdate(emptyMap, entries);
     demand(rules === version, `the snapshot is of rules ${rules}, not ${version}`);
     demand(hex(mapRoot(map)) === root, 'the snapshot is damaged');
+    for (const [cid, blob] of Object.entries(blobs)) {
+      const isIntact = hex(blobCid(blob)) === cid || verifyListBlob(unhex(cid)!, blob) !== null;
+      demand(isIntact, 'the snapshot is damaged');
+      store.set(cid, blob);
+    }
     return { ...block, map };
   } catch (error) {
     if (error instanceof SimulationError) throw error;

@@ -3,9 +3,10 @@ import { publicAddress } from '../program/machine.ts';
 import { chance } from './chance.ts';
 import { demand, demandWhole, SimulationError } from './error.ts';
 import { HostProcess, type SimulatedHost } from './host.ts';
-import { type MachineCall, SimulatedLedger } from './ledger.ts';
+import type { MachineCall } from './call.ts';
+import { SimulatedLedger } from './ledger.ts';
 import { SimulatedLinks } from './network.ts';
-import type { SimulatedProgram } from './program.ts';
+import type { SimulatedJobProgram, SimulatedProgram } from './program.ts';
 import { type FaultRates, type GivenTrace, Schedule, type TraceStep, tickMs } from './schedule.ts';
 
 export type Scenario = {
@@ -28,11 +29,24 @@ export type SimulatedMachine = {
   ask<T>(method: string, value?: unknown): T;
 };
 
+/** The latest version of a table. Hosts change it by sending `apply` or `each` to its name. */
+export type SimulatedTable = {
+  readonly version: number;
+  get<T>(key: string): T | undefined;
+  rows<T>(): { key: string; value: T }[];
+};
+
 export type SimulatedWorld = {
   readonly nowMs: number;
   /** `start` runs at the beginning, and after each crash. */
   host(name: string, start?: (host: SimulatedHost) => void): SimulatedHost;
   machine(name: string, program: SimulatedProgram): SimulatedMachine;
+  /** The initial rows are ignored if the table comes from a snapshot. */
+  table(name: string, program: SimulatedProgram, rows?: readonly { readonly key: string; readonly value: unknown }[]): SimulatedTable;
+  /** Makes a program available to `compute`, and returns its content id. */
+  program(program: SimulatedJobProgram): string;
+  /** Makes items available to `compute`, and returns the two fields of `run` that name them. */
+  input(items: readonly (string | Uint8Array)[]): { input: string; items: number };
   /**
    * `always` is checked after each event, and `eventually` at the end. An invariant fails if it
    * returns false or throws.
@@ -41,7 +55,7 @@ export type SimulatedWorld = {
   eventually(name: string, holds: () => unknown): void;
   /** A whole number from 0 to `count - 1`. */
   random(count: number): number;
-  /** All machines as of the last block, with their pending messages and timers. */
+  /** All machines and tables as of the last block, with their pending messages and timers. */
   snapshot(): string;
 };
 
@@ -73,6 +87,7 @@ export async function runScenario(
   const links = new SimulatedLinks(schedule);
   const hosts = new Map<string, HostProcess>();
   const machines = new Map<string, SimulatedProgram>();
+  const tables = new Map<string, SimulatedProgram>();
   const log = (line: string): void => links.log(line);
   const ledger = new SimulatedLedger(
     { seed, schedule, log, arrived: (host, message) => hosts.get(host)!.fetch(message) },
@@ -83,7 +98,6 @@ export async function runScenario(
   const invariants = { always: [] as (() => void)[], eventually: [] as (() => void)[] };
   let violation: SimulatedRun['violation'] = null;
   let isSetUp = false;
-  let stream = { atMs: -1, ...chance(seed, '') };
 
   const judge = (name: string, act: () => unknown, isInvariant: boolean): void => {
     const fail = (detail: string) => (violation ??= { name, atMs: schedule.nowMs, detail });
@@ -99,7 +113,7 @@ export async function runScenario(
   const declare = (name: string): void => {
     demand(!isSetUp, `${name} is declared after the set-up`);
     demand(/^[a-z][\w-]{0,31}$/i.test(name), `${name} is not a name of 1 to 32 letters and digits`);
-    const isFree = !hosts.has(name) && !machines.has(name) && publicAddress(name) === null;
+    const isFree = ![hosts, machines, tables].some((all) => all.has(name)) && !publicAddress(name);
     demand(isFree, `the name ${name} is taken`);
   };
   const invariant = (kind: keyof typeof invariants) => (name: string, holds: () => unknown) => {
@@ -130,25 +144,28 @@ export async function runScenario(
         ask: <T>(method: string, value?: unknown) => ledger.ask(name, method, value) as T,
       };
     },
+    table: (name, program, rows = []) => {
+      declare(name);
+      demand(typeof program?.call === 'function', `${name} needs a program from await loadTable()`);
+      tables.set(name, program);
+      if (rows.length !== 0) first.push({ to: name, method: 'edit', value: rows });
+      return tableHandle(ledger, name);
+    },
+    program: (program) => ledger.jobs.addProgram(program),
+    input: (items) => ledger.jobs.addInput(items),
     always: invariant('always'),
     eventually: invariant('eventually'),
-    random: (count) => {
-      demandWhole(count, 'the argument of random', 1);
-      // One stream per instant, so that removing earlier steps does not change later draws.
-      const atMs = schedule.nowMs;
-      if (stream.atMs !== atMs) stream = { atMs, ...chance(seed, `random ${atMs}`) };
-      return stream.below(count);
-    },
+    random: seededRandom(seed, schedule),
     snapshot: () => ledger.snapshot(),
   };
   synchronous(setup(world), 'setup');
   isSetUp = true;
-  await ledger.populate([...hosts.keys()], machines, first);
+  await ledger.populate([...hosts.keys()], machines, tables, first);
 
   let isBlockDue = false;
   const tick = (): void => {
     for (const host of hosts.values()) host.tick();
-    isBlockDue = machines.size > 0 || ledger.calls.length > 0;
+    isBlockDue = machines.size + tables.size + ledger.calls.length > 0 || ledger.isBusy;
     links.after(tickMs, tick);
   };
   links.after(0, () => hosts.forEach((host) => void host.boot()));
@@ -167,6 +184,27 @@ export async function runScenario(
   }
   if (violation === null) for (const check of invariants.eventually) check();
   return { seed, violation, steps: schedule.taken, log: links.lines };
+}
+
+function tableHandle({ tables }: SimulatedLedger, name: string): SimulatedTable {
+  return {
+    get version() {
+      return tables.head(name).version;
+    },
+    get: <T>(key: string) => tables.get(name, key) as T | undefined,
+    rows: <T>() => tables.rows(name) as { key: string; value: T }[],
+  };
+}
+
+/** Uses one stream per instant, so that removing earlier steps does not change later draws. */
+function seededRandom(seed: number, schedule: Schedule): SimulatedWorld['random'] {
+  let stream = { atMs: -1, ...chance(seed, '') };
+  return (count) => {
+    demandWhole(count, 'the argument of random', 1);
+    const atMs = schedule.nowMs;
+    if (stream.atMs !== atMs) stream = { atMs, ...chance(seed, `random ${atMs}`) };
+    return stream.below(count);
+  };
 }
 
 /** Rejects promises: their work would run outside virtual time, and an invariant would always hold. */

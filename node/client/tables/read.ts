@@ -65,6 +65,13 @@ export async function provedRefusals(
   if (refusals === null) return [];
   const bytes = await ask.refusals(table, number);
   if (!sameBytes(blobCid(bytes), refusals)) throw wrongAnswer('other refusals than the record has');
+  return refusalsIn(bytes, lineOf);
+}
+
+export function refusalsIn(
+  bytes: Uint8Array,
+  lineOf: (line: number) => number = (line) => line,
+): readonly TableRefusal[] {
   return linesOfBytes(bytes).map((text) => {
     const [key, line, reason] = JSON.parse(text);
     return { key, line: line === 0 ? null : lineOf(line), reason };
