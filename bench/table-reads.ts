@@ -27,7 +27,10 @@ type RemoteRow = { readonly url: URL; readonly cents: number; readonly holders: 
 async function remoteRows(fleet: Fleet): Promise<readonly RemoteRow[]> {
   const node = fleet.client(0);
   const tables = await openTables({ node });
-  const rows = Array.from({ length: rowCount }, (_, at) => ({ key: `a${at}`, value: { cents: at } }));
+  const rows = Array.from({ length: rowCount }, (_, at) => ({
+    key: `a${at}`,
+    value: { cents: at },
+  }));
   const head = await tables.create('bank', { rows, adversary: 'max' });
   const isHeld = async () =>
     (await tables.holdings('bank')).every(({ due, held }) => held === due) || undefined;
@@ -81,7 +84,12 @@ async function readWhileSlow(rows: readonly RemoteRow[], pid: number): Promise<R
 function latencyRow(what: string, runs: readonly ReadLatency[]): Row {
   const medians = { name: 'the median', values: runs.map(({ median }) => median) };
   const tails = runs.map(({ p99 }) => p99);
-  return paired(`n = ${seatCount}: 99th percentile of reading a row, ${what}`, 'ms', tails, medians);
+  return paired(
+    `n = ${seatCount}: 99th percentile of reading a row, ${what}`,
+    'ms',
+    tails,
+    medians,
+  );
 }
 
 async function run(effort: Effort): Promise<readonly Row[]> {

@@ -9,7 +9,12 @@ import {
   isValidatorUrl,
   validatorNameLengthMax,
 } from '../../protocol/account/validator-name.ts';
-import { defaultHost, defaultPorts, defaultScrubIntervalMs, peerMemoryBytesMin } from '../defaults.ts';
+import {
+  defaultHost,
+  defaultPorts,
+  defaultScrubIntervalMs,
+  peerMemoryBytesMin,
+} from '../defaults.ts';
 import { readBounded } from '../files.ts';
 import { type StoreSettings, seatStoresSchema } from '../object-store/allowed.ts';
 import { savedText } from '../saved-text.ts';
@@ -139,9 +144,7 @@ export const configSchema = z.strictObject({
       .max(Number.MAX_SAFE_INTEGER)
       .default(16 * 1024 * 1024 * 1024)
       .describe('Disk space for programs, items and results, in bytes.'),
-  }),
-  tables: z.strictObject({
-    scrub_interval_seconds: z
+    page_scrub_seconds: z
       .int()
       .min(1)
       .max(14 * 24 * 3_600)

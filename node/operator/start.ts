@@ -154,7 +154,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     stores,
     directory: paths.data,
     blobQuotaBytes: config.blobs.quota_bytes,
-    scrubIntervalMs: 1_000 * config.tables.scrub_interval_seconds,
+    scrubIntervalMs: 1_000 * config.blobs.page_scrub_seconds,
     log: noticeLines(log),
     fleet: fleet?.lanes,
   });

@@ -23,4 +23,3 @@ export type MachineCall = {
   readonly budget?: bigint | undefined;
   readonly answered?: ((answer: MachineAnswer) => void) | undefined;
 };
-

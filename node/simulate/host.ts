@@ -1,8 +1,8 @@
 /** A simulated host: a person, device or server with its code, its timers and its collections. */
 import type { Algebra } from '../../protocol/collections/algebras.ts';
 import { sentJson } from '../program/machine-json.ts';
-import { demand, demandWhole } from './error.ts';
 import type { HostMessage, MachineAnswer, MachineCall } from './call.ts';
+import { demand, demandWhole } from './error.ts';
 import type { Reach, SimulatedLinks } from './network.ts';
 import { type SimulatedCollection, SimulatedReplica } from './replica.ts';
 

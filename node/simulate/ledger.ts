@@ -3,8 +3,8 @@ import { fees } from '../../contracts-sim/fees.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { hash, zeroDigest } from '../../protocol/crypto/hash.ts';
 import { genesisChain, type LedgerRules, ledgerRules } from '../../protocol/ledger/chain.ts';
-import { type MachineLedger, machineLedger } from '../../protocol/ledger/machines/store.ts';
 import type { ClosedLane } from '../../protocol/ledger/job-record.ts';
+import { type MachineLedger, machineLedger } from '../../protocol/ledger/machines/store.ts';
 import { laneInput } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { beginTasks, endTasks, hasTaskBacklog } from '../../protocol/ledger/task-scheduler.ts';
@@ -27,12 +27,12 @@ import {
 } from '../program/machine.ts';
 import { sentJson } from '../program/machine-json.ts';
 import type { HostMessage, MachineAnswer, MachineCall } from './call.ts';
-import { SimulatedJobs, type SimulatedLaneResult } from './jobs.ts';
-import { SimulatedTables } from './tables.ts';
 import { demand, SimulationError } from './error.ts';
+import { SimulatedJobs, type SimulatedLaneResult } from './jobs.ts';
 import { answerAll, type SimulatedProgram } from './program.ts';
 import { type Schedule, tickMs } from './schedule.ts';
 import { type BlockState, formatSnapshot, parseSnapshot } from './snapshot.ts';
+import { SimulatedTables } from './tables.ts';
 
 /** Each account's balance, and the client's default for a new machine's balance and for a budget. */
 const accountTokens = 10n ** 15n;
@@ -94,7 +94,12 @@ export class SimulatedLedger {
       snapshot === undefined
         ? { map: genesisChain(this.#rules).map, height: 0, timeMs: 0, due: {} }
         : parseSnapshot(snapshot, this.#rules.version, this.jobs.blobs);
-    this.tables = new SimulatedTables({ ledger: () => this.#ledger, jobs: this.jobs, owner: addressOf(maker), log: parts.log });
+    this.tables = new SimulatedTables({
+      ledger: () => this.#ledger,
+      jobs: this.jobs,
+      owner: addressOf(maker),
+      log: parts.log,
+    });
     this.#ledger = this.#open(this.#last);
   }
 
@@ -192,7 +197,9 @@ export class SimulatedLedger {
     cursor.setOrdered([]);
     beginTasks(cursor, block, this.#rules);
     for (const call of this.calls.splice(0))
-      await (this.tables.has(call.to) ? this.tables.send(addressOf(call.from), call) : this.#send(call));
+      await (this.tables.has(call.to)
+        ? this.tables.send(addressOf(call.from), call)
+        : this.#send(call));
     for (const id of cursor.open()) if (endsAll || due[hex(id)]! <= timeMs) this.#endJob(id);
     endTasks(cursor, block, this.#rules, []);
     this.tables.endBlock();

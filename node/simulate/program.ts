@@ -67,10 +67,7 @@ function stepProgram(bytes: Uint8Array): SimulatedProgram {
 }
 
 /** Answers each request of a turn or a lane. */
-export function answerAll<R, T, A>(
-  steps: Generator<R, T, A>,
-  call: (step: R) => NoInfer<A>,
-): T {
+export function answerAll<R, T, A>(steps: Generator<R, T, A>, call: (step: R) => NoInfer<A>): T {
   let next = steps.next();
   while (!next.done) next = steps.next(call(next.value));
   return next.value;

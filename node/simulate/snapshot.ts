@@ -1,6 +1,7 @@
 /** The state of simulated machines between two blocks, and its serialization as a string. */
 import { z } from 'zod';
 import { hex, unhex } from '../../protocol/bytes.ts';
+import { blobCid, verifyListBlob } from '../../protocol/merkle/blob.ts';
 import {
   emptyMap,
   mapEntries,
@@ -8,7 +9,6 @@ import {
   mapUpdate,
   type StateMap,
 } from '../../protocol/merkle/map.ts';
-import { blobCid, verifyListBlob } from '../../protocol/merkle/blob.ts';
 import { demand, SimulationError } from './error.ts';
 
 export type BlockState = {
@@ -30,17 +30,31 @@ const snapshotSchema = z.strictObject({
   blobs: z.record(z.hex(), bytes).default({}),
 });
 
-export function formatSnapshot({ map, ...block }: BlockState, rules: number, blobs: ReadonlyMap<string, Uint8Array>): string {
+export function formatSnapshot(
+  { map, ...block }: BlockState,
+  rules: number,
+  blobs: ReadonlyMap<string, Uint8Array>,
+): string {
   const entries = [...mapEntries(map)].map(({ key, value }) => ({
     key: hex(key),
     value: hex(value),
   }));
   const stored = [...blobs].map(([cid, blob]) => [cid, hex(blob)]);
-  return JSON.stringify({ rules, ...block, root: hex(mapRoot(map)), entries, ...(stored.length > 0 && { blobs: Object.fromEntries(stored) }) });
+  return JSON.stringify({
+    rules,
+    ...block,
+    root: hex(mapRoot(map)),
+    entries,
+    ...(stored.length > 0 && { blobs: Object.fromEntries(stored) }),
+  });
 }
 
 /** Adds the snapshot's blobs to `store`. */
-export function parseSnapshot(text: string, version: number, store: Map<string, Uint8Array>): BlockState {
+export function parseSnapshot(
+  text: string,
+  version: number,
+  store: Map<string, Uint8Array>,
+): BlockState {
   try {
     const { rules, root, entries, blobs, ...block } = snapshotSchema.parse(JSON.parse(text));
     const map = mapUpdate(emptyMap, entries);

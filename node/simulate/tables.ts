@@ -112,7 +112,9 @@ export class SimulatedTables {
       while (declared.reported < this.head(name).transitions) {
         const record = store.transition(table, declared.reported++).get()!;
         const answer = this.#answerOf(record);
-        this.#parts.log(`${name} ends a batch: ${answer.failure ?? `version ${record.version + 1}`}`);
+        this.#parts.log(
+          `${name} ends a batch: ${answer.failure ?? `version ${record.version + 1}`}`,
+        );
         this.#unanswered.get(record.tag)?.(answer);
         this.#unanswered.delete(record.tag);
       }
@@ -140,7 +142,10 @@ export class SimulatedTables {
     const declared = this.#tables.get(name)!;
     if (declared.cache?.root !== hex(root)) {
       const lines = jobs.drive(readPages(jobs.drive(readPageList(root)))).flat();
-      declared.cache = { root: hex(root), lines: new Map(lines.map((line) => [textAt(line), line])) };
+      declared.cache = {
+        root: hex(root),
+        lines: new Map(lines.map((line) => [textAt(line), line])),
+      };
     }
     return declared.cache.lines;
   }

@@ -1,9 +1,9 @@
 /** One run of a scenario: its setup, its events in time order, and its invariants. */
 import { publicAddress } from '../program/machine.ts';
+import type { MachineCall } from './call.ts';
 import { chance } from './chance.ts';
 import { demand, demandWhole, SimulationError } from './error.ts';
 import { HostProcess, type SimulatedHost } from './host.ts';
-import type { MachineCall } from './call.ts';
 import { SimulatedLedger } from './ledger.ts';
 import { SimulatedLinks } from './network.ts';
 import type { SimulatedJobProgram, SimulatedProgram } from './program.ts';
@@ -42,7 +42,11 @@ export type SimulatedWorld = {
   host(name: string, start?: (host: SimulatedHost) => void): SimulatedHost;
   machine(name: string, program: SimulatedProgram): SimulatedMachine;
   /** The initial rows are ignored if the table comes from a snapshot. */
-  table(name: string, program: SimulatedProgram, rows?: readonly { readonly key: string; readonly value: unknown }[]): SimulatedTable;
+  table(
+    name: string,
+    program: SimulatedProgram,
+    rows?: readonly { readonly key: string; readonly value: unknown }[],
+  ): SimulatedTable;
   /** Makes a program available to `compute`, and returns its content id. */
   program(program: SimulatedJobProgram): string;
   /** Makes items available to `compute`, and returns the two fields of `run` that name them. */

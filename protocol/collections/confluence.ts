@@ -11,10 +11,10 @@ import {
   groupOf,
   isMonotone,
   kindsOf,
-  privateOwners,
-  refuseForeignKinds,
   type NamedRule,
   picks,
+  privateOwners,
+  refuseForeignKinds,
   type StatedFact,
 } from './rules.ts';
 

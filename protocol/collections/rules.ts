@@ -42,9 +42,15 @@ const matchedCountMax = 4;
 const firingCountMax = 100_000;
 
 /** Defines a set of rules. Combine sets by concatenating them. @throws CollectionError RULES_INVALID */
-export function rules(byName: Readonly<Record<string, ReactionRule>>, scope: RuleScope): readonly NamedRule[];
+export function rules(
+  byName: Readonly<Record<string, ReactionRule>>,
+  scope: RuleScope,
+): readonly NamedRule[];
 export function rules(byName: Readonly<Record<string, ReactionRule>>): readonly NamedRule[];
-export function rules(byName: Readonly<Record<string, ReactionRule>>, scope?: RuleScope): readonly NamedRule[] {
+export function rules(
+  byName: Readonly<Record<string, ReactionRule>>,
+  scope?: RuleScope,
+): readonly NamedRule[] {
   const set = Symbol();
   const all = Object.entries(byName).map(([name, rule]) => {
     const takes = rule?.takes ?? [];
@@ -63,7 +69,10 @@ export function rules(byName: Readonly<Record<string, ReactionRule>>, scope?: Ru
 
 function scopedRules(all: readonly NamedRule[], scope: RuleScope): readonly NamedRule[] {
   if (typeof scope?.name !== 'string' || scope.name === '' || !Array.isArray(scope.private))
-    throw new CollectionError('RULES_INVALID', 'expected { name, private: [KIND] } after the rules');
+    throw new CollectionError(
+      'RULES_INVALID',
+      'expected { name, private: [KIND] } after the rules',
+    );
   for (const kind of scope.private)
     if (!all.some((rule) => kindsOf(rule).includes(kind)))
       throw new CollectionError(
@@ -214,7 +223,10 @@ export function react(all: readonly NamedRule[], entries: readonly NamedEntry[])
   ];
   const attempt = (rule: NamedRule, taken: readonly Fact[]): readonly StatedFact[] | null => {
     try {
-      const stated = fire(rule, taken.map(({ body }) => body));
+      const stated = fire(
+        rule,
+        taken.map(({ body }) => body),
+      );
       refuseForeignKinds(owners, rule, stated?.map(([kind]) => kind) ?? []);
       return stated;
     } catch (error) {

@@ -3,7 +3,7 @@
 // only looks at their disks and metrics, because reading a page would itself reveal the damage.
 import { appendFileSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { tableEndpoints } from '../../node/client/tables/endpoints.ts';
 import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
 import { hex } from '../../protocol/bytes.ts';
@@ -51,51 +51,61 @@ async function untilHealthy(): Promise<void> {
 beforeAll(async () => {
   fleet = await startFleet(4, { started: [] });
   for (const { paths } of fleet.machines)
-    appendFileSync(paths.config, '\n[tables]\nscrub_interval_seconds = 1\n');
+    appendFileSync(paths.config, '\n[blobs]\npage_scrub_seconds = 1\n');
   await Promise.all(seats.map(fleet.start));
   tables = await openTables({ node: fleet.client(0) });
   const { version, pages: length } = await tables.create('t', { rows });
   const { page } = tableEndpoints(fleet.client(0));
-  pages = await Array.fromAsync({ length }, async (_, index) =>
-    Buffer.from(await page(tables.address('t'), version, index)),
+  pages = await Promise.all(
+    Array.from({ length }, async (_, index) =>
+      Buffer.from(await page(tables.address('t'), version, index)),
+    ),
   );
   expect((await command('export', '--out', 't.jsonl')).exitCode).toBe(0);
   const isHeld = async () => (await tables.holdings('t')).every(({ due, held }) => held === due);
-  await expect.poll(isHeld, polling).toBe(true);
+  await vi.waitUntil(isHeld, polling);
 }, slow.timeout);
 afterAll(() => fleet?.remove().finally(place.remove));
 
-test("all copies return after one holder's pages are deleted and another's damaged", slow, async () => {
-  deletePages(1);
-  for (const file of pageFiles(2)) {
-    const damaged = readFileSync(file).map((byte, at) => (at % 5_000 === 0 ? byte ^ 1 : byte));
-    writeFileSync(file, damaged, { flag: 'r+' });
-  }
-  expect(fewestCopies()).toBeLessThan(3);
-  await untilHealthy();
-  const damaged = await Promise.all(seats.map((seat) => metric(seat, 'pages_damaged_total')));
-  expect(damaged.map(Math.sign)).toEqual([0, 1, 1, 0]);
-  await expect.poll(() => metric(2, 'scrub_timestamp_seconds'), polling).toBeGreaterThan(0);
-});
+test(
+  "all copies return after one holder's pages are deleted and another's damaged",
+  slow,
+  async () => {
+    deletePages(1);
+    for (const file of pageFiles(2)) {
+      const damaged = readFileSync(file).map((byte, at) => (at % 5_000 === 0 ? byte ^ 1 : byte));
+      writeFileSync(file, damaged, { flag: 'r+' });
+    }
+    expect(fewestCopies()).toBeLessThan(3);
+    await untilHealthy();
+    const damaged = await Promise.all(seats.map((seat) => metric(seat, 'pages_damaged_total')));
+    expect(damaged.map(Math.sign)).toEqual([0, 1, 1, 0]);
+    await expect.poll(() => metric(2, 'scrub_timestamp_seconds'), polling).toBeGreaterThan(0);
+  },
+);
 
-test('pages that all holders lost are reported, and only matching rows restore them', slow, async () => {
-  // A repair that is still running could bring a page back.
-  await expect
-    .poll(() => {
-      seats.forEach(deletePages);
-      return metric(0, 'pages_unavailable');
-    }, polling)
-    .toBe(pages.length);
-  await expect(tables.restore('t', rows.slice(1))).rejects.toMatchObject({
-    code: 'TABLE_PAGES_LOST',
-  });
-  expect(fewestCopies()).toBe(0);
-  const { restored, available } = documentOf(await command('restore', 't.jsonl', '--json'));
-  // Without the row, its page may have been joined with a sibling.
-  expect(restored).toBeOneOf([1, 2]);
-  expect(available).toBe(pages.length - restored);
-  await untilHealthy();
-});
+test(
+  'pages that all holders lost are reported, and only matching rows restore them',
+  slow,
+  async () => {
+    // A repair that is still running could bring a page back.
+    await expect
+      .poll(() => {
+        seats.forEach(deletePages);
+        return metric(0, 'pages_unavailable');
+      }, polling)
+      .toBe(pages.length);
+    await expect(
+      tables.restore('t', rows.with(0, { ...rows[0]!, value: rows[1]!.value })),
+    ).rejects.toMatchObject({
+      code: 'TABLE_PAGES_LOST',
+    });
+    expect(fewestCopies()).toBe(0);
+    const printed = documentOf(await command('restore', 't.jsonl', '--json'));
+    expect(printed).toMatchObject({ data: { restored: 1, available: pages.length - 1 } });
+    await untilHealthy();
+  },
+);
 
 test('an export also restores the list of pages', slow, async () => {
   await fleet.stop();

@@ -1,9 +1,9 @@
 /** Declares the routes for tables, their transitions, rows and pages. */
 import { z } from '@hono/zod-openapi';
 import { utf8 } from '../../../protocol/bytes.ts';
-import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { pageLimits } from '../../../protocol/table/page.ts';
+import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
 import { bytesType, pageOf } from '../schemas.ts';
 import {
   restoreSchema,

@@ -332,4 +332,12 @@ const remove = defineCommand({
     }),
 });
 
-export const tableCommands = [create, apply, ...tableReadCommands, restore, configure, cancel, remove];
+export const tableCommands = [
+  create,
+  apply,
+  ...tableReadCommands,
+  restore,
+  configure,
+  cancel,
+  remove,
+];

@@ -1,13 +1,14 @@
 /** Rebuilds pages from an export, and offers them to a node in place of lost ones. */
-import { hex, sameBytes } from '../../../protocol/bytes.ts';
-import { listBlob } from '../../../protocol/merkle/blob.ts';
+import { sameBytes } from '../../../protocol/bytes.ts';
+import { blobCid, listBlob } from '../../../protocol/merkle/blob.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { pageCodec } from '../../../protocol/table/page.ts';
+import { bytesOfLines, compareKeys, pathOf } from '../../../protocol/table/row.ts';
 import { boundedWork } from '../../async.ts';
 import { checkedKey, checkedValue, type Streamed, type TableRow } from './batch.ts';
 import { TableError } from './error.ts';
 import { versionOfRows } from './input.ts';
-import { openVersion, wrongAnswer } from './read.ts';
+import { openVersion, type TableVersion, wrongAnswer } from './read.ts';
 import { liveTable, type TableSession } from './session.ts';
 import { howMany } from './text.ts';
 
@@ -26,6 +27,50 @@ async function* exportLines(rows: Streamed<TableRow>): AsyncGenerator<string> {
     yield `{"key":${checkedKey(key, line)},"value":${checkedValue(value, key, line)}}`;
 }
 
+type PageOffer = readonly [index: number, bytes: Uint8Array];
+/** Offered for a page that the export does not have. The node still reports whether it is lost. */
+const nothing = new Uint8Array(0);
+
+/** Yields each non-empty page once. An export is in page order, so few rows are in memory at a time. */
+async function* pagesOfRows(
+  { pages, find }: TableVersion,
+  rows: Streamed<TableRow>,
+): AsyncGenerator<PageOffer> {
+  const waiting = new Map<number, { readonly key: string; readonly text: string }[]>();
+  for (const [index, page] of pages.entries()) if (page.rows > 0) waiting.set(index, []);
+  for await (const { key, value, line = null } of rows) {
+    const text = `[${checkedKey(key, line)},${checkedValue(value, key, line)}]`;
+    const index = find(pathOf(key));
+    const found = waiting.get(index);
+    if (found === undefined || found.push({ key, text }) < pages[index]!.rows) continue;
+    waiting.delete(index);
+    found.sort((a, b) => compareKeys(a.key, b.key));
+    const bytes = bytesOfLines(found.map((row) => row.text));
+    yield [index, sameBytes(blobCid(bytes), pages[index]!.cid) ? bytes : nothing];
+  }
+  for (const index of waiting.keys()) yield [index, nothing];
+}
+
+/** Restores the list if it is lost, which takes all rows in memory. Then yields the pages. */
+async function* offersFor(
+  { ask }: TableSession,
+  table: Uint8Array,
+  { version, root }: { readonly version: number; readonly root: Uint8Array },
+  rows: Streamed<TableRow>,
+): AsyncGenerator<PageOffer> {
+  if ((await ask.restoreList(table, version, nothing)).state !== 'lost')
+    return yield* pagesOfRows(await openVersion({ ask }, table, { version, root }), rows);
+  const rebuilt = await versionOfRows(exportLines(rows));
+  if (!sameBytes(rebuilt.root, root))
+    throw new TableError(
+      'TABLE_PAGES_LOST',
+      `the list of pages is lost, and only an export of version ${version} can restore it`,
+    );
+  await ask.restoreList(table, version, listBlob(rebuilt.pages.map(pageCodec.encode)).bytes);
+  for (const [index, page] of rebuilt.pages.entries())
+    if (page.rows > 0) yield [index, await rebuilt.page(index)];
+}
+
 /** @throws TableError TABLE_PAGES_LOST, after restoring all pages that the rows can replace */
 export async function restoreTable(
   session: TableSession,
@@ -37,24 +82,10 @@ export async function restoreTable(
   const { version, root: rootText } = await liveTable(session, table);
   const root = parseCid(rootText);
   if (root === null) throw wrongAnswer('a root that is not a content id');
-  const rebuilt = await versionOfRows(exportLines(rows));
-  const nothing = new Uint8Array(0);
-  const isSame = sameBytes(rebuilt.root, root);
-  const list = isSame ? listBlob(rebuilt.pages.map(pageCodec.encode)).bytes : nothing;
-  if ((await ask.restoreList(table, version, list)).state === 'lost')
-    throw new TableError(
-      'TABLE_PAGES_LOST',
-      `the list of pages is lost, and only an export of version ${version} can restore it`,
-    );
-  const { pages } = await openVersion(session, table, { version, root });
-  const sources = new Map(rebuilt.pages.map(({ cid }, index) => [hex(cid), index]));
   const counts = { available: 0, restored: 0, lost: 0 };
   const work = boundedWork(offerCountMax, new AbortController().signal);
-  for (const [index, page] of pages.entries()) {
-    if (page.rows === 0) continue;
+  for await (const [index, bytes] of offersFor(session, table, { version, root }, rows)) {
     await work.add(async () => {
-      const source = sources.get(hex(page.cid));
-      const bytes = source === undefined ? nothing : await rebuilt.page(source);
       const { state } = await ask.restorePage(table, version, index, bytes);
       counts[state]++;
     });

@@ -21,21 +21,19 @@ import { blobCid, cidCodec, isCid } from '../../../protocol/merkle/blob.ts';
 import { rawCodec } from '../../../protocol/merkle/cid.ts';
 import type { RestoreState } from '../../api-schema/table-views.ts';
 import { defaultScrubIntervalMs } from '../../defaults.ts';
-import { type AskSeat, surveyCopies } from './copies.ts';
-import { type MaintenanceParts, type PageMaintenance, startMaintenance } from './maintenance.ts';
-import { type OfferedPage, restorePage } from './restore.ts';
 import type { Network } from '../../interfaces.ts';
 import { pageFetcher } from '../../network/page-fetch.ts';
-import {
-  answerTableRequest,
-} from '../../network/page-requests.ts';
+import { answerTableRequest } from '../../network/page-requests.ts';
 import { type PeerKeys, peerKeys, seatProof } from '../../network/seat-peers.ts';
 import { openTableShelf } from '../../storage/page-store.ts';
 import type { Driver } from '../driver.ts';
 import type { KeptPrograms } from '../machines/programs.ts';
 import { createTableIndex, type ListedTable, type TableIndex } from './catalog.ts';
+import { type AskSeat, surveyCopies } from './copies.ts';
 import { type FinalView, startHolder } from './holder.ts';
 import type { TableLaneParts } from './lane.ts';
+import { type MaintenanceParts, type PageMaintenance, startMaintenance } from './maintenance.ts';
+import { type OfferedPage, restorePage } from './restore.ts';
 import { type TableSupplyParts, tableSupply } from './supply.ts';
 
 /** Timeouts in milliseconds: for peers to supply a reader's page, and for a seat to list its pages. */

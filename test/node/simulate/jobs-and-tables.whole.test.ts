@@ -34,7 +34,12 @@ describe('compute', () => {
   const collection = 'c'.repeat(64);
   const author = 'a'.repeat(64);
   const items = ['21', '12'].map((json) =>
-    [{ collection, cut: 1 }, { author, json }].map((line) => JSON.stringify(line)).join('\n'),
+    [
+      { collection, cut: 1 },
+      { author, json },
+    ]
+      .map((line) => JSON.stringify(line))
+      .join('\n'),
   );
 
   test('the sensors example computes the mean and pays its sensor', async () => {
@@ -62,18 +67,18 @@ describe('compute', () => {
 
   test.each([
     [{}, null],
-    [{ parameters: '{}' }, 'COMPUTE_FAILED: JOB_ITEM_FAILED'],
-    [{ fuel: 100 }, 'COMPUTE_FAILED: JOB_ITEM_FAILED'],
+    [{ parameters: '{}' }, expect.stringMatching(/^COMPUTE_FAILED: .*the program failed/)],
+    [{ fuel: 100 }, expect.stringMatching(/^COMPUTE_FAILED: .*the program failed/)],
     [{ items: 3 }, 'COMPUTE_FAILED: JOB_OUT_OF_WAVES'],
     [{ program: bank.id }, 'COMPUTE_FAILED: JOB_OUT_OF_WAVES'],
-  ])('a job with %j has the failure %s', async (change, failure) => {
+  ])('the outcome of a job with %j', async (change, failure) => {
     const parameters = JSON.stringify({ collection, cut: 1, sensors: [author] });
     const answer = await answerTo((world) => [
       'compute',
       'run',
       { program: world.program(mean), ...world.input(items), parameters, ...change },
     ]);
-    expect(answer?.failure).toBe(failure);
+    expect(answer?.failure).toEqual(failure);
   });
 });
 

@@ -163,12 +163,18 @@ test('two sets can use the same private kind, but clash on a public one', () => 
   const both = (hidden: string[]) => [...pipeline('a', hidden), ...pipeline('b', hidden)];
   expect(kinds(react(both([]), entriesOf(inputs)).facts)).toEqual(['a out', 'a out']);
   expect(kinds(react(both(['tmp']), entriesOf(inputs)).facts)).toEqual(['a out', 'b out']);
-  expect(reportRules(both(['tmp']), inputs)).toMatchObject({ coordinationFree: true, contested: [] });
+  expect(reportRules(both(['tmp']), inputs)).toMatchObject({
+    coordinationFree: true,
+    contested: [],
+  });
 });
 
 test('neither an entry nor another set can use a private kind', () => {
   const forged = ['tmp', 'a/tmp', 'go'].map((kind): StatedFact => [kind, 1]);
-  const all = [...pipeline('a'), ...rules({ forge: { takes: ['go'], gives: () => [['a/tmp', 1]] } })];
+  const all = [
+    ...pipeline('a'),
+    ...rules({ forge: { takes: ['go'], gives: () => [['a/tmp', 1]] } }),
+  ];
   const { given, errors } = react(all, entriesOf(forged));
   expect([given, [...errors.keys()]]).toEqual([[], ['forge']]);
   expect(() => reportRules(all, forged)).toThrow('private to another set');

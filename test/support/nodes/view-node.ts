@@ -66,6 +66,14 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     failure: () => options.failure ?? null,
     machines: createMachineIndex(() => undefined),
     tables: {
+      offer: async () => 'lost',
+      health: () => ({
+        underreplicated: 0,
+        unavailable: 0,
+        handingOver: 0,
+        scrubbedMs: 0,
+        damaged: 0,
+      }),
       ...{ list: () => [], read: async () => null, holdings: async () => null },
       addresses: () => [],
       bytes: () => ({ held: 0, all: 0 }),
