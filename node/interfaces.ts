@@ -100,6 +100,8 @@ export const buckets = {
   collection: 23,
   /** The location of a job's items in object stores: a content id, keyed by job id. */
   places: 24,
+  /** The index of administrative changes to tables and machines. */
+  admin: 25,
 } as const;
 export type Bucket = keyof typeof buckets;
 

@@ -82,6 +82,17 @@ export const transitionSchema = z
   .openapi('Transition');
 export type TransitionView = z.infer<typeof transitionSchema>;
 
+/** The tokens that the writer of a transition paid, apart from the price of its transaction. */
+export const transitionCostSchema = z
+  .object({
+    queue: amount,
+    jobs: amount,
+    /** Negative if the table shrank and the writer is its owner. */
+    deposit: z.string().regex(/^-?\d{1,20}$/),
+  })
+  .openapi('TransitionCost');
+export type TransitionCostView = z.infer<typeof transitionCostSchema>;
+
 export const tableRowSchema = z
   .object({
     key: z.string(),

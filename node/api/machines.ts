@@ -72,6 +72,10 @@ export function machineRoutes({ node }: ApiParts): readonly Route[] {
         },
       );
     }),
+    route(routes.machineChanges, async ({ params: { address }, query }) => {
+      machineAt(machines.store(), address);
+      return json(await node.adminChanges(unhex(address)!, query));
+    }),
     route(routes.machineTurns, ({ params: { address }, query }) => {
       const store = machines.store();
       machineAt(store, address);

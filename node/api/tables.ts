@@ -72,6 +72,9 @@ function headRoutes({ node }: ApiParts): readonly Route[] {
       return json({ data, next: null });
     }),
     route(routes.table, ({ params }) => json(tableView(tableAt(node, params.address)))),
+    route(routes.tableChanges, async ({ params, query }) =>
+      json(await node.adminChanges(tableAt(node, params.address).table, query)),
+    ),
     route(routes.tableHoldings, async ({ params, request }) => {
       const { table, head } = tableAt(node, params.address);
       const data = await node.tables.holdings(table, request.signal);
@@ -149,6 +152,12 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
         throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'storing the record' });
       return bytesResponse(issueTransitionReceipt(state), cborType);
     }),
+    route(routes.transitionCost, ({ params: { address, number } }) =>
+      json(
+        node.transitionCost(unhex(address)!, number) ??
+          unknown(`no cost on record for transition ${number}`),
+      ),
+    ),
     route(routes.transitionRefusals, async ({ params, request }) => {
       const { refusals } = recordAt(params);
       const bytes = await reader.refusals(unhex(params.address)!, refusals, request.signal);

@@ -12,6 +12,7 @@ import type { ReplicaState } from '../../protocol/replica/state.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
 import type { DissentView } from '../api-schema/dissent-view.ts';
 import type { DutySummaryView, DutyView } from '../api-schema/duty-view.ts';
+import type { AdminLog } from '../storage/admin-log.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import type { JobPage, Submission } from '../storage/jobs.ts';
 import type { JobLabel } from './job-label.ts';
@@ -19,6 +20,7 @@ import type { StoreFailure, StoreTrouble } from './lanes/item-locations.ts';
 import type { MachineLists } from './machines/catalog.ts';
 import type { NodeOutputs } from './outputs.ts';
 import type { ChainLag } from './stats/chain-lag.ts';
+import type { TransitionCosts } from './stats/transition-costs.ts';
 import type { NodeTables } from './tables/tables.ts';
 
 /** The events delivered to watchers. Each is a fact about this node, not a guarantee. */
@@ -70,6 +72,8 @@ export type AnwansiNode = {
   readonly blobs: Blobs;
   readonly machines: MachineLists;
   readonly tables: NodeTables;
+  readonly adminChanges: AdminLog['read'];
+  readonly transitionCost: TransitionCosts['of'];
   readonly outputs: NodeOutputs;
   /** The seat of this node; null for an observer. */
   readonly seat: number | null;

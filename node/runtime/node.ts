@@ -247,6 +247,7 @@ async function restoreParts(parts: Parts, final: ChainState): Promise<readonly S
   if (hasMachines(parts, final)) await parts.machines.restore(store, final);
   parts.tables.restore(final);
   await parts.dissent.restore(store, final);
+  await parts.adminLog.restore(final.header.height);
   await blobs.trim();
   return submissions;
 }
@@ -348,7 +349,7 @@ type Ask = (question: Extract<Effect, { kind: 'request' }>) => void;
 function derive(
   parts: Parts,
   before: ChainState,
-  { blocks, chain, ended }: Finalize,
+  { blocks, chain, ended, events = [] }: Finalize,
 ): readonly StoreChange[] {
   const { rules, options } = parts;
   const { seat, keys } = options;
@@ -356,10 +357,12 @@ function derive(
     ...orderedChanges(blocks),
     ...jobLogChanges(blocks),
     ...endedChanges(ended),
+    ...events.flatMap((some, index) => parts.adminLog.changes(blocks[index]!.header, some)),
     ...(hasMachines(parts, chain) ? parts.machines.changes(before, chain) : []),
   ];
   const stretch = { before, ended, chain };
   try {
+    parts.transitionCosts.follow(events.flat(), ended);
     lists.push(...parts.dissent.count(stretch, blocks));
     if (!hasEpochs(rules))
       return seat === null ? lists : [...lists, ...dutyChanges(stretch, rules, seat)];

@@ -75,6 +75,8 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
     storeTrouble: parts.places.lastTrouble,
     dissent: (program) => parts.dissent.view(driver.state().rules.ledger.seats, program),
     machines: parts.machines,
+    adminChanges: parts.adminLog.read,
+    transitionCost: parts.transitionCosts.of,
     tables: parts.tables.face,
     outputs: nodeOutputs(parts, (waitMs) => parts.peerSeats(knownSeats(driver.state()), waitMs)),
     ...transactionAnswers(parts.transactions, driver, parts.batches.lacks),

@@ -20,6 +20,7 @@ import { fetchBatch } from '../network/blob-batch.ts';
 import { fetchBlob } from '../network/blob-fetch.ts';
 import { type PeerSeats, peerKeys, peerSeats } from '../network/seat-peers.ts';
 import type { StoreAccess } from '../object-store/stores.ts';
+import { type AdminLog, createAdminLog } from '../storage/admin-log.ts';
 import { type Blobs, openBlobStore } from '../storage/blobs.ts';
 import { type KeptOutputs, openKeptOutputs } from '../storage/kept-outputs.ts';
 import { type LaneJournals, openJournals } from '../storage/lane-journal.ts';
@@ -33,6 +34,7 @@ import type { NodeEvent, NodeFailure, UnknownVote } from './node-interface.ts';
 import { type FaultName, faultyNetwork } from './simulated-faults.ts';
 import { createSeatClocks, type SeatClocks } from './stats/clocks.ts';
 import { createDissentCounter, type DissentCounter } from './stats/dissent.ts';
+import { createTransitionCosts, type TransitionCosts } from './stats/transition-costs.ts';
 import { type BatchGate, createBatchGate } from './tables/batch-gate.ts';
 import { openTables, type TableKeeping } from './tables/tables.ts';
 import { createTransactionBook, type TransactionTracker } from './transactions.ts';
@@ -116,6 +118,8 @@ export type Parts = {
   readonly transactions: TransactionTracker;
   readonly machines: MachineIndex;
   readonly dissent: DissentCounter;
+  readonly adminLog: AdminLog;
+  readonly transitionCosts: TransitionCosts;
   readonly programs: KeptPrograms;
   readonly tables: TableKeeping;
   readonly batches: BatchGate;
@@ -212,6 +216,8 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     places: jobPlaces(store, network, failed),
     machines: createMachineIndex(programs.replace),
     dissent: createDissentCounter(rules),
+    adminLog: createAdminLog(store),
+    transitionCosts: createTransitionCosts(),
     pins: jobPins(blobs),
     stored: null,
     failure: null,

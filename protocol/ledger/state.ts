@@ -1,4 +1,5 @@
 /** Typed access to the state: accounts, jobs, lanes and recent blocks under one root. */
+
 import { seatShape } from '../account/seat.ts';
 import { assert } from '../assert.ts';
 import { byteText, concatBytes, type Hex, utf8 } from '../bytes.ts';
@@ -39,6 +40,7 @@ import {
   membersCodec,
   type SeatChange,
 } from './epoch-record.ts';
+import type { LedgerEvent } from './events.ts';
 import { type Seat, seatSetCodec, tokensMax } from './genesis.ts';
 import { type JobRecord, recordCodec } from './job-record.ts';
 
@@ -173,6 +175,8 @@ export class StateCursor {
   readonly #changes = new Map<string, EntryChange>();
   /** From rules 2: the lanes that the current block has changed, in order. */
   readonly touched = new Map<string, LaneRef>();
+  /** What the current block has done, for the indexes of nodes. A failed attempt leaves no events. */
+  readonly events: LedgerEvent[] = [];
   /** The number of transactions that the current block has ordered. */
   transactions = 0;
   /** Entries read or written, including in failed attempts: a measure of time that needs no clock. */
@@ -212,6 +216,7 @@ export class StateCursor {
     const before = new Map<string, EntryChange | undefined>();
     const touched = this.touched.size;
     const transactions = this.transactions;
+    const events = this.events.length;
     let refusal: string | null | undefined;
     this.#before = before;
     try {
@@ -225,6 +230,7 @@ export class StateCursor {
         } else if (old === undefined) this.#changes.delete(name);
         else this.#changes.set(name, old);
       if (refusal !== null) this.transactions = transactions;
+      if (refusal !== null) this.events.length = events;
       if (refusal !== null && this.touched.size > touched)
         for (const lane of [...this.touched.keys()].slice(touched)) this.touched.delete(lane);
     }

@@ -24,6 +24,7 @@
  *
  * The rules are in spec/protocol/ledger.md and four.md.
  */
+
 import { code, mark } from '../assert.ts';
 import { sameBytes } from '../bytes.ts';
 import { leaderOf } from '../consensus/seats.ts';
@@ -37,6 +38,7 @@ import { type ChainState, childHistory, inVersion, type LedgerRules } from './ch
 import type { BlockContext } from './context.ts';
 import { isClosed, rulesOnParent } from './epochs/epoch-change.ts';
 import { migrate, switchedRules } from './epochs/switch.ts';
+import type { LedgerEvent } from './events.ts';
 import { type Header, headerHash } from './header.ts';
 import { refusalOf, unlessFault } from './item-fault.ts';
 import { lackOfBlockRoom, withinWeight } from './item-weight.ts';
@@ -53,8 +55,11 @@ export type BlockSeal = {
   readonly vrfProof: Uint8Array;
 };
 
+/** What a block produces besides its state. */
+type BlockOutput = { readonly ended: readonly EndedJob[]; readonly events: readonly LedgerEvent[] };
+
 export type Applied =
-  | { readonly ok: true; readonly chain: ChainState; readonly ended: readonly EndedJob[] }
+  | ({ readonly ok: true; readonly chain: ChainState } & BlockOutput)
   | { readonly ok: false; readonly code: string };
 
 /**
@@ -113,11 +118,11 @@ function applyItems(
     const code = work.order(item);
     if (code !== null) return refused('L13', code);
   }
-  const { map, ended } = work.end();
+  const { map, ended, events } = work.end();
   if (!sameBytes(mapRoot(map), header.stateRoot)) return refused('L15', 'BLOCK_STATE_ROOT');
   mark('L16');
   const hash = headerHash(header);
-  return { ok: true, chain: { header, hash, map, history: childHistory(parent) }, ended };
+  return { ok: true, chain: { header, hash, map, history: childHistory(parent) }, ended, events };
 }
 
 /**
@@ -135,7 +140,7 @@ function applyOverrun(parent: ChainState, header: Header, items: readonly Uint8A
     return refused('G17', 'BLOCK_AFTER_EPOCH');
   if (header.version !== parent.header.version) return refused('F4', 'BLOCK_RULES');
   const chain = { header, hash: headerHash(header), map, history: childHistory(parent) };
-  return { ok: true, chain, ended: [] };
+  return { ok: true, chain, ended: [], events: [] };
 }
 
 function headerFault(parent: ChainState, header: Header, rules: LedgerRules): string | null {
@@ -193,7 +198,7 @@ type BlockWork = {
   readonly lackOfRoom: (item: ItemOf<'transaction'>) => string | null;
   /** The cursor's `work` count so far. */
   readonly spent: () => number;
-  readonly end: () => { readonly map: StateMap; readonly ended: readonly EndedJob[] };
+  readonly end: () => { readonly map: StateMap } & BlockOutput;
 };
 
 function beginBlock(
@@ -237,7 +242,7 @@ function beginBlock(
     end: () => {
       const ended: EndedJob[] = [];
       for (const { end } of modules) ended.push(...end(cursor, block, rules, ended));
-      return { map: cursor.finish(), ended };
+      return { map: cursor.finish(), ended, events: cursor.events };
     },
   };
 }
@@ -248,7 +253,7 @@ function idle({ map }: ChainState): BlockWork {
     order: () => 'BLOCK_AFTER_EPOCH',
     lackOfRoom: () => null,
     spent: () => 0,
-    end: () => ({ map, ended: [] }),
+    end: () => ({ map, ended: [], events: [] }),
   };
 }
 
@@ -257,11 +262,10 @@ function place({ height, view, timeMs }: Header): { height: number; view: number
 }
 
 /** A block made by its leader: as many of the offered items as fit and are valid, in order. */
-export type Draft = {
+export type Draft = BlockOutput & {
   readonly header: Header;
   readonly items: readonly Uint8Array[];
   readonly chain: ChainState;
-  readonly ended: readonly EndedJob[];
   /** Offered items that were refused, and why. */
   readonly left: readonly { readonly item: BlockItem; readonly code: string }[];
 };
@@ -324,7 +328,7 @@ function draftItems(
       bytes += size;
     } else left.push({ item, code: code('L42', fault) });
   }
-  const { map, ended } = work.end();
+  const { map, ended, events } = work.end();
   const history = childHistory(parent);
   const header: Header = {
     network: rules.network,
@@ -338,7 +342,14 @@ function draftItems(
     ...seal,
     ...versionField(rules.version),
   };
-  return { header, items, chain: { header, hash: headerHash(header), map, history }, ended, left };
+  return {
+    header,
+    items,
+    chain: { header, hash: headerHash(header), map, history },
+    ended,
+    events,
+    left,
+  };
 }
 
 function refused(line: string, name: string): Applied {

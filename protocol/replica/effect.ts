@@ -5,6 +5,7 @@ import type { Certificate, Vote } from '../consensus/message.ts';
 import type { SignedJob } from '../job/job.ts';
 import type { SignedStatement } from '../job/statement.ts';
 import type { ChainState } from '../ledger/chain.ts';
+import type { LedgerEvent } from '../ledger/events.ts';
 import type { EndedJob } from '../ledger/jobs/end.ts';
 import type { Charge } from '../ledger/state.ts';
 import type { StateMap } from '../merkle/map.ts';
@@ -65,6 +66,8 @@ export type Effect =
       readonly ended: readonly EndedJob[];
       /** Transactions in these blocks that failed or paid more than their `price`, by id. */
       readonly charges?: ReadonlyMap<Hex, Charge>;
+      /** The events of each of `blocks`. */
+      readonly events?: readonly (readonly LedgerEvent[])[];
     }
   | { readonly kind: 'publish'; readonly topic: Topic; readonly bytes: Uint8Array }
   /** A message for some seats of the current epoch. A host without routes to them publishes it. */

@@ -104,6 +104,7 @@ function advance(
     chain: last.chain,
     ended,
     charges,
+    events: own.map(({ events }) => events),
   });
   if (end >= 0) enterEpoch(state);
   else state.closing = null;

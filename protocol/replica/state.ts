@@ -1,4 +1,5 @@
 /** The state of a replica. */
+
 import type { Hex } from '../bytes.ts';
 import type { BlockRef, Certificate, Vote } from '../consensus/message.ts';
 import type { EngineEffect, EngineRules, EngineState } from '../consensus/state.ts';
@@ -6,6 +7,7 @@ import type { SeatKeys } from '../crypto/suite.ts';
 import type { SignedJob } from '../job/job.ts';
 import type { SignedStatement } from '../job/statement.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
+import type { LedgerEvent } from '../ledger/events.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import type { Header } from '../ledger/header.ts';
 import type { EndedJob } from '../ledger/jobs/end.ts';
@@ -54,6 +56,7 @@ export type TreeEntry = Announced & {
   chain: ChainState | null;
   /** Jobs that this block ended; none until it is applied. */
   ended: readonly EndedJob[];
+  events: readonly LedgerEvent[];
   fault: string | null;
   validated: boolean;
   /** A certificate vouches for it, and the missing bodies of its ancestors have been requested. */

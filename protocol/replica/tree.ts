@@ -123,7 +123,14 @@ function enter(
   mark('R16');
   const { header } = announced;
   const ref = blockRef(header, id, parentView);
-  const fresh = { chain: null, ended: [], fault: null, validated: false, sought: false };
+  const fresh = {
+    chain: null,
+    ended: [],
+    events: [],
+    fault: null,
+    validated: false,
+    sought: false,
+  };
   const entry: TreeEntry = { ...announced, ref, arrivedMs: state.now, ...fresh };
   state.tree.set(id, entry);
   state.unsettled.set(id, entry);
@@ -288,6 +295,7 @@ function apply(state: ReplicaState, entry: TreeEntry): void {
   if (applied.ok) {
     entry.chain = applied.chain;
     entry.ended = applied.ended;
+    entry.events = applied.events;
     noteWork(state, entry.ref.id, applied.chain);
     return;
   }
@@ -315,7 +323,7 @@ export function addOwnBlock(
   state: ReplicaState,
   block: SealedBlock,
   rests: readonly Uint8Array[],
-  { chain, ended }: Draft,
+  { chain, ended, events }: Draft,
   parentView: number,
 ): TreeEntry {
   const entry: TreeEntry = {
@@ -328,6 +336,7 @@ export function addOwnBlock(
     vouched: false,
     chain,
     ended,
+    events,
     fault: null,
     validated: true,
     sought: false,

@@ -26,7 +26,7 @@ export const protocolRows = [
 /** Folders and files of protocol/ledger/, low to high, by the same rule. */
 export const ledgerRows = [
   ['genesis', 'header', 'switch-certificate'],
-  ['block', 'job-record', 'epoch-record'],
+  ['block', 'events', 'job-record', 'epoch-record'],
   ['state'],
   ['chain', 'context', 'item-fault', 'weight'],
   ['contract-calls'],

@@ -1,5 +1,7 @@
 /** Declares the routes for machines, and the entries of machines and accounts. */
+
 import { z } from '@hono/zod-openapi';
+import { adminLogQuery, adminLogSchema } from '../admin-log-view.ts';
 import {
   entrySchema,
   holderSchema,
@@ -53,6 +55,15 @@ export const machineDeclarations = {
     params,
     query: z.strictObject(paging),
     answers: jsonAnswer('A page of batches.', pageOf(waitingSchema)),
+    problems: [404],
+  },
+  machineChanges: {
+    method: 'get',
+    path: '/v1/machines/{address}/changes',
+    summary: 'What the administrators of a machine did, the latest first; not proved',
+    params,
+    query: adminLogQuery,
+    answers: jsonAnswer('A page of changes, and the first indexed height.', adminLogSchema),
     problems: [404],
   },
   machineTurns: {

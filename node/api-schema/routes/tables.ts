@@ -1,9 +1,11 @@
 /** Declares the routes for tables, their transitions, rows and pages. */
+
 import { z } from '@hono/zod-openapi';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { pageLimits } from '../../../protocol/table/page.ts';
 import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
+import { adminLogQuery, adminLogSchema } from '../admin-log-view.ts';
 import { bytesType, pageOf } from '../schemas.ts';
 import {
   restoreSchema,
@@ -11,6 +13,7 @@ import {
   tablePageSchema,
   tableRowSchema,
   tableSchema,
+  transitionCostSchema,
   transitionSchema,
 } from '../table-views.ts';
 import {
@@ -69,6 +72,16 @@ export const tableDeclarations = {
     answers: jsonAnswer('What the holders say.', pageOf(tableHoldingSchema)),
     problems: [404, 503],
   },
+  tableChanges: {
+    method: 'get',
+    path: '/v1/tables/{address}/changes',
+    summary:
+      'Creations, deletions and changes of the program or the writers, the latest first; not proved',
+    params: ofTable,
+    query: adminLogQuery,
+    answers: jsonAnswer('A page of changes, and the first indexed height.', adminLogSchema),
+    problems: [404],
+  },
   transitions: {
     method: 'get',
     path: '/v1/tables/{address}/transitions',
@@ -95,6 +108,14 @@ export const tableDeclarations = {
     params: ofTransition,
     answers: { 200: { description: 'The receipt.', content: cborContent } },
     problems: [404, 503],
+  },
+  transitionCost: {
+    method: 'get',
+    path: '/v1/tables/{address}/transitions/{number}/cost',
+    summary: 'What the writer of a recent transition paid; not proved',
+    params: ofTransition,
+    answers: jsonAnswer('The cost in tokens.', transitionCostSchema),
+    problems: [404],
   },
   transitionRefusals: {
     method: 'get',

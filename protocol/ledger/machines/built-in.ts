@@ -140,6 +140,7 @@ const create: BuiltIn = (ledger, call) => {
     lastFailure: null,
   });
   ledger.credit(address, call.message.tokens);
+  ledger.logAdmin(address, call.from, 'create', { program: fields.program });
   const made = jsonValue(
     { address: hex(address), owner: { $capability: 0 }, admin: { $capability: 1 } },
     [
@@ -151,6 +152,15 @@ const create: BuiltIn = (ledger, call) => {
 };
 
 const adminMethods = ['upgrade', 'suspend', 'resume', 'publish', 'revoke', 'edit', 'withdraw'];
+
+/** The argument that the log shows for each method. A sender can add other fields, which have no effect. */
+const loggedFields: Readonly<Record<string, string>> = {
+  publish: 'methods',
+  revoke: 'tag',
+  edit: 'key',
+  withdraw: 'tokens',
+  alone: 'alone',
+};
 
 const admin: BuiltIn = (ledger, call) => {
   mark('U25');
@@ -164,6 +174,11 @@ const admin: BuiltIn = (ledger, call) => {
   if (machine.isDeleted && method !== 'delete') throw new Declined('MACHINE_DELETED');
   if (machine.turn !== null && (method === 'edit' || method === 'withdraw'))
     throw new Declined('MACHINE_BUSY');
+  // A refusal below rolls this back. An upgrade is logged once its trial turn has succeeded.
+  if (method !== 'upgrade' && !machine.isDeleted) {
+    const field = loggedFields[method];
+    ledger.logAdmin(address, call.from, method, field ? { [field]: fields[field] } : {});
+  }
   switch (method) {
     case 'upgrade': {
       // The links are kept, so that a pending upgrade fails if its administrator is revoked.

@@ -1,8 +1,10 @@
 /** Decides whether a batch may join a turn, and applies the batch's outcome. */
+
 import { builtInAddress } from '../../machine/capability.ts';
 import { type BatchOutcome, batchFuelMax, type TurnInput } from '../../machine/turn.ts';
 import { costOf, spendable } from '../../machine/update.ts';
 import type { Batch } from '../../machine/value.ts';
+import { type Cid, formatCid } from '../../merkle/cid.ts';
 import { enqueue } from '../tasks/queue.ts';
 import type { TurnTask } from '../tasks/store.ts';
 import { accessFailure, applyUpdate, failureOf, giveBack } from './delivery.ts';
@@ -68,7 +70,10 @@ export function applyOutcome(
   const rest = { ...batch, budget: batch.budget - fee };
   const code = barred?.code ?? applyUpdate(ledger, address, outcome.update, rest);
   if (code !== null) fail(ledger, address, batch, barred ?? failureOf(code));
-  else if (batch.upgrade !== null) changeMachine(ledger, address, { program: batch.upgrade });
+  else if (batch.upgrade !== null) {
+    changeMachine(ledger, address, { program: batch.upgrade });
+    ledger.logAdmin(address, batch.from, 'upgrade', { program: formatCid(batch.upgrade as Cid) });
+  }
   if (code === null && fee > 0n) ledger.credit(builtInAddress('null'), fee);
   // Later outcomes depend on this one, so if it was refused, their batches run again.
   return { cost, goesOn: code === null };

@@ -45,6 +45,8 @@ export function orderTableTask(ledger: TaskLedger, block: BlockContext, task: Ta
     return;
   }
   store.run(table).set({ ...run, budget: run.budget - escrow });
+  const { writer, tag } = run;
+  ledger.cursor.events.push({ kind: 'batch-job', table, writer, tag, job: jobId(job) });
   openJob(ledger.cursor, job, block, block.parent, {
     tier: kind === 'gather' ? 'ledger' : 'exact',
     spare: 0,

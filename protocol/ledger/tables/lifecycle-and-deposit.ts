@@ -153,6 +153,7 @@ export function writeRecord(
   });
   store.head(table).set({ ...head, transitions: number + 1 });
   ledger.credit(writer, run.budget);
+  ledger.cursor.events.push({ kind: 'batch-ended', table, writer, tag, number });
 }
 
 /** Ends the current run. A job that it has already ordered keeps running, and its result is ignored. */
@@ -168,7 +169,12 @@ export function endRun(
     const head = store.head(table).get()!;
     const deposit = tableDepositOf(outcome, ledger.price);
     // A refund goes to the owner; otherwise one writer could take what another has deposited.
-    ledger.credit(deposit > head.deposit ? run.writer : head.owner, head.deposit - deposit);
+    const { writer, tag } = run;
+    const tokens = deposit - head.deposit;
+    const payer = tokens > 0n ? writer : head.owner;
+    ledger.credit(payer, -tokens);
+    if (sameBytes(payer, writer))
+      ledger.cursor.events.push({ kind: 'batch-deposit', table, writer, tag, tokens });
     resize(ledger, head, outcome);
     store.head(table).set({ ...head, ...sizeOf(outcome), deposit, version: head.version + 1 });
   }

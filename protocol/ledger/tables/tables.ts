@@ -16,10 +16,10 @@
  * `store.ts` defines the state. The rules are in spec/protocol/table.md.
  */
 import { code, mark } from '../../assert.ts';
-import { sameBytes, utf8 } from '../../bytes.ts';
+import { hex, sameBytes, utf8 } from '../../bytes.ts';
 import { builtInAddress } from '../../machine/capability.ts';
 import { lesser } from '../../machine/value.ts';
-import { cidCodec, isCid, listCodec } from '../../merkle/cid.ts';
+import { type Cid, cidCodec, formatCid, isCid, listCodec } from '../../merkle/cid.ts';
 import { type TableChange, type TableChangeOf, tableAddress } from '../../table/change.ts';
 import { tableFailure } from '../../table/failure.ts';
 import { InvalidRow, parseJsonText, valueText } from '../../table/row.ts';
@@ -70,8 +70,21 @@ export function changeTable(
   else {
     mark('Z32');
     place.set({ ...head, program: change.program, writers: change.writers });
+    const before = loggedSettings(head);
+    const changed = Object.entries(loggedSettings(change)).filter(
+      ([name, value]) => `${value}` !== `${before[name]}`,
+    );
+    if (changed.length > 0)
+      ledger.logAdmin(table, account, 'configure', Object.fromEntries(changed));
   }
   return null;
+}
+
+function loggedSettings({
+  program,
+  writers,
+}: Pick<TableHead, 'program' | 'writers'>): Readonly<Record<string, unknown>> {
+  return { program: program && formatCid(program as Cid), writers: writers?.map(hex) ?? 'anybody' };
 }
 
 function create(
@@ -99,6 +112,7 @@ function create(
     version: before?.version ?? 0,
     transitions: before?.transitions ?? 0,
   });
+  ledger.logAdmin(table, owner, 'create', loggedSettings(asked));
   return null;
 }
 
@@ -132,6 +146,7 @@ function queueBatch(
   ledger.credit(writer, -(fee + request.budget));
   ledger.credit(builtInAddress('null'), fee);
   place.set([...queue, request]);
+  ledger.cursor.events.push({ kind: 'batch-queued', table, writer, tag: request.tag, fee });
   beginNext(ledger, table);
   return null;
 }
@@ -176,4 +191,5 @@ function remove(ledger: TaskLedger, table: Uint8Array): void {
   store
     .head(table)
     .set({ ...head, ...emptySize, deposit, version: head.version + 1, isDeleted: true });
+  ledger.logAdmin(table, head.owner, 'delete', { version: head.version + 1 });
 }

@@ -42,6 +42,7 @@ import {
 } from '../../../protocol/ledger/chain.ts';
 import { contractsOf } from '../../../protocol/ledger/contract-calls.ts';
 import { isClosed, rulesOnParent, seatsOf } from '../../../protocol/ledger/epochs/epoch-change.ts';
+import type { LedgerEvent } from '../../../protocol/ledger/events.ts';
 import { devParameters, type Genesis, type Seat } from '../../../protocol/ledger/genesis.ts';
 import { hidesClaims, type JobRecord } from '../../../protocol/ledger/job-record.ts';
 import { type EndedJob, proveEnd } from '../../../protocol/ledger/jobs/end.ts';
@@ -119,6 +120,7 @@ export class LedgerWorld {
   readonly bodies: (readonly Uint8Array[])[] = [[]];
   /** The jobs that ended at each height. */
   readonly ended: (readonly EndedJob[])[] = [[]];
+  readonly events: (readonly LedgerEvent[])[] = [[]];
   readonly jobs = new Map<string, { readonly signed: SignedJob; readonly program: WorldProgram }>();
   readonly roles = new Map<number, SeatRole>();
   /** Accepted leaves and values by job and claim, as an honest seat keeps them. */
@@ -153,6 +155,7 @@ export class LedgerWorld {
     this.chains.push(applied.chain);
     this.bodies.push(draft.items);
     this.ended.push(applied.ended);
+    this.events.push(applied.events);
     return draft.left;
   }
 

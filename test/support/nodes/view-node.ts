@@ -106,6 +106,8 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     duties: notForViews,
     dutySummary: notForViews,
     dissent: notForViews,
+    adminChanges: notForViews,
+    transitionCost: notForViews,
     watch: notForViews,
     stop: notForViews,
   };

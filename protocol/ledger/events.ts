@@ -1,0 +1,28 @@
+/** What a block did that the state does not record. Nodes index these events; no rule depends on them. */
+
+/** A change that took effect, by the owner of a table or the administrator of a machine. */
+export type AdminEvent = {
+  readonly kind: 'admin';
+  /** The address of the table or machine. */
+  readonly subject: Uint8Array;
+  /** The account or machine that made the change. */
+  readonly actor: Uint8Array;
+  readonly action: string;
+  /** The arguments of the action, as JSON values. */
+  readonly details: Readonly<Record<string, unknown>>;
+};
+
+/** A stage of a table's batch that affects its cost. The writer and the tag identify the batch. */
+export type BatchEvent = {
+  readonly table: Uint8Array;
+  readonly writer: Uint8Array;
+  readonly tag: bigint;
+} & (
+  | { readonly kind: 'batch-queued'; readonly fee: bigint }
+  | { readonly kind: 'batch-job'; readonly job: Uint8Array }
+  /** Negative if the writer got a part of the deposit back. */
+  | { readonly kind: 'batch-deposit'; readonly tokens: bigint }
+  | { readonly kind: 'batch-ended'; readonly number: number }
+);
+
+export type LedgerEvent = AdminEvent | BatchEvent;
