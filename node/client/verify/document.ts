@@ -54,6 +54,8 @@ function kindDocument(report: VerifyReport, out: string | null): JsonFields {
         about: report.proved?.kind ?? null,
         proved: report.proved && tableDocument(report.proved),
       };
+    case 'table-history':
+      return { proved: report.proved, faults: report.faults };
     case 'answer-proof':
       return report.proved === null ? { because: report.reason } : answerDocument(report.proved);
     case 'unknown':

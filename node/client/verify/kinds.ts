@@ -4,6 +4,7 @@ import { isBundle } from '../../../protocol/receipt/job/bundle.ts';
 import { isStaged } from '../../../protocol/receipt/job/staged.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
 import { isAnswerProof } from '../../../protocol/receipt/state/answer-proof.ts';
+import { isTableHistory } from '../../../protocol/receipt/table/history-proof.ts';
 import { isTableProof } from '../../../protocol/receipt/table/proof.ts';
 import { envelopeKind } from '../../python/receipt/envelope.ts';
 
@@ -13,6 +14,7 @@ export type FileKind =
   | 'staged'
   | 'state-proof'
   | 'table-proof'
+  | 'table-history'
   | 'answer-proof';
 
 /** What a reader can add to a file: a copy to compare, further receipts, or a re-execution. */
@@ -73,6 +75,12 @@ export const fileKinds: Readonly<Record<FileKind, KindDescription>> = {
     matches: isTableProof,
     noun: 'a proof about a table',
     accepts: ['input', 'program', 'reexecute'],
+    hasResult: false,
+  },
+  'table-history': {
+    matches: isTableHistory,
+    noun: 'the history of a table',
+    accepts: ['program'],
     hasResult: false,
   },
   'answer-proof': {

@@ -93,7 +93,7 @@ async function compareCopies(
   return { rows, findings, notes };
 }
 
-function compareBlob(
+export function compareBlob(
   cid: Uint8Array | null,
   copy: FileContent | undefined,
   objection: { readonly code: string; readonly reason: string },

@@ -8,12 +8,13 @@
  * 2. The reader of that kind runs the audits of `protocol/receipt/`, compares the reader's copies, and
  *    returns *evidence* (`evidence.ts`): findings, signed parts, error bounds and dependencies. The
  *    readers are `job.ts` and `staged.ts` (with `chain.ts` for outputs and later jobs), `state.ts`,
- *    `table.ts` and `answer.ts`.
+ *    `table.ts`, `table-history.ts` and `answer.ts`.
  * 3. `report.ts` applies the rules that are common to all kinds, and gives the verdict.
  *
  * `document.ts` has the JSON form of a report. A new kind needs an entry in `kinds.ts`, a reader, and a
  * row in the matrix of test/node/client/verify/matrix.whole.test.ts.
  */
+
 import { unreachable } from '../../../protocol/assert.ts';
 import { untold } from '../../../protocol/receipt/verdict.ts';
 import { type AnswerFields, answerEvidence } from './answer.ts';
@@ -26,10 +27,18 @@ import { type CommonReport, conclude } from './report.ts';
 import type { ReaderCopies, VerifyRequest } from './request.ts';
 import { type StateFields, stateEvidence } from './state.ts';
 import { type TableFields, tableEvidence } from './table.ts';
+import { type TableHistoryFields, tableHistoryEvidence } from './table-history.ts';
 
 type UnknownFields = { readonly kind: 'unknown'; readonly proved: null };
 
-type AnyFields = JobFields | ChainFields | StateFields | TableFields | AnswerFields | UnknownFields;
+type AnyFields =
+  | JobFields
+  | ChainFields
+  | StateFields
+  | TableFields
+  | TableHistoryFields
+  | AnswerFields
+  | UnknownFields;
 
 /** What a file proves and how sure that is. `kind` says which further fields there are. */
 export type VerifyReport = CommonReport & AnyFields;
@@ -64,6 +73,8 @@ async function readEvidence(
       return stateEvidence(bytes, request);
     case 'table-proof':
       return tableEvidence(bytes, request);
+    case 'table-history':
+      return tableHistoryEvidence(bytes, request);
     case 'answer-proof':
       return answerEvidence(bytes, request);
     default:

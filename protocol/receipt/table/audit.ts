@@ -10,6 +10,8 @@
  * Both rely on the seats that computed the table's transitions, so the audit also compares the
  * table's error bound with the reader's policy (`../state/terms.ts`).
  *
+ * `history.ts` audits a sequence of records, to show that only programs changed a table.
+ *
  * The rules are in spec/protocol/table.md.
  */
 import { mark } from '../../assert.ts';
@@ -134,39 +136,61 @@ function readFile(bytes: Uint8Array): CheckOutcome<TableProof> {
   return holds(`${bytes.length} bytes, about a ${file.about.kind}`, file);
 }
 
+type TableStateEntry = Pick<ProvedEntry, 'key' | 'value'> & { readonly network: Uint8Array };
+
 /**
- * The key must match the one derived from the entry, because a machine can write arbitrary bytes under
- * its own keys.
+ * The head in a state entry, or null. The key must match the one derived from the value, because a
+ * machine can write arbitrary bytes under its own keys.
  */
-function checkEntry(
-  { about }: TableProof,
-  { network, key, value }: ProvedEntry,
-): CheckOutcome<ProvedOfTable> {
+export function headOfEntry({
+  network,
+  key,
+  value,
+}: TableStateEntry): { readonly table: Uint8Array; readonly head: TableHead } | null {
+  const head = value && tryDecode(tableHeadCodec, value);
+  if (head === null) return null;
+  const table = tableAddress(network, head.owner, head.name);
+  return sameBytes(key, tableKeys.head(table)) ? { table, head } : null;
+}
+
+/** Like {@link headOfEntry}, for the record of a transition. */
+export function recordOfEntry({
+  network,
+  key,
+  value,
+}: TableStateEntry): { readonly table: Uint8Array; readonly record: TransitionRecord } | null {
+  const record = value && tryDecode(transitionCodec, value);
+  if (record === null) return null;
+  const table = tableAddress(network, record.owner, record.name);
+  return sameBytes(key, tableKeys.transition(table, record.number)) ? { table, record } : null;
+}
+
+function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<ProvedOfTable> {
   mark('Z51');
   const other = fails(
     'AUDIT_TABLE',
     `its state proof is not of ${about.kind === 'row' ? 'a table' : 'a transition'}`,
   );
   if (about.kind === 'row') {
-    const head = value && tryDecode(tableHeadCodec, value);
-    const table = head && tableAddress(network, head.owner, head.name);
-    if (head === null || !sameBytes(key, tableKeys.head(table!))) return other;
+    const found = headOfEntry(entry);
+    if (found === null) return other;
+    const { table, head } = found;
     if (head.isDeleted) return fails('AUDIT_TABLE', 'the table was deleted');
     return holds(`version ${head.version}, with ${head.rows} rows in ${head.pages} pages`, {
       kind: 'row',
-      table: table!,
+      table,
       head,
       key: about.key,
       value: null,
     });
   }
-  const record = value && tryDecode(transitionCodec, value);
-  const table = record && tableAddress(network, record.owner, record.name);
-  if (record === null || !sameBytes(key, tableKeys.transition(table!, record.number))) return other;
+  const found = recordOfEntry(entry);
+  if (found === null) return other;
+  const { table, record } = found;
   const { number, version, outcome } = record;
   const end =
     outcome.kind === 'done' ? `made version ${version + 1}` : `failed, and left version ${version}`;
-  return holds(`transition ${number} ${end}`, { kind: 'transition', table: table!, record });
+  return holds(`transition ${number} ${end}`, { kind: 'transition', table, record });
 }
 
 function checkRow(
@@ -207,8 +231,13 @@ function checkRow(
 
 /** The error bound of what a file proves. It starts over when a table is deleted and recreated. */
 export function tableTerms(shown: ProvedOfTable, rules: number, table = 'the table'): StateTerms {
-  const { lossExponent, adversary } = shown.kind === 'row' ? shown.head : shown.record;
-  const created =
-    shown.kind === 'row' ? `created at height ${shown.head.createdHeight}` : 'last created';
-  return { lossExponent, adversary, rules, subject: `any version since ${table} was ${created}` };
+  if (shown.kind === 'row') return headTerms(shown.head, rules, table);
+  const { lossExponent, adversary } = shown.record;
+  return { lossExponent, adversary, rules, subject: `any version since ${table} was last created` };
+}
+
+export function headTerms(head: TableHead, rules: number, table = 'the table'): StateTerms {
+  const { lossExponent, adversary, createdHeight } = head;
+  const subject = `any version since ${table} was created at height ${createdHeight}`;
+  return { lossExponent, adversary, rules, subject };
 }

@@ -29,7 +29,11 @@ import { tableScene } from '../../support/tables/scene.ts';
 import { bankId, endOf, smallPages, TableWorld } from '../../support/tables/world.ts';
 
 installSha256(nativeSha256);
-reachEveryLine('table');
+const historyLines = ['Z54', 'Z55', 'Z56', 'Z57', 'Z58', 'Z59'];
+reachEveryLine(
+  'table',
+  Object.fromEntries(historyLines.map((line) => [line, 'table-history.test.ts'])),
+);
 
 const zero = new Uint8Array(32);
 const pay = (from: string, to: string, cents: number) => [from, { to, cents }] as const;

@@ -1,8 +1,13 @@
 /** Generates reproducible values of the table types. */
+
 import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
 import { adversaryWords } from '../../../protocol/job/job.ts';
 import { tableHeadCodec, transitionCodec } from '../../../protocol/ledger/tables/store.ts';
 import { rawCid } from '../../../protocol/merkle/cid.ts';
+import {
+  tableHistoryCodec,
+  tableHistoryMagic,
+} from '../../../protocol/receipt/table/history-proof.ts';
 import { tableProofCodec, tableProofMagic } from '../../../protocol/receipt/table/proof.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
 import { pageCodec } from '../../../protocol/table/page.ts';
@@ -129,6 +134,14 @@ export const provedTableTypes: readonly WireType[] = [
 
 export const tableTypes: readonly WireType[] = [
   ...provedTableTypes,
+  wireType(tableHistoryCodec, (d) => ({
+    magic: tableHistoryMagic,
+    version: 1,
+    since: count(d),
+    programs: d.many(2, () => cid(d), 1),
+    head: d.bytes(8),
+    records: d.many(3, () => d.bytes(8), 1),
+  })),
   wireType(roundPartCodec, (d) =>
     d.many(3, () => ({ page: page(d), messages: d.bytes(d.below(40)) }), 1),
   ),

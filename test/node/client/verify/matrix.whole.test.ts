@@ -4,6 +4,7 @@
 // Method: test each kind against these properties, using files from a released network whose seats
 // changed once. Forgeries are signed with its well-known keys. The type of `matrix` requires a row for
 // each kind.
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -14,6 +15,7 @@ import { utf8 } from '../../../../protocol/bytes.ts';
 import { voteMessage } from '../../../../protocol/consensus/message.ts';
 import { genesisCodec, seatSetHash } from '../../../../protocol/ledger/genesis.ts';
 import { headerHash } from '../../../../protocol/ledger/header.ts';
+import { tableHeadCodec } from '../../../../protocol/ledger/tables/store.ts';
 import { encodeBundle, readBundle } from '../../../../protocol/receipt/job/bundle.ts';
 import { stagedCodec } from '../../../../protocol/receipt/job/staged.ts';
 import {
@@ -22,6 +24,7 @@ import {
 } from '../../../../protocol/receipt/state/answer-proof.ts';
 import { stateProofCodec } from '../../../../protocol/receipt/state/proof.ts';
 import { auditTableProof } from '../../../../protocol/receipt/table/audit.ts';
+import { issueTableHistory } from '../../../../protocol/receipt/table/history-proof.ts';
 import { tableProofCodec } from '../../../../protocol/receipt/table/proof.ts';
 import { devSeatKeys } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust, parseTrust } from '../../../../protocol/receipt/trust/trust.ts';
@@ -128,6 +131,13 @@ async function stagedJoin(): Promise<Uint8Array> {
 const staged = await stagedJoin();
 const stagedContent = stagedCodec.decode(staged);
 const joinedFiles = [copy('sales.csv'), copy('places.csv')];
+
+function historyWith(...receipts: readonly string[]): Request {
+  const stateOf = (name: string): Uint8Array => tableProofCodec.decode(read(name)).state;
+  const head = stateOf('row.proof');
+  const { version: since, program } = tableHeadCodec.decode(stateProofCodec.decode(head).value!);
+  return [issueTableHistory({ since, programs: [program!], head, records: receipts.map(stateOf) })];
+}
 
 const matrix: Record<Exclude<VerifyReport['kind'], 'unknown'>, Record<string, Row>> = {
   receipt: {
@@ -269,6 +279,16 @@ const matrix: Record<Exclude<VerifyReport['kind'], 'unknown'>, Record<string, Ro
         right: { program: bankProgram, input: read('day.jsonl') },
         wrong: [otherProgram, { input: utf8('{"key":"a","message":1}\n') }],
       },
+    },
+  },
+  'table-history': {
+    bank: {
+      ...onePart,
+      honest: historyWith(),
+      former: historyWith('transition.receipt'),
+      duplicated: historyWith('transition.receipt', 'transition.receipt'),
+      open: ['program'],
+      copies: { right: { program: bankProgram }, wrong: [otherProgram] },
     },
   },
   'answer-proof': {

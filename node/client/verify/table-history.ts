@@ -1,0 +1,145 @@
+/** Reads the history of a table, which `table audit` gathers. */
+import { hex } from '../../../protocol/bytes.ts';
+import {
+  auditedRecords,
+  auditTableHistory,
+  type HistoryFault,
+  type ProvedHistory,
+  type TableHistoryAudit,
+  versionRangeText,
+} from '../../../protocol/receipt/table/history.ts';
+import { oneLine } from '../../text.ts';
+import type { CopyComparison, Dependency, FileEvidence, ProvedOutcome } from './evidence.ts';
+import type { VerifyRequest } from './request.ts';
+import { stateParts } from './state.ts';
+import { compareBlob } from './table.ts';
+import { idText } from './table-facts.ts';
+import { counted, dateText } from './text.ts';
+
+/** A program or a writer, with the number of audited versions that it made. */
+type VersionMaker = { readonly id: string; readonly versions: number };
+
+type HistorySummary = {
+  readonly table: string;
+  readonly name: string;
+  readonly owner: string;
+  readonly since: number;
+  readonly sinceRoot: string;
+  readonly version: number;
+  readonly root: string;
+  readonly height: number;
+  readonly timeMs: number;
+  readonly programs: readonly VersionMaker[];
+  readonly writers: readonly VersionMaker[];
+};
+
+export type TableHistoryFields = {
+  readonly kind: 'table-history';
+  readonly proved: HistorySummary | null;
+  readonly faults: readonly (Omit<HistoryFault, 'program'> & { readonly program: string | null })[];
+};
+
+export async function tableHistoryEvidence(
+  bytes: Uint8Array,
+  { trust, host, copies }: VerifyRequest,
+): Promise<FileEvidence<TableHistoryFields>> {
+  const copy = await copies.program?.build(new Uint8Array(), (module) => module);
+  const reason = 'the history has a program other than yours';
+  return evidenceOfHistory(auditTableHistory(bytes, trust, host), (program) =>
+    compareBlob(program, copy, { code: 'AUDIT_OTHER_PROGRAM', reason }),
+  );
+}
+
+/** @param compare - The file's author chose the allowed programs, so the reader must compare them. */
+export function evidenceOfHistory(
+  { findings, verdict, states, history }: TableHistoryAudit,
+  compare: (program: Uint8Array) => CopyComparison,
+): FileEvidence<TableHistoryFields> {
+  // State keys repeat every 8,192 records. The audit has already rejected true duplicates.
+  const parts = states.flatMap(stateParts).map((part, index) => ({ ...part, id: `${index}` }));
+  const faults = (history?.faults ?? []).map((fault) => ({
+    ...fault,
+    program: fault.program && idText(fault.program),
+  }));
+  const proved = verdict === 'verified' ? summaryOf(history!) : null;
+  const common = { fields: { kind: 'table-history', proved, faults } as const, findings, parts };
+  if (history === null) return { ...common, title: '', bounds: [], question: [], outcome: null };
+  const { head, table, since, terms } = history;
+  const name = oneLine(JSON.stringify(head.name));
+  // A refuted report shows only the title, and anybody can use the same name for a table.
+  const address = proved === null ? ` (${hex(table)})` : '';
+  return {
+    ...common,
+    title: `history of ${name}${address} from version ${since} to ${head.version}`,
+    bounds: [{ kind: 'state', terms }],
+    question: [
+      { name: 'table', text: `${name}, ${hex(table)}` },
+      { name: 'owner', text: hex(head.owner) },
+      ...programRows(history, compare),
+    ],
+    outcome: proved && historyOutcome(proved),
+  };
+}
+
+/** The programs that made audited versions, and the table's current program. */
+function programRows(
+  history: ProvedHistory,
+  compare: (program: Uint8Array) => CopyComparison,
+): readonly Dependency[] {
+  const counts = new Map(makersOf(history, 'program').map(({ id, versions }) => [id, versions]));
+  const used = [...auditedRecords(history), history.head].flatMap(({ program }) => program ?? []);
+  return [...new Map(used.map((program) => [idText(program), program]))].map(([id, program]) => ({
+    role: 'program',
+    description: `${id}, ${counted(counts.get(id) ?? 0, 'version')}`,
+    give: 'program',
+    ...compare(program),
+  }));
+}
+
+function makersOf(history: ProvedHistory, role: 'program' | 'writer'): readonly VersionMaker[] {
+  const counts = new Map<string, number>();
+  const ids = auditedRecords(history).flatMap((record) => record[role] ?? []);
+  for (const id of ids.map(idText)) counts.set(id, (counts.get(id) ?? 0) + 1);
+  return [...counts].map(([id, versions]) => ({ id, versions }));
+}
+
+function summaryOf(history: ProvedHistory): HistorySummary {
+  const { table, head, since, height, timeMs } = history;
+  return {
+    table: hex(table),
+    name: head.name,
+    owner: hex(head.owner),
+    since,
+    sinceRoot: idText((auditedRecords(history)[0] ?? head).root),
+    version: head.version,
+    root: idText(head.root),
+    height,
+    timeMs,
+    programs: makersOf(history, 'program'),
+    writers: makersOf(history, 'writer'),
+  };
+}
+
+function historyOutcome(summary: HistorySummary): ProvedOutcome {
+  const { since, sinceRoot, version, root, height, timeMs, writers } = summary;
+  const claim =
+    since === version
+      ? `The table has no version after ${since}.`
+      : `Only the listed programs made ${versionRangeText(since + 1, version)}: there was no edit and no deletion.`;
+  return {
+    summary: claim,
+    facts: [
+      ...writers.map(({ id, versions }) => ({
+        name: 'writer',
+        text: `${id}, ${counted(versions, 'version')}`,
+      })),
+      { name: 'from', text: `version ${since}, root ${sinceRoot}` },
+      { name: 'to', text: `version ${version}, root ${root}` },
+      {
+        name: 'at',
+        text: `height ${height}, ${dateText(timeMs)}; later versions are not covered`,
+      },
+      { name: 'history', text: claim },
+    ],
+  };
+}

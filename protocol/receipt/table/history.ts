@@ -1,0 +1,225 @@
+/**
+ * Decides whether allowed programs made every version of a table after a given one.
+ *
+ * Each version has one origin: a complete transition, which leaves a record, or a deletion, which does
+ * not. The audit passes only if it has a proved record for each version up to the proved head. So
+ * leaving out a record can prevent a verdict, but cannot hide an edit or feign a deletion.
+ */
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../bytes.ts';
+import { tryDecode } from '../../codec/codec.ts';
+import type { TableHead, TransitionRecord } from '../../ledger/tables/store.ts';
+import { type Cid, formatCid } from '../../merkle/cid.ts';
+import { frontVersion } from '../magic.ts';
+import { auditStateProof, type StateAudit, type StateAuditOptions } from '../state/audit.ts';
+import { checkTerms, type StateTerms } from '../state/terms.ts';
+import type { Trust } from '../trust/trust.ts';
+import {
+  type AuditVerdict,
+  type CheckOutcome,
+  fails,
+  holds,
+  untold,
+  verdictOf,
+} from '../verdict.ts';
+import { headOfEntry, headTerms, recordOfEntry, type TableFinding } from './audit.ts';
+import { tableHistoryCodec, tableHistoryMagic, tableHistoryVersion } from './history-proof.ts';
+
+/** A claim about a table, with a head and records that are known to be genuine. */
+export type TableHistory = {
+  readonly since: number;
+  readonly programs: readonly Uint8Array[];
+  readonly head: TableHead;
+  readonly records: readonly TransitionRecord[];
+};
+
+/** The versions from `version` to `lastVersion`, which no allowed program is proved to have made. */
+export type HistoryFault = {
+  readonly kind: 'edit' | 'program' | 'deletion' | 'gap';
+  readonly version: number;
+  readonly lastVersion: number;
+  /** For `program`: the program that made them. */
+  readonly program: Uint8Array | null;
+};
+
+export type ProvedHistory = TableHistory & {
+  readonly table: Uint8Array;
+  /** The block at which the head is proved. */
+  readonly height: number;
+  readonly timeMs: number;
+  readonly terms: StateTerms;
+  readonly faults: readonly HistoryFault[];
+};
+
+export type TableHistoryAudit = {
+  readonly findings: readonly TableFinding[];
+  readonly verdict: AuditVerdict;
+  readonly code: string | null;
+  /** The audits of the state proofs, beginning with the head, up to the first that is not verified. */
+  readonly states: readonly StateAudit[];
+  /** Set if all proofs are valid and in order, even if they refute the claim. */
+  readonly history: ProvedHistory | null;
+};
+
+export type HistoryAuditOptions = StateAuditOptions & {
+  /** For a reader who asks about the present: the earliest acceptable chain time of the head. */
+  readonly notBeforeMs?: number;
+};
+
+/** Returns an audit for any input, even a malformed one. @see spec/protocol/table.md Z54 to Z59 */
+export function auditTableHistory(
+  bytes: Uint8Array,
+  trust: Trust | null,
+  options: HistoryAuditOptions = {},
+): TableHistoryAudit {
+  const states: StateAudit[] = [];
+  const read = readHistory(bytes, options.notBeforeMs ?? 0, (proof) => {
+    states.push(auditStateProof(proof, trust, options));
+    return states.at(-1)!;
+  });
+  const history = read.value;
+  const findings = [finding('file', read)];
+  if (history !== null) {
+    for (const outcome of checkClaim(history)) findings.push(finding('table', outcome));
+    findings.push(finding('policy', checkTerms(history.terms, trust!.policy)));
+  }
+  return { findings, ...verdictOf(findings), states, history };
+}
+
+function finding(
+  check: TableFinding['check'],
+  { status, code, because }: CheckOutcome<unknown>,
+): TableFinding {
+  return { check, status, code, because };
+}
+
+function readHistory(
+  bytes: Uint8Array,
+  notBeforeMs: number,
+  audit: (proof: Uint8Array) => StateAudit,
+): CheckOutcome<ProvedHistory> {
+  mark('Z54');
+  const version = frontVersion(bytes, tableHistoryMagic);
+  if (version === null) return untold('TABLE_PROOF_FOREIGN', 'it is not the history of a table');
+  if (version !== tableHistoryVersion)
+    return untold('TABLE_PROOF_VERSION', `this release cannot read format ${version}`);
+  const file = tryDecode(tableHistoryCodec, bytes);
+  if (file === null) return fails('TABLE_PROOF_MALFORMED', 'it is damaged or truncated');
+  const first = audit(file.head);
+  if (first.proved === null) return unproved(first);
+  const found = headOfEntry(first.proved);
+  if (found === null) return fails('AUDIT_TABLE', 'its first proof is not about a table');
+  const { table, head } = found;
+  const records: TransitionRecord[] = [];
+  for (const proof of file.records) {
+    const state = audit(proof);
+    if (state.proved === null) return unproved(state);
+    const entry = recordOfEntry(state.proved);
+    if (entry === null || !sameBytes(entry.table, table))
+      return fails('AUDIT_TABLE', 'one of its proofs is not about a transition of this table');
+    if (entry.record.number === records.at(-1)?.number)
+      return fails('AUDIT_DUPLICATE_PART', `transition ${entry.record.number} occurs twice`);
+    records.push(entry.record);
+  }
+  const { height, timeMs } = first.proved;
+  const { since, programs } = file;
+  mark('Z55');
+  const shown = `the table is proved at height ${height}, with version ${head.version}`;
+  if (timeMs < notBeforeMs || records.some(({ number }) => number >= head.transitions))
+    return untold('AUDIT_TABLE_STALE', `${shown}, which is out of date`);
+  if (since > head.version)
+    return untold('TABLE_VERSION_UNKNOWN', `${shown}, so it has no version ${since} yet`);
+  const history = { since, programs, head, records };
+  const faults = historyFaults(history);
+  if (faults === null)
+    return fails('AUDIT_TABLE_ORDER', 'its transitions are out of order, or contradict each other');
+  const terms = headTerms(head, first.proof!.final.version!);
+  return holds(shown, { ...history, table, height, timeMs, terms, faults });
+}
+
+function unproved({ findings, code }: StateAudit): CheckOutcome<never> {
+  return { ...findings.find((one) => one.code === code)!, value: null };
+}
+
+/** The records that made the versions after `since`. */
+export function auditedRecords({
+  records,
+  since,
+}: Pick<TableHistory, 'records' | 'since'>): readonly TransitionRecord[] {
+  return records.filter(({ outcome, version }) => outcome.kind === 'done' && version >= since);
+}
+
+function isAllowed({ programs }: TableHistory, program: Uint8Array): boolean {
+  return programs.some((allowed) => sameBytes(allowed, program));
+}
+
+/** The faults in ascending order; null if the records and the head cannot follow one another. */
+export function historyFaults(history: TableHistory): readonly HistoryFault[] | null {
+  const { since, head, records } = history;
+  const faults: HistoryFault[] = [];
+  const add = (fault: HistoryFault): void => {
+    const last = faults.at(-1);
+    const continues =
+      last?.kind === fault.kind &&
+      last.lastVersion + 1 === fault.version &&
+      (fault.program === null || sameBytes(last.program!, fault.program));
+    faults.push(continues ? { ...fault, version: faults.pop()!.version } : fault);
+  };
+  // The table as the previous record left it.
+  let previous = { number: -1, version: 0, root: null as Uint8Array | null };
+  for (const next of [...records, { ...head, number: head.transitions, outcome: null }]) {
+    const { number, version, root } = next;
+    mark('Z56');
+    if (number <= previous.number || version < previous.version) return null;
+    if (version === previous.version && !sameBytes(root, previous.root ?? root)) return null;
+    const covered = Math.max(previous.version, since);
+    if (version > covered) {
+      mark('Z57');
+      const kind = number === previous.number + 1 ? 'deletion' : 'gap';
+      add({ kind, version: covered + 1, lastVersion: version, program: null });
+    }
+    previous = { number, version, root };
+    if (next.outcome === null || next.outcome.kind !== 'done') continue;
+    previous = { number, version: version + 1, root: next.outcome.root };
+    if (version < since) continue;
+    mark('Z58');
+    const made = { version: version + 1, lastVersion: version + 1 };
+    const { isEdit, program } = next;
+    if (isEdit || program === null) add({ ...made, kind: 'edit', program: null });
+    else if (!isAllowed(history, program)) add({ ...made, kind: 'program', program });
+  }
+  return faults;
+}
+
+function checkClaim(history: ProvedHistory): readonly CheckOutcome<true>[] {
+  mark('Z59');
+  const { since, head, faults } = history;
+  const outcomes = faults.map(faultOutcome);
+  if (head.isDeleted) outcomes.push(fails('AUDIT_TABLE_DELETED', 'the table no longer exists'));
+  else if (head.program !== null && !isAllowed(history, head.program))
+    outcomes.push(fails('AUDIT_TABLE_PROGRAM', `the table now has ${notAllowed(head.program)}`));
+  if (outcomes.length > 0) return outcomes;
+  return [holds(`an allowed program made every version after ${since}`, true)];
+}
+
+function notAllowed(program: Uint8Array): string {
+  return `the program ${formatCid(program as Cid)}, which the audit does not allow`;
+}
+
+export function versionRangeText(first: number, last: number): string {
+  return first === last ? `version ${first}` : `versions ${first} to ${last}`;
+}
+
+function faultOutcome({ kind, version, lastVersion, program }: HistoryFault): CheckOutcome<true> {
+  const versions = versionRangeText(version, lastVersion);
+  switch (kind) {
+    case 'edit':
+      return fails('AUDIT_TABLE_EDITED', `the owner made ${versions} by editing rows`);
+    case 'deletion':
+      return fails('AUDIT_TABLE_DELETED', `the owner made ${versions} by deleting the table`);
+    case 'program':
+      return fails('AUDIT_TABLE_PROGRAM', `${versions} came from ${notAllowed(program!)}`);
+    case 'gap':
+      return untold('AUDIT_TABLE_GAP', `no record of ${versions} is available`);
+  }
+}
