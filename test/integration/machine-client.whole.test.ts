@@ -241,7 +241,7 @@ test('the routes match their OpenAPI document, even during a turn', slow, async 
     { from: hex(owner.address), methods: ['hello'], budget: '99' },
   ]);
   const document = (await (await fetch(`${api.address}/openapi.json`)).json()) as Document;
-  const ofMachine = ['', '/inbox', '/turns', '/holders'].map(
+  const ofMachine = ['', '/inbox', '/turns', '/holders', '/changes'].map(
     (end) => `/v1/machines/${hex(to.to)}${end}`,
   );
   const ofAccount = ['entries', 'inbox'].map((end) => `/v1/accounts/${hex(owner.address)}/${end}`);

@@ -13,6 +13,7 @@ import type { BatchTicket } from '../../node/client/tables/follow.ts';
 import { openTables, type TableAccount } from '../../node/client/tables/tables.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
 import { hex } from '../../protocol/bytes.ts';
+import { tableKeys } from '../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
 import { parseTrust } from '../../protocol/receipt/trust/trust.ts';
@@ -98,6 +99,8 @@ test('the default fuel and budget are enough for a batch of two rounds', slow, a
     .map(({ key }, at) => pay(key, `new${at}`, at === 7 ? 1e6 : 1));
   const stages = new Set<string>();
   const before = await tokens();
+  const { changed, ...tried } = await tables.dryRun('bank', { messages });
+  expect([changed.rows.length, changed.truncated, await tokens()]).toEqual([1_000, true, before]);
   let budget = 0n;
   const applied = await tables.apply('bank', {
     messages,
@@ -110,6 +113,8 @@ test('the default fuel and budget are enough for a batch of two rounds', slow, a
     ...{ version: 3, rows: rows.length + 1_999, messages: 3_999, rounds: 2, resumed: false },
     refusals: [{ key: 'k1007', line: 8, reason: 'not enough money' }],
   });
+  expect(applied).toMatchObject(tried);
+  expect(applied.cost!.total).toBe(`${before - (await tokens())}`);
   expect([...stages]).toContain('step');
   expect(before - (await tokens())).toBeLessThan(budget / 10n);
   await expect(tables.apply('bank', { messages, budget: 1n })).rejects.toMatchObject({
@@ -217,6 +222,65 @@ test('the owner can set writers, cancel their batches and delete the table', slo
   expect((await tables.list(keys.publicKey)).data).toEqual([]);
 });
 
+const missing = () => fetch(`${api.address}/v1/tables/${'0'.repeat(64)}`);
+const withholding = (pattern: RegExp) => through((url) => (pattern.test(url) ? missing() : null));
+
+test('an audit continues from its evidence, and a node cannot hide an edit', slow, async () => {
+  await tables.create('joint', { program, rows: rows.slice(-2) });
+  await tables.apply('joint', { messages: [pay('k2998', 'k2999', 5)] });
+  const oldHead = await node.stateProof(tableKeys.head(tables.address('joint')));
+  const { report, evidence: saved } = await tables.audit('joint', { since: 1 });
+  expect(report.proved).toMatchObject({
+    version: 2,
+    writers: [{ id: hex(tables.account), versions: 1 }],
+  });
+  const messages = [
+    { key: 'k2998', message: null },
+    { key: 'new', message: 7 },
+  ];
+  await tables.apply('joint', { isEdit: true, messages });
+  expect((await tables.getAt('joint', 'k2998', 'before')).value).toEqual({ cents: 995 });
+
+  const forgetful = await withholding(/transitions\/[01]\//);
+  const found = await forgetful.audit('joint', { saved });
+  expect(found.report).toMatchObject({
+    verdict: 'refuted',
+    faults: [{ kind: 'edit', version: 3 }],
+  });
+  expect(found.edits[0]!.changed!.rows).toEqual([
+    { key: 'new', before: null, after: 7 },
+    { key: 'k2998', before: { cents: 995 }, after: null },
+  ]);
+  const without = async (pattern: RegExp) => (await withholding(pattern)).audit('joint', { saved });
+  expect((await without(/versions/)).edits[0]!.changed!.rows).toEqual([
+    { key: 'k2998', after: null },
+    { key: 'new', after: 7 },
+  ]);
+  expect((await without(/versions|blobs/)).edits).toEqual([{ version: 3, changed: null }]);
+  const hidden = await without(/transitions\/2\//);
+  expect(hidden.report).toMatchObject({ verdict: 'cannot-tell', code: 'AUDIT_TABLE_GAP' });
+  const filled = await tables.audit('joint', { saved: hidden.evidence });
+  expect(filled.report.code).toBe('AUDIT_TABLE_EDITED');
+
+  const stale = await openTables({ node: { ...node, stateProof: async () => oldHead } });
+  const codeOf = (audit: Promise<unknown>) => audit.catch(({ code }) => code);
+  expect(await codeOf(stale.audit('joint', { saved: hidden.evidence }))).toBe('AUDIT_TABLE_STALE');
+  expect(await codeOf(stale.audit('bank', { since: 1 }))).toBe('TABLE_ANSWER_WRONG');
+  expect(await codeOf(tables.audit('bank', { saved }))).toBe('TABLE_AUDIT_FILE');
+  expect(await codeOf(tables.audit('joint', { saved, since: 3 }))).toBe('TABLE_AUDIT_FILE');
+  // The record that made the first version decides which program is allowed by default.
+  const silent = await withholding(/transitions\/2\//);
+  expect(await codeOf(silent.audit('joint', { since: 3 }))).toBe('AUDIT_TABLE_GAP');
+});
+
+test('a batch counts even if the node cannot tell its cost', slow, async () => {
+  const older = await withholding(/cost$/);
+  expect(await older.apply('joint', { isEdit: true, each: 1 })).toMatchObject({
+    version: 4,
+    cost: null,
+  });
+});
+
 test('a failed load reports how many rows it loaded', slow, async () => {
   let reads = 0;
   const changing = () => (reads++ === 0 ? rows.slice(0, 2) : [rows[0]!, { key: '', value: 1 }]);
@@ -231,10 +295,22 @@ test('the routes match their OpenAPI document', slow, async () => {
   const statuses = {
     200: ['', '/holdings', '/row?key=..', '/row?key=a&proof=true', '/transitions?limit=1'].concat(
       ['/transitions/2/receipt', '/transitions/2/refusals', '/versions/0/list'],
+      ['/changes', '/transitions/2/cost'],
       ['/versions/3/pages?cursor=1&limit=2', '/versions/0/pages', '/versions/3/pages/0'],
     ),
-    400: ['/row', '/row?key=', `/row?key=${'é'.repeat(101)}`, '/transitions?cursor=x'],
-    404: ['/transitions/8192/receipt', '/versions/99/list', '/versions/1/pages/999'],
+    400: [
+      '/row',
+      '/row?key=',
+      `/row?key=${'é'.repeat(101)}`,
+      '/transitions?cursor=x',
+      '/changes?cursor=x',
+    ],
+    404: [
+      '/transitions/99/cost',
+      '/transitions/8192/receipt',
+      '/versions/99/list',
+      '/versions/1/pages/999',
+    ],
   };
   for (const [status, ends] of Object.entries(statuses))
     for (const end of ends) {

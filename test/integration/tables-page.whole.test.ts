@@ -53,13 +53,35 @@ async function follow(section: string, count: number, ...more: readonly string[]
       words[0] === 'table' ? [...words, '--api', api, ...more] : words,
     ).ended;
     const printed = new TextDecoder().decode(out) + err;
-    expect([text, exitCode, printed]).toEqual([text, 0, expect.stringContaining(told)]);
+    const expectedCode = told.startsWith('REFUTED') ? 4 : 0;
+    expect([text, exitCode, printed]).toEqual([text, expectedCode, expect.stringContaining(told)]);
   }
 }
 
 test('the commands of the first section print what their comments say', slow, () =>
   follow(page.split('\n## ')[1]!, 13),
 );
+
+test('the commands for a shared table print what their comments say', slow, async () => {
+  await follow(readFileSync(join(packageRoot, 'docs/shared-tables.md'), 'utf8'), 9);
+  const { out } = await table('audit joint --since 1');
+  expect(out).toContain('row "acct-0002": {"branch":"east","cents":14500} -> {"cents":0}');
+  const log = await table('log joint --limit 1 --json');
+  expect(log.document.data.admin).toMatchObject({
+    verified: false,
+    firstHeight: 1,
+    truncated: true,
+  });
+  const before = readFileSync(join(directory, 'accounts.csv'));
+  for (const line of [
+    'audit joint',
+    'audit joint --since 1 --save accounts.csv',
+    'get joint a --at 1 --proof row.proof',
+    'apply joint transfers.jsonl --dry-run --receipt dry.receipt',
+  ])
+    expect([line, (await table(line)).exitCode]).toEqual([line, 2]);
+  expect(readFileSync(join(directory, 'accounts.csv'))).toEqual(before);
+});
 
 test('the table example in the README works as written', slow, async () => {
   symlinkSync(join(packageRoot, 'programs'), join(directory, 'programs'));
@@ -110,10 +132,21 @@ test(
     await table('create odd --program bank --from odd.jsonl');
     const message = JSON.stringify({ key: row.key, message: { kind: 'interest' } });
     writeFileSync(join(directory, 'bad.jsonl'), `\r\n\r\n${message}\r\n`);
+    const tried = await table('apply odd bad.jsonl --dry-run');
+    expect([tried.exitCode, tried.err]).toEqual([
+      8,
+      expect.stringContaining('would fail in line 3'),
+    ]);
     const failed = await table('apply odd bad.jsonl --receipt failed.receipt');
     expect([failed.exitCode, failed.err]).toEqual([8, expect.stringContaining('in line 3')]);
     expect(existsSync(join(directory, 'failed.receipt'))).toBe(true);
-    const shown = [failed, await table(`get odd ${row.key}`), await table('log odd')];
+    const shown = [
+      tried,
+      failed,
+      await table('audit odd --since 0'),
+      await table(`get odd ${row.key}`),
+      await table('log odd'),
+    ];
     const exported = await table('export odd');
     expect(JSON.parse(exported.out)).toEqual(row);
     for (const { out, err } of [...shown, exported])

@@ -25,6 +25,7 @@ import {
   ownKeys,
   parseTokens,
 } from '../account/keys.ts';
+import { adminChangeLine, adminLogNote, readAdminChanges } from '../connection/admin-log.ts';
 import { askNode, everyPage, shortened, waitNotes } from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import { catalogued, orderActions } from '../connection/transaction.ts';
@@ -342,6 +343,36 @@ const show = defineCommand({
     }),
 });
 
+const log = defineCommand({
+  name: 'machine log',
+  summary: 'List what the administrators of a machine did, the latest first.',
+  examples: [['anwansi machine log counter', 'As reported by the node, without proofs.']],
+  arguments: { name },
+  options: {
+    ...accountOptions,
+    limit: {
+      kind: 'integer',
+      placeholder: 'N',
+      describe: 'How many changes.',
+      min: 1,
+      max: 8_192,
+      default: 20,
+    },
+  },
+  run: (context, values) =>
+    acting(context, values, async ({ account, client }) => {
+      const { signal, output } = context;
+      const address = await account.locate(values.name);
+      const admin = await readAdminChanges(
+        (page) => client.machineChanges(address, { ...page, signal }),
+        values.limit,
+      );
+      output.note(adminLogNote(admin));
+      const lines = admin.changes.map(adminChangeLine);
+      return [admin, ...(lines.length === 0 ? ['no indexed changes'] : lines)];
+    }),
+});
+
 const remove = defineCommand({
   name: 'machine delete',
   summary: 'End a machine for good, and take its tokens, deposits and capabilities without copies.',
@@ -577,6 +608,7 @@ export const machineCommands = [
   ask,
   get,
   show,
+  log,
   list,
   listen,
   give,

@@ -2,9 +2,10 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import type { ChangedRows } from '../../client/tables/changed-rows.ts';
 import { TableError } from '../../client/tables/error.ts';
 import type { TableAccount } from '../../client/tables/tables.ts';
-import { plainText, withoutControls } from '../../text.ts';
+import { cutText, plainText, withoutControls } from '../../text.ts';
 import { accountKey, keyFile, keysOf } from '../account/keys.ts';
 import { askNode, nodeOptions, shortened, waitNotes } from '../connection/connect.ts';
 import { dataDirOption } from '../connection/data-directory.ts';
@@ -97,4 +98,24 @@ export async function tableOfWord(given: string, genesis: Genesis) {
 /** Prints a result without control characters, since keys, values, names and reasons are untrusted. */
 export function printResult({ output }: Context, data: unknown, lines: readonly string[]): void {
   output.result(data, lines.map(withoutControls).join('\n'), true);
+}
+
+/** Limits how many changed rows are printed, and how many characters of each value. */
+const shownRowCountMax = 10;
+const shownValueLengthMax = 200;
+
+export function changedRowLines({ rows, truncated }: ChangedRows): readonly string[] {
+  if (rows.length === 0 && !truncated) return ['no row differs'];
+  const shown = (value: unknown): string =>
+    value === undefined ? 'unknown' : cutText(JSON.stringify(value), shownValueLengthMax);
+  const lines = rows
+    .slice(0, shownRowCountMax)
+    .map(
+      ({ key, before, after }) => `row ${JSON.stringify(key)}: ${shown(before)} -> ${shown(after)}`,
+    );
+  if (truncated)
+    lines.push(`and more; --json lists ${rows.length.toLocaleString('en')} of the rows`);
+  else if (rows.length > lines.length)
+    lines.push(`and ${rows.length - lines.length} more, which --json lists`);
+  return lines;
 }

@@ -1,4 +1,5 @@
 /** The read-only `table` commands. */
+
 import { createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
@@ -8,10 +9,18 @@ import type { TableRow } from '../../client/tables/batch.ts';
 import { batchText, endText, howMany, stageText, versionText } from '../../client/tables/text.ts';
 import { systemCode, systemReason } from '../../system-error.ts';
 import { withoutControls } from '../../text.ts';
+import {
+  type AdminChanges,
+  adminChangeLine,
+  adminLogNote,
+  logPrefix,
+  readAdminChanges,
+} from '../connection/admin-log.ts';
 import { everyPage, shortened } from '../connection/connect.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkTarget, unwritable, writeTarget } from '../frame/write-files.ts';
+import { tableAudit } from './audit.ts';
 import {
   countOption,
   fileOption,
@@ -23,19 +32,41 @@ import {
   withTables,
 } from './open.ts';
 
+const atOption = textOption('N|before', 'A version that holders still keep. Default: the latest.');
+
+function parseAt(at: string | undefined): number | 'before' | undefined {
+  if (at === undefined || at === 'before') return at;
+  if (/^\d{1,14}$/.test(at)) return Number(at);
+  throw usageError(`--at ${at} is not a version`, 'Give a number, or the word before.');
+}
+
 const get = defineCommand({
   name: 'table get',
   summary: 'Print a row after checking its proof; null if there is none.',
-  examples: [['anwansi table get bank acct-0001 --proof row.proof', 'For `anwansi verify`.']],
+  examples: [
+    ['anwansi table get bank acct-0001 --proof row.proof', 'For `anwansi verify`.'],
+    ['anwansi table get bank acct-0001 --at 6', 'As it was in version 6.'],
+  ],
   arguments: { table, key: { kind: 'text', describe: 'Key of the row.' } },
-  options: { ...provingOptions, proof: fileOption('Output file for the proof.') },
-  run: (context, values) =>
-    withTables(context, values, true, async ({ tables, table }) => {
+  options: { ...provingOptions, at: atOption, proof: fileOption('Output file for the proof.') },
+  run: (context, values) => {
+    const at = parseAt(values.at);
+    if (at !== undefined && values.proof !== undefined)
+      throw usageError(
+        'a proof can be saved only for the latest version',
+        'Leave out --proof or --at. The row is verified either way.',
+      );
+    return withTables(context, values, true, async ({ tables, table }) => {
+      if (at !== undefined) {
+        const row = await tables.getAt(table, values.key, at);
+        return printResult(context, { key: values.key, ...row }, [JSON.stringify(row.value)]);
+      }
       if (values.proof !== undefined) await checkTarget(values.proof);
       const { proof, ...row } = await tables.get(table, values.key);
       if (values.proof !== undefined) await writeTarget(values.proof, proof);
       printResult(context, { key: values.key, ...row }, [JSON.stringify(row.value)]);
-    }),
+    });
+  },
 });
 
 /** The number of lines per write. */
@@ -59,17 +90,16 @@ const exportRows = defineCommand({
   arguments: { table },
   options: {
     ...provingOptions,
-    at: textOption('N|before', 'A version that holders still keep. Default: the latest.'),
+    at: atOption,
     out: { ...fileOption('Output file; it appears only when it is complete.'), orOutput: true },
   },
   run: (context, values) => {
-    const { at, out = '-' } = values;
-    if (at !== undefined && !/^(before|\d{1,14})$/.test(at))
-      throw usageError(`--at ${at} is not a version`, 'Give a number, or the word before.');
+    const { out = '-' } = values;
+    const at = parseAt(values.at);
     return withTables(context, values, true, async ({ tables, table }) => {
       const { output, signal, onExit } = context;
       if (out !== '-') await checkTarget(out);
-      const rows = await tables.rows(table, at === undefined || at === 'before' ? at : Number(at));
+      const rows = await tables.rows(table, at);
       const { version, root, count } = rows;
       if (out !== '-') {
         const part = `${out}.${crypto.randomUUID().slice(0, 8)}.part`;
@@ -90,13 +120,27 @@ const exportRows = defineCommand({
 });
 
 function transitionLine(one: TransitionView): string {
-  const time = new Date(one.timeMs).toISOString().slice(0, 19);
-  return `${one.number}  ${time}Z  ${shortened(one.writer)}  ${batchText(one)}  ${endText(one)}`;
+  return `${one.number}  ${logPrefix(one.timeMs, one.writer)}  ${batchText(one)}  ${endText(one)}`;
+}
+
+/** Merges transitions and administrative changes by height, the latest first. */
+function logLines(
+  transitions: readonly TransitionView[],
+  { changes }: AdminChanges,
+): readonly string[] {
+  const lines = [
+    ...changes.map((one) => ({ height: one.height, text: `-  ${adminChangeLine(one)}` })),
+    ...transitions.map((one) => ({ height: one.endedHeight, text: transitionLine(one) })),
+  ].sort((a, b) => b.height - a.height);
+  return [
+    ...(transitions.length === 0 ? ['no transitions'] : []),
+    ...lines.map(({ text }) => text),
+  ];
 }
 
 const log = defineCommand({
   name: 'table log',
-  summary: 'List the transitions of a table, the latest first, or fetch the receipt of one.',
+  summary: 'List the transitions and administrative changes of a table, or fetch a receipt.',
   examples: [
     ['anwansi table log bank', 'Also those that failed, and why.'],
     ['anwansi table log bank --number 1 --receipt day1.receipt', 'For `anwansi verify`.'],
@@ -104,24 +148,28 @@ const log = defineCommand({
   arguments: { table },
   options: {
     ...tableOptions,
-    limit: { ...countOption('N', 'How many.', 1, 8_192), default: 20 },
+    limit: {
+      ...countOption('N', 'How many transitions, and how many changes.', 1, 8_192),
+      default: 20,
+    },
     number: countOption('N', 'Only this one, checked by its receipt.'),
     receipt: fileOption('Output file for that receipt.'),
   },
   run: (context, values) =>
     withTables(context, values, true, async ({ tables, table }) => {
-      const transitions: TransitionView[] = [];
       if (values.number !== undefined) {
         const { transition, receipt } = await tables.receipt(table, values.number);
         if (values.receipt !== undefined) await writeTarget(values.receipt, receipt);
-        transitions.push(transition);
-      } else if (values.receipt !== undefined)
+        return printResult(context, { transitions: [transition] }, [transitionLine(transition)]);
+      }
+      if (values.receipt !== undefined)
         throw usageError('--receipt is for one transition', 'Add --number N.');
-      else
-        for await (const one of everyPage((page) => tables.log(table, page)))
-          if (transitions.push(one) === values.limit) break;
-      const lines = transitions.map(transitionLine);
-      printResult(context, { transitions }, lines.length === 0 ? ['no transitions'] : lines);
+      const transitions: TransitionView[] = [];
+      for await (const one of everyPage((page) => tables.log(table, page)))
+        if (transitions.push(one) === values.limit) break;
+      const admin = await readAdminChanges((page) => tables.changes(table, page), values.limit);
+      context.output.note(adminLogNote(admin));
+      printResult(context, { transitions, admin }, logLines(transitions, admin));
     }),
 });
 
@@ -182,4 +230,4 @@ const list = defineCommand({
     }),
 });
 
-export const tableReadCommands = [get, exportRows, log, status, list];
+export const tableReadCommands = [get, exportRows, log, tableAudit, status, list];

@@ -5,10 +5,13 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { adversaryDenominator, adversaryWords } from '../../../protocol/job/job.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { total } from '../../../protocol/machine/value.ts';
 import { roundCountMax } from '../../../protocol/table/round-formats.ts';
 import { loadStepProgram } from '../../authoring/load-program.ts';
 import type { AppliedBatch, ApplyProgress } from '../../client/tables/apply.ts';
-import { TableError } from '../../client/tables/error.ts';
+import type { DryRunResult } from '../../client/tables/dry-run.ts';
+import { type BatchCost, TableError } from '../../client/tables/error.ts';
+import type { TableRefusal } from '../../client/tables/read.ts';
 import { batchIn, rowsIn } from '../../client/tables/rows-file.ts';
 import type { TableSettings } from '../../client/tables/tables.ts';
 import { howMany, stageText, tallyText, versionText } from '../../client/tables/text.ts';
@@ -25,6 +28,7 @@ import { parseAdversary, parseLoss } from '../frame/options.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { inputFileOptions, openInputFile } from './input-file.ts';
 import {
+  changedRowLines,
   countOption,
   fileOption,
   printResult,
@@ -155,7 +159,7 @@ function parseEach(text: string | undefined): unknown {
   }
 }
 
-function appliedLines(applied: AppliedBatch): readonly string[] {
+function appliedLines(applied: AppliedBatch | DryRunResult): readonly string[] {
   const { refusals, rounds: round } = applied;
   const more = applied.refused - Math.min(refusals?.length ?? 0, shownCountMax);
   return [
@@ -171,6 +175,21 @@ function appliedLines(applied: AppliedBatch): readonly string[] {
   ];
 }
 
+function costLine(cost: BatchCost | null): string {
+  if (cost === null) return 'cost unknown';
+  const tokens = (...parts: string[]): string => total(parts.map(BigInt)).toLocaleString('en');
+  return `cost ${tokens(cost.total)} tokens: ${tokens(cost.jobs)} for computing, ${tokens(cost.transaction, cost.queue)} in fees, ${tokens(cost.deposit)} as deposit`;
+}
+
+async function writeRefusals(
+  file: string | undefined,
+  refusals: readonly TableRefusal[],
+): Promise<void> {
+  if (file === undefined) return;
+  const lines = refusals.map((one) => `${withoutControls(JSON.stringify(one))}\n`);
+  await writeTarget(file, utf8(lines.join('')));
+}
+
 const apply = defineCommand({
   name: 'table apply',
   summary: 'Apply a batch of messages to a table, wholly or not at all.',
@@ -178,6 +197,7 @@ const apply = defineCommand({
     ['anwansi table apply bank transfers.jsonl --receipt day1.receipt', 'One transition.'],
     [`anwansi table apply bank --each '{"kind":"interest"}'`, 'A message for every row.'],
     ['anwansi table apply bank rows.jsonl --edit', 'As its owner, write rows.'],
+    ['anwansi table apply bank transfers.jsonl --dry-run', 'See what it would do, for free.'],
   ],
   arguments: {
     table,
@@ -192,6 +212,10 @@ const apply = defineCommand({
     each: textOption('JSON', 'A message for each row that exists, before those of the file.'),
     edit: { kind: 'flag', describe: 'The lines are {"key":…,"value":…}; null deletes a row.' },
     ...inputFileOptions,
+    dryRun: {
+      kind: 'flag',
+      describe: 'Run the whole batch on this computer. Nothing is changed or paid.',
+    },
     expect: countOption('VERSION', 'Fail unless the table has this version.'),
     receipt: fileOption('Output file for the receipt, also of a failure.'),
     refusals: fileOption('Output file for the refused messages, as lines of JSON.'),
@@ -209,6 +233,8 @@ const apply = defineCommand({
     const { receipt: receiptFile, refusals: refusalsFile } = values;
     if (values.file === undefined && values.each === undefined)
       throw usageError('there is nothing to apply', 'Give a file of messages, or --each JSON.');
+    if (values.dryRun && receiptFile !== undefined)
+      throw usageError('a dry run has no receipt', 'Leave out --receipt or --dry-run.');
     const requested = {
       each: parseEach(values.each),
       isEdit: values.edit,
@@ -229,6 +255,21 @@ const apply = defineCommand({
           `${plainText(values.file!, 200)} has no messages, so the table is unchanged`,
           'Skip this file, or add messages to it.',
         );
+      if (values.dryRun) {
+        const tried = await tables
+          .dryRun(table, { ...requested, messages: messages ?? undefined })
+          .catch((error: unknown) => {
+            if (output.json && error instanceof TableError)
+              output.result({ dryRun: true, key: error.detail.key, line: error.detail.line }, '');
+            throw error;
+          });
+        await writeRefusals(refusalsFile, tried.refusals);
+        return printResult(context, { dryRun: true, ...tried }, [
+          'dry run: nothing was changed or paid. The batch would make:',
+          ...appliedLines(tried),
+          ...changedRowLines(tried.changed),
+        ]);
+      }
       const { ticketFolder } = await import('./tickets.ts');
       const tickets = await ticketFolder(dataDirectory(context, values.dataDir));
       let isReported = false;
@@ -256,9 +297,10 @@ const apply = defineCommand({
         })
         .catch(async (error: unknown) => {
           if (!(error instanceof TableError) || error.detail.receipt === undefined) throw error;
-          const { transition, receipt, key, line } = error.detail;
+          const { transition, receipt, key, line, cost = null } = error.detail;
           await finish(receipt, () => {
-            if (output.json) output.result({ key, line, transition }, '');
+            if (output.json) output.result({ key, line, transition, cost }, '');
+            else output.note(costLine(cost));
           });
           throw error;
         });
@@ -267,11 +309,10 @@ const apply = defineCommand({
         output.warn('an earlier try has applied this batch; run it again to apply it once more');
       if (outcome.refusals === null)
         output.warn('the batch counts, but no holder gave its refusals');
-      else if (refusalsFile !== undefined) {
-        const lines = outcome.refusals.map((one) => `${withoutControls(JSON.stringify(one))}\n`);
-        await writeTarget(refusalsFile, utf8(lines.join('')));
-      }
-      await finish(receipt, () => printResult(context, outcome, appliedLines(applied)));
+      else await writeRefusals(refusalsFile, outcome.refusals);
+      await finish(receipt, () =>
+        printResult(context, outcome, [...appliedLines(applied), costLine(applied.cost)]),
+      );
     });
   },
 });

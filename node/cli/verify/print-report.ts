@@ -15,8 +15,16 @@ import { oneLine } from '../../text.ts';
 import { exitCodes } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
 
-/** @param out - The file to which the result was written. */
-export function printReport(report: VerifyReport, out: string | null, output: Output): void {
+/**
+ * @param out - The file to which the result was written.
+ * @param more - Additional fields of the JSON document.
+ */
+export function printReport(
+  report: VerifyReport,
+  out: string | null,
+  output: Output,
+  more: object = {},
+): void {
   for (const note of report.notes) output.warn(note);
   for (const finding of report.findings) if (!decides(finding)) output.detail(findingLine(finding));
   const body =
@@ -30,7 +38,7 @@ export function printReport(report: VerifyReport, out: string | null, output: Ou
     ...remedyLines(report),
     verdictLine(report),
   ];
-  output.result(reportDocument(report, out), lines.join('\n'), true);
+  output.result({ ...reportDocument(report, out), ...more }, lines.join('\n'), true);
 }
 
 export function verdictCode({ verdict }: { readonly verdict: AuditVerdict }): number {
@@ -138,6 +146,8 @@ const remedies: Readonly<Record<string, string>> = {
   AUDIT_NO_TRUST: 'To verify it, add --trust FILE, or --trust dev for a development network.',
   AUDIT_PROGRAM_NEEDED:
     'Add --program FILE. `run`, `exec` and `job receipt` save it beside the receipt, as RECEIPT.wasm.',
+  AUDIT_TABLE_PROGRAM:
+    'If you agreed to the change, run `table audit` with --program for each allowed program.',
   AUDIT_INPUT_NEEDED: 'Give a file for every table of the query with --input.',
   AUDIT_OTHER_FILE: 'If the command was meant to have that file, give your copy of it with --file.',
 };

@@ -12,6 +12,7 @@
  * while the node is overloaded, and `retry.ts` lets a caller wait for a node that is restarting.
  * `error.ts` says which errors are worth a retry.
  */
+
 import {
   type SignedTransaction,
   signedTransactionCodec,
@@ -24,6 +25,7 @@ import { blobCid, type Cid, formatCid, listBlob } from '../../../protocol/merkle
 import { blobBytesMax, smallBlobBytesMax, valueBytesMax } from '../../../protocol/params.ts';
 import { receiptBytesMax } from '../../../protocol/receipt/job/receipt.ts';
 import { trustTextLengthMax } from '../../../protocol/receipt/trust/trust.ts';
+import type { AdminLogPage } from '../../api-schema/admin-log-view.ts';
 import { joinBlobs } from '../../api-schema/blob-set.ts';
 import type { DissentView } from '../../api-schema/dissent-view.ts';
 import type { DutySummaryView, DutyView } from '../../api-schema/duty-view.ts';
@@ -175,6 +177,8 @@ export type Client = StoreEndpoints & {
   readonly machine: (address: Uint8Array, asking?: Asking) => Promise<MachineView>;
   /** Entries with a capability to use or administer a machine. */
   readonly holders: (address: Uint8Array, options?: PageOptions) => Promise<Page<HolderView>>;
+  /** What the administrators of a machine did, newest first. It is not verified. */
+  readonly machineChanges: (address: Uint8Array, options?: PageOptions) => Promise<AdminLogPage>;
   /** Batches in the inbox of a machine. */
   readonly waiting: (address: Uint8Array, options?: PageOptions) => Promise<Page<WaitingView>>;
   /** The turns of a machine, newest first. */
@@ -351,6 +355,7 @@ function accountEndpoints(
   | 'machines'
   | 'machine'
   | 'holders'
+  | 'machineChanges'
   | 'entries'
   | 'waiting'
   | 'turns'
@@ -362,6 +367,8 @@ function accountEndpoints(
     machine: (address, asking) => call(transport, routes.machine, byAddress(address), asking),
     holders: (address, options) =>
       page(transport, routes.machineHolders, byAddress(address), options),
+    machineChanges: (address, options) =>
+      page(transport, routes.machineChanges, byAddress(address), options),
     waiting: (address, options) =>
       page(transport, routes.machineInbox, byAddress(address), options),
     turns: (address, options) => page(transport, routes.machineTurns, byAddress(address), options),

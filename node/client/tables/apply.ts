@@ -7,11 +7,13 @@
  *    issues a *ticket* with that tag, so an interrupted writer can find out if the batch was applied.
  * 4. `follow.ts` finds the record by the tag, or proves that there will be none.
  *
+ * `dry-run.ts` runs a whole batch locally instead. `audit.ts` checks how past versions were made.
  * `read.ts` audits every row and result that is returned. Lists and status are not verified.
  * `endpoints.ts` has the requests, `session.ts` the shared state, and `text.ts` the display strings.
  *
  * The rules are in spec/protocol/table.md.
  */
+
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { machinePrice } from '../../../protocol/ledger/contract-calls.ts';
 import { mayWrite } from '../../../protocol/ledger/tables/lifecycle-and-deposit.ts';
@@ -23,6 +25,7 @@ import {
 import { queueFee } from '../../../protocol/ledger/tables/tables.ts';
 import { lesser } from '../../../protocol/machine/value.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
+import type { TableFailure } from '../../../protocol/table/failure.ts';
 import {
   eachBytesMax,
   messageFuelMax,
@@ -30,15 +33,19 @@ import {
 } from '../../../protocol/table/round-formats.ts';
 import { bytesOfLines } from '../../../protocol/table/row.ts';
 import { cidView, type TransitionView, transitionView } from '../../api-schema/table-views.ts';
-import { ClientError } from '../../program/error.ts';
-import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { freshNonce } from '../jobs/prepare.ts';
 import { checkedValue, type TableBatch } from './batch.ts';
 import { budgetFor, fuelFor, withReserve } from './budget.ts';
-import { quoted, TableError } from './error.ts';
+import { type BatchCost, quoted, TableError, type TableErrorDetail } from './error.ts';
 import { type BatchTicket, followBatch, type TransitionProgress } from './follow.ts';
-import { type ProvedRecord, provedHead, provedRefusals, type TableRefusal } from './read.ts';
+import {
+  nullIfUnavailable,
+  type ProvedRecord,
+  provedHead,
+  provedRefusals,
+  type TableRefusal,
+} from './read.ts';
 import { forecastOf, type TransitionForecast } from './sample.ts';
 import { liveTable, orderChange, type TableSession } from './session.ts';
 
@@ -88,6 +95,8 @@ export type AppliedBatch = NonNullable<TransitionView['after']> &
     readonly receipt: Uint8Array;
     /** True if an earlier call with the same tickets had sent the batch, so this call sent nothing. */
     readonly resumed: boolean;
+    /** Null if an earlier call sent the batch, or if the node does not know the cost. */
+    readonly cost: BatchCost | null;
   };
 
 /** Reserved for the transaction itself, as a multiple of the price. Its cost rises under load. */
@@ -100,8 +109,7 @@ export async function applyBatch(
   options: TransitionOptions,
 ): Promise<AppliedBatch> {
   const { isEdit = false, tickets, onProgress } = options;
-  const each = options.each === undefined ? null : checkedValue(options.each, null, null);
-  checkRequest(batch, each, options);
+  const each = checkedRequest(batch, options);
   const named = batch && { cid: blobCid(batch.bytes), bytes: batch.bytes.length };
   const what = [hex(table), hex(session.account), named && hex(named.cid), each, isEdit];
   const name = cidView(blobCid(bytesOfLines([JSON.stringify(what)])));
@@ -124,7 +132,7 @@ export async function applyBatch(
     await tickets?.set(name, ticket);
     return session.node.submitTransaction(signed, asking);
   };
-  await orderChange(
+  const price = await orderChange(
     { ...session, node: { ...session.node, submitTransaction } },
     {
       kind: 'apply',
@@ -139,11 +147,12 @@ export async function applyBatch(
   ).catch((error: unknown) => {
     // If the node cannot tell what became of the transaction, the table's state can.
     if (!(error instanceof TableError) || error.code !== 'TRANSACTION_FATE_UNKNOWN') throw error;
+    return null;
   });
   const proved = await followBatch(session, ticket, onProgress);
   if (proved === null)
     throw new TableError('TRANSACTION_NOT_INCLUDED_IN_TIME', 'the batch was not taken in time');
-  return resultOf(session, table, proved, batch);
+  return resultOf(session, table, proved, batch, price);
 }
 
 /** Returns null if the ticket's batch was never ordered. @throws TableError if its transition failed */
@@ -152,7 +161,12 @@ export async function outcomeOf(session: TableSession, ticket: BatchTicket) {
   return proved && resultOf(session, unhex(ticket.table)!, proved, null);
 }
 
-function checkRequest(batch: TableBatch | null, each: string | null, options: TransitionOptions) {
+/** Validates the options, and returns the message for each row as canonical JSON. */
+export function checkedRequest(
+  batch: TableBatch | null,
+  options: TransitionOptions,
+): string | null {
+  const each = options.each === undefined ? null : checkedValue(options.each, null, null);
   const { fuel = 1n, rounds = 1, budget = 0n, expected = 0 } = options;
   const flaw = [
     batch === null && each === null && 'there is no message',
@@ -166,6 +180,7 @@ function checkRequest(batch: TableBatch | null, each: string | null, options: Tr
     !(Number.isSafeInteger(expected) && expected >= 0) && 'a version is a whole number',
   ].find(Boolean);
   if (flaw) throw new TableError('TABLE_MALFORMED', flaw);
+  return each;
 }
 
 type Work = {
@@ -175,14 +190,14 @@ type Work = {
   readonly each: string | null;
 };
 
-/** Rejects early what the ledger would reject, so that nothing is paid or left in doubt. */
-async function termsOf(
+/** Checks that the table accepts the batch, and chooses its limits on fuel and rounds. */
+export async function limitsOf(
   session: TableSession,
   work: Work,
   options: TransitionOptions,
-): Promise<Pick<TransitionRequest, 'fuel' | 'budget' | 'rounds' | 'expected'>> {
-  const { node, signal, genesis, account } = session;
-  const { table, head } = work;
+): Promise<{ fuel: bigint; rounds: number; forecast: TransitionForecast }> {
+  const { account } = session;
+  const { head } = work;
   const { isEdit = false, expected = null, rounds = isEdit ? 1 : roundCountMax } = options;
   if (!mayWrite(head, { writer: account, isEdit } as TransitionRequest))
     throw new TableError(
@@ -196,6 +211,19 @@ async function termsOf(
   const isGiven = options.fuel !== undefined && options.budget !== undefined;
   const forecast =
     isEdit || isGiven ? editForecast(work) : await forecastOf(session, { ...work, rounds });
+  return { fuel: options.fuel ?? (isEdit ? 1n : fuelFor(forecast)), rounds, forecast };
+}
+
+/** Rejects early what the ledger would reject, so that nothing is paid or left in doubt. */
+async function termsOf(
+  session: TableSession,
+  work: Work,
+  options: TransitionOptions,
+): Promise<Pick<TransitionRequest, 'fuel' | 'budget' | 'rounds' | 'expected'>> {
+  const { node, signal, genesis, account } = session;
+  const { table, head } = work;
+  const { isEdit = false, expected = null } = options;
+  const { fuel, rounds, forecast } = await limitsOf(session, work, options);
   const [{ queue, owner }, { seats }, held] = await Promise.all([
     liveTable(session, table),
     node.status({ signal }),
@@ -203,7 +231,6 @@ async function termsOf(
   ]);
   if (queue.length >= queuedCountMax + Number(owner === hex(account)))
     throw new TableError('TABLE_BUSY', `${queue.length} batches wait for the table`);
-  const fuel = options.fuel ?? (isEdit ? 1n : fuelFor(forecast));
   const terms = { genesis, seats, head, fuel, isEdit };
   const price = machinePrice({ genesis });
   const fees = queueFee(queue.length, work.each, price) + transactionPrices * price;
@@ -230,29 +257,62 @@ function editForecast({ head, batch, each }: Work): TransitionForecast {
   return { fuel: 0n, rounds: [{ messages: (batch?.count ?? 0) + rows, bytes }], growth: bytes };
 }
 
+/** @param describe - Makes the start of the message from the place of the failure. */
+export function failureError(
+  failure: TableFailure,
+  batch: TableBatch | null,
+  describe: (place: string) => string,
+  more: Partial<TableErrorDetail> = {},
+): TableError {
+  const { code, detail, key } = failure;
+  const line = failure.line && (batch?.lineOf(failure.line) ?? failure.line);
+  const place = `${line === null ? '' : ` in line ${line}`}${key === null ? '' : ` at the key ${quoted(key)}`}`;
+  return new TableError(code, `${describe(place)}: ${detail || code}`, { key, line, ...more });
+}
+
+async function costOf(
+  { ask }: TableSession,
+  table: Uint8Array,
+  number: number,
+  price: bigint,
+): Promise<BatchCost | null> {
+  const cost = await ask.cost(table, number).catch(nullIfUnavailable);
+  if (cost === null) return null;
+  const total = price + BigInt(cost.queue) + BigInt(cost.jobs) + BigInt(cost.deposit);
+  return { total: `${total}`, transaction: `${price}`, ...cost };
+}
+
+/** @param price - What the batch's transaction cost; null if that is unknown. */
 async function resultOf(
   session: TableSession,
   table: Uint8Array,
   { record, receipt }: ProvedRecord,
   batch: TableBatch | null,
+  price: bigint | null = null,
 ): Promise<AppliedBatch> {
   const transition = transitionView(record);
   const { after, failure, number, tag, messages, refused, round: rounds } = transition;
-  if (failure !== null) {
-    const { code, detail, key } = failure;
-    const line = failure.line && (batch?.lineOf(failure.line) ?? failure.line);
-    const place = `${line === null ? '' : ` in line ${line}`}${key === null ? '' : ` at the key ${quoted(key)}`}`;
-    throw new TableError(
-      code,
-      `transition ${number} has failed${place}, and has changed nothing: ${detail || code}`,
-      { key, line, transition, receipt },
+  const cost = price === null ? null : await costOf(session, table, number, price);
+  if (failure !== null)
+    throw failureError(
+      failure,
+      batch,
+      (place) => `transition ${number} has failed${place}, and has changed nothing`,
+      { transition, receipt, cost },
     );
-  }
   const refusals = await provedRefusals(session, table, record, batch?.lineOf).catch(
-    (error: unknown) => {
-      if ([ApiError, ClientError, TableError].some((kind) => error instanceof kind)) return null;
-      throw error;
-    },
+    nullIfUnavailable,
   );
-  return { ...after!, number, tag, messages, refused, rounds, refusals, receipt, resumed: false };
+  return {
+    ...after!,
+    number,
+    tag,
+    messages,
+    refused,
+    rounds,
+    refusals,
+    receipt,
+    resumed: false,
+    cost,
+  };
 }

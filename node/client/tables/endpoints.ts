@@ -29,6 +29,10 @@ export function tableEndpoints(node: Client, asking: Asking = {}) {
       (await call(transport, routes.tableHoldings, at(table, {}), asking)).data,
     transitions: (table: Uint8Array, options?: PageOptions, query: TransitionFilter = {}) =>
       page(transport, routes.transitions, { ...at(table, {}), query }, paging(options)),
+    changes: (table: Uint8Array, options?: PageOptions) =>
+      page(transport, routes.tableChanges, at(table, {}), paging(options)),
+    cost: (table: Uint8Array, number: number) =>
+      call(transport, routes.transitionCost, at(table, { number }), asking),
     receipt: (table: Uint8Array, number: number) =>
       download(transport, routes.transitionReceipt, at(table, { number }), proofBytesMax, asking),
     refusals: (table: Uint8Array, number: number) =>

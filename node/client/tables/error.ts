@@ -1,7 +1,13 @@
 /** The error type of table operations. */
 import { ProtocolError } from '../../../protocol/errors.ts';
-import type { TransitionView } from '../../api-schema/table-views.ts';
+import type { TransitionCostView, TransitionView } from '../../api-schema/table-views.ts';
 import { cutText, plainText, withoutControls } from '../../text.ts';
+
+/** The tokens that a batch cost its writer, as reported by the node. `total` is the sum of the rest. */
+export type BatchCost = TransitionCostView & {
+  readonly transaction: string;
+  readonly total: string;
+};
 
 export type TableErrorDetail = {
   readonly code: string;
@@ -11,6 +17,7 @@ export type TableErrorDetail = {
   /** For a failed transition: its record, and the receipt that proves it. */
   readonly transition?: TransitionView;
   readonly receipt?: Uint8Array;
+  readonly cost?: BatchCost | null;
 };
 
 export class TableError extends ProtocolError<TableErrorDetail> {

@@ -1,4 +1,5 @@
 /** Reads the rows, versions and records of a table, and accepts only what is proved. */
+
 import { sameBytes } from '../../../protocol/bytes.ts';
 import type { TableHead, TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
@@ -6,12 +7,20 @@ import { auditTableProof, type ProvedOfTable } from '../../../protocol/receipt/t
 import { pageFinder, pagesOfList, type TablePage } from '../../../protocol/table/page.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { cidView } from '../../api-schema/table-views.ts';
+import { ClientError } from '../../program/error.ts';
+import { ApiError } from '../http/error.ts';
 import { checkedKey } from './batch.ts';
 import { TableError } from './error.ts';
 import { ofKnownTable, type TableSession } from './session.ts';
 
 export function wrongAnswer(what: string): TableError {
   return new TableError('TABLE_ANSWER_WRONG', `the node has sent ${what}`);
+}
+
+/** For optional data: turns a missing or wrong response into null, and rethrows other errors. */
+export function nullIfUnavailable(error: unknown): null {
+  if ([ApiError, ClientError, TableError].some((kind) => error instanceof kind)) return null;
+  throw error;
 }
 
 function audited({ trust }: TableSession, table: Uint8Array, bytes: Uint8Array): ProvedOfTable {
@@ -60,7 +69,7 @@ export async function provedRefusals(
   { ask }: TableSession,
   table: Uint8Array,
   { number, refusals }: TransitionRecord,
-  lineOf: (line: number) => number = (line) => line,
+  lineOf?: (line: number) => number,
 ): Promise<readonly TableRefusal[]> {
   if (refusals === null) return [];
   const bytes = await ask.refusals(table, number);

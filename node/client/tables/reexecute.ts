@@ -6,7 +6,11 @@ import { programBytesMax } from '../../../protocol/params.ts';
 import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/verdict.ts';
 import type { TableFailure } from '../../../protocol/table/failure.ts';
 import { pageCodec } from '../../../protocol/table/page.ts';
-import { runTransition, type TransitionResult } from '../../../protocol/table/table.ts';
+import {
+  runTransition,
+  type TransitionInput,
+  type TransitionResult,
+} from '../../../protocol/table/table.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import type { Executor, Files } from '../../interfaces.ts';
 import { ClientError } from '../../program/error.ts';
@@ -21,7 +25,7 @@ import type { Client } from '../http/http.ts';
 import { tableEndpoints } from './endpoints.ts';
 import { TableError } from './error.ts';
 import { pagesOf } from './pages.ts';
-import { openVersion, wrongAnswer } from './read.ts';
+import { openVersion, type TableVersion, wrongAnswer } from './read.ts';
 
 export type TransitionRerun = {
   /** Not trusted: everything that the node sends is checked against the record. */
@@ -55,7 +59,7 @@ export async function reexecuteTransition(
     );
   let end: TransitionEnd;
   try {
-    end = await runAgain(table, record, rerun);
+    ({ end } = await runLocally({ ...record, table }, rerun));
   } catch (error) {
     const kinds = [ApiError, ClientError, TableError, TableHostError];
     if (!kinds.some((kind) => error instanceof kind)) throw error;
@@ -83,40 +87,44 @@ function endText(end: TransitionEnd): string {
   return `the root ${cidView(root)} ${counts}${refusals === null ? '' : `, refusals ${cidView(refusals)}`}`;
 }
 
-async function runAgain(
-  table: Uint8Array,
-  record: TransitionRecord,
-  { node, executor, files, signal, copies = [] }: TransitionRerun,
-): Promise<TransitionEnd> {
+/** Downloads a blob, which the HTTP client checks against its content id. */
+export async function fetchBlob(
+  { node, signal }: Pick<TransitionRerun, 'node' | 'signal'>,
+  what: string,
+  cid: Uint8Array,
+  bytesMax: number,
+): Promise<Uint8Array> {
+  const pieces: Uint8Array[] = [];
+  let length = 0;
+  try {
+    for await (const piece of node.getBlob(cid as Cid, { signal })) {
+      length += piece.length;
+      if (length > bytesMax) throw wrongAnswer(`a ${what} that is too long`);
+      pieces.push(piece);
+    }
+  } catch (cause) {
+    if (!(cause instanceof ApiError && cause.code === 'API_BLOB_UNKNOWN')) throw cause;
+    throw new TableError('TABLE_NOT_RUN', `the node does not have its ${what}`, {}, { cause });
+  }
+  return joinBytes(pieces);
+}
+
+/** Runs a transition on this computer. `blobs` has everything that it read and wrote. */
+export async function runLocally(
+  input: TransitionInput & Pick<TransitionRecord, 'program' | 'version'>,
+  rerun: TransitionRerun,
+): Promise<{ end: TransitionEnd; blobs: TableBlobs; before: TableVersion }> {
+  const { node, executor, files, signal, copies = [] } = rerun;
+  const { table, batch, program } = input;
   const blobs = new TableBlobs();
   for (const copy of copies) blobs.put(copy);
-  const blobOf = async (what: string, cid: Uint8Array, bytesMax: number): Promise<Uint8Array> => {
-    const pieces: Uint8Array[] = [];
-    let length = 0;
-    const own = blobs.get(cid);
-    if (own !== undefined) return own;
-    try {
-      for await (const piece of node.getBlob(cid as Cid, { signal })) {
-        length += piece.length;
-        if (length > bytesMax) throw wrongAnswer(`a ${what} that is too long`);
-        pieces.push(piece);
-      }
-    } catch (cause) {
-      if (!(cause instanceof ApiError && cause.code === 'API_BLOB_UNKNOWN')) throw cause;
-      throw new TableHostError(`the node does not have its ${what}`, { cause });
-    }
-    return joinBytes(pieces);
-  };
-  const { batch, program } = record;
+  const blobOf = async (what: string, cid: Uint8Array, bytesMax: number): Promise<Uint8Array> =>
+    blobs.get(cid) ?? fetchBlob(rerun, what, cid, bytesMax);
   if (batch !== null) blobs.put(await blobOf('batch', batch.cid, batch.bytes));
-  const programPath =
-    program && (await files.write(await blobOf('program', program, programBytesMax)));
-  const { pages, page } = await openVersion(
-    { ask: tableEndpoints(node, { signal }) },
-    table,
-    record,
-  );
-  blobs.put(listBlob(pages.map(pageCodec.encode)).bytes, record.root);
+  const module = program && (await blobOf('program', program, programBytesMax));
+  const before = await openVersion({ ask: tableEndpoints(node, { signal }) }, table, input);
+  const { pages, page } = before;
+  blobs.put(listBlob(pages.map(pageCodec.encode)).bytes, input.root);
   const indexes = new Map(pages.map(({ cid }, index) => [hex(cid), index]));
   // Fetch only the pages that the transition reads.
   const fetch = async ({ cids }: TableRead): Promise<void> => {
@@ -124,6 +132,12 @@ async function runAgain(
     const some = { pages: wanted.map((at) => pages[at]!), page: (at: number) => page(wanted[at]!) };
     for await (const bytes of pagesOf(some)) blobs.put(bytes);
   };
+  const programPath = module && (await files.write(module));
   const sandbox = programPath === null ? null : { executor, programPath, signal };
-  return driveTable(runTransition({ ...record, table }), { blobs, sandbox, fetch });
+  try {
+    const end = await driveTable(runTransition(input), { blobs, sandbox, fetch });
+    return { end, blobs, before };
+  } finally {
+    if (programPath !== null) await files.remove(programPath);
+  }
 }

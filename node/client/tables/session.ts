@@ -21,13 +21,14 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'retryPolicy'> & {
   readonly executor: () => Promise<FiledExecutor>;
 };
 
-/** Signs a change, and waits until it is final. */
-export async function orderChange(session: TableSession, change: TableChange): Promise<void> {
+/** Signs a change, and waits until it is final. Returns the price of the transaction. */
+export async function orderChange(session: TableSession, change: TableChange): Promise<bigint> {
   const { node, keys, signal, retryPolicy = {} } = session;
   const actions = [{ kind: 'table', change } as const];
-  const { id, state, reason } = await transact({ node, keys, signal, retryPolicy, actions });
+  const { id, state, reason, price } = await transact({ node, keys, signal, retryPolicy, actions });
   if (state !== 'ordered')
     throw new TableError(reason ?? 'TRANSACTION_FATE_UNKNOWN', `transaction ${id} is ${state}`);
+  return price;
 }
 
 /** Converts the node's 404 into the ledger's error for an unknown table. */

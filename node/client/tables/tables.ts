@@ -2,6 +2,7 @@
  * The tables API: creates tables, applies batches, and reads rows with proofs.
  * See `tables/apply.ts` for an overview.
  */
+
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { adversaryDenominator, adversaryWords } from '../../../protocol/job/job.ts';
@@ -13,9 +14,11 @@ import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
 import { tableAddress, writerCountMax } from '../../../protocol/table/change.ts';
+import { rowInPage } from '../../../protocol/table/page.ts';
 import { tableBytesMax } from '../../../protocol/table/round-formats.ts';
-import { linesOfBytes } from '../../../protocol/table/row.ts';
+import { linesOfBytes, pathOf } from '../../../protocol/table/row.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
+import type { AdminLogPage } from '../../api-schema/admin-log-view.ts';
 import {
   cidView,
   type TableHoldingView,
@@ -37,8 +40,17 @@ import {
   outcomeOf,
   type TransitionOptions,
 } from './apply.ts';
-import { batchesOf, oneBatch, type Streamed, type TableMessage, type TableRow } from './batch.ts';
+import { type AuditedTable, auditTable, type TableAuditOptions } from './audit.ts';
+import {
+  batchesOf,
+  checkedKey,
+  oneBatch,
+  type Streamed,
+  type TableMessage,
+  type TableRow,
+} from './batch.ts';
 import { checkRows } from './check-rows.ts';
+import { type DryRunOptions, type DryRunResult, dryRunBatch } from './dry-run.ts';
 import { tableEndpoints } from './endpoints.ts';
 import { quoted, TableError } from './error.ts';
 import type { BatchTicket } from './follow.ts';
@@ -93,6 +105,13 @@ export type TableAccount = {
     table: string,
     options: TransitionOptions & { readonly messages?: Streamed<TableMessage> | undefined },
   ) => Promise<AppliedBatch>;
+  /** Runs a batch on this computer against the real rows, for free. Rejects if the batch would fail. */
+  readonly dryRun: (
+    table: string,
+    options: DryRunOptions & { readonly messages?: Streamed<TableMessage> | undefined },
+  ) => Promise<DryRunResult>;
+  /** Checks that allowed programs made every version after a given one. See `report.verdict`. */
+  readonly audit: (table: string, options: TableAuditOptions) => Promise<AuditedTable>;
   /** Waits for the outcome of a batch sent earlier. Null if it was not ordered and never will be. */
   readonly outcome: (ticket: BatchTicket) => Promise<AppliedBatch | null>;
   /**
@@ -109,6 +128,12 @@ export type TableAccount = {
     loss: string;
     proof: Uint8Array;
   }>;
+  /** A row of a version that holders still keep, checked against the proved root of that version. */
+  readonly getAt: <Value = unknown>(
+    table: string,
+    key: string,
+    version: number | 'before',
+  ) => Promise<{ value: Value | null; version: number; root: string }>;
   /** The rows of one version, in the order of its pages. Default: the latest. */
   readonly rows: <Value = unknown>(
     table: string,
@@ -120,6 +145,8 @@ export type TableAccount = {
   ) => Promise<{ transition: TransitionView; receipt: Uint8Array }>;
   /** The table's transitions, newest first. */
   readonly log: (table: string, page?: PageOptions) => Promise<Page<TransitionView>>;
+  /** Creations, deletions and changes of the settings, newest first. They are not verified. */
+  readonly changes: (table: string, page?: PageOptions) => Promise<AdminLogPage>;
   readonly status: (table: string) => Promise<TableView>;
   readonly holdings: (table: string) => Promise<readonly TableHoldingView[]>;
   /** Restores lost pages from exported rows. Rejects with TABLE_PAGES_LOST if any page stays lost. */
@@ -148,6 +175,9 @@ export async function openTables(options: TablesOptions): Promise<TableAccount> 
     create: (name, requested = {}) => createTable(session, name, requested),
     apply: async (table, { messages = [], ...requested }) =>
       applyBatch(session, address(table), await oneBatch(messages), requested),
+    dryRun: async (table, { messages = [], ...requested }) =>
+      dryRunBatch(session, address(table), await oneBatch(messages), requested),
+    audit: (table, requested) => auditTable(session, address(table), requested),
     outcome: (ticket) => outcomeOf(session, ticket),
     get: async <Value>(table: string, key: string) => {
       const { head, text, proof } = await provedRow(session, address(table), key);
@@ -155,6 +185,12 @@ export async function openTables(options: TablesOptions): Promise<TableAccount> 
       const loss = `1e-${head.lossExponent}`;
       const value = parseJson(text ?? 'null') as Value | null;
       return { value, version: head.version, root, loss, proof };
+    },
+    getAt: async <Value>(table: string, key: string, requested: number | 'before') => {
+      checkedKey(key, null);
+      const { version, root, find, page } = await provedVersion(session, address(table), requested);
+      const text = rowInPage(await page(find(pathOf(key))), key);
+      return { value: parseJson(text ?? 'null') as Value | null, version, root };
     },
     rows: async <Value>(table: string, requested?: number | 'before') => {
       const opened = await provedVersion(session, address(table), requested);
@@ -177,6 +213,7 @@ export async function openTables(options: TablesOptions): Promise<TableAccount> 
       return { transition: transitionView(record), receipt };
     },
     log: (table, page) => ofKnownTable(ask.transitions(address(table), page)),
+    changes: (table, page) => ofKnownTable(ask.changes(address(table), page)),
     status: (table) => liveTable(session, address(table)),
     holdings: (table) => ofKnownTable(ask.holdings(address(table))),
     restore: (table, rows) => restoreTable(session, address(table), rows),

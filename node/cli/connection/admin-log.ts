@@ -1,0 +1,53 @@
+/** Reads and formats a node's index of administrative changes, for `table log` and `machine log`. */
+import type { AdminChangeView, AdminLogPage } from '../../api-schema/admin-log-view.ts';
+import { ApiError } from '../../client/http/error.ts';
+import type { PageOptions } from '../../client/http/http.ts';
+import { everyPage, shortened } from './connect.ts';
+
+export type AdminChanges = {
+  readonly verified: false;
+  /** Null if the node runs a release without the index. */
+  readonly firstHeight: number | null;
+  readonly changes: readonly AdminChangeView[];
+  /** Whether the limit left out older changes. */
+  readonly truncated: boolean;
+};
+
+export async function readAdminChanges(
+  ask: (page: PageOptions) => Promise<AdminLogPage>,
+  limit: number,
+): Promise<AdminChanges> {
+  const found: AdminChangeView[] = [];
+  let firstHeight: number | null = null;
+  const all = everyPage(async (options) => {
+    const page = await ask(options);
+    ({ firstHeight } = page);
+    return page;
+  });
+  try {
+    for await (const change of all) if (found.push(change) > limit) break;
+  } catch (error) {
+    if (!(error instanceof ApiError && error.code === 'API_NOT_FOUND')) throw error;
+  }
+  const changes = found.slice(0, limit);
+  return { verified: false, firstHeight, changes, truncated: found.length > limit };
+}
+
+/** The time and the account that begin a line of a log. */
+export function logPrefix(timeMs: number, account: string): string {
+  return `${new Date(timeMs).toISOString().slice(0, 19)}Z  ${shortened(account)}`;
+}
+
+export function adminChangeLine(change: AdminChangeView): string {
+  const { height, timeMs, actor, action, details } = change;
+  const fields = Object.entries(details).map(([name, one]) => ` ${name} ${JSON.stringify(one)}`);
+  return `${logPrefix(timeMs, actor)}  ${action}${fields.join(',')}  (height ${height}, unverified)`;
+}
+
+/** Says where the changes come from, and which may be missing. */
+export function adminLogNote({ firstHeight, truncated }: AdminChanges): string {
+  if (firstHeight === null)
+    return 'This node runs an older release, which does not index administrative changes.';
+  const more = truncated ? ' Raise --limit to see older changes.' : '';
+  return `Administrative changes are unverified: they come from this node's index of blocks, which starts at height ${firstHeight}.${more}`;
+}

@@ -1,0 +1,82 @@
+/** The command `table audit`: proves that only programs changed a table. */
+import { existsSync } from 'node:fs';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { parseCid } from '../../../protocol/merkle/cid.ts';
+import { loadStepProgram } from '../../authoring/load-program.ts';
+import type { AuditedTable } from '../../client/tables/audit.ts';
+import type { Fact } from '../../client/verify/evidence.ts';
+import { nativeSuite, rememberingSuite } from '../../crypto.ts';
+import { writeWhole } from '../../files.ts';
+import { tableProgram } from '../../program/kind.ts';
+import { oneLine } from '../../text.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { checkTarget } from '../frame/write-files.ts';
+import { readProof } from '../verify/read-proof.ts';
+import {
+  changedRowLines,
+  countOption,
+  fileOption,
+  provingOptions,
+  tableArgument,
+  withTables,
+} from './open.ts';
+
+export const tableAudit = defineCommand({
+  name: 'table audit',
+  summary: 'Prove that a program, and no edit, made every version after a given one.',
+  examples: [
+    ['anwansi table audit dev0/bank --since 1 --program bank', 'Allow only this program.'],
+    ['anwansi table audit bank --since 1 --save bank.audit', 'Keep the evidence for `verify`.'],
+    ['anwansi table audit bank --save bank.audit', 'Continue from the last run.'],
+  ],
+  arguments: { table: tableArgument },
+  options: {
+    ...provingOptions,
+    since: countOption('VERSION', 'The last version that you accept as it is.'),
+    program: {
+      kind: 'repeated',
+      placeholder: 'PROGRAM',
+      describe:
+        'An allowed program: a folder, .wasm file or content id. Can be repeated. Default: the program must not change.',
+    },
+    save: fileOption('File for the evidence. If it exists, the audit continues from it.'),
+  },
+  run: async (context, values) => {
+    const { since, save } = values;
+    if (save !== undefined) await checkTarget(save);
+    const saved = save !== undefined && existsSync(save) ? await readProof(save) : undefined;
+    if (since === undefined && saved === undefined)
+      throw usageError(
+        'missing --since',
+        'Add --since VERSION, the last version that you accept as it is. `anwansi table log` lists the versions.',
+      );
+    const programs = await Promise.all(values.program.map((one) => programId(one, context)));
+    const { printReport, verdictCode } = await import('../verify/print-report.ts');
+    let exitCode: number | undefined;
+    await withTables(context, values, true, async ({ tables, table }) => {
+      const { report, edits, evidence } = await tables.audit(table, {
+        since,
+        saved,
+        programs: programs.length > 0 ? programs : undefined,
+        // Most receipts of one run carry the same votes.
+        suite: rememberingSuite(nativeSuite),
+      });
+      if (save !== undefined) await writeWhole(save, evidence);
+      const facts = [...report.facts, ...edits.map(editFact)];
+      printReport({ ...report, facts }, null, context.output, { edits });
+      exitCode = verdictCode(report);
+    });
+    return exitCode;
+  },
+});
+
+async function programId(given: string, { resolvePath }: Context): Promise<Uint8Array> {
+  return parseCid(given) ?? blobCid(tableProgram(await loadStepProgram(given, resolvePath)));
+}
+
+function editFact({ version, changed }: AuditedTable['edits'][number]): Fact {
+  const lines =
+    changed === null ? ['the node no longer provides the rows'] : changedRowLines(changed);
+  return { name: 'edit', text: `version ${version}`, details: lines.map((line) => oneLine(line)) };
+}

@@ -1,0 +1,199 @@
+/** Gathers the history of a table from an untrusted node, and has it audited. */
+import { sameBytes } from '../../../protocol/bytes.ts';
+import { tryDecode } from '../../../protocol/codec/codec.ts';
+import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
+import {
+  type TableHead,
+  type TransitionRecord,
+  tableKeys,
+  transitionCountMax,
+} from '../../../protocol/ledger/tables/store.ts';
+import { readerSlackMs } from '../../../protocol/receipt/chain-time.ts';
+import { stateProofBytesMax, stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
+import { headOfEntry, recordOfEntry } from '../../../protocol/receipt/table/audit.ts';
+import { auditedRecords, auditTableHistory } from '../../../protocol/receipt/table/history.ts';
+import {
+  historyLimits,
+  issueTableHistory,
+  tableHistoryCodec,
+} from '../../../protocol/receipt/table/history-proof.ts';
+import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
+import { ApiError } from '../http/error.ts';
+import { type CopyComparison, notCompared } from '../verify/evidence.ts';
+import { type CommonReport, conclude } from '../verify/report.ts';
+import { evidenceOfHistory, type TableHistoryFields } from '../verify/table-history.ts';
+import { type ChangedRows, editedRows } from './changed-rows.ts';
+import { TableError } from './error.ts';
+import { wrongAnswer } from './read.ts';
+import type { TableSession } from './session.ts';
+
+/** Number of receipts that are fetched concurrently. */
+const concurrentCount = 8;
+/** Rows are looked up for this many edits, because each can take many pages. */
+const explainedEditCountMax = 8;
+
+export type TableAuditOptions = {
+  /** The last version that you accept as it is. Required without `saved`. */
+  readonly since?: number | undefined;
+  /**
+   * The content ids of the allowed programs. Default: those of `saved`, or else the one program that
+   * made version `since`, or else the first program after it.
+   */
+  readonly programs?: readonly Uint8Array[] | undefined;
+  /** The `evidence` of an earlier audit. Only the records that it lacks are fetched. */
+  readonly saved?: Uint8Array | undefined;
+  /** Verifies signatures. Default: a portable implementation. */
+  readonly suite?: CryptoSuite;
+};
+
+export type AuditedTable = {
+  readonly report: CommonReport & TableHistoryFields;
+  /** The first edits, each with the version that it made. `changed` is null if it is unavailable. */
+  readonly edits: readonly { readonly version: number; readonly changed: ChangedRows | null }[];
+  /** A file for `anwansi verify`, and for the next audit. */
+  readonly evidence: Uint8Array;
+};
+
+/** A record with its state proof, which has not been verified yet. */
+type ClaimedRecord = { readonly record: TransitionRecord; readonly proof: Uint8Array };
+
+/** @throws TableError if a proof is invalid or stale, which says nothing about the table's owner */
+export async function auditTable(
+  session: TableSession,
+  table: Uint8Array,
+  options: TableAuditOptions,
+): Promise<AuditedTable> {
+  const { node, trust, signal } = session;
+  const saved = options.saved && readSaved(options.saved, table, options.since);
+  const since = options.since ?? saved?.since;
+  if (since === undefined || !Number.isInteger(since) || since < 0 || since > 2 ** 48)
+    throw new TableError('TABLE_MALFORMED', 'an audit needs a version to start from');
+  if ((options.programs?.length ?? 0) > historyLimits.programs)
+    throw new TableError(
+      'TABLE_MALFORMED',
+      `at most ${historyLimits.programs} programs are allowed`,
+    );
+  const notBeforeMs = Math.max(Date.now() - readerSlackMs, saved?.timeMs ?? 0);
+  const headProof = await node.stateProof(tableKeys.head(table), { signal });
+  if (claimedEntry(headProof)?.value === null)
+    throw new TableError('TABLE_UNKNOWN', 'the node has no such table');
+  const head = claimedHead(headProof, table);
+  if (head === null) throw wrongAnswer('a proof that is not about this table');
+  const { found, withheld } = await gatherRecords(session, table, head, since, saved?.records);
+  const records = found.map(({ record }) => record);
+  const chosen = options.programs ?? (saved?.programs.length ? saved.programs : undefined);
+  const evidence = issueTableHistory({
+    since,
+    programs: chosen ?? defaultPrograms(head, records, since),
+    head: headProof,
+    records: found.map(({ proof }) => proof),
+  });
+  const audit = auditTableHistory(evidence, trust, { ...options, nowMs: Date.now(), notBeforeMs });
+  if (audit.history === null) throw new TableError(audit.code!, audit.findings[0]!.because);
+  const failsAnyway = audit.history.faults.some(
+    ({ kind }) => kind === 'edit' || kind === 'deletion',
+  );
+  // A node must not be able to choose the allowed program by hiding the record that made `since`.
+  if (withheld !== null && chosen === undefined && !failsAnyway)
+    throw new TableError('AUDIT_TABLE_GAP', `the node does not provide transition ${withheld}`);
+  const comparison: CopyComparison =
+    options.programs === undefined ? notCompared : { status: 'same', copy: 'one that you allow' };
+  const edited = auditedRecords(audit.history).filter(({ isEdit }) => isEdit);
+  const edits = await Promise.all(
+    edited.slice(0, explainedEditCountMax).map(async (record) => ({
+      version: record.version + 1,
+      changed: await editedRows(session, table, record),
+    })),
+  );
+  const report = conclude(
+    evidenceOfHistory(audit, () => comparison),
+    trust,
+  );
+  return { report, edits, evidence };
+}
+
+function defaultPrograms(
+  head: TableHead,
+  records: readonly TransitionRecord[],
+  since: number,
+): readonly Uint8Array[] {
+  const sources = [...auditedRecords({ records, since: since - 1 }), head];
+  return sources.flatMap(({ program }) => program ?? []).slice(0, 1);
+}
+
+function claimedEntry(bytes: Uint8Array) {
+  const proof = tryDecode(stateProofCodec, bytes);
+  return proof && { ...proof, network: proof.final.network };
+}
+
+function claimedHead(proof: Uint8Array, table: Uint8Array): TableHead | null {
+  const entry = claimedEntry(proof);
+  const found = entry && headOfEntry(entry);
+  return found !== null && sameBytes(found.table, table) ? found.head : null;
+}
+
+function claimedRecord(proof: Uint8Array): ClaimedRecord | null {
+  const entry = claimedEntry(proof);
+  const found = entry && recordOfEntry(entry);
+  return found && { record: found.record, proof };
+}
+
+function readSaved(bytes: Uint8Array, table: Uint8Array, since: number | undefined) {
+  const refuse = (reason: string): never => {
+    throw new TableError('TABLE_AUDIT_FILE', `the saved file ${reason}`);
+  };
+  const file = tryDecode(tableHistoryCodec, bytes) ?? refuse('is not a readable table audit');
+  if (claimedHead(file.head, table) === null) refuse('is the audit of another table');
+  if (file.since !== (since ?? file.since)) refuse(`starts at version ${file.since}, not ${since}`);
+  const records = file.records.map((proof) => claimedRecord(proof) ?? refuse('is damaged'));
+  return { ...file, records, timeMs: claimedEntry(file.head)!.final.timeMs };
+}
+
+/**
+ * Walks back from the head to the record that made `since`. `withheld` is the number of a record that
+ * the node did not provide, although the state at the head had it.
+ */
+async function gatherRecords(
+  { ask }: TableSession,
+  table: Uint8Array,
+  { transitions }: TableHead,
+  since: number,
+  saved: readonly ClaimedRecord[] = [],
+): Promise<{ readonly found: readonly ClaimedRecord[]; readonly withheld: number | null }> {
+  const known = new Map<number, ClaimedRecord>();
+  // Leave room for the proof of the head, and for the framing.
+  let bytesLeft = historyLimits.bytes - 2 * stateProofBytesMax;
+  const keep = (one: ClaimedRecord): void => {
+    if (!known.has(one.record.number)) bytesLeft -= one.proof.length;
+    known.set(one.record.number, one);
+    if (bytesLeft < 0 || known.size > historyLimits.records)
+      throw new TableError('TABLE_AUDIT_FILE', 'the history is too long for one audit');
+  };
+  const fetch = async (number: number): Promise<ClaimedRecord | null> => {
+    try {
+      const receipt = tryDecode(tableProofCodec, await ask.receipt(table, number));
+      const claimed = receipt && claimedRecord(receipt.state);
+      if (claimed?.record.number === number) return claimed;
+      throw wrongAnswer(`something other than the receipt of transition ${number}`);
+    } catch (error) {
+      if (error instanceof ApiError && error.code === 'API_TABLE_UNKNOWN') return null;
+      throw error;
+    }
+  };
+  saved.forEach(keep);
+  const oldest = Math.max(0, transitions - transitionCountMax);
+  let withheld: number | null = null;
+  let isComplete = false;
+  for (let end = transitions; end > oldest && !isComplete; end -= concurrentCount) {
+    const length = Math.min(concurrentCount, end - oldest);
+    const numbers = Array.from({ length }, (_, index) => end - 1 - index);
+    const group = await Promise.all(numbers.map((number) => known.get(number) ?? fetch(number)));
+    for (const [index, one] of group.entries()) {
+      if (one === null) withheld = numbers[index]!;
+      else keep(one);
+      isComplete = one !== null && one.record.version < since;
+      if (isComplete) break;
+    }
+  }
+  return { found: [...known.values()].sort((a, b) => a.record.number - b.record.number), withheld };
+}

@@ -1,0 +1,90 @@
+/** Runs a whole batch on this computer, against the proved rows of a table. Nothing is sent or paid. */
+import { sameBytes } from '../../../protocol/bytes.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { pageFinder, pagesOfList } from '../../../protocol/table/page.ts';
+import { sizeView } from '../../api-schema/table-views.ts';
+import { TableHostError } from '../../program/local-table.ts';
+import {
+  type AppliedBatch,
+  checkedRequest,
+  failureError,
+  limitsOf,
+  type TransitionOptions,
+} from './apply.ts';
+import type { TableBatch } from './batch.ts';
+import { type ChangedRows, changedRows } from './changed-rows.ts';
+import { TableError } from './error.ts';
+import { provedHead, refusalsIn, type TableRefusal } from './read.ts';
+import { runLocally } from './reexecute.ts';
+import type { TableSession } from './session.ts';
+
+export type DryRunOptions = Omit<TransitionOptions, 'budget' | 'tickets' | 'onProgress'>;
+
+/** The version that a batch would make if it were applied now. */
+export type DryRunResult = Omit<
+  AppliedBatch,
+  'number' | 'tag' | 'receipt' | 'resumed' | 'cost' | 'refusals'
+> & { readonly refusals: readonly TableRefusal[]; readonly changed: ChangedRows };
+
+/** @throws TableError with the code, key and line with which the transition would fail */
+export async function dryRunBatch(
+  session: TableSession,
+  table: Uint8Array,
+  batch: TableBatch | null,
+  options: DryRunOptions,
+): Promise<DryRunResult> {
+  const { node, signal, account: writer } = session;
+  const { isEdit = false } = options;
+  const each = checkedRequest(batch, options);
+  const head = await provedHead(session, table);
+  const { version, root } = head;
+  if (version !== (options.expected ?? version))
+    throw new TableError('TABLE_VERSION', `the table is at version ${version}`);
+  const { fuel, rounds } = await limitsOf(session, { table, head, batch, each }, options);
+  const executor = await session.executor();
+  const { end, blobs, before } = await runLocally(
+    {
+      table,
+      version,
+      root,
+      writer,
+      each,
+      isEdit,
+      fuel,
+      rounds,
+      timeMs: Date.now(),
+      program: isEdit ? null : head.program,
+      batch: batch && { cid: blobCid(batch.bytes), bytes: batch.bytes.length },
+    },
+    { node, signal, executor, files: executor.files, copies: batch === null ? [] : [batch.bytes] },
+  ).catch((cause: unknown) => {
+    signal.throwIfAborted();
+    if (!(cause instanceof TableHostError)) throw cause;
+    throw new TableError(cause.code, cause.message, {}, { cause });
+  });
+  if ('failure' in end)
+    throw failureError(end.failure, batch, (place) => `the batch would fail${place}`);
+  const pages = pagesOfList(end.root, blobs.get(end.root)!);
+  const changed = await changedRows(
+    { ...before, page: async (index) => blobs.get(before.pages[index]!.cid) ?? before.page(index) },
+    {
+      pages,
+      find: pageFinder(pages),
+      page: async (index) => {
+        const { cid } = pages[index]!;
+        return (
+          blobs.get(cid) ?? before.page(before.pages.findIndex((old) => sameBytes(old.cid, cid)))
+        );
+      },
+    },
+  );
+  return {
+    version: version + 1,
+    ...sizeView(end),
+    messages: end.messages,
+    rounds: end.rounds,
+    refused: end.refused,
+    refusals: end.refusals === null ? [] : refusalsIn(blobs.get(end.refusals)!, batch?.lineOf),
+    changed,
+  };
+}
