@@ -85,7 +85,7 @@ export function reportView(
 
 function drawnView(
   { audit, staged, validators }: JobReport,
-  trust: Trust | null = null,
+  trust: Trust | null,
 ): HTMLElement | null {
   const jobs = staged === undefined ? [audit] : audit.segments!;
   // A seat's number has the same meaning only among jobs of one seat set.

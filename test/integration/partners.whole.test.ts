@@ -106,11 +106,11 @@ test('a network that starts late dates its first receipt correctly, and names wh
   await until('a block is final', () => nodes[0]!.node.state().final.header.height > 0);
 
   const paid = `${api} --key-file n0/keys/seat.key`;
-  const [sent] = await Promise.all([
+  const submitted = await Promise.all([
     cli(`account send --to ${hex(trustIn('trust.json').seats[1]!.publicKey)} --tokens 1 ${paid}`),
     cli(`run primes --params {"from":0,"to":1000} --unchecked --receipt a.receipt ${paid}`),
   ]);
-  expect(sent.err).toContain('waiting to submit: chain time is');
+  for (const { err } of submitted) expect(err).toContain('waiting to submit: chain time is');
   expect((await doctor).out).toMatch(/WARN +clock: chain time is .* catching up/);
   const audit = auditReceipt(readFileSync(join(directory, 'a.receipt')), trustIn('trust.json'));
   expect(audit.question!.timeMs).toBeGreaterThan(startedMs - 10_000);

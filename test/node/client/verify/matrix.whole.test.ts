@@ -364,6 +364,20 @@ describe.each(cases)('$kind: $name', { timeout: 120_000 }, ({ kind, row }) => {
     });
   });
 
+  test('names its validators only if it is verified', async () => {
+    const names = renewed.seats.map(({ publicKey }, seat) => ({
+      key: Buffer.from(publicKey).toString('hex'),
+      name: `Firm ${seat}`,
+      url: '',
+    }));
+    const trust = { ...renewed, names };
+    const found = await report(row.former, { trust });
+    expect(found.facts.at(-1)!.text).toMatch(/^(Computed|Signed) .*"Firm \d".* validators$/);
+    expect(JSON.parse(JSON.stringify(found)).validators).toEqual(found.validators);
+    const policy = { ...trust.policy, recent: true };
+    expect((await report(row.former, { trust: { ...trust, policy } })).validators).toBeNull();
+  });
+
   test('warns if former keys signed any part', async () => {
     const found = await report(row.former);
     expect(found.verdict).toBe('verified');
