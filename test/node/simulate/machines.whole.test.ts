@@ -149,7 +149,7 @@ test('reports a failing setup message, and a program that is not a machine', asy
     world.machine('a', probe).prepare('do', { throws: true });
   await expect(simulate({ setup })).rejects.toThrow('do of a failed in the set-up: STEP_REFUSED');
   await expect(loadMachine(join(packageRoot, 'programs/sensor-mean'))).rejects.toThrow(
-    'no machine',
+    'not the program of a machine',
   );
   await expect(loadMachine(join(directory, 'nothing'))).rejects.toMatchObject({
     code: 'PROGRAM_NOT_FOUND',
