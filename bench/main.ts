@@ -43,6 +43,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   fleetSeat: async () => (await import('./fleet.ts')).fleetSeat,
   load: async () => (await import('./load.ts')).load,
   overload: async () => (await import('./load.ts')).overload,
+  snapshots: async () => (await import('./snapshots.ts')).snapshots,
   restart: async () => (await import('./restart.ts')).restart,
 };
 

@@ -1,4 +1,5 @@
 /** Measure a start from disk, and how fast a node catches up. */
+import { appendFile } from 'node:fs/promises';
 import { wait } from '../node/async.ts';
 import { nativeSha256 } from '../node/crypto.ts';
 import { openLevelStore } from '../node/storage/level.ts';
@@ -68,6 +69,7 @@ async function catchUpRows(): Promise<readonly Row[]> {
     }
     const before = await settledFor(fleet, 8_000);
     const target = await heightOf(fleet, 0);
+    await appendFile(fleet.machines[3]!.paths.config, '\n[history]\nsnapshots = false\n');
     await fleet.start(3);
     const at = performance.now();
     let caughtUp = 0;

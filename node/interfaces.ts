@@ -7,7 +7,7 @@ import type { Topic } from '../protocol/replica/input.ts';
 export type { FoldFuel, Topic };
 
 /** Request/response protocols over streams. */
-export type StreamProtocol = 'sync' | 'blob' | 'places' | 'address' | 'names';
+export type StreamProtocol = 'sync' | 'blob' | 'places' | 'address' | 'names' | 'snapshot';
 
 /** Callbacks from the network. `judge` is pure and fast; the others must not throw. */
 export type NetworkHandlers = {
@@ -102,6 +102,8 @@ export const buckets = {
   places: 24,
   /** The index of administrative changes to tables and machines. */
   admin: 25,
+  /** The pieces of a snapshot that is not installed yet. */
+  snapshot: 26,
 } as const;
 export type Bucket = keyof typeof buckets;
 

@@ -112,6 +112,10 @@ export const statusSchema = z
     openJobs: z.number().int(),
     /** Estimated time for the pending work; 0 on an idle network, missing in older nodes. */
     backlogMs: z.number().int().optional(),
+    /** The height from which the node has every block and job; missing if it has all. */
+    historyStart: z.number().int().optional(),
+    /** The snapshot that the node is downloading, if any. */
+    snapshot: z.object({ height: z.number().int(), percent: z.number().int() }).optional(),
     startedAt: timeText,
     /** True if this client may only read, because it gave no token. */
     readOnly: z.boolean().optional(),

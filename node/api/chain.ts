@@ -1,4 +1,5 @@
 /** The API routes for the chain: genesis, trust file, headers, blocks, and entries of the state. */
+
 import { hex, unhex } from '../../protocol/bytes.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { jobId } from '../../protocol/job/job.ts';
@@ -11,11 +12,13 @@ import { checkpointOf, devPolicy, formatTrust } from '../../protocol/receipt/tru
 import { routes } from '../api-schema/routes/routes.ts';
 import {
   type BlockView,
+  bytesType,
   cborType,
   type HeaderView,
   type StateEntry,
 } from '../api-schema/schemas.ts';
 import type { AnwansiNode, FinalBlock } from '../runtime/node-interface.ts';
+import { HistoryError } from '../storage/history-limit.ts';
 import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
@@ -36,6 +39,9 @@ function networkRoutes({ node }: ApiParts): readonly Route[] {
   const bytes = genesisCodec.encode(genesis);
   const trust = formatTrust(checkpointOf(genesis, devPolicy));
   return [
+    route(routes.snapshot, async ({ params }) =>
+      bytesResponse(await node.history.answerSnapshot(unhex(params.request)!), bytesType),
+    ),
     route(routes.genesis, () => bytesResponse(bytes, cborType)),
     route(
       routes.trust,
@@ -55,6 +61,8 @@ function blockRoutes({ node }: ApiParts): readonly Route[] {
         // A node that started from a later block does not have the earlier ones.
         for (; height > 0 && data.length < limit; height--) {
           const block = await node.block(height);
+          if (block === null && data.length === 0 && height < node.history.start())
+            throw unknownBlock(node, String(height), height);
           if (block === null) return json({ data, next: null });
           data.push(blockView(block));
         }
@@ -71,17 +79,24 @@ function blockRoutes({ node }: ApiParts): readonly Route[] {
   ];
 }
 
+/** @param lowest - The lowest height that the block could have. */
+function unknownBlock({ history }: AnwansiNode, block: string, lowest: number): Error {
+  return lowest > 0 && lowest < history.start()
+    ? new HistoryError(`block ${block}`, history.start())
+    : new ApiServerError({ code: 'API_BLOCK_UNKNOWN', block });
+}
+
 async function heightOf(node: AnwansiNode, block: string): Promise<number> {
   if (block === 'final') return node.state().final.header.height;
   const height = block.length === 64 ? await node.heightOf(unhex(block)!) : Number(block);
-  if (height === null) throw new ApiServerError({ code: 'API_BLOCK_UNKNOWN', block });
+  if (height === null) throw unknownBlock(node, block, 1);
   return height;
 }
 
 async function finalBlock(node: AnwansiNode, block: string): Promise<FinalBlock> {
   const height = await heightOf(node, block);
   const found = height === 0 ? null : await node.block(height);
-  if (found === null) throw new ApiServerError({ code: 'API_BLOCK_UNKNOWN', block });
+  if (found === null) throw unknownBlock(node, block, height);
   return found;
 }
 

@@ -1,4 +1,5 @@
 /** Streams the changes of a job as server-sent events: the current state first, the end last. */
+
 import { type Hex, hex, sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { recent } from '../../protocol/lru.ts';
 import { routes } from '../api-schema/routes/routes.ts';
@@ -9,7 +10,7 @@ import type { JobLabel } from '../runtime/job-label.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import type { ApiLog } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
-import { labelledView } from './job-view.ts';
+import { labelledView, unknownJob } from './job-view.ts';
 
 /** Limits for the streams of a node; tests use smaller ones. */
 export type StreamLimits = {
@@ -104,7 +105,7 @@ export function openStreams(node: AnwansiNode, limits: StreamLimits, log: ApiLog
         // A cached view may be older than a cancellation, so the first view is always a new one.
         const label = await node.label(id);
         const first = await labelledView(node, id, label);
-        if (first === null) throw new ApiServerError({ code: 'API_JOB_UNKNOWN', job: hex(id) });
+        if (first === null) throw unknownJob(node, hex(id));
         if (heard.end && hasEnded(first)) {
           close();
           return new Response(null, { status: 204 });

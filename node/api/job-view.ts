@@ -1,4 +1,5 @@
 /** A job as the API shows it: its state, what it is waiting for, from which seats, and until when. */
+
 import { hex } from '../../protocol/bytes.ts';
 import { itemCount, type SignedJob } from '../../protocol/job/job.ts';
 import { laneItemCount } from '../../protocol/job/split.ts';
@@ -14,7 +15,9 @@ import {
 import type { JobView } from '../api-schema/schemas.ts';
 import type { JobLabel } from '../runtime/job-label.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
+import { HistoryError } from '../storage/history-limit.ts';
 import { plainText, seatsText } from '../text.ts';
+import { ApiServerError } from './error.ts';
 import { nextLeader, reasonOf, stallText } from './status-view.ts';
 
 /**
@@ -66,7 +69,18 @@ async function stateView(node: AnwansiNode, id: Uint8Array, now: number): Promis
   const record = await node.endedRecord(id);
   if (record !== null) return orderedView(node, id, { record, lanes: [], bound: one }, now);
   if (signed === null) return null;
+  // It may have been ordered and have ended in blocks that this node skipped.
+  const { anchorHeight, includeByMs } = signed.job;
+  if (anchorHeight + 1 < node.history.start() && includeByMs <= node.state().final.header.timeMs)
+    return null;
   return waitingView(node, id, signed, submission?.state ?? 'pending', now);
+}
+
+/** The error for a job without a view. Only a node with the whole history knows that there is none. */
+export function unknownJob({ history }: AnwansiNode, job: string): Error {
+  return history.start() > 1
+    ? new HistoryError(`job ${job}`, history.start())
+    : new ApiServerError({ code: 'API_JOB_UNKNOWN', job });
 }
 
 /** A job from gossip, or in a block that is not final. */

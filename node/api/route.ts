@@ -212,6 +212,9 @@ const statuses: Readonly<Record<string, number>> = {
   RECEIPT_TOO_LARGE: 409,
   RECEIPT_OF_MACHINE: 409,
   RECEIPT_PIECE_MISSING: 503,
+  // Not 410: released clients submit a job again after a 404, and this may be a job that never arrived.
+  HISTORY_NOT_KEPT: 404,
+  SNAPSHOT_BUSY: 429,
   STATE_PROOF_NOTHING_FINAL: 503,
   STATE_PROOF_PIECE_MISSING: 503,
   STATE_PROOF_KEY_TOO_LONG: 400,

@@ -54,10 +54,11 @@ export function statusOf(
   const minimumPrice = presentPrice(new StateCursor(map), rules);
   const hearing = hearingOf(node, now);
   const clock = clockOf(node, now);
-  const [sync, code]: Sync =
-    node.failure() === null
-      ? syncOf(state, hearing, { now, startedAt, clock, isBehind: isBehindChain(node, now) })
-      : ['stalled', 'NODE_STOPPED'];
+  const snapshot = node.history.catchUp?.progress();
+  const running: Sync = snapshot
+    ? ['syncing', 'NODE_BEHIND']
+    : syncOf(state, hearing, { now, startedAt, clock, isBehind: isBehindChain(node, now) });
+  const [sync, code]: Sync = node.failure() === null ? running : ['stalled', 'NODE_STOPPED'];
   const openJobs = new StateCursor(map).open().length;
   const catchUp = sync === 'stalled' ? null : catchUpOf(node, clock, openJobs);
   return {
@@ -79,8 +80,14 @@ export function statusOf(
     quorum: hearing.needed,
     clock,
     ...(catchUp && { catchUp }),
-    warnings: [keyWarning(node, now), rulesWarning(node)].filter((one) => one !== null),
+    warnings: [
+      keyWarning(node, now),
+      rulesWarning(node),
+      node.isRestoring ? reasonOf('NODE_RESTORING') : null,
+    ].filter((one) => one !== null),
     openJobs,
+    ...(node.history.start() > 1 && { historyStart: node.history.start() }),
+    ...(snapshot && { snapshot }),
     startedAt: new Date(startedAt).toISOString(),
   };
 }

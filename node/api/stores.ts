@@ -1,10 +1,12 @@
 /** The routes for items in object stores: whether this node would read them, and why seats could not. */
+
 import { unhex } from '../../protocol/bytes.ts';
 import { routes } from '../api-schema/routes/routes.ts';
 import { storeCheckSchema } from '../api-schema/store-views.ts';
 import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
+import { unknownJob } from './job-view.ts';
 import { json, type Route, route } from './route.ts';
 
 /** Maximum number of concurrent requests. Each one buffers a large body or queries all peers. */
@@ -28,8 +30,7 @@ export function storeRoutes({ node }: ApiParts): readonly Route[] {
     route(routes.jobStoreFailures, ({ params }) =>
       answers(async () => {
         const id = unhex(params.id)!;
-        if ((await node.signedJob(id)) === null)
-          throw new ApiServerError({ code: 'API_JOB_UNKNOWN', job: params.id });
+        if ((await node.signedJob(id)) === null) throw unknownJob(node, params.id);
         return json({ data: await node.storeFailures(id) });
       }),
     ),

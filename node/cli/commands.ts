@@ -121,6 +121,9 @@ const firstWords: readonly FirstWord[] = [
       (await import('./node/compare.ts')).nodeCompare,
       ...(await import('./node/seat.ts')).seatCommands,
       (await import('./node/rules.ts')).nodeRules,
+      (await import('./node/start.ts')).nodeRestore,
+      (await import('./node/snapshot.ts')).nodeExport,
+      (await import('./node/snapshot.ts')).nodeImport,
     ],
   },
   {

@@ -152,6 +152,7 @@ export const streamProtocols: readonly StreamProtocol[] = [
   'places',
   'address',
   'names',
+  'snapshot',
 ];
 
 /** Number of bytes of the network id in names: 64 bits avoid accidental collisions. */

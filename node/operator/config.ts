@@ -151,6 +151,20 @@ export const configSchema = z.strictObject({
       .default(defaultScrubIntervalMs / 1_000)
       .describe('Pause between two checks of all table pages on this disk, in seconds.'),
   }),
+  history: z.strictObject({
+    keep_days: z
+      .number()
+      .min(0.001)
+      .max(36_500)
+      .optional()
+      .describe('Delete blocks and jobs after this many days. Default: keep everything.'),
+    snapshots: z
+      .boolean()
+      .default(true)
+      .describe(
+        'Whether a node that is far behind skips to a snapshot, which leaves a gap in its history.',
+      ),
+  }),
   fleet: z.strictObject({
     url: fleetUrl.optional().describe('NATS server of a fleet of workers, as tls://HOST:PORT.'),
     credentials_file: shortString.optional().describe('File with the password of the seat there.'),

@@ -91,6 +91,7 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
       metrics: { port: first.ports.metrics },
       collections: {},
       blobs: {},
+      history: {},
       fleet: {},
       log: {},
     });

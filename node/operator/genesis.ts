@@ -36,6 +36,7 @@ import { nearestWord } from '../text.ts';
 import { readToml } from './config.ts';
 import { OperatorError } from './error.ts';
 import type { OperatorPaths } from './paths.ts';
+import { readNodeTrust } from './trust-renewal.ts';
 
 /** The policy of a new trust file: the defaults of `anwansi run`. */
 export const defaultPolicy: Policy = { tiers: ['exact'], loss: defaultLoss, adversary: '1/5' };
@@ -288,7 +289,10 @@ export async function genesisOf(paths: OperatorPaths, file: string | null): Prom
 /** Binds the data directory to a network, and writes its trust file. @throws OperatorError */
 export async function adoptGenesis(paths: OperatorPaths, file: GenesisFile): Promise<void> {
   if (file.adopted) return;
-  await writeWhole(paths.trust, trustOf(file.genesis));
+  // The operator may have put a recent trust file here, against which snapshots are checked.
+  const trust = await readNodeTrust(paths.trust, file.genesis);
+  const isRenewed = trust.kind === 'checkpoint' && trust.renewed !== undefined;
+  if (!isRenewed) await writeWhole(paths.trust, trustOf(file.genesis));
   await writeWhole(paths.genesis, file.bytes);
 }
 

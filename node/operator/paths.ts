@@ -18,6 +18,8 @@ export type OperatorPaths = {
   readonly trust: string;
   /** The version of the rules that the operator is ready for. */
   readonly ready: string;
+  /** Exists while a restored validator must not sign. */
+  readonly restoring: string;
   /** Files for sandboxed children, one folder for each process. */
   readonly scratch: string;
   readonly pid: string;
@@ -47,6 +49,7 @@ export async function operatorPaths(directory: string | null): Promise<OperatorP
     genesis: join(data, 'genesis.cbor'),
     trust: join(data, 'trust.json'),
     ready: join(data, 'ready-rules'),
+    restoring: join(data, 'restoring'),
     scratch: join(data, 'scratch'),
     pid: join(state, 'pid'),
     apiToken: join(state, 'api-token'),

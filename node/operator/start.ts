@@ -17,6 +17,7 @@
  * Everything is closed in reverse order, each part within a time limit. The same happens if a later
  * part fails to start.
  *
+ * - `run.ts` restarts the node to install a snapshot, or when `restore.ts` finds it safe to sign again.
  * - `log.ts` writes the log. `health-checks.ts` has the checks that a node runs on itself,
  *   and `doctor.ts` has the checks from the outside.
  * - `rules-readiness.ts` notifies the node when its operator is ready for new rules.
@@ -24,6 +25,7 @@
  * - `keys.ts` creates and reads secret keys, and protects them from other users.
  */
 
+import { existsSync } from 'node:fs';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { concatBytes, hex, sameBytes } from '../../protocol/bytes.ts';
@@ -42,8 +44,10 @@ import { createLibp2pNetwork, type KnownPeer, type Libp2pNetwork } from '../netw
 import { withRelays } from '../network/relay.ts';
 import { targetOf } from '../network/route.ts';
 import { allowedStores, withStores } from '../object-store/stores.ts';
+import type { HistoryOptions } from '../runtime/history.ts';
 import { blobDirectoryOf, startNode } from '../runtime/node.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
+import type { SnapshotHost } from '../runtime/snapshots/catch-up.ts';
 import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';
 import type { SeatFleet } from './fleet-seat.ts';
@@ -52,8 +56,9 @@ import { lockKey } from './key-lock.ts';
 import { readKey } from './keys.ts';
 import { type Log, networkLines, noticeLines, report } from './log.ts';
 import type { OperatorPaths } from './paths.ts';
+import { beginRestore } from './restore.ts';
 import { followReadiness } from './rules-readiness.ts';
-import { keepTrustRenewed } from './trust-renewal.ts';
+import { keepTrustRenewed, readNodeTrust } from './trust-renewal.ts';
 
 /** Timeout for stopping a node, in milliseconds. */
 export const stopMsMax = 20_000;
@@ -97,6 +102,9 @@ export type ValidatorOptions = {
   readonly role: Role;
   readonly log: Log;
   readonly servers: readonly ServerStart[];
+  /** Whether to begin a restore, because the database may lack votes of this key. */
+  readonly restore?: boolean;
+  readonly snapshots?: Omit<SnapshotHost, 'trust'>;
 };
 
 export type Validator = {
@@ -104,6 +112,8 @@ export type Validator = {
   readonly network: Libp2pNetwork;
   readonly genesis: GenesisFile;
   readonly servers: readonly RunningServer[];
+  /** The public key that is waiting to sign again after a restore, or null. */
+  readonly restoringKey: Uint8Array | null;
   /** Rejects with the reason if the node cannot continue. */
   readonly failed: Promise<never>;
   /** Stops all parts. @throws the first failure, after all parts were stopped */
@@ -125,7 +135,10 @@ export async function startValidator(options: ValidatorOptions): Promise<Validat
 async function startParts(options: ValidatorOptions, opened: OpenParts): Promise<Validator> {
   const { paths, config, log } = options;
   const genesis = await genesisOf(paths, options.genesisFile);
-  const holder = await seatHolder(options, genesis, opened);
+  const locked = await seatHolder(options, genesis, opened);
+  if (options.restore && locked.keys !== null) await beginRestore(paths, genesis.network, log);
+  const restoringKey = existsSync(paths.restoring) ? (locked.keys?.publicKey ?? null) : null;
+  const holder = restoringKey === null ? locked : observer;
   const privateKeySeed = await readKey(paths, paths.peerKey);
   const blobs = blobDirectoryOf(paths.data);
   for (const folder of [paths.data, blobs, paths.scratch]) await makeFolder(folder);
@@ -157,6 +170,8 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     scrubIntervalMs: 1_000 * config.blobs.page_scrub_seconds,
     log: noticeLines(log),
     fleet: fleet?.lanes,
+    isRestoring: restoringKey !== null,
+    ...historyOptions(options, genesis),
   });
   opened.add('the node', () => node.stop());
   if (holder.keys !== null && holder.seat === null) {
@@ -189,7 +204,18 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     for (const reason of failures) log.error({ reason }, 'stopping failed');
     if (failures.length > 0) throw failures[0];
   };
-  return { node, network, genesis, servers, failed, stop };
+  return { node, network, genesis, servers, restoringKey, failed, stop };
+}
+
+function historyOptions(
+  { config: { history }, paths, snapshots }: ValidatorOptions,
+  { genesis }: GenesisFile,
+): HistoryOptions {
+  const trust = () => readNodeTrust(paths.trust, genesis);
+  return {
+    keepMs: history.keep_days && history.keep_days * 24 * 3_600_000,
+    snapshots: history.snapshots ? snapshots && { ...snapshots, trust } : undefined,
+  };
 }
 
 /** Publishes this validator's name and collects the others. Returns a function that stops it. */
@@ -219,13 +245,14 @@ function withRoutes(known: readonly KnownPeer[], asked: readonly string[]): read
 
 type SeatHolder = { readonly seat: number | null; readonly keys: SeatKeys | null };
 
+const observer: SeatHolder = { seat: null, keys: null };
+
 /** The seat that the genesis gives to this process, and its locked keys; null for an observer. */
 async function seatHolder(
   { paths, role, log }: ValidatorOptions,
   { genesis, network, adopted }: GenesisFile,
   opened: OpenParts,
 ): Promise<SeatHolder> {
-  const observer = { seat: null, keys: null };
   if (isDevGenesis(genesis))
     log.warn(
       'development network: its keys are public, so its receipts do not prove who signed them',

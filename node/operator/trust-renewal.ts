@@ -1,15 +1,33 @@
 /** Keeps a data directory's trust file up to date with the latest epoch that its node has verified. */
+
 import { readFile } from 'node:fs/promises';
 import { sameBytes } from '../../protocol/bytes.ts';
+import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
 import { parseStateProof } from '../../protocol/receipt/state/proof.ts';
 import { confirmTrust, otherSuccession, renewTrust } from '../../protocol/receipt/trust/renewal.ts';
-import { formatTrust, parseTrust } from '../../protocol/receipt/trust/trust.ts';
+import {
+  checkpointOf,
+  devPolicy,
+  formatTrust,
+  parseTrust,
+  type Trust,
+} from '../../protocol/receipt/trust/trust.ts';
 import { writeWhole } from '../files.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { savedText } from '../saved-text.ts';
 import { isMissing } from '../system-error.ts';
 import type { Log } from './log.ts';
+
+/** The trust file of a data directory; without one, trust in the genesis alone. @throws TrustError */
+export async function readNodeTrust(file: string, genesis: Genesis): Promise<Trust> {
+  try {
+    return parseTrust(savedText(await readFile(file)) ?? '');
+  } catch (error) {
+    if (isMissing(error)) return checkpointOf(genesis, devPolicy);
+    throw error;
+  }
+}
 
 /** Renews the file once per epoch, keeping its policy. Returns a function that stops the renewal. */
 export function keepTrustRenewed(node: AnwansiNode, file: string, log: Log): () => Promise<void> {
@@ -36,7 +54,7 @@ async function renew(node: AnwansiNode, file: string): Promise<void> {
   if (!sameBytes(trust.network, node.rules.network)) throw new Error('it is of another network');
   const other = otherSuccession(trust, proof);
   if (other !== null) throw new Error(`this node follows another chain: ${other}`);
-  // This node has checked every block itself, so it needs no second source.
+  // This node follows the chain itself, so it needs no second source.
   const later = confirmTrust(renewTrust(trust, proof, Date.now()), proof);
   if (later !== trust) await writeWhole(file, formatTrust(later));
 }

@@ -11,6 +11,7 @@
  *   machines.
  * - `stats/` records the seat's duties, dissent and clock offsets for the operator.
  * - `seat-router.ts` carries votes and statements to particular seats in a large network.
+ * - `history.ts` prunes old blocks, and serves and downloads `snapshots/`.
  * - `sync.ts` asks peers for blocks, `receipts.ts` assembles receipts, `queries.ts` answers the API.
  *
  * `node-interface.ts` defines the interface `AnwansiNode`. `dev-network.ts` runs a development network of
@@ -56,7 +57,7 @@ import {
 import { hasVote } from '../storage/records.ts';
 import { readKept, refuseOtherKey } from '../storage/recovery.ts';
 import { prune, pruneStep } from '../storage/retention.ts';
-import { createKeeper, type Driver, drive, systemClock } from './driver.ts';
+import { createKeeper, type Driver, type DriverInput, drive, systemClock } from './driver.ts';
 import { type GossipInputs, type GossipValidator, judgeByChain } from './gossip-admission.ts';
 import { installHashes } from './hashes.ts';
 import { type Duties, startDuties } from './lanes/duties.ts';
@@ -72,10 +73,11 @@ import {
   tell,
 } from './resources.ts';
 import { seatRouter } from './seat-router.ts';
+import { installStaged } from './snapshots/install.ts';
 import { createSeatClocks, type SeatClocks } from './stats/clocks.ts';
 import { dutyChanges } from './stats/duty-history.ts';
 import { noteActivity } from './stats/seat-activity.ts';
-import { answerSync, askPeers } from './sync.ts';
+import { answerSync, askPeers, type RequestEffect } from './sync.ts';
 
 export type { AnwansiNode, NodeEvent } from './node-interface.ts';
 export { blobDirectoryOf, type NodeOptions } from './resources.ts';
@@ -134,7 +136,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     asking.add(tracked);
   };
   const ask: Ask = (question) =>
-    track(askPeers(network, question).then((answer) => void driver.take(answer)));
+    track(request(parts, final, question).then((answer) => void driver.take(answer)));
   let final = kept.final ?? genesis;
   const submissions = await restoreParts(parts, final);
   const certified = kept.finalCertificate?.block ?? null;
@@ -186,6 +188,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
       answer: (protocol, body) => {
         if (protocol === 'sync')
           return driver.whenWritten((state) => answerSync(state, store, body));
+        if (protocol === 'snapshot') return parts.history.answerSnapshot(body);
         if (protocol === 'places') return parts.places.answer(body);
         return isTableRequest(body) ? parts.tables.answer(body) : answerBlob(served, body);
       },
@@ -199,9 +202,11 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     await duties.stop();
     throw error;
   }
+  if (parts.history.catchUp !== null) track(parts.history.catchUp.start(() => final.header));
   const reviews = setInterval(router.review, routeReviewMs).unref();
   return nodeApi(parts, driver, async () => {
     clearInterval(reviews);
+    await parts.history.stop();
     await driver.stop();
     await duties.stop();
     await fleet?.stop();
@@ -217,6 +222,16 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   });
 }
 
+/** Asks peers. A request for final blocks means that we are behind, so a snapshot may be faster. */
+async function request(
+  { network, history }: Parts,
+  final: ChainState,
+  question: RequestEffect,
+): Promise<DriverInput> {
+  if (question.request.kind === 'final') await history.catchUp?.beforeReplay(final.header);
+  return askPeers(network, question);
+}
+
 /** Reads what the store holds, and refuses a store that belongs to another seat. */
 async function readStoredState(parts: Parts, genesis: ChainState): Promise<Kept> {
   const { options, rules, store } = parts;
@@ -224,10 +239,12 @@ async function readStoredState(parts: Parts, genesis: ChainState): Promise<Kept>
   const directory = storeDirectoryOf(options.directory);
   // With epochs, a seat's number can change, so the store is checked against its key instead.
   const expected = hasEpochs(rules) ? undefined : seat;
-  const kept = await readKept(store, directory, expected, (key) => {
+  const noteKey = (key: Uint8Array): void => {
     parts.machines.noteKey(key);
     parts.tables.noteKey(key);
-  });
+  };
+  const installed = await installStaged(store, rules, options.snapshots?.takeDownloaded() ?? null);
+  const kept = await readKept(store, directory, expected, noteKey, installed);
   if (hasEpochs(rules))
     await refuseOtherKey(store, directory, keys?.publicKey ?? null, kept.final ?? genesis, rules);
   return kept;
@@ -248,6 +265,7 @@ async function restoreParts(parts: Parts, final: ChainState): Promise<readonly S
   parts.tables.restore(final);
   await parts.dissent.restore(store, final);
   await parts.adminLog.restore(final.header.height);
+  await parts.history.restore(final);
   await blobs.trim();
   return submissions;
 }
@@ -282,6 +300,7 @@ function followFinal(
   }
   if (Math.floor(final.header.height / pruneStep) > Math.floor(before.header.height / pruneStep))
     track(prune(store, final).then(() => undefined));
+  track(parts.history.follow(final));
   tell(parts, { kind: 'final', chain: final, ended: effect.ended });
 }
 

@@ -66,6 +66,8 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
     startedAt: Date.now(),
     failure: () => parts.failure,
     state: driver.state,
+    history: parts.history,
+    isRestoring: options.isRestoring ?? false,
     ...jobAnswers(parts, driver),
     storeRefusal: (urls, submitter) => {
       const selected = urls.map((url) => selectStore(options.stores ?? [], url, submitter));

@@ -31,6 +31,7 @@ import type { Store } from '../interfaces.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { readHandovers } from '../storage/handovers.ts';
 import { readHistory } from '../storage/history.ts';
+import { HistoryError, readHistoryStart } from '../storage/history-limit.ts';
 import { readEnded, readJobLog } from '../storage/jobs.ts';
 import { readBlock } from '../storage/records.ts';
 
@@ -50,6 +51,9 @@ export async function makeReceipt(job: Uint8Array, parts: ReceiptParts): Promise
   const end = await readEnded(store, job);
   const record =
     end === null ? new StateCursor(chain.map).job(job) : recordCodec.decode(end.record);
+  const historyStart = await readHistoryStart(store);
+  if ((record === null ? 1 : (record.ended ?? Infinity)) < historyStart)
+    throw new HistoryError('the receipt of this job', historyStart);
   if (record === null) throw new ReceiptError({ code: 'RECEIPT_PIECE_MISSING', piece: 'the job' });
   const ended = record.ended ?? record.includedHeight;
   // On a slow disk, the batch with the job's end may land after `chain` was chosen.

@@ -26,6 +26,7 @@ import { type KeptOutputs, openKeptOutputs } from '../storage/kept-outputs.ts';
 import { type LaneJournals, openJournals } from '../storage/lane-journal.ts';
 import { openLevelStore } from '../storage/level.ts';
 import { type JobPins, jobPins } from '../storage/retention.ts';
+import { type HistoryOptions, type NodeHistory, nodeHistory } from './history.ts';
 import type { LaneParts } from './lanes/execute.ts';
 import { type JobPlaces, jobPlaces } from './lanes/item-locations.ts';
 import { createMachineIndex, type MachineIndex } from './machines/catalog.ts';
@@ -52,7 +53,9 @@ const retiredShare = 1 / 4;
 // Nodes of one process share this cache of verified signatures.
 export const suite = rememberingSuite(nativeSuite);
 
-export type NodeOptions = {
+export type NodeOptions = HistoryOptions & {
+  /** Whether the node runs without its keys until a restore has finished. Only reported in its status. */
+  readonly isRestoring?: boolean;
   readonly genesis: Genesis;
   /** The seat, and its keys; null for an observer. */
   readonly seat: number | null;
@@ -104,6 +107,7 @@ export type Parts = {
   readonly options: NodeOptions;
   readonly rules: LedgerRules;
   readonly store: Store;
+  readonly history: NodeHistory;
   readonly blobs: Blobs;
   readonly journals: LaneJournals;
   readonly outputs: KeptOutputs;
@@ -191,6 +195,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     await store.close();
     throw error;
   });
+  const adminLog = createAdminLog(store);
   parts = {
     options,
     rules,
@@ -201,6 +206,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     origin,
     outputs,
     tables,
+    history: nodeHistory({ store, adminLog, rules, network }, options),
     journals: await openJournals({ directory: join(directory, 'lanes') }),
     peerSeats: peerSeats(peerKeys(network, rules)),
     lastHeard: new Map(),
@@ -216,7 +222,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     places: jobPlaces(store, network, failed),
     machines: createMachineIndex(programs.replace),
     dissent: createDissentCounter(rules),
-    adminLog: createAdminLog(store),
+    adminLog,
     transitionCosts: createTransitionCosts(),
     pins: jobPins(blobs),
     stored: null,

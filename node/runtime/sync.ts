@@ -1,4 +1,5 @@
 /** Requests blocks and certificates from one peer after another, until one answers. */
+
 import { mark, unreachable } from '../../protocol/assert.ts';
 import type { Certificate } from '../../protocol/consensus/message.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
@@ -16,6 +17,7 @@ import {
 import type { Network, Store } from '../interfaces.ts';
 import { shuffled } from '../network/relay.ts';
 import { isRoute } from '../network/route.ts';
+import { HistoryError, readHistoryStart } from '../storage/history-limit.ts';
 import { readBlock, readCertificate, readHeight, readOverrun } from '../storage/records.ts';
 import type { DriverInput } from './driver.ts';
 
@@ -70,7 +72,7 @@ const stretchBlockCountMax = 256;
 /**
  * The encoded answer to an encoded request. The state must be on disk (`whenWritten`), so that an
  * answer never contains anything that a crash could undo.
- * @throws CodecError for an invalid request.
+ * @throws CodecError for an invalid request; HistoryError for blocks that this node does not keep.
  */
 export async function answerSync(
   state: ReplicaState,
@@ -121,6 +123,11 @@ async function stretch(
     }
   }
   if (best === null) {
+    const historyStart = await readHistoryStart(store);
+    if (from < historyStart) {
+      mark('Y18');
+      throw new HistoryError(`block ${from}`, historyStart);
+    }
     mark('Y5');
     return { blocks: [], certificate: null };
   }

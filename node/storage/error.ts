@@ -72,8 +72,8 @@ function describe(detail: StorageErrorDetail, causeText: string): string {
       const { directory, bucket } = detail;
       const found = bucket === undefined ? '' : `: an entry of '${bucket}' is not what was written`;
       return (
-        `${directory} is damaged${found}; check the disk, then move the directory away and let the ` +
-        'node fetch everything again. A validator must not sign before it has caught up'
+        `${directory} is damaged${found}; check the disk. Then run "anwansi node restore" on a ` +
+        'validator, or move the directory away on an observer'
       );
     }
     case 'STORE_NO_SPACE':

@@ -3,9 +3,8 @@ import { mark } from '../../protocol/assert.ts';
 import { uint64 } from '../../protocol/crypto/hash.ts';
 import { isClosed } from '../../protocol/ledger/epochs/epoch-change.ts';
 import { type Handover, handoverCodec, proveHandover } from '../../protocol/receipt/handover.ts';
-import type { Effect } from '../../protocol/replica/effect.ts';
 import type { Store, StoreChange } from '../interfaces.ts';
-import { pages } from './records.ts';
+import { type CertifiedChain, pages } from './records.ts';
 
 /**
  * The handover row for an epoch that ends with these newly final blocks, if the seats change. No
@@ -17,16 +16,17 @@ export function handoverChanges({
   chain,
   certificate,
   overrun,
-}: Pick<
-  Extract<Effect, { kind: 'finalize' }>,
-  'chain' | 'certificate' | 'overrun'
->): readonly StoreChange[] {
+}: CertifiedChain): readonly StoreChange[] {
   if (!isClosed(chain)) return [];
   const handover = proveHandover(overrun.at(-1)?.header ?? chain.header, certificate, chain.map);
   if (handover === null) return [];
   mark('B19');
-  const key = uint64(chain.header.epoch);
-  return [{ bucket: 'handover', key, value: handoverCodec.encode(handover) }];
+  return [handoverChange(handover)];
+}
+
+export function handoverChange(handover: Handover): StoreChange {
+  const key = uint64(handover.header.epoch);
+  return { bucket: 'handover', key, value: handoverCodec.encode(handover) };
 }
 
 /** The handovers from genesis up to the seats of an epoch, in order. */

@@ -1,10 +1,18 @@
 /** The hashes of all final headers on disk, with the roots of their full subtrees. */
+
 import { assert, mark } from '../../protocol/assert.ts';
-import { concatBytes } from '../../protocol/bytes.ts';
+import { concatBytes, hex } from '../../protocol/bytes.ts';
 import { type Digest, uint64, zeroDigest } from '../../protocol/crypto/hash.ts';
 import { type ListFrontier, leafHash, listNodeHash } from '../../protocol/merkle/list.ts';
 import { type History, historyProofs } from '../../protocol/receipt/inclusion.ts';
+import {
+  basePositions,
+  type HistoryBase,
+  type HistoryPosition,
+  peakPositions,
+} from '../../protocol/snapshot/history-base.ts';
 import type { Store, StoreChange } from '../interfaces.ts';
+import { pages } from './records.ts';
 
 /** Level of the header hashes themselves; the other numbers are levels of the tree. */
 const hashLevel = 255;
@@ -43,13 +51,10 @@ export function appendHashes(
 /** The frontier of the lowest `size` heights; null if the store lacks a part of it. */
 export async function readFrontier(store: Store, size: number): Promise<ListFrontier | null> {
   const peaks: Digest[] = [];
-  for (let level = 52, first = 0; level >= 0; level--) {
-    const count = 2 ** level;
-    if (Math.floor(size / count) % 2 === 0) continue;
-    const peak = await readSubtree(store, level, first / count);
+  for (const { level, index } of peakPositions(size)) {
+    const peak = await readSubtree(store, level, index);
     if (peak === null) return null;
     peaks.push(peak);
-    first += count;
   }
   return { size, peaks };
 }
@@ -95,7 +100,44 @@ function levelOf(count: number): number {
 }
 
 async function readSubtree(store: Store, level: number, index: number): Promise<Digest | null> {
-  const bytes = await store.get('history', historyKey(level === 0 ? hashLevel : level, index));
+  const bytes = await store.get('history', positionKey({ level, index }));
   if (bytes === null) return null;
   return level === 0 ? leafHash(bytes) : (bytes as Digest);
+}
+
+function positionKey({ level, index }: HistoryPosition): Uint8Array {
+  return historyKey(level === 0 ? hashLevel : level, index);
+}
+
+/** The history base below a height, as a snapshot has it; null if the store lacks a part of it. */
+export async function readHistoryBaseBytes(
+  store: Store,
+  height: number,
+): Promise<Uint8Array | null> {
+  const hashes = await Promise.all(
+    basePositions(height).map((position) => store.get('history', positionKey(position))),
+  );
+  return hashes.every((hash) => hash !== null) ? concatBytes(...hashes) : null;
+}
+
+export function historyBaseChanges({ frontier, hashes }: HistoryBase): readonly StoreChange[] {
+  return basePositions(frontier.size).map((position, at) => ({
+    bucket: 'history',
+    key: positionKey(position),
+    value: hashes[at]!,
+  }));
+}
+
+/** The keys of the rows that only the proofs of headers between 0 and `height` need. */
+export async function* obsoleteHistory(
+  store: Store,
+  height: number,
+): AsyncGenerator<readonly Uint8Array[]> {
+  const kept = new Set(basePositions(height).map((position) => hex(positionKey(position))));
+  for (let level = 0; 2 ** level <= height; level++) {
+    const from = positionKey({ level, index: 0 });
+    const to = positionKey({ level, index: Math.floor(height / 2 ** level) });
+    for await (const page of pages(store, 'history', from, to))
+      yield page.map(([key]) => key).filter((key) => !kept.has(hex(key)));
+  }
 }

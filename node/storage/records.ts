@@ -62,26 +62,37 @@ export function storeChanges(effect: Effect): readonly StoreChange[] {
       const key = jobId(effect.signed.job);
       return [{ bucket: 'job', key, value: signedJobCodec.encode(effect.signed) }];
     }
-    case 'finalize': {
-      const changes: StoreChange[] = [];
-      for (const block of effect.blocks) {
-        const key = uint64(block.header.height);
-        changes.push({ bucket: 'block', key, value: sealedBlockCodec.encode(block) });
-        changes.push({ bucket: 'height', key: headerHash(block.header), value: key });
-      }
-      const key = uint64(effect.chain.header.height);
-      const { certificate, overrun } = effect;
-      if (overrun.length === 0)
-        changes.push({ bucket: 'certificate', key, value: certificateCodec.encode(certificate) });
-      else {
-        const answer = { kind: 'final', blocks: overrun, certificate } as const;
-        changes.push({ bucket: 'overrun', key, value: syncResponseCodec.encode(answer) });
-      }
-      return changes;
-    }
+    case 'finalize':
+      return [...blockChanges(effect.blocks), finalityChange(effect)];
     default:
       return [];
   }
+}
+
+/** The rows of final blocks. */
+export function blockChanges(blocks: readonly SealedBlock[]): readonly StoreChange[] {
+  return blocks.flatMap((block): StoreChange[] => {
+    const key = uint64(block.header.height);
+    return [
+      { bucket: 'block', key, value: sealedBlockCodec.encode(block) },
+      { bucket: 'height', key: headerHash(block.header), value: key },
+    ];
+  });
+}
+
+/** A final chain with the proof that it is final. */
+export type CertifiedChain = Pick<
+  Extract<Effect, { kind: 'finalize' }>,
+  'chain' | 'certificate' | 'overrun'
+>;
+
+/** The row that makes a chain the stored final chain. */
+export function finalityChange({ chain, certificate, overrun }: CertifiedChain): StoreChange {
+  const key = uint64(chain.header.height);
+  if (overrun.length === 0)
+    return { bucket: 'certificate', key, value: certificateCodec.encode(certificate) };
+  const value = syncResponseCodec.encode({ kind: 'final', blocks: overrun, certificate });
+  return { bucket: 'overrun', key, value };
 }
 
 /** The final block at a height, or null. */
@@ -93,7 +104,11 @@ export async function readBlock(store: Store, height: number): Promise<SealedBlo
 /** The height of a final block, by its hash. */
 export async function readHeight(store: Store, hash: Uint8Array): Promise<number | null> {
   const bytes = await store.get('height', hash);
-  if (bytes === null) return null;
+  return bytes === null ? null : readUint64(bytes);
+}
+
+/** The number in the first eight bytes of a key or a value. */
+export function readUint64(bytes: Uint8Array): number {
   return Number(new DataView(bytes.buffer, bytes.byteOffset, 8).getBigUint64(0));
 }
 
@@ -117,10 +132,17 @@ export async function readOverrun(store: Store, height: number): Promise<EpochEn
   return { blocks: answer.blocks, certificate: answer.certificate };
 }
 
-// Iterates over a bucket of the store, page by page.
-
-/** Number of entries in a page. */
-const pageCount = 4_096;
+/** The smallest key above all keys with this prefix. */
+export function keyAfterPrefix(prefix: Uint8Array): Uint8Array {
+  const next = prefix.slice();
+  for (let at = next.length - 1; at >= 0; at--) {
+    if (next[at]! < 255) {
+      next[at]! += 1;
+      return next.subarray(0, at + 1);
+    }
+  }
+  return concatBytes(prefix, new Uint8Array(64).fill(255));
+}
 
 /** Entries between two keys in ascending order; may include entries that are written meanwhile. */
 export async function* pages(
@@ -128,6 +150,7 @@ export async function* pages(
   bucket: Bucket,
   from: Uint8Array,
   to?: Uint8Array,
+  pageCount = 4_096,
 ): AsyncGenerator<readonly (readonly [Uint8Array, Uint8Array])[]> {
   for (let start = from; ; ) {
     const page = await store.range(bucket, {

@@ -1,4 +1,5 @@
 /** Reads what a node stored, so that it continues where it stopped. */
+
 import { mark } from '../../protocol/assert.ts';
 import { concatBytes, hex, sameBytes } from '../../protocol/bytes.ts';
 import { type Codec, tryDecode } from '../../protocol/codec/codec.ts';
@@ -15,15 +16,24 @@ import type { ChainState, LedgerRules } from '../../protocol/ledger/chain.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { frontierRoot } from '../../protocol/merkle/list.ts';
-import { mapRoot, type StateMap } from '../../protocol/merkle/map.ts';
+import { leavesOf, mapRoot, type StateMap } from '../../protocol/merkle/map.ts';
 import { mapBuilder } from '../../protocol/merkle/map-builder.ts';
+import { leafKey } from '../../protocol/merkle/map-node.ts';
 import { type Kept, nothingKept } from '../../protocol/replica/boot.ts';
 import { openDrawHeights } from '../../protocol/replica/duty.ts';
 import { type SealedBlock, sealedBlockCodec } from '../../protocol/replica/wire.ts';
 import type { Bucket, Store } from '../interfaces.ts';
 import { StorageError } from './error.ts';
 import { readFrontier } from './history.ts';
-import { type EpochEndProof, pages, readBlock, readCertificate, readOverrun } from './records.ts';
+import {
+  type EpochEndProof,
+  keyAfterPrefix,
+  pages,
+  readBlock,
+  readCertificate,
+  readOverrun,
+  readUint64,
+} from './records.ts';
 
 type KeyListener = (key: Uint8Array) => void;
 
@@ -31,7 +41,8 @@ type KeyListener = (key: Uint8Array) => void;
  * Reads everything that a replica needs to resume. If the stored state does not match the stored final
  * header, the store is damaged and must not be used.
  * @param seat - The seat that the stored votes must belong to; null for an observer, which has none.
- * @param noteKey - Called with each key of the state, in ascending order.
+ * @param noteKey - Called with each key of the state.
+ * @param written - The state, if this process has just written all of it.
  * @throws StorageError STORE_CORRUPT, STORE_OTHER_SEAT
  */
 export async function readKept(
@@ -39,13 +50,14 @@ export async function readKept(
   directory: string,
   seat?: number | null,
   noteKey: KeyListener = () => undefined,
+  written: StateMap | null = null,
 ): Promise<Kept> {
   const damaged = (): never => {
     throw new StorageError({ code: 'STORE_CORRUPT', directory });
   };
   try {
     if (seat !== undefined) await refuseOtherSeat(store, directory, seat);
-    const top = await readFinal(store, noteKey);
+    const top = await readFinal(store, noteKey, written);
     if (top === 'damaged') return damaged();
     const view = top === null ? 0 : top.final.header.view;
     // If this epoch has ended, the votes of the next epoch have higher views as well.
@@ -117,12 +129,14 @@ export async function refuseOtherKey(
 type Final = { readonly final: ChainState; readonly finalCertificate: Certificate };
 
 /** The final chain; null if the store has none. */
-async function readFinal(store: Store, noteKey: KeyListener): Promise<Final | 'damaged' | null> {
-  const certified = await lastHeight(store, 'certificate');
-  const overrunAt = await lastHeight(store, 'overrun');
-  const height = Math.max(certified, overrunAt);
+async function readFinal(
+  store: Store,
+  noteKey: KeyListener,
+  written: StateMap | null,
+): Promise<Final | 'damaged' | null> {
+  const height = await readFinalHeight(store);
   if (height === 0) return null;
-  const overrun = overrunAt > certified ? await readOverrun(store, height) : null;
+  const overrun = await readOverrun(store, height);
   const finalCertificate = overrun?.certificate ?? (await readCertificate(store, height));
   if (finalCertificate === null) return 'damaged';
   const block = await readBlock(store, height);
@@ -130,7 +144,8 @@ async function readFinal(store: Store, noteKey: KeyListener): Promise<Final | 'd
   if (block === null || history === null) return 'damaged';
   const { header } = block;
   const hash = headerHash(header);
-  const map = await readMap(store, noteKey);
+  const map = written ?? (await readMap(store, noteKey));
+  for (const leaf of leavesOf(written?.top ?? null)) noteKey(leafKey(leaf));
   mark('B7');
   const fits =
     sameBytes(certifiedHash(hash, overrun), finalCertificate.block) &&
@@ -141,8 +156,12 @@ async function readFinal(store: Store, noteKey: KeyListener): Promise<Final | 'd
 
 async function lastHeight(store: Store, bucket: Bucket): Promise<number> {
   const [last] = await store.range(bucket, { reverse: true, limit: 1 });
-  if (last === undefined) return 0;
-  return Number(new DataView(last[0].buffer, last[0].byteOffset, 8).getBigUint64(0));
+  return last === undefined ? 0 : readUint64(last[0]);
+}
+
+/** The height of the stored final block; 0 if there is none. */
+export async function readFinalHeight(store: Store): Promise<number> {
+  return Math.max(await lastHeight(store, 'certificate'), await lastHeight(store, 'overrun'));
 }
 
 /** The hash that a final block's certificate refers to: its own, or that of the last block above it. */
@@ -153,7 +172,11 @@ function certifiedHash(hash: Uint8Array, overrun: EpochEndProof | null): Uint8Ar
   return link;
 }
 
-async function readMap(store: Store, noteKey: KeyListener): Promise<StateMap> {
+/** Reads the stored state without checking it. */
+export async function readMap(
+  store: Store,
+  noteKey: KeyListener = () => undefined,
+): Promise<StateMap> {
   const builder = mapBuilder();
   for await (const page of pages(store, 'state', new Uint8Array(0)))
     for (const [key, value] of page) {
@@ -175,7 +198,7 @@ async function readOpenJobs(
     const bytes = await store.get('job', id);
     if (bytes !== null) jobs.push(signedJobCodec.decode(bytes));
     statements.push(
-      ...(await readAll(store, 'statement', signedStatementCodec, id, following(id))),
+      ...(await readAll(store, 'statement', signedStatementCodec, id, keyAfterPrefix(id))),
     );
   }
   const beacons = new Map<number, Uint8Array>();
@@ -197,18 +220,6 @@ async function readAll<T>(
   for await (const page of pages(store, bucket, from, to))
     for (const [, value] of page) found.push(decode(value));
   return found;
-}
-
-/** The smallest key above all keys with this prefix. */
-function following(prefix: Uint8Array): Uint8Array {
-  const next = prefix.slice();
-  for (let at = next.length - 1; at >= 0; at--) {
-    if (next[at]! < 255) {
-      next[at]! += 1;
-      return next.subarray(0, at + 1);
-    }
-  }
-  return concatBytes(prefix, new Uint8Array(64).fill(255));
 }
 
 function distinct(blocks: readonly SealedBlock[]): readonly SealedBlock[] {

@@ -109,7 +109,7 @@ export function installPairHasher(next: PairHasher = oneByOne): void {
   hashPairs = next;
 }
 
-const leafTag = sha256(utf8('anwansi/leaf/v1'));
+export const leafTag = sha256(utf8('anwansi/leaf/v1'));
 
 /**
  * Hash of a leaf. It is hashed twice, the second time with a tag on the right, because no node can

@@ -109,37 +109,37 @@ export function* mapEntries({ top }: StateMap): Generator<MapEntry, void, undefi
  * after a batch of `k` changes of `n` keys it costs about k log2(n) steps.
  */
 export function mapChanges(before: StateMap, after: StateMap): readonly MapChange[] {
-  const changes: MapChange[] = [];
+  return [...eachMapChange(before, after)];
+}
+
+/** Like {@link mapChanges}, without holding all changes in memory. */
+export function* eachMapChange(before: StateMap, after: StateMap): Generator<MapChange> {
   const open: (readonly [MapNode | null, MapNode | null])[] = [[before.top, after.top]];
   while (open.length > 0) {
     const [old, next] = open.pop()!;
     if (old === next) continue;
     if (old?.kind === 'inner' && next?.kind === 'inner')
       open.push([old.right, next.right], [old.left, next.left]);
-    else leafChanges([...leavesOf(old)], [...leavesOf(next)], changes);
+    else yield* leafChanges([...leavesOf(old)], [...leavesOf(next)]);
   }
-  return changes;
 }
 
 /** One pass over two runs of leaves, both in ascending order of path. */
-function leafChanges(
-  old: readonly MapLeaf[],
-  next: readonly MapLeaf[],
-  changes: MapChange[],
-): void {
+function* leafChanges(old: readonly MapLeaf[], next: readonly MapLeaf[]): Generator<MapChange> {
   for (let i = 0, k = 0; i < old.length || k < next.length; ) {
     const was = old[i];
     const is = next[k];
     const order = was === undefined ? 1 : is === undefined ? -1 : comparePaths(was, is);
-    if (order < 0) changes.push({ key: leafKey(was!), value: null });
+    if (order < 0) yield { key: leafKey(was!), value: null };
     else if (order > 0 || !sameLeaves(was!, is!))
-      changes.push({ key: leafKey(is!), value: leafValue(is!) });
+      yield { key: leafKey(is!), value: leafValue(is!) };
     if (order <= 0) i += 1;
     if (order >= 0) k += 1;
   }
 }
 
-function* leavesOf(top: MapNode | null): Generator<MapLeaf, void, undefined> {
+/** The leaves below a node, in ascending order of path. */
+export function* leavesOf(top: MapNode | null): Generator<MapLeaf, void, undefined> {
   const open: (MapNode | null)[] = [top];
   while (open.length > 0) {
     const node = open.pop()!;
@@ -198,7 +198,7 @@ function update(
   if (middle > from && middle < to) {
     const left = update(node.left, turns, from, middle, depth + 1);
     const right = update(node.right, turns, middle, to, depth + 1);
-    return left === node.left && right === node.right ? node : join(left, right);
+    return left === node.left && right === node.right ? node : joinHalves(left, right);
   }
   // The unchanged half is not read, not even for a comparison.
   const isRight = middle === from;
@@ -207,7 +207,7 @@ function update(
   if (next === old) return node;
   const left = isRight ? node.left : next;
   const right = isRight ? next : node.right;
-  if (left === null || right === null) return join(left, right);
+  if (left === null || right === null) return joinHalves(left, right);
   const stays = isRight ? 'left' : 'right';
   return innerNode(
     left,
@@ -244,6 +244,11 @@ function kept(old: MapLeaf, next: MapLeaf): MapLeaf {
   return old;
 }
 
+/** The subtree at a depth, from distinct leaves that share that many bits, in ascending order of path. */
+export function subtreeOf(leaves: readonly MapLeaf[], depth: number): MapNode | null {
+  return grow(leaves, 0, leaves.length, depth);
+}
+
 function grow(leaves: readonly MapLeaf[], from: number, to: number, depth: number): MapNode | null {
   if (from === to) return null;
   if (to - from === 1) {
@@ -252,11 +257,11 @@ function grow(leaves: readonly MapLeaf[], from: number, to: number, depth: numbe
   }
   assert(depth < pathBits, 'two keys have two paths');
   const middle = firstRight(leaves, from, to, depth);
-  return join(grow(leaves, from, middle, depth + 1), grow(leaves, middle, to, depth + 1));
+  return joinHalves(grow(leaves, from, middle, depth + 1), grow(leaves, middle, to, depth + 1));
 }
 
 /** A subtree of two halves; a single leaf moves up, so that its position depends on the content alone. */
-function join(left: MapNode | null, right: MapNode | null): MapNode | null {
+export function joinHalves(left: MapNode | null, right: MapNode | null): MapNode | null {
   if (left === null || right === null) {
     const only = left ?? right;
     if (only === null || only.kind === 'leaf') {

@@ -36,6 +36,22 @@ export function openDrawHeights(chain: ChainState): readonly number[] {
   return [...heights].sort((a, b) => a - b);
 }
 
+/** The keys of the duties about which a public key can still sign statements. */
+export function openDutyKeys(
+  chain: ChainState,
+  rules: LedgerRules,
+  publicKey: Uint8Array,
+): ReadonlySet<string> {
+  const cursor = new StateCursor(chain.map);
+  const keys = new Set<string>();
+  for (const { ref, record, drawId, seats } of openDraws(chain, openLanes(chain))) {
+    const holders = seatsOf(cursor, record.plan!, rules);
+    if (seats.some((seat) => sameBytes(holders[seat]!.publicKey, publicKey)))
+      keys.add(dutyKey(drawId, ref.job, ref.lane));
+  }
+  return keys;
+}
+
 /** The draw of one wave for an open lane, with the drawn seats that still have work to do. */
 type OpenDraw = {
   readonly ref: LaneRef;

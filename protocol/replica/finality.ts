@@ -1,9 +1,11 @@
 /** Finalizes blocks: advances the base of the block tree and prunes everything that is now obsolete. */
+
 import { transactionId } from '../account/transaction.ts';
 import { assert, mark } from '../assert.ts';
 import { type Hex, hex, unhex } from '../bytes.ts';
 import type { Certificate } from '../consensus/message.ts';
 import type { Digest } from '../crypto/hash.ts';
+import type { SignedJob } from '../job/job.ts';
 import { jobsIn, statementsIn, transactionsIn } from '../ledger/block.ts';
 import { type ChainState, inVersion } from '../ledger/chain.ts';
 import { isClosed } from '../ledger/epochs/epoch-change.ts';
@@ -241,11 +243,20 @@ export function learn(state: ReplicaState, { items, chain }: TreeEntry): void {
   startDuties(state, chain);
 }
 
-/** The jobs that the ledger itself has ordered in a block. Their signatures are zeros. */
+/** The jobs that the ledger itself has ordered in a block. */
 function tasksOf({ rules }: ReplicaState, { map, header }: ChainState) {
   if (!featuresOf(versionAt(header, rules.ledger.genesis)).machines) return [];
-  const { cursor, task } = machineStore(new StateCursor(map));
-  return cursor.ordered().flatMap((id) => {
+  const cursor = new StateCursor(map);
+  return ledgerJobs(cursor, cursor.ordered());
+}
+
+/** Those of some jobs that the ledger itself has ordered. Their signatures are zeros. */
+export function ledgerJobs(
+  cursor: StateCursor,
+  ids: readonly Uint8Array[],
+): readonly { readonly id: Uint8Array; readonly signed: SignedJob }[] {
+  const { task } = machineStore(cursor);
+  return ids.flatMap((id) => {
     const job = task(id).get()?.job;
     return job ? [{ id, signed: { job, signature: new Uint8Array(signatureBytes) } }] : [];
   });

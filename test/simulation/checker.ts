@@ -1,6 +1,6 @@
 /** Watches a simulated world and reports anything that the theorems forbid. */
 import { hex } from '../../protocol/bytes.ts';
-import { genesisChain } from '../../protocol/ledger/chain.ts';
+import { type ChainState, genesisChain } from '../../protocol/ledger/chain.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
 import type { Effect, Notice } from '../../protocol/replica/effect.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
@@ -20,6 +20,8 @@ export type Checker = {
   readonly performed: (seat: number, effect: Effect) => void;
   /** Records an effect that was persisted but never performed, because the node crashed first. */
   readonly durable: (seat: number, effect: Effect) => void;
+  /** Records that a seat continues from a snapshot, which must be of the one chain. */
+  readonly jumped: (seat: number, chain: ChainState) => void;
   /** Records a message on the wire, from any sender. */
   readonly heard: (topic: string, bytes: Uint8Array) => void;
   /**
@@ -58,7 +60,7 @@ export function checker(network: SimulatedNetwork, faulty: ReadonlySet<number>):
     return index < 0 ? null : index;
   });
   const { heard, certifies } = ballots(network, violate);
-  const { finals, finalize, onNewHeight } = chainWatch(network, certifies, violate);
+  const { finals, finalize, jumped, onNewHeight } = chainWatch(network, certifies, violate);
   const notices = new Map<string, number>();
   const noticed = (notice: Notice): void => {
     // With epochs, seat numbers change, so epoch-laws.ts checks this by key instead.
@@ -81,6 +83,7 @@ export function checker(network: SimulatedNetwork, faulty: ReadonlySet<number>):
       if (effect.kind === 'notice') noticed(effect.notice);
     },
     durable,
+    jumped,
     heard,
     refused: (seat, code) => violate('I5 judges', `seat ${seat} sent what is refused: ${code}`),
     bounded: (seat, state) => {
@@ -139,7 +142,12 @@ function chainWatch(
       for (const listener of onNewHeight) listener(effect);
     }
   };
-  return { finals, finalize, onNewHeight };
+  const jumped: Checker['jumped'] = (seat, { header, hash }) => {
+    if (finals.get(header.height) !== hex(hash))
+      violate('I1 agreement', `seat ${seat} has a snapshot of another chain`);
+    heights.set(seat, header.height);
+  };
+  return { finals, finalize, jumped, onNewHeight };
 }
 
 /**

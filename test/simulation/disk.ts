@@ -31,6 +31,8 @@ export type Disk = {
    * ones.
    */
   readonly chain: SealedBlock[];
+  /** Lower blocks were pruned, or skipped with a snapshot. */
+  firstHeight: number;
   readonly heights: Map<string, number>;
   readonly finalCertificates: Map<number, Certificate>;
   /** The later blocks that finalized the last block of an epoch, by the height of that last block. */
@@ -48,6 +50,7 @@ export function emptyDisk(): Disk {
     final: null,
     finalCertificate: null,
     chain: [],
+    firstHeight: 1,
     heights: new Map(),
     finalCertificates: new Map(),
     overruns: new Map(),
@@ -86,7 +89,7 @@ function finalize(
   { blocks, certificate, overrun, chain }: Extract<Effect, { kind: 'finalize' }>,
 ): void {
   for (const block of blocks) {
-    disk.chain.push(block);
+    disk.chain[block.header.height - 1] = block;
     disk.heights.set(hex(headerHash(block.header)), block.header.height);
     disk.beacons.set(block.header.height, block.header.beacon);
   }

@@ -245,7 +245,7 @@ function offer({ network: { keys, rules } }: World, index: number, owner = index
 }
 
 /** Signs a transaction with an account's key and submits it to a node. */
-function order(world: World, node: number, who: number, action: Action, nonce = 1n): void {
+export function order(world: World, node: number, who: number, action: Action, nonce = 1n): void {
   const { rules, keys } = world.network;
   const { timeMs } = world.nodes[node]!.state!.final.header;
   const transaction: Transaction = {
@@ -262,7 +262,10 @@ type OwnerSetup = { readonly who: number; readonly what: Action };
  * Generates the seat changes that honest owners request in a state. No seat leaves if more than f of
  * the remaining seats could then be faulty.
  */
-function seatRequests(world: World, pick: Chance): (cursor: StateCursor) => OwnerSetup | null {
+export function seatRequests(
+  world: World,
+  pick: Chance,
+): (cursor: StateCursor) => OwnerSetup | null {
   const machineOf = new Map(
     world.honest().map(({ seat }) => [hex(world.network.keys(seat).publicKey), seat]),
   );

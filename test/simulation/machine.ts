@@ -29,6 +29,8 @@ export type SimNode = {
   state: ReplicaState | null;
   /** Incremented at each boot, so that callbacks from before a restart are ignored. */
   life: number;
+  /** Whether it boots without its keys, as a validator does during a restore. */
+  isRestoring?: boolean;
   clockOffset: number;
   isolatedUntil: number;
   wakeAt: number;

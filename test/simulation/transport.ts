@@ -115,12 +115,12 @@ function serve(machine: Machine, node: SimNode, request: SyncRequest): SyncRespo
   }
   const held = machine.serveFromMemory(node.state, request);
   if (held !== null) return held;
-  const { chain, heights, finalCertificates, overruns } = node.disk;
+  const { chain, firstHeight, heights, finalCertificates, overruns } = node.disk;
   if (request.kind === 'block') {
-    const height = heights.get(hex(request.hash));
-    return { kind: 'block', block: height === undefined ? null : chain[height - 1]! };
+    const height = heights.get(hex(request.hash)) ?? 0;
+    return { kind: 'block', block: height < firstHeight ? null : chain[height - 1]! };
   }
-  if (request.kind !== 'final') return null;
+  if (request.kind !== 'final' || request.from < firstHeight) return null;
   let last = Math.min(request.from - 1 + stretchBlockCount, chain.length);
   // A response does not cross an epoch boundary.
   const epoch = chain[request.from - 1]?.header.epoch;

@@ -245,7 +245,7 @@ export class World {
       {
         ledger: this.network.rules,
         seat: node.seat,
-        keys: this.network.keys(node.seat),
+        keys: node.isRestoring ? null : this.network.keys(node.seat),
         repeatMs: 1_000,
         retryMs: 300,
         standstillMs: 3_000,

@@ -20,6 +20,7 @@ export const protocolRows = [
   ['ledger'],
   ['receipt'],
   ['replica'],
+  ['snapshot'],
   ['index', 'verify'],
 ];
 

@@ -1,7 +1,13 @@
 /** Declares the routes for the chain: genesis, blocks, headers and state. */
 import { z } from '@hono/zod-openapi';
 import { blockSchema, headerSchema, pageOf, stateEntrySchema } from '../schemas.ts';
-import { cborContent, countText, jsonAnswer, type RouteDeclarations } from './declaration.ts';
+import {
+  bytesContent,
+  cborContent,
+  countText,
+  jsonAnswer,
+  type RouteDeclarations,
+} from './declaration.ts';
 
 /** Maximum length of a state key in a request. */
 const keyBytesMax = 128;
@@ -40,7 +46,7 @@ export const chainDeclarations = {
       limit: countText(50, 20),
     }),
     answers: jsonAnswer('A page; `next` is the `from` of the next one.', pageOf(blockSchema)),
-    problems: [429],
+    problems: [404, 429],
   },
   block: {
     method: 'get',
@@ -57,6 +63,18 @@ export const chainDeclarations = {
     params: blockParams,
     answers: jsonAnswer('The header.', headerSchema),
     problems: [404],
+  },
+  snapshot: {
+    method: 'get',
+    path: '/v1/snapshot/{request}',
+    summary: 'A piece of a snapshot; the specification of sync defines the request',
+    params: z.strictObject({
+      request: z.string().regex(/^([0-9a-f]{2}){1,128}$/, 'bytes in lower-case hexadecimal'),
+    }),
+    answers: {
+      200: { description: 'The piece; empty if the node does not have it.', content: bytesContent },
+    },
+    problems: [429],
   },
   state: {
     method: 'get',

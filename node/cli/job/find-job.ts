@@ -30,6 +30,14 @@ export async function findJob(client: Client, text: string, signal: AbortSignal)
       ? usageError(`${found.size} jobs begin with ${prefix}`, `Give more digits:\n${shown}`)
       : usageError(`${found.size} jobs are called ${text}`, `Give the id of one:\n${shown}`);
   }
+  const { historyStart } = await client.status({ signal });
+  if (historyStart !== undefined)
+    throw new CliError({
+      code: 'HISTORY_NOT_KEPT',
+      message: `no job matches ${text} since height ${historyStart}, where this node's history starts`,
+      hint: 'Check `anwansi job list`, or ask a node that keeps more history.',
+      exitCode: exitCodes.inconclusive,
+    });
   if (!isDigits) throw usageError(`${text} is neither a job id nor the name of a job`, idHint);
   throw new CliError({
     code: 'JOB_NOT_FOUND',

@@ -142,6 +142,10 @@ function statusLines(status: Status, url: string): readonly string[] {
     `heard     ${heard.length} seats${silent}; a quorum takes ${quorum}`,
     ...(clock?.text ? [`clock     ${plainText(clock.text, 300)}`] : []),
     `peers     ${status.peers}`,
+    ...(status.historyStart ? [`history   from height ${status.historyStart}`] : []),
+    ...(status.snapshot
+      ? [`snapshot  downloading height ${status.snapshot.height}: ${status.snapshot.percent}%`]
+      : []),
     ...warnings.flatMap(({ meaning, remedy }) => [
       `warning   ${plainText(meaning, 160)}`,
       `          ${plainText(remedy, 300)}`,

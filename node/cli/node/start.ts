@@ -1,14 +1,14 @@
-/** The command `node start`: runs a node until it is stopped. */
+/** The commands `node start` and `node restore`, which run a node until it is stopped. */
 
 import { hex } from '../../../protocol/bytes.ts';
 import { fired } from '../../async.ts';
 import { defaultConfigFile, defaultPorts } from '../../defaults.ts';
 import { settleConfig } from '../../operator/config.ts';
 import { operatorPaths } from '../../operator/paths.ts';
-import type { Validator } from '../../operator/start.ts';
+import type { Validator, ValidatorOptions } from '../../operator/start.ts';
 import { shellWord } from '../../text.ts';
 import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
-import { type Context, defineCommand } from '../frame/command.ts';
+import { type Context, defineCommand, type OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { orphaned } from '../frame/orphaned.ts';
 
@@ -16,6 +16,43 @@ import { orphaned } from '../frame/orphaned.ts';
 const stopMsMax = 22_000;
 
 const port = { kind: 'integer', placeholder: 'PORT', min: 0, max: 65_535 } as const;
+
+const startOptions = {
+  genesis: { kind: 'source', placeholder: 'FILE', describe: 'Genesis of the network to join.' },
+  listen: {
+    kind: 'texts',
+    placeholder: 'ADDR',
+    describe: `Address for connections of peers: a multiaddr or IP:PORT. Default: all IPv4, port ${defaultPorts.peers}.`,
+  },
+  announce: {
+    kind: 'texts',
+    placeholder: 'ADDR',
+    describe: 'Address that peers are told instead, as IP:PORT: that of a router which forwards.',
+  },
+  peer: {
+    kind: 'texts',
+    placeholder: 'ADDR',
+    describe: 'Peers to connect to: multiaddrs, preferably with /p2p/ID, or HOST:PORT.',
+  },
+  dataDir: dataDirOption,
+  config: {
+    kind: 'source',
+    placeholder: 'FILE',
+    describe: `Settings file. Default: ${defaultConfigFile}.`,
+  },
+  apiHost: {
+    kind: 'text',
+    placeholder: 'HOST',
+    describe: 'Address on which the HTTP API listens.',
+  },
+  apiPort: { ...port, describe: `Port of the HTTP API. Default: ${defaultPorts.api}.` },
+  metricsPort: { ...port, describe: `Port of the metrics. Default: ${defaultPorts.metrics}.` },
+  collectionsServe: {
+    kind: 'flag',
+    describe: `Also replicate the collections of the data directory, on port ${defaultPorts.collections}.`,
+  },
+  logLevel: { kind: 'text', placeholder: 'LEVEL', describe: 'Minimum log level.' },
+} as const;
 
 export const nodeStart = defineCommand({
   name: 'node start',
@@ -32,40 +69,7 @@ export const nodeStart = defineCommand({
     ['anwansi node start --observer --peer 192.0.2.7:26920', 'Follow the chain without a seat.'],
   ],
   options: {
-    genesis: { kind: 'source', placeholder: 'FILE', describe: 'Genesis of the network to join.' },
-    listen: {
-      kind: 'texts',
-      placeholder: 'ADDR',
-      describe: `Address for connections of peers: a multiaddr or IP:PORT. Default: all IPv4, port ${defaultPorts.peers}.`,
-    },
-    announce: {
-      kind: 'texts',
-      placeholder: 'ADDR',
-      describe: 'Address that peers are told instead, as IP:PORT: that of a router which forwards.',
-    },
-    peer: {
-      kind: 'texts',
-      placeholder: 'ADDR',
-      describe: 'Peers to connect to: multiaddrs, preferably with /p2p/ID, or HOST:PORT.',
-    },
-    dataDir: dataDirOption,
-    config: {
-      kind: 'source',
-      placeholder: 'FILE',
-      describe: `Settings file. Default: ${defaultConfigFile}.`,
-    },
-    apiHost: {
-      kind: 'text',
-      placeholder: 'HOST',
-      describe: 'Address on which the HTTP API listens.',
-    },
-    apiPort: { ...port, describe: `Port of the HTTP API. Default: ${defaultPorts.api}.` },
-    metricsPort: { ...port, describe: `Port of the metrics. Default: ${defaultPorts.metrics}.` },
-    collectionsServe: {
-      kind: 'flag',
-      describe: `Also replicate the collections of the data directory, on port ${defaultPorts.collections}.`,
-    },
-    logLevel: { kind: 'text', placeholder: 'LEVEL', describe: 'Minimum log level.' },
+    ...startOptions,
     validator: {
       kind: 'flag',
       describe: 'Refuse to start unless the key holds a seat, or has asked for one.',
@@ -74,53 +78,81 @@ export const nodeStart = defineCommand({
   },
   stopMsMax,
   run: async (context, values) => {
-    const { output, signal, environment } = context;
     if (values.validator && values.observer)
       throw usageError('--validator and --observer exclude each other', 'Use one of them.');
-    const [{ openLog }, { startValidator }, { servers }] = await Promise.all([
-      import('../../operator/log.ts'),
-      import('../../operator/start.ts'),
-      import('../../operator/servers.ts'),
-    ]);
-    const paths = await operatorPaths(dataDirectory(context, values.dataDir));
-    const settled = await settleConfig({
-      flags: {
-        'network.listen': given(values.listen),
-        'network.announce': given(values.announce),
-        'network.peers': given(values.peer),
-        'api.host': values.apiHost,
-        'api.port': values.apiPort,
-        'metrics.port': values.metricsPort,
-        'collections.serve': values.collectionsServe || undefined,
-        'log.level': values.logLevel,
-      },
-      environment,
-      file: values.config ?? paths.config,
-      fileGiven: values.config !== undefined,
-    });
-    const log = openLog(settled.config.log.level, process.stderr);
-    for (const warning of settled.warnings) log.warn(warning);
-    const validator = await startValidator({
-      paths,
-      config: settled.config,
-      genesisFile: values.genesis ?? null,
-      role: values.observer ? 'observer' : values.validator ? 'validator' : 'any',
-      log,
-      servers: settled.config.collections.serve
-        ? [...servers, (await import('../../collections/host.ts')).collectionsServer]
-        : servers,
-    });
-    context.onExit(() => validator.stop());
-    if (!signal.aborted) sayReady(context, validator, values.genesis ?? paths.genesis);
-    await Promise.race([fired(signal), orphaned(), validator.failed]);
-    log.info(
-      `stopping: ${signal.aborted ? String(signal.reason) : 'the parent process has ended'}`,
-    );
-    await validator.stop();
-    output.detail('stopped');
-    return undefined;
+    const role = values.observer ? 'observer' : values.validator ? 'validator' : 'any';
+    return runNode(context, values, { role });
   },
 });
+
+export const nodeRestore = defineCommand({
+  name: 'node restore',
+  summary: 'Start a validator after a lost or damaged disk. It waits until it is safe to vote.',
+  examples: [
+    [
+      'anwansi node restore --data-dir /var/lib/anwansi',
+      'Copy your backup there first, and make sure that the old process has ended.',
+    ],
+  ],
+  options: startOptions,
+  stopMsMax,
+  run: (context, values) => runNode(context, values, { role: 'any', restore: true }),
+});
+
+async function runNode(
+  context: Context,
+  values: OptionValues<typeof startOptions>,
+  mode: Pick<ValidatorOptions, 'role' | 'restore'>,
+): Promise<undefined> {
+  const { output, signal, environment } = context;
+  const [{ openLog }, { runValidator }, { servers }] = await Promise.all([
+    import('../../operator/log.ts'),
+    import('../../operator/run.ts'),
+    import('../../operator/servers.ts'),
+  ]);
+  const paths = await operatorPaths(dataDirectory(context, values.dataDir));
+  const settled = await settleConfig({
+    flags: {
+      'network.listen': given(values.listen),
+      'network.announce': given(values.announce),
+      'network.peers': given(values.peer),
+      'api.host': values.apiHost,
+      'api.port': values.apiPort,
+      'metrics.port': values.metricsPort,
+      'collections.serve': values.collectionsServe || undefined,
+      'log.level': values.logLevel,
+    },
+    environment,
+    file: values.config ?? paths.config,
+    fileGiven: values.config !== undefined,
+  });
+  const log = openLog(settled.config.log.level, process.stderr);
+  for (const warning of settled.warnings) log.warn(warning);
+  const options = {
+    ...mode,
+    paths,
+    config: settled.config,
+    genesisFile: values.genesis ?? null,
+    log,
+    servers: settled.config.collections.serve
+      ? [...servers, (await import('../../collections/host.ts')).collectionsServer]
+      : servers,
+  };
+  let running: Validator | undefined;
+  context.onExit(() => running?.stop());
+  const started = (validator: Validator): void => {
+    running = validator;
+    if (!signal.aborted) sayReady(context, validator, values.genesis ?? paths.genesis);
+  };
+  const ended = Promise.race([fired(signal), orphaned()]).then(() =>
+    log.info(
+      `stopping: ${signal.aborted ? String(signal.reason) : 'the parent process has ended'}`,
+    ),
+  );
+  await runValidator(options, started, ended);
+  output.detail('stopped');
+  return undefined;
+}
 
 /** Returns undefined for an omitted option, so that other sources of the setting apply. */
 function given(texts: readonly string[]): readonly string[] | undefined {

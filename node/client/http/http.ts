@@ -225,6 +225,8 @@ export type Client = StoreEndpoints & {
   readonly state: (key: Uint8Array, asking?: Asking) => Promise<StateEntry>;
   /** The node's proof of what the state holds under a key. */
   readonly stateProof: (key: Uint8Array, asking?: Asking) => Promise<Uint8Array>;
+  /** The response to an encoded request for a piece of a snapshot. */
+  readonly snapshot: (request: Uint8Array, asking?: Asking) => Promise<Uint8Array>;
   readonly duties: (options?: PageOptions) => Promise<Page<DutyView>>;
   readonly dutySummary: (asking?: Asking) => Promise<DutySummaryView>;
   /** How often seats and programs have dissented (not verified). `program` is a content id. */
@@ -267,7 +269,7 @@ function chainEndpoints(
 ): Part<
   'status' | 'epoch' | 'health' | 'genesis' | 'trust' | 'peers' | 'block' | 'blocks' | 'header'
 > &
-  Part<'state' | 'stateProof' | 'duties' | 'dutySummary' | 'dissent'> {
+  Part<'state' | 'stateProof' | 'snapshot' | 'duties' | 'dutySummary' | 'dissent'> {
   const { url } = transport;
   return {
     status: async (asking) => {
@@ -298,6 +300,14 @@ function chainEndpoints(
     header: (name, asking) =>
       call(transport, routes.header, { params: { block: checkedBlock(name) } }, asking),
     state: (key, asking) => call(transport, routes.state, byKey(key), asking),
+    snapshot: (request, asking) =>
+      download(
+        transport,
+        routes.snapshot,
+        { params: { request: hex(request) } },
+        valueBytesMax,
+        asking,
+      ),
     stateProof: (key, asking) => {
       const request = { ...byKey(key), query: { proof: true } };
       return download(transport, routes.state, request, proofBytesMax, asking);

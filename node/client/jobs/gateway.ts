@@ -277,7 +277,13 @@ async function unlessUnknown<T>(answer: Promise<T>): Promise<T | null> {
   try {
     return await answer;
   } catch (error) {
-    if (error instanceof ApiError && error.detail.status === 404) return null;
+    // A node that lacks history cannot rule out that the job has run.
+    if (
+      error instanceof ApiError &&
+      error.detail.status === 404 &&
+      error.code !== 'HISTORY_NOT_KEPT'
+    )
+      return null;
     throw error;
   }
 }

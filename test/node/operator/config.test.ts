@@ -31,6 +31,7 @@ const defaults: Config = configSchema.parse({
   metrics: {},
   collections: {},
   blobs: {},
+  history: {},
   log: {},
 });
 

@@ -2,6 +2,7 @@
 // else.
 // Method: a real store with the blocks of a node that has run; requests of every kind, and a malformed
 // one.
+
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Store } from '../../../node/interfaces.ts';
 import type { AnwansiNode } from '../../../node/runtime/node.ts';
@@ -20,9 +21,10 @@ import {
   syncResponseCodec,
 } from '../../../protocol/replica/wire.ts';
 import { createMachines, type Machines, until } from '../../support/nodes/in-process.ts';
+import { linesElsewhere } from '../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
-reachEveryLine('sync');
+reachEveryLine('sync', linesElsewhere('sync', [[1, 6]]));
 
 let machines: Machines;
 let state: ReplicaState;

@@ -19,8 +19,13 @@ import { storeDirectoryOf } from '../../../node/runtime/resources.ts';
 import { openLevelStore } from '../../../node/storage/level.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { jobId } from '../../../protocol/job/job.ts';
-import { type NetworkParameters, networkId } from '../../../protocol/ledger/genesis.ts';
+import {
+  genesisCodec,
+  type NetworkParameters,
+  networkId,
+} from '../../../protocol/ledger/genesis.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
 import { script } from '../cli/anwansi-process.ts';
 import { primesItems, primesProgram, signPrimes } from './in-process.ts';
@@ -41,6 +46,8 @@ export type Fleet = {
   ) => Promise<number>;
   /** Starts the process of a seat and waits until it is ready. */
   readonly start: (seat: number) => Promise<void>;
+  /** The same with another command line. */
+  readonly startWith: (seat: number, words: readonly string[]) => Promise<void>;
   /** Sends SIGKILL and waits until the process has exited. */
   readonly kill: (seat: number) => Promise<void>;
   readonly running: () => readonly number[];
@@ -64,6 +71,8 @@ export type FleetSetup = {
   readonly rules?: number;
   /** The epoch length. Set it so that seats can change. */
   readonly epochMs?: number;
+  /** The age of the genesis. The chain makes blocks quickly until its time has caught up. */
+  readonly ageMs?: number;
   /** The timeout for a process to become ready. Default: one minute. */
   readonly readyMsMax?: number;
   /** The seats to start. Default: all. */
@@ -81,6 +90,14 @@ export async function startFleet(seats: number, options: FleetSetup = {}): Promi
   } = options;
   const root = await mkdtemp(join(tmpdir(), 'anwansi-fleet-'));
   const nonce = randomBytes(32);
+  if (options.ageMs !== undefined) {
+    const timeMs = Date.now() - options.ageMs;
+    const aged = {
+      ...devGenesis({ seats, nonce, timeMs, version: rules }),
+      ...(epochMs && { epochMs }),
+    };
+    await writeFile(join(root, 'genesis.cbor'), genesisCodec.encode(aged));
+  }
   const layout = await layDevNetwork({
     root,
     seats,
@@ -99,10 +116,10 @@ export async function startFleet(seats: number, options: FleetSetup = {}): Promi
   const added = new Map<number, readonly string[]>();
   const logs = layout.seats.map(() => '');
 
-  const start = (seat: number): Promise<void> => {
+  const start = (seat: number, given?: readonly string[]): Promise<void> => {
     const { directory } = machines[seat]!;
     const first = ['node', 'start', '--validator', '--genesis', layout.genesisFile];
-    const words = added.get(seat) ?? first;
+    const words = given ?? added.get(seat) ?? first;
     const child = spawn(process.execPath, [script, ...words, '--data-dir', directory], {
       cwd: root,
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
@@ -166,7 +183,8 @@ export async function startFleet(seats: number, options: FleetSetup = {}): Promi
     client,
     machines,
     add,
-    start,
+    start: (seat) => start(seat),
+    startWith: start,
     kill: (seat) => end(seat, 'SIGKILL'),
     running: () => [...children.keys()],
     pid: (seat) => children.get(seat)!.pid!,

@@ -59,6 +59,8 @@ export function viewNode(options: NodeSetup): AnwansiNode {
   const all = rules.genesis.seats.map((_, index) => index);
   return {
     rules,
+    history: { start: () => 1, catchUp: null, answerSnapshot: async () => new Uint8Array(0) },
+    isRestoring: false,
     blobs: {} as AnwansiNode['blobs'],
     outputs: { value: async () => null, stored: async () => null, areKept: async () => true },
     seat,

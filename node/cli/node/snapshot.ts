@@ -1,0 +1,110 @@
+/** The commands `node export` and `node import`, which move a snapshot through a file. */
+import { open, rm } from 'node:fs/promises';
+import { hex } from '../../../protocol/bytes.ts';
+import { type LedgerRules, ledgerRules } from '../../../protocol/ledger/chain.ts';
+import { contractsOf } from '../../../protocol/ledger/contract-calls.ts';
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { headerHash } from '../../../protocol/ledger/header.ts';
+import { signerSentences } from '../../../protocol/receipt/signers.ts';
+import type { ProvedManifest } from '../../../protocol/snapshot/manifest.ts';
+import { snapshotRequestCodec } from '../../../protocol/snapshot/wire.ts';
+import { nativeSuite } from '../../crypto.ts';
+import { adoptGenesis, genesisOf } from '../../operator/genesis.ts';
+import { operatorPaths } from '../../operator/paths.ts';
+import { readNodeTrust } from '../../operator/trust-renewal.ts';
+import { installHashes } from '../../runtime/hashes.ts';
+import { invalidSnapshot } from '../../runtime/snapshots/error.ts';
+import { exportSnapshot, importSnapshot } from '../../runtime/snapshots/file.ts';
+import { systemReason } from '../../system-error.ts';
+import { askNode, nodeOptions } from '../connection/connect.ts';
+import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { checkAbsent, unwritable } from '../frame/write-files.ts';
+
+export const nodeExport = defineCommand({
+  name: 'node export',
+  summary: 'Save a snapshot of a running node’s chain to a file.',
+  examples: [['anwansi node export chain.snapshot', 'The node keeps running during the export.']],
+  arguments: { file: { kind: 'path', describe: 'The file to create.' } },
+  options: nodeOptions,
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      const { signal } = context;
+      await checkAbsent(values.file);
+      const rules = await rulesOf(await client.genesis({ signal }));
+      const file = await open(values.file, 'wx');
+      try {
+        const manifest = await exportSnapshot(
+          (request) => client.snapshot(snapshotRequestCodec.encode(request), { signal }),
+          rules,
+          file,
+        );
+        printSnapshot(context, 'Exported', manifest);
+        return undefined;
+      } catch (error) {
+        await rm(values.file, { force: true });
+        throw isSystemError(error) ? unwritable(values.file, systemReason(error), error) : error;
+      } finally {
+        await file.close();
+      }
+    }),
+});
+
+export const nodeImport = defineCommand({
+  name: 'node import',
+  summary: 'Verify a snapshot file, and load it into the data directory of a stopped node.',
+  examples: [['anwansi node import chain.snapshot --genesis genesis.cbor', 'Then start the node.']],
+  arguments: { file: { kind: 'source', describe: 'A file from `node export`.' } },
+  options: {
+    genesis: {
+      kind: 'source',
+      placeholder: 'FILE',
+      describe: 'The network’s genesis, if the node has never been started.',
+    },
+    dataDir: dataDirOption,
+  },
+  run: async (context, values) => {
+    const { openLevelStore } = await import('../../storage/level.ts');
+    const { storeDirectoryOf } = await import('../../runtime/resources.ts');
+    const paths = await operatorPaths(dataDirectory(context, values.dataDir));
+    const genesis = await genesisOf(paths, values.genesis ?? null);
+    const rules = await rulesOf(genesis.genesis);
+    const trust = await readNodeTrust(paths.trust, genesis.genesis);
+    const store = await openLevelStore({
+      directory: storeDirectoryOf(paths.data),
+      network: rules.network,
+    });
+    try {
+      const file = await open(values.file);
+      const manifest = await importSnapshot(file, store, rules, trust).finally(() => file.close());
+      await adoptGenesis(paths, genesis);
+      for (const sentence of signerSentences(manifest.signers)) context.output.warn(sentence);
+      printSnapshot(context, 'Imported', manifest);
+      return undefined;
+    } catch (error) {
+      throw isSystemError(error)
+        ? invalidSnapshot(`${values.file}: ${systemReason(error)}`)
+        : error;
+    } finally {
+      await store.close();
+    }
+  },
+});
+
+const isSystemError = (error: unknown): error is Error =>
+  error instanceof Error && 'syscall' in error;
+
+async function rulesOf(genesis: Genesis): Promise<LedgerRules> {
+  await installHashes();
+  return ledgerRules(genesis, nativeSuite, contractsOf(genesis));
+}
+
+function printSnapshot({ output }: Context, verb: string, { header }: ProvedManifest): void {
+  const { height } = header;
+  const time = new Date(header.timeMs).toISOString();
+  const hash = hex(headerHash(header));
+  output.result(
+    { height, time, hash, stateRoot: hex(header.stateRoot) },
+    `${verb} the snapshot of block ${height} (${time}), hash ${hash}`,
+  );
+}

@@ -1,0 +1,88 @@
+/** Restores a validator whose database was lost, damaged or copied back from a backup. */
+import { existsSync } from 'node:fs';
+import { rename } from 'node:fs/promises';
+import { nextRestoreWait, type RestoreWait, restoreStart } from '../../protocol/replica/restore.ts';
+import { fileError, removeWhole, writeWhole } from '../files.ts';
+import type { AnwansiNode } from '../runtime/node-interface.ts';
+import { storeDirectoryOf } from '../runtime/resources.ts';
+import { StorageError } from '../storage/error.ts';
+import { openLevelStore } from '../storage/level.ts';
+import type { Log } from './log.ts';
+import type { OperatorPaths } from './paths.ts';
+
+const module = 'restore';
+
+/**
+ * Marks the data directory, so that no start signs anything until the restore has finished, and sets
+ * an existing database aside.
+ */
+export async function beginRestore(
+  paths: OperatorPaths,
+  network: Uint8Array,
+  log: Log,
+): Promise<void> {
+  const directory = storeDirectoryOf(paths.data);
+  const hasDatabase = existsSync(directory);
+  if (hasDatabase) await checkMovable(directory, network);
+  await writeWhole(
+    paths.restoring,
+    'This validator signs nothing until its restore has finished.\n',
+  );
+  if (!hasDatabase) return;
+  const movedTo = `${directory}.before-restore-${Date.now()}`;
+  await rename(directory, movedTo).catch((cause: unknown) => {
+    throw fileError(directory, cause);
+  });
+  log.warn(
+    { module, movedTo },
+    'the old database was set aside; delete it when you no longer need it',
+  );
+}
+
+/** @throws StorageError if the database is in use, or belongs to another network */
+async function checkMovable(directory: string, network: Uint8Array): Promise<void> {
+  try {
+    await (await openLevelStore({ directory, network })).close();
+  } catch (error) {
+    const isDamaged =
+      error instanceof StorageError && ['STORE_CORRUPT', 'STORE_FAILED'].includes(error.code);
+    if (!isDamaged) throw error;
+  }
+}
+
+/** Resolves when the key may sign again. */
+export function untilSafeToSign(node: AnwansiNode, publicKey: Uint8Array, log: Log): Promise<void> {
+  let wait: RestoreWait = restoreStart;
+  log.warn(
+    { module },
+    'not voting until this node has followed the current chain for about 30 seconds',
+  );
+  return new Promise((resolve) => {
+    const unwatch = node.watch((event) => {
+      if (event.kind !== 'final') return;
+      const before: string = wait.kind;
+      wait = nextRestoreWait(wait, {
+        final: event.chain,
+        rules: node.rules,
+        publicKey,
+        nowMs: Date.now(),
+      });
+      if (wait.kind === 'duties' && before === 'chain')
+        log.warn(
+          { module, duties: wait.duties.length },
+          'not voting until other validators have finished the work that this one was drawn for',
+        );
+      if (wait.kind !== 'safe') return;
+      log.info({ module, height: event.chain.header.height }, 'it is safe to vote again');
+      unwatch();
+      resolve();
+    });
+  });
+}
+
+/** Lets the next start sign. The chain is flushed first, so that a power failure cannot roll it back. */
+export async function finishRestore(paths: OperatorPaths, network: Uint8Array): Promise<void> {
+  const store = await openLevelStore({ directory: storeDirectoryOf(paths.data), network });
+  await store.batch([], { durable: true }).finally(store.close);
+  await removeWhole(paths.restoring);
+}
