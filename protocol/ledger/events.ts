@@ -26,3 +26,13 @@ export type BatchEvent = {
 );
 
 export type LedgerEvent = AdminEvent | BatchEvent;
+
+export function logAdmin(
+  { events }: { readonly events: LedgerEvent[] },
+  subject: Uint8Array,
+  actor: Uint8Array,
+  action: string,
+  details: AdminEvent['details'],
+): void {
+  events.push({ kind: 'admin', subject, actor, action, details });
+}

@@ -1,4 +1,5 @@
 /** The machines implemented by the ledger itself: `create`, `admin`, `compute`, `clock`, `random`, `null`. */
+
 import { mark } from '../../assert.ts';
 import { hex, sameBytes, unhex, utf8 } from '../../bytes.ts';
 import { hash } from '../../crypto/hash.ts';
@@ -32,6 +33,7 @@ import {
 } from '../../machine/value.ts';
 import { type Cid, cidCodec, cidDigest, listCodec, parseCid } from '../../merkle/cid.ts';
 import { itemCountMax, lossExponentMax, timeMsMax } from '../../params.ts';
+import { logAdmin } from '../events.ts';
 import { jobEscrow } from '../jobs/order.ts';
 import { enqueue } from '../tasks/queue.ts';
 import { batchMs, finishing, taskJob } from '../tasks/task.ts';
@@ -140,7 +142,7 @@ const create: BuiltIn = (ledger, call) => {
     lastFailure: null,
   });
   ledger.credit(address, call.message.tokens);
-  ledger.logAdmin(address, call.from, 'create', { program: fields.program });
+  logAdmin(ledger.cursor, address, call.from, 'create', { program: fields.program });
   const made = jsonValue(
     { address: hex(address), owner: { $capability: 0 }, admin: { $capability: 1 } },
     [
@@ -177,7 +179,7 @@ const admin: BuiltIn = (ledger, call) => {
   // A refusal below rolls this back. An upgrade is logged once its trial turn has succeeded.
   if (method !== 'upgrade' && !machine.isDeleted) {
     const field = loggedFields[method];
-    ledger.logAdmin(address, call.from, method, field ? { [field]: fields[field] } : {});
+    logAdmin(ledger.cursor, address, call.from, method, field ? { [field]: fields[field] } : {});
   }
   switch (method) {
     case 'upgrade': {

@@ -5,6 +5,7 @@ import { type BatchOutcome, batchFuelMax, type TurnInput } from '../../machine/t
 import { costOf, spendable } from '../../machine/update.ts';
 import type { Batch } from '../../machine/value.ts';
 import { type Cid, formatCid } from '../../merkle/cid.ts';
+import { logAdmin } from '../events.ts';
 import { enqueue } from '../tasks/queue.ts';
 import type { TurnTask } from '../tasks/store.ts';
 import { accessFailure, applyUpdate, failureOf, giveBack } from './delivery.ts';
@@ -72,7 +73,9 @@ export function applyOutcome(
   if (code !== null) fail(ledger, address, batch, barred ?? failureOf(code));
   else if (batch.upgrade !== null) {
     changeMachine(ledger, address, { program: batch.upgrade });
-    ledger.logAdmin(address, batch.from, 'upgrade', { program: formatCid(batch.upgrade as Cid) });
+    logAdmin(ledger.cursor, address, batch.from, 'upgrade', {
+      program: formatCid(batch.upgrade as Cid),
+    });
   }
   if (code === null && fee > 0n) ledger.credit(builtInAddress('null'), fee);
   // Later outcomes depend on this one, so if it was refused, their batches run again.

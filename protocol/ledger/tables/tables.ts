@@ -15,6 +15,7 @@
  *
  * `store.ts` defines the state. The rules are in spec/protocol/table.md.
  */
+
 import { code, mark } from '../../assert.ts';
 import { hex, sameBytes, utf8 } from '../../bytes.ts';
 import { builtInAddress } from '../../machine/capability.ts';
@@ -23,6 +24,7 @@ import { type Cid, cidCodec, formatCid, isCid, listCodec } from '../../merkle/ci
 import { type TableChange, type TableChangeOf, tableAddress } from '../../table/change.ts';
 import { tableFailure } from '../../table/failure.ts';
 import { InvalidRow, parseJsonText, valueText } from '../../table/row.ts';
+import { logAdmin } from '../events.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import {
   beginNext,
@@ -75,7 +77,7 @@ export function changeTable(
       ([name, value]) => `${value}` !== `${before[name]}`,
     );
     if (changed.length > 0)
-      ledger.logAdmin(table, account, 'configure', Object.fromEntries(changed));
+      logAdmin(ledger.cursor, table, account, 'configure', Object.fromEntries(changed));
   }
   return null;
 }
@@ -112,7 +114,7 @@ function create(
     version: before?.version ?? 0,
     transitions: before?.transitions ?? 0,
   });
-  ledger.logAdmin(table, owner, 'create', loggedSettings(asked));
+  logAdmin(ledger.cursor, table, owner, 'create', loggedSettings(asked));
   return null;
 }
 
@@ -191,5 +193,5 @@ function remove(ledger: TaskLedger, table: Uint8Array): void {
   store
     .head(table)
     .set({ ...head, ...emptySize, deposit, version: head.version + 1, isDeleted: true });
-  ledger.logAdmin(table, head.owner, 'delete', { version: head.version + 1 });
+  logAdmin(ledger.cursor, table, head.owner, 'delete', { version: head.version + 1 });
 }

@@ -25,7 +25,6 @@ import {
 } from '../../params.ts';
 import { gatherShape, partCountMax, roundShape } from '../../table/round-formats.ts';
 import type { LedgerRules } from '../chain.ts';
-import type { AdminEvent } from '../events.ts';
 import type { StateCursor } from '../state.ts';
 
 export const serial = uint(2 ** 52);
@@ -157,15 +156,6 @@ export function taskStore(cursor: StateCursor) {
       const before = counts();
       counters.set({ ...before, [name]: before[name] + change });
       return before[name];
-    },
-    /** Reports an administrative change to the indexes of nodes. The state does not change. */
-    logAdmin: (
-      subject: Uint8Array,
-      actor: Uint8Array,
-      action: string,
-      details: AdminEvent['details'] = {},
-    ): void => {
-      cursor.events.push({ kind: 'admin', subject, actor, action, details });
     },
     credit: (address: Uint8Array, tokens: bigint): void => {
       if (tokens !== 0n) cursor.setTokens(address, cursor.tokens(address) + tokens);
