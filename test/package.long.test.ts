@@ -61,7 +61,7 @@ beforeAll(async () => {
   const tarball = readdirSync(directory).find((name) => name.endsWith('.tgz'))!;
   await run('npm', 'install', join(directory, tarball));
 }, 600_000);
-afterAll(() => rmSync(directory, { recursive: true, force: true }), 60_000);
+afterAll(() => rmSync(directory, { recursive: true, force: true }), 300_000);
 
 test('packing restores the package.json of the clone', () => {
   const { exports } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8'));

@@ -119,7 +119,7 @@ describe('the page', () => {
     expect(of('anwansi verify')).toMatch(/^VERIFIED job/m);
     const refuted = of('program check longest --input words.txt --seed 3');
     expect(refuted).toMatch(/^REFUTED: commutative/m);
-    expect(says).toHaveLength(7);
+    expect(says).toHaveLength(8);
     for (const { step, text } of says) expect(shown(outcomes.get(step)!)).toContain(text.trimEnd());
     const passed = shown(
       outcomes.get(steps.findLast(({ line }) => line.includes('program check'))!)!,
