@@ -25,8 +25,8 @@ function written(page: string): string[] {
 
 test.each([
   ['README.md', ['words.json', 'net']],
-  ['docs/receipts.md', ['audit.html']],
-  ['docs/programs.md', ['pets.txt', 'readings.csv', 'ab.csv', 'lines.wasm']],
+  ['docs/guides/receipts.md', ['audit.html']],
+  ['docs/reference/example-programs.md', ['pets.txt', 'readings.csv', 'ab.csv', 'lines.wasm']],
 ])('%s', (file, expected) => {
   const names = written(read(file));
   expect(names).toEqual(expect.arrayContaining(expected));

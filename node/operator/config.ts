@@ -305,7 +305,7 @@ export function configTemplate(): string {
   }
   lines.push(
     '',
-    '# Object stores that jobs may read, each as [[stores]]: docs/reference/stores.md',
+    '# Object stores that jobs may read, each as [[stores]]: docs/operating/stores.md',
   );
   return `${lines.join('\n')}\n`;
 }

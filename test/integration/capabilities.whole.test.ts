@@ -1,4 +1,4 @@
-// Goal: docs/capabilities.md works as written, and a machine is notified when a peer leaves and
+// Goal: docs/extras/capabilities.md works as written, and a machine is notified when a peer leaves and
 // returns.
 // Method: use the command line and the client against four real processes, and kill one of them.
 import { cpSync, readFileSync } from 'node:fs';
@@ -47,7 +47,7 @@ const accountOf = (index: number, signal?: AbortSignal) =>
   openAccount({ node: fleet.client(0), keys: devAccount(index), signal });
 
 test('each command on the page prints what its comment says', slow, async () => {
-  const page = readFileSync(join(packageRoot, 'docs/capabilities.md'), 'utf8');
+  const page = readFileSync(join(packageRoot, 'docs/extras/capabilities.md'), 'utf8');
   const lines = [...page.matchAll(/^(anwansi .*?)( [<>] \S+| &)?(?: +# (.*))?$/gm)];
   expect(lines.length).toBeGreaterThan(20);
   cpSync(join(packageRoot, 'programs/lookout'), join(place.directory, 'lookout'), {

@@ -1,4 +1,4 @@
-// Goal: docs/collections.md works as written, in a shell and in two browsers that go offline and
+// Goal: docs/extras/collections.md works as written, in a shell and in two browsers that go offline and
 // reconnect.
 // Method: save the page's files and run its commands in order, on free ports. Open its web page in
 // Chromium.
@@ -16,7 +16,7 @@ import { newPlace, packageRoot, script } from '../support/cli/anwansi-process.ts
 const place = newPlace();
 const { directory } = place;
 const [peerPort, pagePort] = [await freePort(), await freePort()];
-const page = readFileSync(join(packageRoot, 'docs/collections.md'), 'utf8')
+const page = readFileSync(join(packageRoot, 'docs/extras/collections.md'), 'utf8')
   .replaceAll('26924', `${peerPort}`)
   .replaceAll(':8000', `:${pagePort}`);
 const blocks = [...page.matchAll(/^```\w+\n([\s\S]*?)^```$/gm)].map(([, text]) => text!);

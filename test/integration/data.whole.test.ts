@@ -1,4 +1,4 @@
-// Goal: docs/data.md is accurate, `--data` gives the same result as `--input`, and `--since` neither
+// Goal: docs/guides/data-sets.md is accurate, `--data` gives the same result as `--input`, and `--since` neither
 // skips nor repeats work.
 // Method: the real command line against `rclone serve s3`, on embedded networks and on four processes.
 import { spawnSync } from 'node:child_process';
@@ -38,13 +38,13 @@ describe.skipIf(lacksS3)('data sets in S3', { timeout: 300_000 }, () => {
     place.remove();
   });
 
-  test('docs/data.md', () => {
+  test('docs/guides/data-sets.md', () => {
     s3.write('lake/logs/a.log', 'to be or not to be\n');
     s3.write('lake/logs/b.log', 'that is a question\n');
     s3.write('lake/logs/.hidden', 'not this\n');
     s3.write('lake/sales/2024.csv', 'city;total\r\nAccra;10,25\r\nKumasi;7\r\nAccra;2,25\r\n');
     const own = `anwansi() { case $1 in run|sql) set -- "$@" --nodes 4;; esac; "${process.execPath}" "${script}" "$@"; }`;
-    const page = readFileSync(join(packageRoot, 'docs/data.md'), 'utf8');
+    const page = readFileSync(join(packageRoot, 'docs/guides/data-sets.md'), 'utf8');
     let [said, checked] = ['', 0];
     for (const [, language, text] of page.matchAll(/^```(\w+)\n([\s\S]*?)^```$/gm)) {
       if (language === 'text') {

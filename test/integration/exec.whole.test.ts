@@ -1,4 +1,4 @@
-// Goal: `exec` behaves as docs/commands.md says, real commands output the same bytes as their native
+// Goal: `exec` behaves as docs/guides/wasi-commands.md says, real commands output the same bytes as their native
 // builds, and a program with only a `map` converts files to files.
 // Method: run the real command line on embedded networks, and the page's code blocks in a shell. Build
 // the commands with Debian's compilers.
@@ -37,10 +37,10 @@ function put(files: Readonly<Record<string, string | Uint8Array>>): void {
 put({ 'cat.wasm': catGuest });
 
 // This test needs a C compiler for WASI.
-test.runIf(hasWasiC())('docs/commands.md', { timeout: msMax }, () => {
+test.runIf(hasWasiC())('docs/guides/wasi-commands.md', { timeout: msMax }, () => {
   const own = `anwansi() { c=$1 p=$2; shift 2; [ $c = verify ] || set -- --nodes 4 "$@"; "${process.execPath}" "${script}" $c $p "$@"; }`;
   let [said, checked] = ['', 0];
-  for (const [, language, name, text] of blocksOf('commands.md')) {
+  for (const [, language, name, text] of blocksOf('guides/wasi-commands.md')) {
     if (language === 'c') put({ [name!]: text! });
     if (language === 'sh') {
       const options = { cwd: place.directory, encoding: 'utf8' } as const;

@@ -1,4 +1,4 @@
-// Goal: docs/machines.md works as written, and nothing is lost in notes, in jobs started by machines,
+// Goal: docs/extras/machines.md works as written, and nothing is lost in notes, in jobs started by machines,
 // or after kill -9.
 // Method: use the command line and the client against four real processes under rules 3, with real
 // TypeScript programs.
@@ -47,7 +47,7 @@ async function example(name: string): Promise<Uint8Array> {
 test(
   'each command on the page prints what its comment says',
   async ({ onTestFinished }) => {
-    const page = readFileSync(join(packageRoot, 'docs/machines.md'), 'utf8');
+    const page = readFileSync(join(packageRoot, 'docs/extras/machines.md'), 'utf8');
     const lines = [...page.matchAll(/^(anwansi .*?)(?: +# (.*))?$/gm)];
     expect(lines.length).toBeGreaterThan(20);
     const [, start = ''] = /`anwansi (dev [^`]*)`/.exec(page)!;

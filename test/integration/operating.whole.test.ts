@@ -1,4 +1,4 @@
-// Goal: every command in docs/operating.md works as described, and a new node joins that network using
+// Goal: every command in docs/operating/first-network.md works as described, and a new node joins that network using
 // only the printed command.
 // Method: simulate two computers, each with its own folder, using network namespaces if permitted and
 // loopback addresses otherwise. Run every shell block of the page unchanged. Commands that only read
@@ -24,8 +24,8 @@ import { runWords } from '../support/cli/command-line.ts';
 import { layCable } from '../support/network/namespaces.ts';
 
 const msMax = 180_000;
-const page = readFileSync(join(packageRoot, 'docs', 'operating.md'), 'utf8');
-const seatsPage = readFileSync(join(packageRoot, 'docs/reference/joining-and-leaving.md'), 'utf8');
+const page = readFileSync(join(packageRoot, 'docs/operating/first-network.md'), 'utf8');
+const seatsPage = readFileSync(join(packageRoot, 'docs/operating/joining-and-leaving.md'), 'utf8');
 
 type Step = { readonly machine: string; readonly running: boolean; readonly line: string };
 const steps: readonly Step[] = [

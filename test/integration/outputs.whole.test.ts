@@ -1,5 +1,5 @@
 // Goal: outputs larger than 16 MiB reach a folder or a store even if seats misbehave, and
-// docs/outputs.md is accurate.
+// docs/guides/output-files.md is accurate.
 // Method: run the real commands on one persistent network, and tamper with the seats' responses. rclone
 // provides the store.
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -41,9 +41,9 @@ function put(files: Readonly<Record<string, string | Uint8Array>>): void {
 }
 
 // This test needs a C compiler for WASI.
-test.runIf(hasWasiC())('docs/outputs.md', { timeout }, () => {
+test.runIf(hasWasiC())('docs/guides/output-files.md', { timeout }, () => {
   const own = `anwansi() { c=$1 p=$2; shift 2; [ $c = verify ] || set -- --nodes 4 "$@"; "${process.execPath}" "${script}" $c $p "$@"; }`;
-  const page = readFileSync(join(packageRoot, 'docs/outputs.md'), 'utf8');
+  const page = readFileSync(join(packageRoot, 'docs/guides/output-files.md'), 'utf8');
   let [said, checked] = ['', 0];
   for (const [, language, name, text] of page.matchAll(/^```(\w+) ?(.*)\n([\s\S]*?)^```$/gm)) {
     if (language === 'c') put({ [`page/${name}`]: text! });

@@ -1,4 +1,4 @@
-// Goal: docs/programming.md and its reference pages work as written. They lead from an empty folder to
+// Goal: docs/start/first-program.md and its reference pages work as written. They lead from an empty folder to
 // a custom program with a valid receipt, in JavaScript, AssemblyScript, C and Rust.
 // Method: in an empty directory, write every file block and run every shell block in order, using the
 // real command line.
@@ -16,7 +16,7 @@ import { wordsOf } from '../support/pages/commands.ts';
 const msMax = 900_000;
 /** In this order, since later pages use the files of earlier ones. */
 const references = 'javascript program-folder program-check assemblyscript wasm-abi fuel c rust';
-const page = ['programming', ...references.split(' ').map((name) => `reference/${name}`)]
+const page = ['start/first-program', ...references.split(' ').map((name) => `reference/${name}`)]
   .map((name) => readFileSync(join(packageRoot, 'docs', `${name}.md`), 'utf8'))
   .join('\n');
 

@@ -1,4 +1,4 @@
-// Goal: the commands in docs/programs.md, copied unchanged, print what the page says.
+// Goal: the commands in docs/reference/example-programs.md, copied unchanged, print what the page says.
 // Method: run each block with a real shell and the real command line, on an embedded network.
 import { afterAll, expect, test } from 'vitest';
 import { anwansi, newPlace } from '../support/cli/anwansi-process.ts';
@@ -6,7 +6,7 @@ import { pageCommands, wordsOf } from '../support/pages/commands.ts';
 
 const place = newPlace();
 afterAll(() => place.remove());
-const commands = pageCommands('programs.md');
+const commands = pageCommands('reference/example-programs.md');
 
 test('the page has commands', () => {
   expect(commands.length).toBeGreaterThanOrEqual(6);

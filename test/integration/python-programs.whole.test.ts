@@ -188,7 +188,7 @@ describe('in the sandbox', { timeout }, () => {
 
 describe('the commands', { timeout }, () => {
   test('run the example of the tutorial on a folder with several items', async () => {
-    const page = readFileSync(new URL('../../docs/programming.md', import.meta.url), 'utf8');
+    const page = readFileSync(new URL('../../docs/start/first-program.md', import.meta.url), 'utf8');
     put('totals.py', page.split('```python totals.py\n')[1]!.split('```')[0]!);
     put('sales/a.csv', `site,amount,note\n${`north,0.10,${'x'.repeat(500)}\n`.repeat(3_000)}`);
     put('sales/b.csv', 'amount,site,note\n20,south,\n');

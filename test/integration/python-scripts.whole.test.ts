@@ -1,5 +1,5 @@
 // Goal: Python scripts give the output of native CPython despite a lying seat, fail with clear errors,
-// and behave as docs/python.md says.
+// and behave as docs/guides/python.md says.
 // Method: run the command and the library on one shared network, and the guide's code blocks in a shell.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -196,8 +196,8 @@ describe.skipIf(native === undefined)('with CPython from NATIVE_PYTHON', () => {
     expect(parse(readFileSync(at('result'), 'utf8'))).toEqual(parse(expected));
   });
 
-  test('the commands of docs/python.md give the output that it shows', () => {
-    const page = readFileSync(join(packageRoot, 'docs/python.md'), 'utf8');
+  test('the commands of docs/guides/python.md give the output that it shows', () => {
+    const page = readFileSync(join(packageRoot, 'docs/guides/python.md'), 'utf8');
     expect(page).toContain(`pyodide@${pythonRelease.pyodide}`);
     put('guide/markdown.whl', readFileSync(at('markdown.whl')));
     const alias = `anwansi() { c=$1; shift; [ $c = verify ] || set -- --nodes 4 "$@"; "${process.execPath}" "${script}" $c "$@"; }`;

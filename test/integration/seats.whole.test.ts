@@ -1,7 +1,7 @@
 // Goal: a network of real processes changes its validators while running. A new validator joins and
 // votes, an original one leaves, a lost computer is replaced, and every acknowledged job settles.
 // Method: run four processes with ten-second epochs and submit jobs continuously. Run each command of
-// docs/reference/joining-and-leaving.md unchanged, then compare the nodes' stores.
+// docs/operating/joining-and-leaving.md unchanged, then compare the nodes' stores.
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
@@ -31,7 +31,7 @@ const commands = [
   ...[nodeEntrust, nodeJoin, nodeLeave, nodeOffer, nodeRekey],
 ];
 
-const page = readFileSync(join(packageRoot, 'docs/reference/joining-and-leaving.md'), 'utf8');
+const page = readFileSync(join(packageRoot, 'docs/operating/joining-and-leaving.md'), 'utf8');
 const lines = [...page.matchAll(/^```sh seats\n([\s\S]*?)^```$/gm)].flatMap(([, block]) =>
   block!.trim().split('\n'),
 );

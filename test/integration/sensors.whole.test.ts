@@ -1,6 +1,6 @@
 // Goal: a machine pays the writers of a cut exactly once and pays for no other list. A client
 // identifies a node that lies.
-// Method: run four nodes, one of which computes wrong results. Run docs/sensors.md in a shell, and put
+// Method: run four nodes, one of which computes wrong results. Run docs/extras/sensors.md in a shell, and put
 // a stub in front of a real API.
 import { execFile } from 'node:child_process';
 import { cpSync, readFileSync } from 'node:fs';
@@ -68,7 +68,7 @@ const built = (name: string) => readFileSync(join(place.directory, name, `${name
 test(
   'the commands on the page pay a sensor',
   async () => {
-    const page = readFileSync(join(packageRoot, 'docs/sensors.md'), 'utf8');
+    const page = readFileSync(join(packageRoot, 'docs/extras/sensors.md'), 'utf8');
     const blocks = [...page.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, text]) => text).join('');
     const command = `anwansi() { case "$1 $2" in
       machine*|data*|account*|'collection input') set -- "$@" --api ${clients[0]!.url};; esac

@@ -1,4 +1,4 @@
-// Goal: docs/tables.md works as written, and a killed apply takes effect only once when it is repeated.
+// Goal: docs/guides/tables.md works as written, and a killed apply takes effect only once when it is repeated.
 // Method: the command line in real processes, against a development network.
 import {
   cpSync,
@@ -18,7 +18,7 @@ import { wordsOf } from '../support/pages/commands.ts';
 import { until } from '../support/until.ts';
 
 const slow = { timeout: 300_000 };
-const page = readFileSync(join(packageRoot, 'docs/tables.md'), 'utf8');
+const page = readFileSync(join(packageRoot, 'docs/guides/tables.md'), 'utf8');
 const place = newPlace();
 const { directory } = place;
 const environment = { ANWANSI_DATA_DIR: join(directory, 'data') };
@@ -63,7 +63,7 @@ test('the commands of the first section print what their comments say', slow, ()
 );
 
 test('the commands for a shared table print what their comments say', slow, async () => {
-  await follow(readFileSync(join(packageRoot, 'docs/shared-tables.md'), 'utf8'), 9);
+  await follow(readFileSync(join(packageRoot, 'docs/guides/shared-tables.md'), 'utf8'), 9);
   const { out } = await table('audit joint --since 1');
   expect(out).toContain('row "acct-0002": {"branch":"east","cents":14500} -> {"cents":0}');
   const log = await table('log joint --limit 1 --json');

@@ -1,4 +1,4 @@
-// Goal: docs/programs.md is accurate. Its program compiles, is admitted and counts lines, and its
+// Goal: docs/reference/example-programs.md is accurate. Its program compiles, is admitted and counts lines, and its
 // commands, as parsed by the shell, give the results shown.
 // Method: compile the page's source with its options and compare with String.split, for text split
 // anywhere. Parse its command blocks with a real shell, and run their jobs in a local sandbox (the long
@@ -19,7 +19,7 @@ import { admitProgram } from '../../protocol/wasm/admit.ts';
 import { pageCommands, wordsOf } from '../support/pages/commands.ts';
 import { groundOf, resultOf } from '../support/programs/sandboxed-program.ts';
 
-const page = readFileSync(new URL('../../docs/programs.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../docs/reference/example-programs.md', import.meta.url), 'utf8');
 const source = /^```ts\n([\s\S]*?)^```$/m.exec(page)![1]!;
 const options = /^npx asc (.*)$/m.exec(page)![1]!.split(' ');
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-page-'));
@@ -96,7 +96,7 @@ test('the page has a row for each bundled program, and no other rows', () => {
   expect(rows.sort()).toEqual(Object.keys(programs).sort());
 });
 
-const commands = pageCommands('programs.md').map((command) => {
+const commands = pageCommands('reference/example-programs.md').map((command) => {
   const name = /anwansi -- run (\w+)/.exec(command.text)![1]!;
   return { name, command };
 });

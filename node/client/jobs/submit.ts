@@ -163,7 +163,7 @@ function refusingParameters(
     if (counted.kind !== 'failed' || counted.class !== 'bad-value') return counted;
     const params = option('params');
     const where = program.bundled
-      ? `docs/programs.md says what ${program.name} expects`
+      ? `docs/reference/example-programs.md says what ${program.name} expects`
       : `ask the author of ${program.name} what it expects`;
     throw new JobError({
       code: 'PARAMETERS_REFUSED',

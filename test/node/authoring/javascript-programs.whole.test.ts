@@ -255,7 +255,7 @@ test.each([
 
 test('the first program in the documentation gives the documented output', async () => {
   const root = new URL('../../../', import.meta.url);
-  const page = readFileSync(new URL('docs/programming.md', root), 'utf8');
+  const page = readFileSync(new URL('docs/start/first-program.md', root), 'utf8');
   const block = (start: string): string => page.split(`\n${start}\n`)[1]!.split('\n```\n')[0]!;
   const text = `${block('```js')}\n`;
   expect(text.trim().split('\n')).toHaveLength(13);

@@ -1,4 +1,4 @@
-// Goal: docs/fleets.md is accurate, and a name or folder that is already in use gets a helpful hint.
+// Goal: docs/operating/fleets.md is accurate, and a name or folder that is already in use gets a helpful hint.
 // Method: run the page's code blocks in order, with a real nats-server and four nodes on loopback.
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,7 +14,7 @@ import { runWords } from '../../support/cli/command-line.ts';
 import { lacksNats } from '../../support/fleet/nats.ts';
 import { startFleet } from '../../support/nodes/process-network.ts';
 
-const page = readFileSync(join(packageRoot, 'docs/fleets.md'), 'utf8');
+const page = readFileSync(join(packageRoot, 'docs/operating/fleets.md'), 'utf8');
 const blocks = [...page.matchAll(/^```(.+)\n([\s\S]*?)^```$/gm)].map(([, kind, text]) => ({
   kind: kind!,
   text: text!,
@@ -33,7 +33,7 @@ function namesUnder(heading: string): string[] {
 
 // Needs nats-server.
 test.skipIf(lacksNats)(
-  'the commands in docs/fleets.md work as documented',
+  'the commands in docs/operating/fleets.md work as documented',
   { timeout: 180_000 },
   async ({ onTestFinished }) => {
     const network = await startFleet(4, { started: [], parameters: { commitWindowMs: 120_000 } });

@@ -35,7 +35,7 @@ const profile = (name: string, id: string): string =>
 describe('[[stores]]', () => {
   test("from the operator's manual are accepted", async () => {
     const page = readFileSync(
-      new URL('../../../docs/reference/stores.md', import.meta.url),
+      new URL('../../../docs/operating/stores.md', import.meta.url),
       'utf8',
     );
     saved('lake.key', profile('default', 'ID'));

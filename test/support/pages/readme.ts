@@ -13,7 +13,7 @@ export const countedWords = /^\w+ \d of \d\nverified \{"be":2,"not":1,"or":1,"to
 
 /** The script on the simulator's documentation page, and its documented output. */
 export function simulatorPage(): { readonly code: string; readonly printed: string } {
-  const page = readFileSync(new URL('../../../docs/simulating.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../docs/extras/simulator.md', import.meta.url), 'utf8');
   const [, code, printed] = /^```js\n(.*?)^```\n.*?^```text\n(.*?)^```/ms.exec(page)!;
   return { code: code!, printed: printed! };
 }
