@@ -199,7 +199,7 @@ test('every struct that another implementation must read has a table', () => {
     'receipt',
     'state proof',
     'ready',
-    ...['table', 'table page', 'transition', 'table proof'],
+    ...['table', 'table page', 'transition', 'table proof', 'table history'],
     ...Object.keys({ ...within, ...added }),
   ];
   expect(tables.map(({ type }) => type).sort()).toEqual(named.sort());
