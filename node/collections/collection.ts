@@ -49,7 +49,7 @@ export function checkPublicKey(text: string): void {
   if (!isPublicKey(text))
     throw new CollectionError(
       'COLLECTION_ENTRY_INVALID',
-      'a public key is 64 hexadecimal digits in lower case',
+      'a public key must be 64 lowercase hexadecimal digits',
     );
 }
 
@@ -109,7 +109,7 @@ export function collectionOn<I, V>(
       if (charter?.terms.revoked.includes(publicKey))
         throw new CollectionError(
           'COLLECTION_NOT_WRITER',
-          'a key is revoked for good: grant a new one',
+          'revoking a key is permanent: grant a new one',
         );
       await replicator.write(keepDraft(grantKey(publicKey), 'true'));
     },
@@ -134,6 +134,6 @@ export function ownKey(key: string): string {
   if (typeof key === 'string' && key.isWellFormed() && !isPermanent(key)) return key;
   throw new CollectionError(
     'COLLECTION_ENTRY_INVALID',
-    'a key is well-formed text that does not begin with $',
+    'a key must be a well-formed string that does not begin with $',
   );
 }

@@ -121,7 +121,7 @@ export function readBase({
       throw tooMuchToRead();
     const base = tryDecode(baseCodec, (yield* view.read(id, 'b')) ?? new Uint8Array());
     if (base?.cut !== cut || base.batches.length !== cut)
-      throw invalid(cut, 'was forgotten, and what stays of it is malformed');
+      throw invalid(cut, 'was forgotten, and its remaining record is malformed');
     return { id, batches: [...base.batches] };
   });
 }
@@ -230,6 +230,6 @@ export async function makeCut(
   }
   throw new CollectionError(
     'COLLECTION_BLOB_MISSING',
-    'the last cut has not wholly arrived from the peer that made it',
+    'the last cut has not fully arrived from the peer that made it',
   );
 }

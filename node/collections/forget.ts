@@ -164,7 +164,7 @@ export async function planForgetting(
     if (terms.base !== baseId || hasNext)
       throw new CollectionError(
         'COLLECTION_BUSY',
-        'a cut has just been made, or has not wholly arrived',
+        'a cut has just been made, or has not fully arrived',
       );
     const history = cuts.slice(0, wanted).flatMap(({ entries }) => entries);
     const later = cuts.slice(wanted).flatMap(({ entries }) => entries);

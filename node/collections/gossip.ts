@@ -31,7 +31,10 @@ export function gossip(
   { roundMs = 1_000, random = Math.random }: GossipOptions = {},
 ): PeerConnection {
   if (!(roundMs >= 1 && roundMs <= 86_400_000))
-    throw new CollectionError('COLLECTION_DEFINITION', 'a round of gossip takes 1 ms to a day');
+    throw new CollectionError(
+      'COLLECTION_DEFINITION',
+      'the gossip interval must be between 1 ms and one day',
+    );
   const open = new Map<Dialer, { readonly end: AbortController; readonly ended: Promise<void> }>();
   const { promise: closed, resolve } = Promise.withResolvers<void>();
   const round = (): void => {

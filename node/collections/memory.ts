@@ -11,7 +11,7 @@ const heapBytesOfWrite = ({ key, bytes = 0 }: EntryDraft): number =>
 export const tooMuchToRead = (): CollectionError =>
   new CollectionError(
     'COLLECTION_FULL',
-    "reading all entries would exceed the peer's cap on memory",
+    "reading all entries would exceed the peer's memory limit",
   );
 
 export class MemoryCap {
@@ -24,7 +24,10 @@ export class MemoryCap {
 
   constructor(bytesMax: number = Infinity) {
     if (!(bytesMax >= peerMemoryBytesMin))
-      throw new CollectionError('COLLECTION_DEFINITION', 'memoryMax is at least 32 MiB, in bytes');
+      throw new CollectionError(
+        'COLLECTION_DEFINITION',
+        'memoryMax must be at least 32 MiB, in bytes',
+      );
     this.#bytesMax = bytesMax;
     this.unsentBytesMax = bytesMax / 8;
     this.encodedBytesMax = bytesMax / 32;
@@ -39,10 +42,7 @@ export class MemoryCap {
   /** @throws CollectionError COLLECTION_BUSY */
   beginWrite(draft: EntryDraft): void {
     if (this.#waitingBytes > this.#bytesMax / 8)
-      throw new CollectionError(
-        'COLLECTION_BUSY',
-        "more writes wait than the peer's cap on memory allows",
-      );
+      throw new CollectionError('COLLECTION_BUSY', "pending writes exceed the peer's memory limit");
     this.#waitingBytes += heapBytesOfWrite(draft);
   }
 

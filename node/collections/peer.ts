@@ -231,7 +231,7 @@ function storedOnly(host: ReplicatorHost): ReplicatorHost {
         if (head !== null) return work(records, scope);
         throw new CollectionError(
           'COLLECTION_DEFINITION',
-          'a salt does not begin with U+FEFF, the byte order mark',
+          'a salt must not begin with U+FEFF, the byte order mark',
         );
       }),
   };
@@ -266,6 +266,9 @@ function defined(
       'the order is a public key, or machine:NETWORK:ADDRESS',
     );
   if (typeof salt !== 'string' || salt.length > 64 || !salt.isWellFormed())
-    throw new CollectionError('COLLECTION_DEFINITION', 'a salt is text of at most 64 characters');
+    throw new CollectionError(
+      'COLLECTION_DEFINITION',
+      'a salt must be a string of at most 64 characters',
+    );
   return { name, algebra, writers: writers && [...new Set(writers)].sort(), order, salt };
 }

@@ -174,8 +174,8 @@ export function createRedial(
 
 /** The default reason. */
 export const lostReason = 'the connection was lost';
-const silentReason = 'it answers, and has not said who it is';
-const shutOutReason = 'it sent false messages, and is shut out for a while';
+const silentReason = 'it responds, but has not identified itself';
+const shutOutReason = 'it sent invalid messages and is temporarily banned';
 
 function unknown(
   address: string,

@@ -25,7 +25,7 @@ const messages = {
     'ask for less at once',
   NETWORK_MESSAGE_TOO_LARGE: (detail: { topic: string; bytes: number; bytesMax: number }) =>
     `a message of ${detail.bytes} bytes on ${detail.topic} was not sent: at most ` +
-    `${detail.bytesMax} are allowed, larger things travel by stream`,
+    `${detail.bytesMax} are allowed; use a stream for larger data`,
   NETWORK_JUDGE_FAILED: (detail: { topic: string }) =>
     `the judge of ${detail.topic} threw: a bug of ours; the message was ignored`,
   NETWORK_BLOB_TOO_LONG: (detail: { cid: string; bytes: number; bytesMax: number }) =>

@@ -79,7 +79,7 @@ export function keysOf(values: KeyValues, origin: string): StoreKeys | null {
   if (!accessKeyId || !secretAccessKey)
     throw new StoreError('OBJECT_CREDENTIALS', origin, 'an access key id needs its secret key');
   if (!/^[!-~]+$/.test(accessKeyId + (sessionToken ?? '')))
-    throw new StoreError('OBJECT_CREDENTIALS', origin, 'a key has characters that no key has');
+    throw new StoreError('OBJECT_CREDENTIALS', origin, 'a key contains invalid characters');
   return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
 }
 

@@ -45,7 +45,7 @@ export async function listKeys(
     token = page.NextContinuationToken;
     if (!(page.IsTruncated ?? token)) break;
     if (!token || tokens.has(token) || tokens.size >= pageCountMax)
-      throw malformed('its listing is cut short, and the store does not go on with it');
+      throw malformed('its listing is truncated, and the store does not return the rest');
     tokens.add(token);
   }
   return [...entries.values()]
@@ -78,7 +78,7 @@ export async function listPage(
         entry.Key = decodeURIComponent(entry.Key.replaceAll('+', ' '));
     return { ...page, Contents: page.Contents.filter(({ Key }) => Key.startsWith(prefix)) };
   } catch (cause) {
-    const reason = `${new URL(address).host} sent no listing of S3: is the endpoint right?`;
+    const reason = `${new URL(address).host} did not send an S3 listing: is the endpoint right?`;
     throw new StoreError('OBJECT_ANSWER', bucket.url, reason, cause);
   }
 }

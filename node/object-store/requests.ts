@@ -202,9 +202,9 @@ function requestedPauseMs({ headers }: IncomingMessage): number {
 }
 
 function denial(code: string, isSigned: boolean): string {
-  if (!isSigned) return 'the store wants credentials, and none were given';
+  if (!isSigned) return 'the store requires credentials, and none were given';
   if (/Expired|TokenRefresh/.test(code)) return 'the credentials have expired: renew them';
-  if (code === 'RequestTimeTooSkewed') return 'the clock of this machine is wrong';
+  if (code === 'RequestTimeTooSkewed') return 'the clock of this computer is wrong';
   return 'the store refuses these credentials';
 }
 
@@ -288,7 +288,7 @@ export async function* readRange(
       if (objectBytes !== null && objectBytes < end)
         throw new StoreError('OBJECT_CHANGED', url, 'it is shorter than it was');
       if (from > at || at - from > skippedMax)
-        throw new StoreError('OBJECT_ANSWER', url, 'the store does not send ranges of objects');
+        throw new StoreError('OBJECT_ANSWER', url, 'the store does not support range requests');
       for await (const chunk of response as AsyncIterable<Buffer>) {
         const piece = chunk.subarray(Math.max(0, at - from), Math.max(0, end - from));
         from += chunk.length;

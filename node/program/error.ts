@@ -146,7 +146,7 @@ function describe(detail: ClientErrorDetail): string {
       return detail.sentence;
     case 'RESULT_TOO_LARGE':
       return (
-        `by the items that were tried, the output will have about ${Math.ceil(detail.bytes / 2 ** 20)} MiB, ` +
+        `based on a sample of items, the output will have about ${Math.ceil(detail.bytes / 2 ** 20)} MiB, ` +
         `and a result may have ${detail.bytesMax / 2 ** 20} MiB; ` +
         `${detail.reason === undefined ? '' : `${detail.reason}; `}nothing was submitted or paid`
       );
@@ -169,7 +169,7 @@ function describe(detail: ClientErrorDetail): string {
     case 'NETWORK_NO_QUORUM':
       return `no progress: the network is waiting for ${awaitedQuorum(detail.heard, detail.needed, detail.missing)}`;
     case 'OBJECT_UNAVAILABLE':
-      return `job ${detail.job} has no result, because seats could not read its input: ${detail.reason}`;
+      return `job ${detail.job} has no result, because validators could not read its input: ${detail.reason}`;
     case 'NODE_FAILED':
       return `the node failed: ${detail.reason}`;
     default:

@@ -93,7 +93,7 @@ function describe(detail: StorageErrorDetail, causeText: string): string {
       return 'the store is closed: a part of the node outlived its store';
     case 'BLOB_CORRUPT':
       return (
-        `blob ${detail.cid} on disk was not what its name says and is removed; it will be ` +
+        `blob ${detail.cid} on disk did not match its hash and was removed; it will be ` +
         'fetched again when it is needed. If this repeats, check the disk'
       );
     case 'BLOB_MISMATCH':

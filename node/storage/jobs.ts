@@ -144,7 +144,7 @@ export async function readJobs(
 ): Promise<JobPage> {
   const to = cursor === null ? null : unhex(cursor);
   if (cursor !== null && to?.length !== placeKeyBytes)
-    throw new RangeError('expected a cursor that an earlier page gave');
+    throw new RangeError('expected a cursor from an earlier page');
   const count = Math.min(Math.max(1, limit), pageCountMax);
   const page = await store.range('ordered', {
     reverse: true,

@@ -271,7 +271,7 @@ export class TableReader {
       }
     mark('X111');
     const encoding = this.#firstRow.includes('\ufffd')
-      ? ', some of whose letters are not UTF-8: save the file so'
+      ? ', some of whose letters are not UTF-8: save the file as UTF-8'
       : '';
     const reason = `no column has this name; the table begins with: ${this.#firstRow}${encoding}`;
     throw new InputError({ code: 'INPUT_COLUMN', column: name, reason });

@@ -148,7 +148,7 @@ export function programForm(program: Uint8Array): InputForm {
   const form = second === undefined ? parseForm(text) : null;
   if (form !== null) return form;
   mark('X101');
-  const reason = `the custom section ${formSection} names no form of input that is known here`;
+  const reason = `the custom section ${formSection} names an unknown input form`;
   throw new ProgramError('PROGRAM_MANIFEST', section.start, reason);
 }
 

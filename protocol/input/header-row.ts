@@ -209,7 +209,7 @@ export function titledColumn({ rows, header, dataFrom }: TableLayout, name: stri
   if (column !== undefined && second === undefined) return column;
   const firstRow = shownCells(rows[header ?? 0] ?? []);
   const encoding = firstRow.includes('\ufffd')
-    ? ', some of whose letters are not UTF-8: save the file so'
+    ? ', some of whose letters are not UTF-8: save the file as UTF-8'
     : '';
   const reason =
     column === undefined

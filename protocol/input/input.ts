@@ -261,13 +261,13 @@ export class InputReader {
       const { digits, finer } = this.#taken(this.#form, tally);
       if (finer > 0)
         notes.push(
-          `${prefix}${several(finer, 'number has', 'numbers have')} more than ${digits} digits behind the point`,
+          `${prefix}${several(finer, 'number has', 'numbers have')} more than ${digits} decimal places`,
         );
     }
     if (tally.doubtful !== null && tally.digits.length > 0)
       notes.push(
         `${prefix}line ${tally.doubtful.line} has ${tally.doubtful.text}, which is read as a number ` +
-          'below 1000 with three decimals: write whole numbers without groups of three',
+          'below 1000 with three decimals: write whole numbers without thousands separators',
       );
     const [currency, otherCurrency] = this.#table!.mixedCurrencies();
     if (currency && otherCurrency)
@@ -303,7 +303,7 @@ export class InputReader {
       );
     if (this.#table!.isMisdivided())
       notes.unshift(
-        'the quotes in the table suggest another separator than the one that was taken: name it in ' +
+        'the quotes in the table suggest a different separator from the one detected: name it in ' +
           'a first line, such as sep=,',
       );
     return notes;
@@ -339,7 +339,7 @@ export class InputReader {
     const { digits, fitting } = this.#taken(this.#form, tally);
     if (fitting > 0) return;
     const reason =
-      `all its numbers have more than ${digits} digits behind the point: ` +
+      `all its numbers have more than ${digits} decimal places: ` +
       `give more in "${this.#form.digits}"`;
     throw new InputError({ code: 'INPUT_COLUMN', column, reason });
   }

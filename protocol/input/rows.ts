@@ -46,7 +46,7 @@ export function rowHeader(layout: TableLayout, declared: DeclaredColumns): RowHe
     return name;
   });
   const numbers = [...named].flatMap(([at, name]) => (declared[name] === 'number' ? [at] : []));
-  const twice = `some columns have the title of another, and are called: ${shownCells(renamed)}`;
+  const twice = `columns with duplicate names were renamed to: ${shownCells(renamed)}`;
   // A program that declares its columns has already specified which ones are numbers.
   const unread = named.size === 0 ? writtenNumbers(layout, unique) : [];
   const notes = [...(renamed.length > 0 ? [twice] : []), ...unread];

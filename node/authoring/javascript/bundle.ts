@@ -175,7 +175,7 @@ function messageText({ text, location }: Message, folder: string): string {
   const [, missing = ''] = /^Could not resolve "(.*)"/.exec(text) ?? [];
   const isInstallable = /^[@\w]/.test(missing);
   const explanation = text.startsWith('Top-level await')
-    ? 'a program cannot wait, so leave await out'
+    ? 'programs are synchronous: remove await'
     : isBuiltin(missing)
       ? `there is no ${missing}: a program has no files, no network and no clock`
       : `${text}${isInstallable ? `: run npm install ${packageOf(missing)} in the folder of the program` : ''}`;

@@ -15,7 +15,7 @@ const hostNames = [
 /** Methods that behave differently than in Node, and how. */
 const methodWarnings: Readonly<Record<string, string>> = {
   localeCompare: 'compares by code point, so that "Z" comes before "a"',
-  toLocaleString: 'knows no locales: numbers get no groups of digits',
+  toLocaleString: 'ignores locales: numbers get no thousands separators',
   fromAsync: 'is missing from Array, since a program cannot wait',
   rawJSON: 'is missing from JSON',
 };

@@ -121,7 +121,7 @@ export function startUpload(source: BlobSource, url: string, idleMs: number): Up
         timer?.clear();
         try {
           // JavaScript runtimes keep pulling the body for a while after they have stopped sending.
-          if (over) throw new Error('nobody waits for this upload');
+          if (over) throw new Error('the upload was canceled');
           const { done, value } = await blocks.next();
           if (done === true) {
             cid = finishBlob(draft).cid;

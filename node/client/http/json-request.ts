@@ -143,7 +143,7 @@ export function refuseStrangers(value: unknown, url: string): void {
       url,
       protocol: plainText(protocol, 40),
     });
-  const reason = 'its status names no protocol of ours';
+  const reason = 'its status does not name an Anwansi protocol';
   throw new ClientError({ code: 'CLIENT_NOT_ANWANSI', url, reason });
 }
 

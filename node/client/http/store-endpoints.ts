@@ -51,8 +51,7 @@ export function storeEndpoints(transport: Transport): StoreEndpoints {
       for (const urls of piecesOf([...new Set(all)])) {
         const body = utf8(JSON.stringify({ submitter: hex(submitter), urls }));
         const value = await unlessOld(() => call(transport, routes.checkStores, { body }, asking));
-        if (value === null)
-          return 'the node is of an earlier release, which reads no object stores';
+        if (value === null) return 'the node runs an older release that cannot read object stores';
         const { refusal } = value;
         if (refusal !== null) return plainText(refusal, 800);
       }

@@ -143,9 +143,9 @@ function baseOf(url: string): string {
   if (!URL.canParse(url)) refuse('it is not a URL');
   const parsed = new URL(url);
   if (parsed.protocol !== 'http:' && parsed.protocol !== 'https:')
-    refuse('it begins with neither http: nor https:');
+    refuse('it must start with http: or https:');
   if (parsed.username !== '' || parsed.password !== '')
-    refuse('it holds a password, which belongs into a token file');
+    refuse('it contains a password: put that in a token file instead');
   if (parsed.search !== '' || parsed.hash !== '') refuse('it has a query');
   return `${parsed.origin}${parsed.pathname.replace(/\/+$/, '')}`;
 }
@@ -245,7 +245,7 @@ async function* chunksOf(
   let elapsedMs = 0;
   try {
     for (;;) {
-      const timer = late(idleMs, 'nothing more of the answer came');
+      const timer = late(idleMs, 'the response stalled');
       const next = reader === undefined ? null : abortable(reader.read(), control.signal);
       const read = await next?.finally(timer.clear);
       if (read === undefined) timer.clear();
@@ -258,7 +258,7 @@ async function* chunksOf(
           code: 'CLIENT_TIMEOUT',
           url: base,
           ms: Math.round(elapsedMs),
-          what: `the answer drips, ${received} bytes so far`,
+          what: `the response is too slow, ${received} bytes so far`,
         });
       yield read.value;
     }

@@ -214,7 +214,7 @@ export async function remoteGateway(
       });
       if (!sameBytes(unhex(entry.key) ?? key, key) || entry.value === null) return null;
       const record = tryDecode(recordCodec, unhex(entry.value)!);
-      if (record === null) throw malformed(client, 'what it keeps of the job cannot be decoded');
+      if (record === null) throw malformed(client, 'its record of the job cannot be decoded');
       return record;
     },
     receipt: (job, signal) =>

@@ -28,7 +28,7 @@ export function refusePrefix(
   { option }: Pick<EngineContext, 'option'>,
 ): void {
   if (!isPrefix(out)) return;
-  const message = `${option('out')} ${out}: only files go to a store`;
+  const message = `${option('out')} ${out}: only output files can be written to an object store`;
   throw invalidOptions(message, 'Name a file for this result.');
 }
 

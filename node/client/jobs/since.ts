@@ -57,7 +57,7 @@ export async function checkSince(
     throw invalidOptions(`${since}: the largest table is not a data set`, without);
   if (tier !== 'none' && lossExponent + segmentLossDigits > lossExponentMax)
     throw invalidOptions(
-      `${since}: each job takes a hundredth of the loss, so it must be 1e-${lossExponentMax - segmentLossDigits} or more`,
+      `${since}: each job takes a hundredth of the error probability, so it must be 1e-${lossExponentMax - segmentLossDigits} or more`,
       `Choose a larger ${option('loss')}.`,
     );
   await segmentsIn(earlier, program.bytes, host);
@@ -226,7 +226,7 @@ async function usableSegments(
   if (weak > 0)
     emit({
       kind: 'warning',
-      text: `${weak} receipts of ${file} are less sure than is asked now: their items are run again`,
+      text: `${weak} receipts of ${file} have a higher error probability than requested: their items are run again`,
     });
   return usable;
 }

@@ -151,7 +151,7 @@ export async function applyBatch(
   });
   const proved = await followBatch(session, ticket, onProgress);
   if (proved === null)
-    throw new TableError('TRANSACTION_NOT_INCLUDED_IN_TIME', 'the batch was not taken in time');
+    throw new TableError('TRANSACTION_NOT_INCLUDED_IN_TIME', 'the batch was not accepted in time');
   return resultOf(session, table, proved, batch, price);
 }
 
@@ -176,8 +176,8 @@ export function checkedRequest(
     (fuel < 1n || fuel > messageFuelMax) && `the fuel of a message is 1 to ${messageFuelMax}`,
     !(Number.isInteger(rounds) && rounds >= 1 && rounds <= roundCountMax) &&
       `a transition has 1 to ${roundCountMax} rounds`,
-    budget < 0n && 'a budget is not negative',
-    !(Number.isSafeInteger(expected) && expected >= 0) && 'a version is a whole number',
+    budget < 0n && 'the budget must not be negative',
+    !(Number.isSafeInteger(expected) && expected >= 0) && 'the version must be a whole number',
   ].find(Boolean);
   if (flaw) throw new TableError('TABLE_MALFORMED', flaw);
   return each;
@@ -239,7 +239,7 @@ async function termsOf(
   if (free < minBudget)
     throw new TableError(
       'TRANSACTION_TOKENS',
-      `account ${held.key} has ${held.tokens} tokens and needs ${minBudget + fees}, of which what is not used comes back`,
+      `account ${held.key} has ${held.tokens} tokens and needs ${minBudget + fees}; unused tokens are refunded`,
     );
   // Leave half of the spare tokens for the account's other work.
   const ample = lesser(budgetFor(terms, withReserve(forecast, rounds)), (minBudget + free) / 2n);

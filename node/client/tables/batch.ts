@@ -115,7 +115,7 @@ export async function* batchesOf(
 export function tooManyMessages(line: number): TableError {
   return new TableError(
     'TABLE_TOO_LARGE',
-    `a batch has at most ${lineCountMax} messages, and line ${line} is the first beyond them`,
+    `a batch has at most ${lineCountMax} messages, and line ${line} exceeds that limit`,
     { line },
   );
 }
@@ -129,7 +129,7 @@ export async function oneBatch(entries: Streamed<TableMessage | TableRow>) {
     const line = batch.lineOf(fitting.reduce((sum, byte) => sum + Number(byte === 0x0a), 1));
     throw new TableError(
       'TABLE_TOO_LARGE',
-      `a batch has at most ${roundBytesMax} bytes, and line ${line} is the first beyond them`,
+      `a batch has at most ${roundBytesMax} bytes, and line ${line} exceeds that limit`,
       { line },
     );
   }

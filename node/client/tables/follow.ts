@@ -123,7 +123,7 @@ async function provedFate(
   if ([...(store.queue(table).get() ?? []), store.run(table).get()].some(isOwn)) return 'open';
   const end = store.head(table).get()?.transitions ?? 0;
   if (end - since > transitionCountMax)
-    throw new TableError('TABLE_FATE_UNKNOWN', 'the records of its time are forgotten');
+    throw new TableError('TABLE_FATE_UNKNOWN', 'the records from that time are no longer kept');
   for (let number = since; number < end; number++) {
     const proved = await provedRecord(session, table, number);
     if (isOwn(proved.record)) return proved;

@@ -59,7 +59,7 @@ export function keyIn(file: InputFile, object: Fields, field: string, line: numb
   const key = Object.hasOwn(object, field) ? object[field] : undefined;
   if (typeof key === 'string' || Number.isSafeInteger(key)) return `${key}`;
   if (key === undefined) refuse(file, line, `has no field ${quoted(field)} for its key`);
-  return refuse(file, line, 'has a key that is neither a text nor a whole number below 2^53');
+  return refuse(file, line, 'has a key that is neither a string nor a whole number below 2^53');
 }
 
 /** Reads objects that have a `key` and either a `message` or, as in an export, a `value`. */

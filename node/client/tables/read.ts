@@ -73,7 +73,8 @@ export async function provedRefusals(
 ): Promise<readonly TableRefusal[]> {
   if (refusals === null) return [];
   const bytes = await ask.refusals(table, number);
-  if (!sameBytes(blobCid(bytes), refusals)) throw wrongAnswer('other refusals than the record has');
+  if (!sameBytes(blobCid(bytes), refusals))
+    throw wrongAnswer('refusals that do not match the record');
   return refusalsIn(bytes, lineOf);
 }
 
@@ -103,7 +104,7 @@ export async function openVersion(
   { version, root }: Pick<TableHead, 'version' | 'root'>,
 ): Promise<TableVersion> {
   const list = await ask.list(table, version);
-  if (verifyListBlob(root, list) === null) throw wrongAnswer('a list that is not that of the root');
+  if (verifyListBlob(root, list) === null) throw wrongAnswer('a list that does not match the root');
   const pages = pagesOfList(root, list);
   const page = async (index: number): Promise<Uint8Array> => {
     const { cid, rows } = pages[index]!;

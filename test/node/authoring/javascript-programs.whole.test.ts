@@ -244,7 +244,7 @@ test.each([
   [`\nimport 'node:net';\n${both}`, 'program.js:2: there is no node:net'],
   [`import _ from '@a/b/c';\n${both}`, 'run npm install @a/b in the folder of the program'],
   [`import _ from './other';\n${both}`, 'program.js:1: Could not resolve "./other"'],
-  [`\n\nconst a = await 1;\n${both}`, 'program.js:3: a program cannot wait'],
+  [`\n\nconst a = await 1;\n${both}`, 'program.js:3: programs are synchronous'],
   [`\n\nconst a = ;\n${both}`, 'program.js:3: Unexpected ";"'],
   [`\n\nnull.part;\n${both}`, "cannot read property 'part' of null, in program.js:3"],
 ])('%j fails to build', async (text, message) => {

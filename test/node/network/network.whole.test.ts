@@ -91,7 +91,7 @@ describe('gossip against hostile peers', () => {
     const [address] = junk.getMultiaddrs();
     for (const given of [`${address}`, `${address}`.replace(/\/p2p\/.*/, '')]) {
       await a.dial(given);
-      const reason = 'it sent false messages, and is shut out for a while';
+      const reason = 'it sent invalid messages and is temporarily banned';
       expect(a.unreachable().find((one) => one.address === given)).toMatchObject({ reason });
     }
     a.publish('votes', good);

@@ -74,7 +74,7 @@ describe.skipIf(lacksS3).each([true, false])('a server whose hasEtags is %s', (h
     const wrong = { ...s3.environment, AWS_SECRET_ACCESS_KEY: 'another' };
     const cases = [
       [wrong, /refuses these credentials/],
-      [{ AWS_ENDPOINT_URL: s3.endpoint }, /wants credentials/],
+      [{ AWS_ENDPOINT_URL: s3.endpoint }, /requires credentials/],
     ] as const;
     for (const [environment, message] of cases)
       await expect((await openStore(url, { environment })).list(url, signal)).rejects.toThrow(

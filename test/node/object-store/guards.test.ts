@@ -197,7 +197,7 @@ describe('a store', () => {
   test.each<[string, Misbehaviour, RegExp]>([
     ['stays busy', refuses(503, 'SlowDown'), /UNREACHABLE .* in 3 attempts: .*503, SlowDown/],
     ['has no such key', refuses(404, 'NoSuchKey'), /MISSING .*no such object/],
-    ['wants keys', refuses(403, 'AccessDenied'), /DENIED .*wants credentials/],
+    ['wants keys', refuses(403, 'AccessDenied'), /DENIED .*requires credentials/],
     ['sends other bytes', (_, response) => response.end('SECOND\n'), /CHANGED .*7 bytes from 6/],
     ['has a shorter object', (_, response) => response.end('first\nse'), /CHANGED .*shorter/],
     [
@@ -205,7 +205,11 @@ describe('a store', () => {
       refuses(301, 'X', { 'x-amz-bucket-region': 'eu-west-1' }),
       /eu-west-1/,
     ],
-    ['sends another range', refuses(206, 'X', { 'content-range': 'bytes 7-9/19' }), /send ranges/],
+    [
+      'sends another range',
+      refuses(206, 'X', { 'content-range': 'bytes 7-9/19' }),
+      /support range requests/,
+    ],
   ])('that %s causes an error that names the object', async (_, misbehave, cause) => {
     mock.misbehave = misbehave;
     const said = await seen([second]);
@@ -221,7 +225,9 @@ describe('a store', () => {
 
   test('that ignores ranges is not read up to a distant offset', async () => {
     mock.misbehave = endless;
-    expect(await seen([stored('x', { start: 2 ** 30 })])).toMatch(/does not send ranges/);
+    expect(await seen([stored('x', { start: 2 ** 30 })])).toMatch(
+      /does not support range requests/,
+    );
   });
 
   test.each<[string, Misbehaviour]>([

@@ -158,11 +158,11 @@ describe('the client', () => {
   });
 
   test.each([
-    ['<html>Sign in</html>', /no listing of S3/],
-    ['<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>', /cut short/],
+    ['<html>Sign in</html>', /did not send an S3 listing/],
+    ['<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>', /truncated/],
     [
       '<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>a</NextContinuationToken></ListBucketResult>',
-      /cut short/,
+      /truncated/,
     ],
   ])('rejects %j as a listing', async (text, message) => {
     mock.misbehave = (_, response) => response.end(text);

@@ -87,7 +87,9 @@ test('a listing that breaks off anywhere is never taken as complete', async () =
   const whole = `<ListBucketResult>${entry('a+%41')}${entry('b')}</ListBucketResult>`;
   for (let end = 0; end < whole.length; end++) {
     mock.misbehave = (_, response) => response.end(whole.slice(0, end));
-    await expect(store.list('s3://lake/', signal)).rejects.toThrow(/broke off|no listing/);
+    await expect(store.list('s3://lake/', signal)).rejects.toThrow(
+      /broke off|did not send an S3 listing/,
+    );
   }
   const answers = [whole.slice(0, 70), whole];
   mock.misbehave = (_, response) => response.end(answers.shift());

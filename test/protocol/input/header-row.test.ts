@@ -233,7 +233,7 @@ describe('rows', () => {
     (text) => {
       const section = [13, ...utf8(`anwansi.input${text}`)];
       const packed = Uint8Array.of(...bare, 0, section.length, ...section);
-      expect(() => programForm(packed)).toThrow('names no form');
+      expect(() => programForm(packed)).toThrow('names an unknown input form');
     },
   );
 });

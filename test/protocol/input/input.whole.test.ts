@@ -212,7 +212,7 @@ describe('a table', () => {
           );
           const clean = all.map((row) => `${row.map(escaped).join('\t')}\n`).join('');
           const { items, notes } = read({ kind: 'table' }, file, '', ends);
-          if (!notes.some((note) => note.includes('another separator')))
+          if (!notes.some((note) => note.includes('a different separator')))
             expect(items.join('')).toBe(clean);
           else expect(items.join('')).not.toBe(clean);
           const lines = text.split('\n').length - 1;
@@ -223,11 +223,11 @@ describe('a table', () => {
     );
   });
 
-  test('whose quoted cells suggest another separator keeps its items, with a warning', () => {
+  test('whose quoted cells suggest a different separator keeps its items, with a warning', () => {
     const text = 'title,title,title,title\nnorth,"ta\tb","two\nlines","ta\tb"\n';
     expect(read({ kind: 'table' }, utf8(text))).toMatchObject({
       items: ['title,title,title,title\nnorth,"ta\tb","two\nlines","ta\tb"\n'],
-      notes: [expect.stringContaining('another separator')],
+      notes: [expect.stringContaining('a different separator')],
     });
     expect(readText('table', `sep=,\n${text}`)).toContain('north\tta\\tb\ttwo\\nlines\t');
   });
@@ -373,7 +373,7 @@ describe('a column', () => {
   test('reports the cells that it skips', () => {
     const { notes } = readColumn('t\n1.25\nn/a\n2\n1.5\n-\n', '{"column":"t","digits":1}');
     expect(notes).toEqual([
-      'column 1: 1 number has more than 1 digits behind the point',
+      'column 1: 1 number has more than 1 decimal places',
       'column 1: 2 cells hold no number, the first in line 3: "n/a"',
     ]);
   });

@@ -161,7 +161,7 @@ describe('a gateway over HTTP', () => {
       expect(Math.floor(sent / 10_000)).toBe(isOld ? 60 : 1);
       expect(await nodes[0]!.blobs.has(cids[1]!)).toBe(true);
       const refusal = await counted.storeRefusal(['s3://lake/a'], new Uint8Array(32), signal);
-      expect(refusal).toMatch(isOld ? /earlier release/ : /no \[\[stores/);
+      expect(refusal).toMatch(isOld ? /older release/ : /no \[\[stores/);
     },
   );
 
