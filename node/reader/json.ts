@@ -151,5 +151,5 @@ export async function* jsonObjects(
     yield objects;
   }
   if (depth > 0) refuse(firstLine, 'begins an object that never ends: the file is cut off');
-  if (isInList) refuse(line, 'ends the file within its array: it is cut off');
+  if (isInList) refuse(line, 'ends the file inside an array: the file is cut off');
 }

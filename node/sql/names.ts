@@ -585,7 +585,7 @@ function resolveColumn(names: Resolver, node: Id | QualifiedExpr, from: NameScop
   }
   if (isTruth) return { name, origins: [] };
   if (qualifier !== null && searched.length === 0) throw unknownTable(from, qualifier, node.span);
-  const hint = names.text[node.span.offset] === '"' ? '; a text is written in single quotes' : '';
+  const hint = names.text[node.span.offset] === '"' ? '; write a string in single quotes' : '';
   throw unknownColumn(searched, written, node.span, hint);
 }
 

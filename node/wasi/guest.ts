@@ -30,10 +30,10 @@ export function openGuest(bytes: Uint8Array): Guest {
   const foreign = module.imports.find((one) => one.module !== wasiModule || !one.isFunction);
   if (foreign !== undefined)
     throw notWasi(
-      `it imports ${shownName(foreign.module)}.${shownName(foreign.name)}, which is not of WASI preview 1`,
+      `it imports ${shownName(foreign.module)}.${shownName(foreign.name)}, which is not part of WASI preview 1`,
     );
   const entry = module.exported.get('_start');
-  if (entry === undefined) throw notWasi('it exports no function _start, as a library does not');
+  if (entry === undefined) throw notWasi('it exports no function _start, so it may be a library');
   const [memory] = sectionOf(module, 5).list(readLimits);
   return { ...module, pages: memory?.min ?? 0, entry };
 }

@@ -55,7 +55,7 @@ export function parseInvitation(text: string): Invitation {
     const invitation = { address: unhex(address)!, use, seed, pin };
     if (formatInvitation(invitation) === text) return invitation;
   }
-  throw new MachineError('INVITATION_MALFORMED', 'the invitation is mistyped or not whole');
+  throw new MachineError('INVITATION_MALFORMED', 'the invitation is mistyped or incomplete');
 }
 
 /**

@@ -134,7 +134,8 @@ export function readCall(scope: DialectScope, read: ExpressionReader): SqlFragme
     if (cursor.sees('ignore', 'nulls')) cursor.unsupported(constructAdvice.ignoreNulls);
     return cursor.take('respect', 'nulls') && '';
   };
-  if (cursor.sees(':=|=>')) cursor.unsupported('arguments have no names; give them in their order');
+  if (cursor.sees(':=|=>'))
+    cursor.unsupported('named arguments are not supported; pass them by position');
   let call: FragmentPart = [
     head,
     isRow ? [' (', args, ')'] : args,

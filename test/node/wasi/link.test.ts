@@ -206,7 +206,7 @@ test.each([
   ['it is not WebAssembly', utf8('#!/bin/sh')],
   ['it is a component', Uint8Array.of(0, 0x61, 0x73, 0x6d, 13, 0, 1, 0)],
   ['exports no function _start', guestOf([], [{ body: [] }])],
-  ['imports env.f, which is not of WASI', guestOf([{ name: 'f', from: 'env' }], [start()])],
+  ['imports env.f, which is not part of WASI', guestOf([{ name: 'f', from: 'env' }], [start()])],
   ['imports fd_write with a type', guestOf([{ name: 'fd_write' }], [start()])],
   ['raise --memory', guestOf([], [start()], { 5: [1, 0, 0x81, 8] })],
   ['cannot be run as a command', guestOf([], [start(0x6a)])],
