@@ -19,7 +19,10 @@ import { admitProgram } from '../../protocol/wasm/admit.ts';
 import { pageCommands, wordsOf } from '../support/pages/commands.ts';
 import { groundOf, resultOf } from '../support/programs/sandboxed-program.ts';
 
-const page = readFileSync(new URL('../../docs/reference/example-programs.md', import.meta.url), 'utf8');
+const page = readFileSync(
+  new URL('../../docs/reference/example-programs.md', import.meta.url),
+  'utf8',
+);
 const source = /^```ts\n([\s\S]*?)^```$/m.exec(page)![1]!;
 const options = /^npx asc (.*)$/m.exec(page)![1]!.split(' ');
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-page-'));
@@ -97,7 +100,7 @@ test('the page has a row for each bundled program, and no other rows', () => {
 });
 
 const commands = pageCommands('reference/example-programs.md').map((command) => {
-  const name = /anwansi -- run (\w+)/.exec(command.text)![1]!;
+  const name = /anwansi run (\w+)/.exec(command.text)![1]!;
   return { name, command };
 });
 
