@@ -24,7 +24,8 @@ function written(page: string): string[] {
 }
 
 test.each([
-  ['README.md', ['words.json', 'net']],
+  ['README.md', []],
+  ['docs/guides/development-network.md', ['net']],
   ['docs/guides/receipts.md', ['audit.html']],
   ['docs/reference/example-programs.md', ['pets.txt', 'readings.csv', 'ab.csv', 'lines.wasm']],
 ])('%s', (file, expected) => {

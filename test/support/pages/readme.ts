@@ -1,10 +1,10 @@
-/** The README's script that runs a job, and its expected output. */
+/** The library guide's script that runs a job, and its expected output. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageRoot } from '../cli/anwansi-process.ts';
 
 export function readmeScript(): string {
-  const page = readFileSync(join(packageRoot, 'README.md'), 'utf8');
+  const page = readFileSync(join(packageRoot, 'docs/guides/library.md'), 'utf8');
   return /^```js\n(.*?)^```/ms.exec(page)![1]!;
 }
 
