@@ -16,7 +16,10 @@ import { newPlace, packageRoot, script } from '../support/cli/anwansi-process.ts
 const place = newPlace();
 const { directory } = place;
 const [peerPort, pagePort] = [await freePort(), await freePort()];
-const page = readFileSync(join(packageRoot, 'docs/extras/collections.md'), 'utf8')
+const read = (name: string) => readFileSync(join(packageRoot, 'docs/extras', name), 'utf8');
+// The folder commands need the server that the collections page starts.
+const page = read('collections.md')
+  .replace('## Folders\n', () => read('folder-sync.md'))
   .replaceAll('26924', `${peerPort}`)
   .replaceAll(':8000', `:${pagePort}`);
 const blocks = [...page.matchAll(/^```\w+\n([\s\S]*?)^```$/gm)].map(([, text]) => text!);
