@@ -556,7 +556,12 @@ test('--local, --file and DESCRIBE need no network, and save no receipt', async 
     expect((await run(...words)).exitCode, words.join(' ')).toBe(exitCode);
 });
 
-test.each(['README.md', 'docs/guides/sql.md'])(
+test.each([
+  'README.md',
+  'docs/guides/sql.md',
+  'docs/start/first-query.md',
+  'docs/start/verify-a-receipt.md',
+])(
   'the examples in %s print the output shown',
   async (page) => {
     const text = readFileSync(join(packageRoot, page), 'utf8');
