@@ -120,7 +120,7 @@ describe('the command', () => {
 });
 
 describe('the libraries', () => {
-  test('run the job of the README', async () => {
+  test('run the job of the library guide', async () => {
     write('count.mjs', readmeScript());
     expect((await run(process.execPath, 'count.mjs')).stdout).toMatch(countedWords);
   });

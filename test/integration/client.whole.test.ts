@@ -56,7 +56,7 @@ test('does not suggest reattaching if nothing was submitted', async () => {
   expect(ended.err).not.toContain('job watch');
 }, 120_000);
 
-test('the README script runs unchanged outside the clone', async () => {
+test('the library example runs unchanged outside the clone', async () => {
   const script = readmeScript();
   expect(script.trimEnd().split('\n').length).toBeLessThanOrEqual(15);
   const folder = join(place.directory, 'script');
