@@ -2,6 +2,7 @@
 // if their combine depends on the order.
 // Method: the commands on a network of four. Each build takes seconds, so one program evaluates the
 // expressions in its parameters, and stands for many.
+
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,6 +12,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { testLaws } from '../../node/authoring/laws-test.ts';
 import { runLocally } from '../../node/authoring/local-job.ts';
 import { openItems, sandboxProgram } from '../../node/authoring/workspace.ts';
+import { enableMemo } from '../../node/cache/cache.ts';
 import { untestedLines } from '../../node/cli/job/print-laws.ts';
 import { runOn } from '../../node/cli/job/run.ts';
 import { programBench } from '../../node/cli/program/bench.ts';
@@ -26,6 +28,9 @@ import { programInput } from '../../node/reader/program-input.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
 import { sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { runWords } from '../support/cli/command-line.ts';
+
+// Like the real commands, reuse the rewritten engine instead of rewriting it in every sandbox.
+await enableMemo();
 
 const timeout = 300_000;
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-python-programs-'));
@@ -188,7 +193,10 @@ describe('in the sandbox', { timeout }, () => {
 
 describe('the commands', { timeout }, () => {
   test('run the example of the tutorial on a folder with several items', async () => {
-    const page = readFileSync(new URL('../../docs/start/first-program.md', import.meta.url), 'utf8');
+    const page = readFileSync(
+      new URL('../../docs/start/first-program.md', import.meta.url),
+      'utf8',
+    );
     put('totals.py', page.split('```python totals.py\n')[1]!.split('```')[0]!);
     put('sales/a.csv', `site,amount,note\n${`north,0.10,${'x'.repeat(500)}\n`.repeat(3_000)}`);
     put('sales/b.csv', 'amount,site,note\n20,south,\n');

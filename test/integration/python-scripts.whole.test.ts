@@ -1,10 +1,12 @@
 // Goal: Python scripts give the output of native CPython despite a lying seat, fail with clear errors,
 // and behave as docs/guides/python.md says.
 // Method: run the command and the library on one shared network, and the guide's code blocks in a shell.
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { enableMemo } from '../../node/cache/cache.ts';
 import { pythonOn } from '../../node/cli/job/python.ts';
 import { python } from '../../node/client/index.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
@@ -14,6 +16,9 @@ import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts'
 import { utf8 } from '../../protocol/bytes.ts';
 import { newPlace, packageRoot, script } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
+
+// Like the real commands, reuse the rewritten engine instead of rewriting it in every sandbox.
+await enableMemo();
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 120_000 });
 

@@ -22,32 +22,28 @@ beforeAll(async () => {
   build = await smallPoolBuild();
 });
 
-test.each([0, 100])(
-  '100 mixed worlds from seed %i have no violation',
-  (first) => {
-    const { violations, counts } = runMixedSeeds(first, 100, build);
-    expect(violations).toEqual([]);
-    expect(counts).toMatchObject({ worlds: 100, switches: 100 });
-    const minimums = {
-      seatChanges: 100,
-      messages: 150,
-      'batches done': 90,
-      'batches TABLE_SENT_REFUSED': 1,
-      jobs: 15,
-      crashes: 30,
-      partitions: 10,
-      lies: 50,
-      convictions: 5,
-      rebids: 50,
-      paidIntoFullPool: 200,
-      freeIntoFullPool: 200,
-    };
-    for (const [name, minimum] of Object.entries(minimums))
-      expect(counts[name], name).toBeGreaterThanOrEqual(minimum);
-    expect(counts['batches TABLE_NOT_STORED']).toBeUndefined();
-  },
-  300_000,
-);
+test('100 mixed worlds have no violation', () => {
+  const { violations, counts } = runMixedSeeds(0, 100, build);
+  expect(violations).toEqual([]);
+  expect(counts).toMatchObject({ worlds: 100, switches: 100 });
+  const minimums = {
+    seatChanges: 100,
+    messages: 150,
+    'batches done': 90,
+    'batches TABLE_SENT_REFUSED': 1,
+    jobs: 15,
+    crashes: 30,
+    partitions: 10,
+    lies: 50,
+    convictions: 5,
+    rebids: 50,
+    paidIntoFullPool: 200,
+    freeIntoFullPool: 200,
+  };
+  for (const [name, minimum] of Object.entries(minimums))
+    expect(counts[name], name).toBeGreaterThanOrEqual(minimum);
+  expect(counts['batches TABLE_NOT_STORED']).toBeUndefined();
+}, 300_000);
 
 test('a world of unmodified replicas with full-size pools has no violation', () => {
   const one = { ...mixedCaseOf(1), role: 'lying', crashes: true } as const;

@@ -1,10 +1,13 @@
 /** Seeds the property tests, and resets the process state that an earlier test file may have changed. */
+
 import { sha256 } from '@noble/hashes/sha2.js';
 import fc from 'fast-check';
+import { installMemo } from '../../node/cache/memo.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { failOnItemFaults } from './ledger/item-faults.ts';
 
 // Property tests try the same values in every run. SEED=N selects other values.
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) });
 installSha256(sha256);
+installMemo(undefined);
 failOnItemFaults();

@@ -1,12 +1,14 @@
 // Goal: the receipt of a Python job verifies without a side file and shows the code that ran. No forgery
 // passes for the released engine or for another source.
 // Method: run honest and forged programs on one network, and verify with and without the engine.
+
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { zipSync } from 'fflate';
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import { loadProgram } from '../../../../node/authoring/load-program.ts';
+import { enableMemo } from '../../../../node/cache/cache.ts';
 import { pythonOn } from '../../../../node/cli/job/python.ts';
 import { verify as verifyCommand } from '../../../../node/cli/verify/verify.ts';
 import { python, run, type VerifyReport, verify } from '../../../../node/client/index.ts';
@@ -51,6 +53,9 @@ import { devTrust } from '../../../../protocol/receipt/trust/trust.ts';
 import { anwansi, newPlace } from '../../../support/cli/anwansi-process.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 import { lacksChromium, pageReports } from '../../../support/pages/audit-page.ts';
+
+// Like the real commands, reuse the rewritten engine instead of rewriting it in every sandbox.
+await enableMemo();
 
 vi.setConfig({ testTimeout: 300_000 });
 
