@@ -1,8 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 
-// What Node has compiled is kept for the next process: tests start hundreds of them, each of which
-// would read the same modules anew. It changes nothing that a program can see.
+// Tests start hundreds of processes, which share their compiled modules through this cache.
 process.env.NODE_COMPILE_CACHE ??= fileURLToPath(
   new URL('node_modules/.cache/compiled', import.meta.url),
 );
@@ -10,8 +9,7 @@ process.env.NODE_COMPILE_CACHE ??= fileURLToPath(
 const campaigns = 'test/**/*.long.test.ts';
 // Seven nodes with their sandboxes fill two cores: nothing else runs beside them.
 const fleets = 'test/integration/{havoc,lake,replacement}.long.test.ts';
-// Tests that replace a module or the clock do so for all of their process; others look at what it
-// does once.
+// These tests replace a module or the clock, or depend on a fresh process.
 const apart = 'test/**/*.apart.test.ts';
 // Whole networks, processes, browsers and compilers: more than fits into the minutes of `npm test`.
 const whole = 'test/**/*.whole.test.ts';
@@ -30,6 +28,11 @@ const shared = {
 // `quick` and `apart` are what `npm test` runs; the name of a file says which suite it is in.
 export default defineConfig({
   test: {
+    coverage: {
+      include: ['{protocol,node,contracts-sim}/**/*.ts'],
+      reporter: ['text-summary', 'html'],
+      reportOnFailure: true,
+    },
     projects: [
       {
         test: {

@@ -44,12 +44,16 @@ const runTool = (name: string, script: string, ...words: string[]) => {
   return run(process.execPath, join(found, script), ...words);
 };
 /** The contents of the installed package's folder. */
-const packed = ['LICENSE', 'README.md', 'bench', 'dist', 'docs', 'node'].concat([
-  'package.json',
-  'packaging',
-  'programs',
-  'spec',
-]);
+const packed = [
+  'CONTRIBUTING.md',
+  'LICENSE',
+  'README.md',
+  'SECURITY.md',
+  'bench',
+  'dist',
+  'docs',
+  'node',
+].concat(['package.json', 'packaging', 'programs', 'spec']);
 const write = (name: string, text: string) => writeFileSync(join(project, name), text);
 
 beforeAll(async () => {
