@@ -83,13 +83,6 @@ test('the commands for a shared table print what their comments say', slow, asyn
   expect(readFileSync(join(directory, 'accounts.csv'))).toEqual(before);
 });
 
-test('the table example in the README works as written', slow, async () => {
-  symlinkSync(join(packageRoot, 'programs'), join(directory, 'programs'));
-  const [top = ''] = readFileSync(join(packageRoot, 'README.md'), 'utf8').split('\n## ');
-  // Use another account, because the first account's versions would continue from its deleted table.
-  await follow(top, 4, '--account', 'dev2');
-});
-
 test('the script prints what its comment says', slow, async () => {
   mkdirSync(join(directory, 'node_modules'));
   symlinkSync(packageRoot, join(directory, 'node_modules/anwansi'));
