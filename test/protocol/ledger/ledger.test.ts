@@ -105,7 +105,7 @@ describe('applying a block', () => {
     const { world, parent, draft } = busy();
     expect(draft.items.length).toBeGreaterThan(3);
     const applied = applyBlock(parent, draft.header, draft.items, world.rules);
-    expect(applied).toEqual({ ok: true, chain: draft.chain, ended: draft.ended });
+    expect(applied).toEqual({ ok: true, chain: draft.chain, ended: draft.ended, events: [] });
     const ids = [...world.chains.map(({ hash: id }) => id)];
     expect(draft.header.historyRoot).toEqual(listRoot(ids));
     expect(draft.header.itemsRoot).toEqual(listRoot([...draft.items]));
