@@ -17,6 +17,7 @@ import { directCodec } from '../../../protocol/replica/routes.ts';
 import { addressTypes } from '../../support/spec/address-cases.ts';
 import { replicationTypes } from '../../support/spec/collection-cases.ts';
 import { machineTypes } from '../../support/spec/machine-cases.ts';
+import { snapshotTypes } from '../../support/spec/snapshot-cases.ts';
 import { tableTypes } from '../../support/spec/table-cases.ts';
 import { fourTypes, wireTypes as sealedTypes, wireType } from '../../support/spec/wire-cases.ts';
 
@@ -55,6 +56,7 @@ const wireTypes = [
           bytes: d.bytes(8),
         },
   ),
+  ...snapshotTypes,
 ];
 const caseCount = 1_024;
 const root = fileURLToPath(new URL('../../..', import.meta.url));

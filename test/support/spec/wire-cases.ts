@@ -264,12 +264,12 @@ const subject = (d: Draw) => ({
   ...{ view: d.int(view), block: d.digest() },
 });
 const vote = (d: Draw): Vote => ({ ...subject(d), seat: d.int(seat), signature: d.bytes(64) });
-const certificate = (d: Draw): Certificate => ({
+export const certificate = (d: Draw): Certificate => ({
   ...subject(d),
   seats: d.many(5, () => d.int(seat), 3),
   signatures: d.many(5, () => d.bytes(64), 3),
 });
-const sealedBlock = (d: Draw): SealedBlock => ({
+export const sealedBlock = (d: Draw): SealedBlock => ({
   header: header(d),
   signature: d.bytes(64),
   items: d.many(3, () => d.bytes(d.below(50))),
@@ -341,7 +341,7 @@ const stateProof = (d: Draw): StateProof => ({
   genesisProof: d.many(3, () => d.digest()),
 });
 
-const handover = (d: Draw): Handover => ({
+export const handover = (d: Draw): Handover => ({
   header: header(d),
   votes: d.many(4, () => ({ seat: d.int(seat), signature: d.bytes(64) })),
   epoch: d.bytes(d.below(90)),
