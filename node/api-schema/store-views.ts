@@ -15,7 +15,7 @@ export const lackingSchema = z
         .max(askedCountMax - 1),
     ),
   })
-  .openapi('Lacking', { description: 'Places in the request, from 0.' });
+  .openapi('Lacking', { description: 'Zero-based indexes into the request.' });
 
 export const storeCheckSchema = z.object({
   submitter: z.string().regex(/^[\da-f]{64}$/),

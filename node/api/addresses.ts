@@ -12,7 +12,7 @@ const answerCountMax = 8;
 
 export function addressRoutes({ directory }: ApiParts): readonly Route[] {
   if (directory === undefined) return [];
-  const answers = places(answerCountMax, 'questions about addresses');
+  const answers = places(answerCountMax, 'address lookups');
   return [
     route(routes.publishAddress, async ({ body }) => {
       const bytes = await body();

@@ -174,7 +174,7 @@ export function documentOf(app: App, software: string) {
       version: '1',
       description:
         `Served by ${software}. Ids and keys are lower-case hexadecimal, 64-bit numbers decimal ` +
-        'text, times RFC 3339 in UTC. Every refusal is a Problem with a stable code.',
+        'strings, times RFC 3339 in UTC. Every error is a Problem with a stable code.',
     },
   });
 }

@@ -127,7 +127,7 @@ async function fetchFromPeers(
 
 function downloadRoute(parts: ApiParts): Route {
   const { blobs } = parts.node;
-  const fetches = places(fetchCountMax, 'blobs that are fetched');
+  const fetches = places(fetchCountMax, 'blob fetches');
   const revealed = revealedValues(parts.node);
   /** The size of a blob, after fetching it from peers if necessary. */
   const fetchedSize = async (

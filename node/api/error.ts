@@ -4,54 +4,54 @@ import { codeEntry } from '../codes.ts';
 
 const messages = {
   API_HOST_REFUSED: (detail: { host: string }) =>
-    `this node does not answer under the name "${shown(detail.host)}"`,
+    `this node does not accept the host name "${shown(detail.host)}"`,
   API_ORIGIN_REFUSED: (detail: { origin: string }) =>
-    `a page of "${shown(detail.origin)}" may not ask this node`,
+    `requests from the origin "${shown(detail.origin)}" are not allowed`,
   API_PROXY_REFUSED: () =>
-    'this node has no token, and so answers no request that a proxy forwards',
+    'this node has no API token, so it rejects requests forwarded by a proxy',
   API_UNAUTHORIZED: () =>
-    'the request carries no token, or another one: "Authorization: Bearer TOKEN"',
+    'the API token is missing or wrong; expected "Authorization: Bearer TOKEN"',
   API_MALFORMED: (detail: { at: string; expected: string }) =>
     `${detail.at}: expected ${detail.expected}`,
-  API_NOT_FOUND: () => 'there is nothing at this path: /openapi.json lists what there is',
+  API_NOT_FOUND: () => 'no such route; /openapi.json lists all routes',
   API_METHOD_REFUSED: (detail: { allowed: readonly string[] }) =>
-    `this path answers ${detail.allowed.join(', ')} alone`,
+    `this path accepts only ${detail.allowed.join(', ')}`,
   API_BODY_TYPE: (detail: { expected: readonly string[] }) =>
-    `expected a body of type ${detail.expected.join(' or ')}, not encoded further`,
+    `expected a body of type ${detail.expected.join(' or ')}, without a content encoding`,
   API_BODY_TOO_LARGE: (detail: { bytesMax: number }) =>
     `the body is longer than ${detail.bytesMax} bytes`,
   API_BODY_TOO_SLOW: (detail: { bytes: number }) =>
-    `the body stopped coming after ${detail.bytes} bytes, or came too slowly`,
-  API_BODY_CUT: (detail: { bytes: number }) => `the body broke off after ${detail.bytes} bytes`,
+    `the request body timed out after ${detail.bytes} bytes`,
+  API_BODY_CUT: (detail: { bytes: number }) => `the body was cut off after ${detail.bytes} bytes`,
   API_BUSY: (detail: { what: string; retrySeconds: number }) =>
-    `${detail.what} at once is all that this node does`,
+    `this node is at its limit of ${detail.what} at a time`,
   API_OVERLOADED: (_detail: { retrySeconds: number }) =>
-    'more work waits than the network does in a few seconds',
-  API_TOO_SLOW: (detail: { what: string }) => `${detail.what} took longer than a request may`,
-  API_KEY_REUSED: () => 'this Idempotency-Key came with another body before',
-  API_JOB_UNKNOWN: (detail: { job: string }) => `this node never heard of a job ${detail.job}`,
+    'the network is overloaded: more than a few seconds of work is queued',
+  API_TOO_SLOW: (detail: { what: string }) => `${detail.what} timed out`,
+  API_KEY_REUSED: () => 'this Idempotency-Key was already used with a different body',
+  API_JOB_UNKNOWN: (detail: { job: string }) => `this node does not know the job ${detail.job}`,
   API_JOB_NOT_ENDED: (detail: { state: string; awaits: string | null }) =>
     `the job is ${detail.state}${detail.awaits === null ? '' : `: ${detail.awaits}`}`,
   API_JOB_ORDERED: (detail: { job: string }) =>
-    `the job ${detail.job} is in a final block and takes its course`,
+    `the job ${detail.job} is already in a final block and cannot be withdrawn`,
   API_TRANSACTION_UNKNOWN: (detail: { transaction: string }) =>
-    `this node has not heard of a transaction ${detail.transaction} since it started`,
+    `this node has not seen the transaction ${detail.transaction} since it started`,
   API_MACHINE_UNKNOWN: (detail: { address: string }) => `there is no machine at ${detail.address}`,
   API_TABLE_UNKNOWN: (detail: { what: string }) => `there is ${detail.what}`,
   API_TABLE_UNAVAILABLE: (detail: { cid: string }) =>
-    `neither this node nor a holder gives ${detail.cid}`,
+    `neither this node nor a holder can provide ${detail.cid}`,
   API_BLOB_UNKNOWN: (detail: { cid: string }) => `this node does not have the blob ${detail.cid}`,
   API_BLOCK_UNKNOWN: (detail: { block: string }) =>
     `this node has no final block "${shown(detail.block)}"`,
   API_OUTPUT_UNKNOWN: (detail: { hash: string }) =>
-    `neither this node nor a peer gives the value ${detail.hash} of this job`,
+    `neither this node nor a peer can provide the value ${detail.hash} of this job`,
   API_RANGE: (detail: { bytes: number }) =>
-    `the range lies outside of the ${detail.bytes} bytes that there are`,
+    `the range is outside the content, which has ${detail.bytes} bytes`,
   API_PAGE_MISSING: () =>
     'the audit page could not be built; run "npm ci" in the clone, then ask again',
   API_REMOTE_REFUSED: (detail: { host: string }) => `${detail.host} is not a loopback address`,
   API_REMOTE_OPEN: (detail: { host: string }) =>
-    `without a token everybody who reaches ${detail.host} could use this node`,
+    `without a token anyone who can reach ${detail.host} could use this node`,
   API_TOKEN_FILE: (detail: { path: string; reason: string }) =>
     `the token file ${detail.path}: ${detail.reason}`,
   API_LISTEN: (detail: { host: string; port: number; reason: string }) =>

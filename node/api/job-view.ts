@@ -221,10 +221,10 @@ function waitingText(
   const height = unfinalHeight(node, id);
   if (height !== null)
     return stall === null
-      ? `Awaits that the block at height ${height}, which orders it, becomes final.`
+      ? `Awaits finality of the block at height ${height}, which orders it.`
       : `Awaits ${stall}; a block at height ${height} orders the job, and is not final.`;
   if (cancelled)
-    return `Awaits nothing: who has heard of it may order it until ${until} chain time.`;
+    return `Awaits nothing: a validator that has received it may still order it until ${until} chain time.`;
   if (stall !== null) return `Awaits ${stall}.`;
   return `Awaits a block that orders it, until ${until} chain time: ${leaderText(node)}.`;
 }

@@ -130,7 +130,7 @@ function pageMeasures({ tables }: AnwansiNode): readonly Measure[] {
   return [
     {
       name: 'anwansi_table_pages_underreplicated',
-      help: 'Table pages that at least one holder lacks or does not answer for.',
+      help: 'Table pages with at least one holder that lacks them or is unreachable.',
       read: () => tables.health().underreplicated,
     },
     {

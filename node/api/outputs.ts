@@ -12,7 +12,7 @@ const fetchCountMax = 8;
 const fetchMsMax = 100_000;
 
 export function outputRoutes({ node }: ApiParts): readonly Route[] {
-  const fetches = places(fetchCountMax, 'outputs that are fetched');
+  const fetches = places(fetchCountMax, 'output fetches');
   return [
     route(routes.outputSupport, ({ request }) =>
       fetches(async () => json({ kept: await node.outputs.areKept(request.signal) })),

@@ -143,7 +143,7 @@ function documentOf(declaration: RouteDeclaration): RouteConfig {
   const own = body === undefined ? [] : [408, 413, 415];
   for (const status of new Set([...commonProblems, ...own, ...problems]))
     responses[status] ??= {
-      description: 'A refusal, and what to do about it.',
+      description: 'An error, with a suggested fix.',
       content: { [problemType]: { schema: problemSchema } },
     };
   const content = Object.fromEntries((body?.types ?? []).map((type) => [type, { schema: binary }]));
@@ -244,7 +244,7 @@ export function problemOf(error: unknown): Problem {
   const status = statusOf(error);
   const code = error instanceof ProtocolError ? error.code : 'UNEXPECTED';
   const entry = codeEntry(code);
-  const meaning = entry?.meaning ?? 'Something is not as it should be.';
+  const meaning = entry?.meaning ?? 'An unexpected error occurred.';
   const showsMessage =
     error instanceof ProtocolError && (status < 500 || error instanceof RulingError);
   return {

@@ -162,19 +162,20 @@ export function healthOf(status: Status, findings: readonly Finding[]): Health {
   return { state, findings: all };
 }
 
-const stoppedConsequence = 'It keeps and announces nothing more, and what it shows is old.';
+const stoppedConsequence =
+  'The node no longer stores or broadcasts anything, and its data is stale.';
 
 const syncConsequences: Readonly<Record<Status['sync'], string>> = {
-  synced: 'Jobs can be submitted, and what it shows is current.',
-  syncing: 'What it shows is old; jobs are kept and announced, and ordered by others.',
-  stalled: 'Jobs are kept and announced, and nothing can be ordered.',
+  synced: 'Jobs can be submitted, and the node’s data is current.',
+  syncing: 'The node’s data is stale. It still accepts jobs and forwards them to other nodes.',
+  stalled: 'The node accepts jobs, but none can start.',
 };
 
 function syncFinding({ sync, reason, final, heard, quorum }: Status): Finding {
   return {
     name: 'sync',
     state: sync === 'synced' ? 'ok' : sync === 'syncing' ? 'warning' : 'failed',
-    cause: `${reason?.meaning ?? 'The node keeps up with the network.'} Height ${final.height} is final; ${heard.length} seats are heard, a quorum takes ${quorum}.`,
+    cause: `${reason?.meaning ?? 'The node keeps up with the network.'} Height ${final.height} is final; ${heard.length} seats are online, and a quorum needs ${quorum}.`,
     consequence: reason?.code === 'NODE_STOPPED' ? stoppedConsequence : syncConsequences[sync],
     remedy: reason?.remedy ?? 'Nothing to do.',
   };
@@ -212,7 +213,7 @@ export function rulesWarning(node: AnwansiNode): Reason | null {
 export type ClockView = NonNullable<Status['clock']>;
 
 export const clockRemedy =
-  'Compare this clock with one that you trust; if it is off, let NTP keep it (timedatectl set-ntp true).';
+  'Compare this clock with one that you trust; if it is off, enable NTP (timedatectl set-ntp true).';
 /** Maximum number of seats whose clocks are listed in a message. */
 const clocksNamedMax = 8;
 

@@ -13,7 +13,7 @@ import { json, type Route, route } from './route.ts';
 const answerCountMax = 8;
 
 export function storeRoutes({ node }: ApiParts): readonly Route[] {
-  const answers = places(answerCountMax, 'questions about stores');
+  const answers = places(answerCountMax, 'store checks');
   return [
     route(routes.checkStores, ({ body }) =>
       answers(async () => {

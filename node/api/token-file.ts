@@ -18,7 +18,8 @@ export async function readTokenFile(path: string): Promise<string> {
   };
   const unreadable = (cause: unknown): never => refuse(systemReason(cause), cause);
   const found = await stat(path).catch(unreadable);
-  if (!found.isFile() || found.size > tokenFileBytesMax) refuse('it is not a short file');
+  if (!found.isFile() || found.size > tokenFileBytesMax)
+    refuse('it is too large, or not a regular file');
   if (process.platform !== 'win32' && (found.mode & 0o077) !== 0)
     refuse(`others may read it: run "chmod 600 ${path}"`);
   const token = savedText(await readFile(path).catch(unreadable))?.trim() ?? '';

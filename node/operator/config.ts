@@ -41,20 +41,20 @@ export const configSchema = z.strictObject({
       .max(16)
       .default([`/ip4/0.0.0.0/tcp/${defaultPorts.peers}`])
       .describe(
-        'Addresses for connections of peers: multiaddrs, or ADDRESS:PORT. Port 0 selects a free one.',
+        'Addresses to listen on for peers: multiaddrs, or ADDRESS:PORT. Port 0 selects a free one.',
       ),
     announce: z
       .array(
         shortString.refine(
           isAnnounceable,
-          'expected the IP:PORT that peers can dial, such as 203.0.113.7:26920; they do not dial ' +
-            'a host name that they are told, only one that they are given with --peer',
+          'expected the IP:PORT that peers can dial, such as 203.0.113.7:26920; host names ' +
+            'work only with --peer',
         ),
       )
       .max(8)
       .default([])
       .describe(
-        'Addresses that peers are told instead, as IP:PORT: those of a router that forwards the port.',
+        'Public addresses (IP:PORT) to advertise to peers, for example behind port forwarding.',
       ),
     peers: z
       .array(shortString)
@@ -93,24 +93,22 @@ export const configSchema = z.strictObject({
       .boolean()
       .default(false)
       .describe(
-        'Whether other machines may reach the API, also through a proxy. It then needs the token.',
+        'Allow API access from other computers or through a proxy. Requests then need the token.',
       ),
     allowed_hosts: z
       .array(shortString)
       .max(64)
       .default([])
       .describe(
-        'Host names for the API, in addition to its address. With any, it needs the token.',
+        'Host names for the API, in addition to its address. If any are set, requests need the token.',
       ),
     token_file: shortString
       .optional()
-      .describe(
-        'File with the token that the API then needs. Default: api-token of this node, if other machines may reach it.',
-      ),
+      .describe('File with the API token. Default with remote access: the node’s api-token file.'),
     open_to_read: z
       .boolean()
       .default(false)
-      .describe('Whether reading needs no token, for a public console; results can be read, too.'),
+      .describe('Allow reading without a token, for a public console. This includes job results.'),
   }),
   metrics: z.strictObject({
     port: port.default(defaultPorts.metrics).describe('Port of the metrics, on loopback.'),
@@ -120,17 +118,19 @@ export const configSchema = z.strictObject({
       .boolean()
       .default(false)
       .describe('Whether the node also replicates the collections of its data directory.'),
-    host: shortString.default(defaultHost).describe('Address for WebSockets of their peers.'),
-    port: port.default(defaultPorts.collections).describe('Port for these WebSockets.'),
+    host: shortString
+      .default(defaultHost)
+      .describe('Address to listen on for collection peers (WebSocket).'),
+    port: port.default(defaultPorts.collections).describe('Port for collection peers.'),
     token_file: shortString
       .optional()
-      .describe('File with the token that peers need; required on any but a loopback address.'),
+      .describe('File with the token that peers need; required on non-loopback addresses.'),
     peers: z.array(shortString).max(64).default([]).describe('URLs of peers to stay connected to.'),
     gossip: z
       .array(shortString)
       .max(1_024)
       .default([])
-      .describe('URLs of servers, with a random one of which it exchanges entries each second.'),
+      .describe('URLs of servers to gossip with; one is picked at random every second.'),
     memory_max_bytes: z
       .int()
       .min(peerMemoryBytesMin)
@@ -167,7 +167,7 @@ export const configSchema = z.strictObject({
   }),
   fleet: z.strictObject({
     url: fleetUrl.optional().describe('NATS server of a fleet of workers, as tls://HOST:PORT.'),
-    credentials_file: shortString.optional().describe('File with the password of the seat there.'),
+    credentials_file: shortString.optional().describe('File with the validator’s NATS password.'),
     ca_file: shortString
       .optional()
       .describe('Certificate to trust for that server. Default: those of the system.'),
@@ -177,7 +177,12 @@ export const configSchema = z.strictObject({
       .max(600_000)
       .default(10_000)
       .describe('Milliseconds after which the tasks of a silent worker go to others.'),
-    attempts: z.int().min(1).max(16).default(3).describe('Workers that may fail at one task.'),
+    attempts: z
+      .int()
+      .min(1)
+      .max(16)
+      .default(3)
+      .describe('Maximum number of workers that attempt a task.'),
     recheck: z.number().min(0).max(1).default(0.02).describe('Share of tasks that are run twice.'),
     local: z.boolean().default(true).describe('Whether the node itself runs subtasks too.'),
   }),
@@ -294,7 +299,7 @@ export function storesOf(
 
 /** The text of a fresh config.toml: every setting, as a comment with its default. */
 export function configTemplate(): string {
-  const lines = ['# Settings of an anwansi node. Flags and ANWANSI_* variables come first.'];
+  const lines = ['# Settings of an anwansi node. Flags and ANWANSI_* variables take precedence.'];
   let section = '';
   for (const { key, variable, describe, default: value } of settings) {
     const [here, name] = key.split('.') as [string, string];
@@ -345,7 +350,7 @@ function withMultiaddrs(config: Config): Config {
 function checkRemote({ api }: Config, origins: Origins): void {
   if (api.allow_remote || /^(127(\.\d+){3}|::1|\[::1\]|localhost)$/.test(api.host)) return;
   const origin = origins.get('api.host')!;
-  const reason = `other machines reach ${api.host}; set api.allow_remote = true if they should`;
+  const reason = `${api.host} is reachable from other computers; set api.allow_remote = true to allow that`;
   throw new OperatorError({ code: 'CONFIG_VALUE', key: 'api.host', origin, reason });
 }
 

@@ -95,8 +95,8 @@ function silent({ url }: Client, reason: unknown, lock: Lock | null): Finding {
     return {
       name: 'api',
       state: 'failed',
-      cause: `the node at ${url} asks for a token, and got none or another one`,
-      consequence: 'It runs, but cannot be asked what it lacks.',
+      cause: `the node at ${url} requires a token, which is missing or wrong`,
+      consequence: 'The node is running, but its health cannot be checked.',
       remedy: 'Name its data directory with --data-dir, or its token with --token-file.',
     };
   if (lock?.isOwn)
@@ -104,16 +104,16 @@ function silent({ url }: Client, reason: unknown, lock: Lock | null): Finding {
       name: 'api',
       state: 'failed',
       cause: (reason as Error).message,
-      consequence: 'A node runs on this data directory, but cannot be asked at this address.',
+      consequence: 'A node runs on this data directory, but is not reachable at this address.',
       remedy: 'Give the address that it printed when it started (`api`): --api URL.',
     };
   return {
     name: 'api',
     state: 'failed',
     cause: (reason as Error).message,
-    consequence: 'No job can be submitted here, and the node itself cannot be asked what it lacks.',
+    consequence: 'Jobs cannot be submitted here, and the node’s health cannot be checked.',
     remedy:
-      remedyOf(reason) ?? `Start the node, or name where it answers instead of ${url}: --api URL.`,
+      remedyOf(reason) ?? `Start the node, or give its address if it is not ${url}: --api URL.`,
   };
 }
 
@@ -135,7 +135,7 @@ async function token(
     {
       name: 'token',
       state: 'failed',
-      cause: 'by its settings the API needs a token, but the node that runs asks for none',
+      cause: 'the settings require an API token, but the running node does not ask for one',
       consequence:
         'Anyone who reaches it, for example through a proxy, can read all jobs and fill its disk.',
       remedy: 'Start the node again, with this version.',
@@ -151,8 +151,8 @@ function clock(status: Status, now: number, local: boolean): Finding {
       name: 'clock',
       state: 'failed',
       cause: `the last final block is ${aheadMs} ms ahead of the clock of this machine`,
-      consequence: 'A seat with this clock votes for no block in time, and its jobs look old.',
-      remedy: 'Set the clock: `timedatectl set-ntp true`, or whatever keeps time here.',
+      consequence: 'A validator with this clock votes too late, and its jobs look old.',
+      remedy: 'Set the clock: `timedatectl set-ntp true`, or use this system’s time service.',
     };
   if (status.catchUp !== undefined)
     return {
@@ -172,8 +172,8 @@ function clock(status: Status, now: number, local: boolean): Finding {
         `blocks become final, and their time is ${Math.round(-aheadMs / 1_000)} s behind this ` +
         'clock: nothing became final for a while',
       consequence:
-        'None: while jobs are open, the time of blocks goes at the pace of the clock, so that no ' +
-        'job loses time by what stood still; it catches up when none is open.',
+        'None: while jobs are open, the time of blocks advances at normal speed, so that no ' +
+        'job times out because of the outage. It catches up when no job is open.',
       remedy: 'Nothing to do.',
     };
   if (-aheadMs > oldMs)
@@ -199,24 +199,24 @@ function quorum({ heard, quorum: needed, seats }: Status): Finding {
   const missing = Array.from({ length: Math.min(seats, 4_096) }, (_, seat) => seat).filter(
     (seat) => !heard.includes(seat),
   );
-  const names = missing.slice(0, 16).join(', ');
+  const names = seatsText(missing);
   if (heard.length < needed)
     return {
       name: 'quorum',
       state: 'failed',
-      cause: `${heard.length} of ${seats} seats are heard, ${needed} are needed; missing: ${names}`,
-      consequence: 'Nothing is ordered and nothing becomes final until more are heard.',
+      cause: `${heard.length} of ${seats} seats are online, ${needed} are needed; missing ${names}`,
+      consequence: 'The network is halted until more validators are online.',
       remedy: 'Ask their operators; if all are up, this node is cut off: see peers and ports.',
     };
   if (missing.length > 0 && heard.length === needed)
     return {
       name: 'quorum',
       state: 'warning',
-      cause: `${heard.length} of ${seats} seats are heard, not one to spare; missing: ${names}`,
-      consequence: 'One more that goes away stops the network.',
+      cause: `${heard.length} of ${seats} seats are online, with none to spare; missing ${names}`,
+      consequence: 'The network will halt if one more validator goes offline.',
       remedy: 'Ask the operators of the missing seats to bring them back.',
     };
-  return ok('quorum', `${heard.length} of ${seats} seats are heard, ${needed} are needed`);
+  return ok('quorum', `${heard.length} of ${seats} seats are online, ${needed} are needed`);
 }
 
 function peers({ peers: connected, seats }: Status): Finding {
@@ -225,8 +225,8 @@ function peers({ peers: connected, seats }: Status): Finding {
     name: 'peers',
     state: 'failed',
     cause: 'no peer is connected',
-    consequence: 'The node hears of no block, and nobody hears of its jobs.',
-    remedy: 'Give it peers (network.peers in its config.toml) and let their port through.',
+    consequence: 'The node cannot receive blocks or forward jobs.',
+    remedy: 'Add peers (network.peers in config.toml), and allow their port in the firewall.',
   };
 }
 
@@ -267,16 +267,17 @@ async function engine(): Promise<Finding> {
     const { picosecondsPerFuel } = (await engineReport())!;
     return ok(
       'engine',
-      `Node ${process.version} runs programs as specified, ${picosecondsPerFuel} ps a unit of fuel ` +
-        `at worst; up to ${guardPicosecondsPerFuel} are allowed`,
+      `Node ${process.version} runs programs as specified; a unit of fuel takes up to ${picosecondsPerFuel} ` +
+        `picoseconds (limit: ${guardPicosecondsPerFuel})`,
     );
   } catch (error) {
     return {
       name: 'engine',
       state: 'failed',
       cause: (error as Error).message,
-      consequence: 'A node does not start here: what it computed would not be what others compute.',
-      remedy: remedyOf(error) ?? 'Look at the message; start the node with -v.',
+      consequence:
+        'A node will not start here, because its results could differ from those of others.',
+      remedy: remedyOf(error) ?? 'Start the node with -v for details.',
     };
   }
 }
@@ -296,8 +297,8 @@ async function ports(
     {
       name: 'ports',
       state: 'warning',
-      cause: 'the node listens for peers nowhere',
-      consequence: 'Peers cannot begin a connection to this node; it has those that it began.',
+      cause: 'the node is not listening for peers',
+      consequence: 'Peers cannot connect to this node; it has only outbound connections.',
       remedy: 'See network.listen in its config.toml, or --listen, and start it again.',
     },
   ];
@@ -361,19 +362,19 @@ async function listening({ host, port }: TcpEndpoint, alive: boolean): Promise<F
     return {
       name: 'ports',
       state: 'warning',
-      cause: `nothing takes connections on ${where}`,
-      consequence: 'Peers cannot begin a connection to this node; it has those that it began.',
-      remedy: 'Let the port through here; see network.listen in its config, and its log.',
+      cause: `nothing is listening on ${where}`,
+      consequence: 'Peers cannot connect to this node; it has only outbound connections.',
+      remedy: 'Open the port in the firewall, and check network.listen and the node’s log.',
     };
   if (!alive && taken)
     return {
       name: 'ports',
       state: 'warning',
       cause: `something listens on ${where}, and no node answers`,
-      consequence: 'A node that starts here cannot have the port.',
+      consequence: 'A node cannot start on this port.',
       remedy: `See what it is: \`ss -ltnp sport = :${port}\`; stop it, or choose another port.`,
     };
-  return ok('ports', alive ? `${where} takes connections` : `${where} is free`);
+  return ok('ports', alive ? `${where} accepts connections` : `${where} is free`);
 }
 
 async function disk(directory: string): Promise<Finding> {
@@ -386,8 +387,8 @@ async function disk(directory: string): Promise<Finding> {
       name: 'disk',
       state: free < freeBytesMin ? 'failed' : 'warning',
       cause: `${gib} GiB are free at ${directory}`,
-      consequence: 'A full disk stops a seat: it may not vote for what it cannot keep.',
-      remedy: 'Make room, or give blobs less of it: blobs.quota_bytes in the config.',
+      consequence: 'A validator stops voting when its disk is full.',
+      remedy: 'Free some space, or lower blobs.quota_bytes in config.toml.',
     };
   } catch (error) {
     const missing = systemCode(error) === 'ENOENT';
@@ -395,10 +396,10 @@ async function disk(directory: string): Promise<Finding> {
       name: 'disk',
       state: 'failed',
       cause: missing ? `there is no ${directory}` : `${directory}: ${systemReason(error)}`,
-      consequence: 'A node cannot keep its votes there, and so may not vote.',
+      consequence: 'A node cannot store its votes there, so it cannot vote.',
       remedy: missing
         ? 'Name the data directory of the node with --data-dir, or make one: `anwansi node init`.'
-        : 'Let the user of the node read and write it, and look as that user.',
+        : 'Give the node’s user read and write access, and run this command as that user.',
     };
   }
 }
@@ -469,7 +470,7 @@ function heldLock(pid: number | null, holder: string | null): Finding {
     name: 'key lock',
     state: 'failed',
     cause: `${who} signs with this key from another directory, ${holder}`,
-    consequence: 'A node of this directory does not start: a key that signs twice is punished.',
+    consequence: 'A node will not start from this directory, because double signing is slashed.',
     remedy: 'Keep one of the two directories: the one with the newer votes.',
   };
 }

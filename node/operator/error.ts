@@ -15,20 +15,20 @@ const messages = {
   DIRECTORY_UNSAFE: (detail: { path: string; reason: string }) =>
     `${detail.path} is not safe for locks: ${detail.reason}`,
   HOME_MISSING: () =>
-    'this user has no home folder (HOME is empty or missing), so the node has no usual place',
+    'this user has no home folder (HOME is empty or missing), so there is no default data directory',
   KEY_MISSING: (detail: { file: string; madeBy?: string }) =>
     `there is no key ${detail.file}; make one with: anwansi ${detail.madeBy ?? 'node init'}`,
   KEY_MALFORMED: (detail: { file: string; reason: string }) =>
     `${detail.file} holds no key: ${detail.reason}`,
   KEY_MODE: (detail: { path: string; mode: string; wanted: string }) =>
     `others may read or change ${detail.path} (mode ${detail.mode}); ` +
-    `take that from them: chmod ${detail.wanted} '${detail.path}'`,
+    `to fix this, run: chmod ${detail.wanted} '${detail.path}'`,
   KEY_LOCKED: (detail: { processId: number | null; directory: string | null }) => {
     const { processId, directory } = detail;
     const holder = processId === null ? 'another process' : `process ${processId}`;
     const elsewhere = processId === null ? ', perhaps in another container,' : '';
     const where = directory === null ? elsewhere : `, on ${directory},`;
-    return `${holder}${where} runs with this key already; stop it first`;
+    return `${holder}${where} is already running with this key; stop it first`;
   },
   KEY_NOT_SEATED: (detail: { publicKey: string; network: string }) =>
     `the key ${detail.publicKey} holds no seat in network ${detail.network}`,
@@ -43,15 +43,15 @@ const messages = {
   }) => {
     const { from, to, possible } = detail;
     if (possible.length === 0)
-      return `this software has no rules to which a running network of rules ${from} can change`;
+      return `this software has no upgrade for a running network of protocol version ${from}`;
     return `with this software a network of rules ${from} can change to rules ${possible.join(' or ')}, not to ${to}`;
   },
   VALIDATOR_FILE_MALFORMED: (detail: { file: string; reason: string }) =>
-    `${detail.file} is not the public part of a validator: ${detail.reason}`,
+    `${detail.file} is not a valid validator.json file: ${detail.reason}`,
   VALIDATOR_POSSESSION: (detail: { name: string }) =>
     `${detail.name} does not prove that its keys belong together`,
   VALIDATOR_DUPLICATE: (detail: { name: string; other: string }) =>
-    `${detail.name} has a key of ${detail.other}; one key holds one seat`,
+    `${detail.name} shares a key with ${detail.other}; each validator needs its own keys`,
   GENESIS_NOT_FOUND: (detail: { file: string; given: boolean }) =>
     detail.given
       ? `there is no genesis file ${detail.file}`
@@ -59,11 +59,11 @@ const messages = {
   GENESIS_MALFORMED: (detail: { file: string; reason: string }) =>
     `${detail.file} is not a valid genesis file: ${detail.reason}`,
   GENESIS_VERSION: (detail: { file: string; found: number; expected: number }) =>
-    `${detail.file} is of protocol version ${detail.found}; ` +
-    `this software speaks version ${detail.expected}`,
+    `${detail.file} uses protocol version ${detail.found}; ` +
+    `this software supports version ${detail.expected}`,
   GENESIS_OTHER_NETWORK: (detail: { directory: string; found: string; expected: string }) =>
     `${detail.directory} belongs to network ${detail.found}, not to ${detail.expected}; ` +
-    'use a data directory of its own for each network',
+    'use a separate data directory for each network',
   GENESIS_SEATS: (detail: { seats: number; min: number; max: number }) =>
     `a network has ${detail.min} to ${detail.max} seats, not ${detail.seats}`,
   GENESIS_ACCOUNT: (detail: { account: string; reason: string }) =>
@@ -73,14 +73,14 @@ const messages = {
     `the validator of seat ${detail.seat} did not start: ${detail.reason}`,
   DEV_OTHER_NETWORK: (detail: { file: string; found: number; wanted: number }) => {
     if (detail.found === detail.wanted)
-      return `${detail.file} is of no development network: its keys are not the public ones`;
+      return `${detail.file} is not from a development network: it does not use the development keys`;
     return (
-      `${detail.file} is of a network with ${detail.found} seats, where a development network ` +
-      `of ${detail.wanted} is wanted`
+      `${detail.file} is for a network with ${detail.found} seats, but a development network ` +
+      `of ${detail.wanted} was requested`
     );
   },
   NODE_STOP_TIMEOUT: (detail: { part: string; ms: number }) =>
-    `${detail.part} did not end within ${detail.ms} ms and is left as it is`,
+    `${detail.part} did not stop within ${detail.ms} ms`,
 };
 
 export type OperatorErrorDetail = DetailOf<typeof messages>;

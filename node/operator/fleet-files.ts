@@ -31,7 +31,7 @@ export function hostFault(host: string): string | null {
 
 /** Returns what is wrong with a worker name, or null. The name is used as a token in NATS subjects. */
 export function workerNameFault(name: string): string | null {
-  if (name === seatUser) return 'this is the user of the seat';
+  if (name === seatUser) return 'this name is reserved for the validator';
   return /^[a-z\d][a-z\d_-]{0,47}$/.test(name)
     ? null
     : 'expected 1 to 48 lower-case letters, digits, - and _';
@@ -110,7 +110,7 @@ async function selfSigned(keyFile: string, host: string): Promise<string> {
   } catch (cause) {
     const message =
       systemCode(cause) === 'ENOENT'
-        ? 'the certificate of a fleet is made by the program openssl, which is not in PATH'
+        ? 'creating a fleet’s certificate requires openssl, which is not in PATH'
         : `openssl made no certificate: ${oneLine((cause as { stderr?: string }).stderr ?? '')}`;
     throw new FleetError('FLEET_OPENSSL', message, { cause });
   }

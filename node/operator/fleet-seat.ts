@@ -115,7 +115,7 @@ export async function askFleet(place: FleetPlace): Promise<FleetStatus> {
   if (bytes === null)
     throw new FleetError('FLEET_UNREACHABLE', `${login.url} answers, but no node uses it`);
   const status = readJson(fleetStatusSchema, bytes);
-  if (status === null) throw new FleetError('FLEET_VERSION', 'the node is of another version');
+  if (status === null) throw new FleetError('FLEET_VERSION', 'the node runs a different version');
   return status;
 }
 
@@ -125,8 +125,8 @@ const ignoredOf = ({ workers }: FleetStatus) => workers.filter(({ ignored }) => 
 
 const gauges: readonly (readonly [string, string, (status: FleetStatus) => number])[] = [
   ['connected', '1 if the node is connected to its NATS server.', (s) => +(s.problem === null)],
-  ['workers', 'Processes of workers that take tasks.', processCount],
-  ['cores', 'Cores of these.', (s) => s.cores],
+  ['workers', 'Worker processes that accept tasks.', processCount],
+  ['cores', 'Total cores of the workers.', (s) => s.cores],
   ['ignored_workers', 'Workers that gave a wrong answer.', (s) => ignoredOf(s).length],
   ['open_tasks', 'Tasks that wait for workers, or run on them.', (s) => s.tasks.open],
   ['done_tasks', 'Tasks that workers have done since the start.', (s) => s.tasks.done],

@@ -144,7 +144,7 @@ function readAccounts(texts: readonly string[]): Genesis['accounts'] {
     const key = savedBytes(keyText, publicKeyBytes);
     if (key === null || !nativeSuite.validKey(key))
       return refuse('its key is not a public key in hexadecimal');
-    if (accounts.has(hex(key))) return refuse('its key is there twice');
+    if (accounts.has(hex(key))) return refuse('its key is listed twice');
     const tokens = BigInt(tokenText);
     sum += tokens;
     if (sum > tokensMax) return refuse(`with it there are more than ${tokensMax} tokens in all`);
@@ -341,7 +341,7 @@ function damageOf(bytes: Uint8Array): string | null {
     return 'it is a text file, like a trust file or a web page; genesis.cbor is binary';
   const latin = Buffer.from(bytes).toString('latin1');
   return latin.includes('\r\n') && !/(?<!\r)\n/.test(latin)
-    ? 'its line feeds were converted, as for a text: copy it as a binary file'
+    ? 'its line endings were converted: copy it as a binary file'
     : null;
 }
 

@@ -51,8 +51,8 @@ function stoppedFinding({ node }: FindingParts): readonly Finding[] {
     {
       name: 'node',
       state: 'failed',
-      cause: `The node could not go on: ${reasonText(failure.reason)}`,
-      consequence: 'It has left its network, votes on nothing and keeps nothing more.',
+      cause: `The node has stopped: ${reasonText(failure.reason)}`,
+      consequence: 'It has left the network, and no longer votes or stores data.',
       remedy: `Start it again. ${codeEntry(code)?.remedy ?? `See: anwansi explain ${code}`}`,
     },
   ];
@@ -61,14 +61,14 @@ function stoppedFinding({ node }: FindingParts): readonly Finding[] {
 async function diskFinding({ directory }: FindingParts): Promise<Finding> {
   const free = await freeBytes(directory);
   const name = 'disk';
-  const cause = `${Math.floor(free / 1024 ** 2)} MiB are free where ${directory} lies.`;
+  const cause = `${Math.floor(free / 1024 ** 2)} MiB are free on the disk of ${directory}.`;
   const remedy = `Free some space, or lower blobs.quota_bytes in config.toml.`;
   if (free < freeBytesMin)
     return {
       name,
       state: 'failed',
       cause,
-      consequence: 'Soon no vote can be kept, and what cannot be kept is not said.',
+      consequence: 'The node will stop voting when it can no longer store its votes.',
       remedy,
     };
   if (free < freeBytesLow)
@@ -85,7 +85,7 @@ function keyFinding({ node }: FindingParts): readonly Finding[] {
       name: 'key',
       state: 'warning',
       cause: warning.meaning,
-      consequence: 'Two processes with one key could sign two different votes, which is punished.',
+      consequence: 'Two processes with one key could sign two different votes, which is slashed.',
       remedy: warning.remedy,
     },
   ];
@@ -151,7 +151,7 @@ function clockFinding({ node }: FindingParts): Finding {
       state: 'warning',
       cause,
       consequence:
-        'What a clock ahead proposes waits at the others; with too many apart all stands.',
+        'Proposals from a fast clock are delayed. If too many clocks differ, the network halts.',
       remedy: 'Compare this clock with another one, and tell the operators of these seats.',
     };
   return {
@@ -183,18 +183,24 @@ function peersFinding({ node, peers }: FindingParts): Finding {
       name,
       state: 'failed',
       cause,
-      consequence: 'Nothing is heard and nobody hears this node.',
-      remedy: 'Name a peer that runs with --peer, and see that its port can be reached from here.',
+      consequence: 'The node cannot send or receive anything.',
+      remedy: 'Add a running peer with --peer, and check that its port is reachable from here.',
     };
   if (connected < Math.min(2, others))
     return {
       name,
       state: 'warning',
       cause,
-      consequence: 'All news comes through one peer.',
+      consequence: 'The node depends on a single peer.',
       remedy: 'Name further peers with --peer, or open this node’s own port to others.',
     };
-  return { name, state: 'ok', cause, consequence: 'News arrives.', remedy: 'Nothing to do.' };
+  return {
+    name,
+    state: 'ok',
+    cause,
+    consequence: 'The node receives messages.',
+    remedy: 'Nothing to do.',
+  };
 }
 
 function quorumFinding({ node }: FindingParts): Finding {
@@ -205,7 +211,7 @@ function quorumFinding({ node }: FindingParts): Finding {
     state: enough ? 'ok' : stalled ? 'failed' : 'warning',
     cause: enough
       ? `${heard.length} seats were heard lately, ${needed} are needed.`
-      : `What is missing is ${awaitedQuorum(heard.length, needed, missing)}.`,
+      : `The node is waiting for ${awaitedQuorum(heard.length, needed, missing)}.`,
     consequence: enough ? 'Blocks become final.' : 'No block can become final meanwhile.',
     remedy: enough ? 'Nothing to do.' : 'Ask the operators of the missing seats.',
   };

@@ -204,6 +204,6 @@ async function runtimeFolder(): Promise<string> {
     new OperatorError({ code: 'DIRECTORY_UNSAFE', path, reason });
   if (!found.isDirectory()) throw unsafe('it is not a folder');
   if (found.uid !== user) throw unsafe(`it belongs to user ${found.uid}`);
-  if ((found.mode & 0o077) !== 0) throw unsafe('others may enter it');
+  if ((found.mode & 0o077) !== 0) throw unsafe('other users can access it');
   return path;
 }

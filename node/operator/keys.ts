@@ -67,7 +67,7 @@ async function readSeed(
 
 /** Describes a file that is not a key. Never quotes its content, which may be most of a secret. */
 function otherContent(text: string | null): string {
-  if (text === null) return 'it is not a short text file';
+  if (text === null) return 'it is too large, or not a text file';
   const digits = bareDigits(text);
   if (digits === '') return 'it is empty';
   if (digits.startsWith('{')) return 'it is JSON, as the public files are';

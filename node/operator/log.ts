@@ -130,7 +130,7 @@ export function networkLines(
         return;
       }
       case 'banned':
-        log.warn({ module, peer: event.peer, score: event.score }, 'peer shut out for a while');
+        log.warn({ module, peer: event.peer, score: event.score }, 'peer temporarily banned');
         return;
       case 'zombie':
         log.debug({ module, peer: event.peer }, 'connection closed, it had gone silent');
@@ -234,7 +234,10 @@ export function failureLines(
   const fatal = (reason: unknown): void => {
     if (over) return;
     over = true;
-    log.fatal({ module, ...facts, code: reasonCode(reason), reason }, 'the node cannot go on');
+    log.fatal(
+      { module, ...facts, code: reasonCode(reason), reason },
+      'the node stopped after a fatal error',
+    );
     ended(reason);
   };
   const before = node.failure();
@@ -303,10 +306,11 @@ export function report({ log, node, peers, unreachable, ended }: ReportParts): (
     const needed = quorum(seats.length);
     const absent = seats.map((_, index) => index).filter((index) => !here.includes(index));
     const fields = { module, heard: here.length, needed, absent: absent.slice(0, 32) };
-    if (here.length < needed) log.warn(fields, 'no quorum: nothing can become final without more');
+    if (here.length < needed)
+      log.warn(fields, 'no quorum: nothing can become final until more validators are online');
     else {
       const because = clocksHinder(clock, here, needed) ? `: ${clock.text}` : '';
-      log.warn(fields, `no new final block, though a quorum is heard${because}`);
+      log.warn(fields, `no new final block, though a quorum is online${because}`);
     }
   };
   const unwatch = node.watch(followed);

@@ -115,7 +115,7 @@ export async function fileAdapter(folder: string): Promise<Adapter> {
     if (method === 'delete') return rm(path, { force: true }).then(() => flushFolder(folder));
     if (method !== 'write' || typeof text !== 'string')
       expected('read {name}, write {name, text} or delete {name}');
-    if (!text.isWellFormed()) expected('a text without half a character, which no file can hold');
+    if (!text.isWellFormed()) expected('a string without unpaired surrogates');
     if (found === null && (await readdir(folder)).length >= fileCountMax)
       throw new MachineError('ADAPTER_FAILED', `the folder has ${fileCountMax} files`);
     return writeWhole(path, text);

@@ -42,7 +42,7 @@ export async function readReady({ ready: file }: OperatorPaths): Promise<number 
   const text = bytes === 'too-long' ? '' : (savedText(bytes) ?? '').trim();
   if (/^[1-9]\d{0,2}$/.test(text)) return Number(text);
   const reason =
-    'it has no version; write it anew with `anwansi node rules --ready N`, or `--ready none`';
+    'it has no version; rewrite it with `anwansi node rules --ready N`, or `--ready none`';
   throw new OperatorError({ code: 'CONFIG_UNREADABLE', file, reason });
 }
 

@@ -52,8 +52,11 @@ export function seatWords(log: FactLog): (epoch: EpochView) => void {
     else if (joins === null)
       log.info({ module, epoch }, 'no seat yet: `anwansi node join` asks for one');
     had = seat !== null;
-    if (joins !== null) log.info({ module, ...joins }, 'this node is to vote from then on');
+    if (joins !== null) log.info({ module, ...joins }, 'this node is scheduled to start voting');
     if (leaves !== null)
-      log.info({ module, ...leaves }, 'the seat of this node ends then: keep it running');
+      log.info(
+        { module, ...leaves },
+        'this node is scheduled to leave; keep it running until then',
+      );
   };
 }

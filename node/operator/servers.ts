@@ -101,7 +101,7 @@ function peersOf(network: ServerParts['network']): readonly Peer[] {
 /** Logs refusals and unexpected errors; successes only at debug level. */
 function logAnswer(log: Log, event: ApiEvent): void {
   const facts = { module: 'api', ...event };
-  if (event.kind === 'unexpected') log.error(facts, 'an answer failed');
+  if (event.kind === 'unexpected') log.error(facts, 'a request failed');
   else if (
     event.kind === 'connection-refused' ||
     (event.kind === 'answered' && event.status >= 400)

@@ -127,7 +127,7 @@ export async function startValidator(options: ValidatorOptions): Promise<Validat
     return await startParts(options, opened);
   } catch (error) {
     for (const reason of await opened.closeAll(stopMsMax))
-      options.log.warn({ reason }, 'closing what was opened failed');
+      options.log.warn({ reason }, 'cleanup failed');
     throw error;
   }
 }

@@ -51,7 +51,8 @@ export function keepTrustRenewed(node: AnwansiNode, file: string, log: Log): () 
 async function renew(node: AnwansiNode, file: string): Promise<void> {
   const proof = parseStateProof(await node.stateProof(stateKeys.epoch()));
   const trust = parseTrust(savedText(await readFile(file)) ?? '');
-  if (!sameBytes(trust.network, node.rules.network)) throw new Error('it is of another network');
+  if (!sameBytes(trust.network, node.rules.network))
+    throw new Error('it belongs to another network');
   const other = otherSuccession(trust, proof);
   if (other !== null) throw new Error(`this node follows another chain: ${other}`);
   // This node follows the chain itself, so it needs no second source.

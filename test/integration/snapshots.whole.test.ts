@@ -115,7 +115,7 @@ test(
       (directory) => run(`node init --data-dir ${directory}`),
       start(stalling),
     );
-    await until(newcomer, () => hasStalled && fleet.log(newcomer).includes('false piece'));
+    await until(newcomer, () => hasStalled && fleet.log(newcomer).includes('invalid piece'));
     expect(await status(newcomer)).toMatchObject({ sync: 'syncing', snapshot: { percent: 100 } });
     await fleet.kill(newcomer);
     await fleet.startWith(newcomer, start(fleet.machines[0]!.address));

@@ -18,7 +18,7 @@ export const accountDeclarations = {
     summary: 'An account by its public key: its tokens, seats and bonds',
     params: z.strictObject({ key: hex32 }),
     answers: jsonAnswer(
-      'The account. One that nobody has sent anything to has no tokens.',
+      'The account. An account that was never used has no tokens.',
       accountSchema,
     ),
     problems: [],
@@ -26,12 +26,12 @@ export const accountDeclarations = {
   submitTransaction: {
     method: 'post',
     path: '/v1/transactions',
-    summary: 'Submit a signed transaction; the same one again changes nothing',
+    summary: 'Submit a signed transaction (idempotent)',
     headers: preferHeader,
     body: { types: [cborType], bytesMax: signedTransactionCodec.bytesMax },
     answers: {
       202: {
-        description: 'The transaction is announced until a block orders it, or its time is over.',
+        description: 'The transaction is broadcast until a block includes it or it expires.',
         content: { 'application/json': transactionSchema },
       },
     },
@@ -40,7 +40,7 @@ export const accountDeclarations = {
   transaction: {
     method: 'get',
     path: '/v1/transactions/{id}',
-    summary: 'What became of a transaction: pending, ordered, or gone',
+    summary: 'The status of a transaction: pending, ordered, or gone',
     params: z.strictObject({ id: hex32 }),
     answers: jsonAnswer('The transaction.', transactionSchema),
     problems: [404],
@@ -56,9 +56,9 @@ export const accountDeclarations = {
   address: {
     method: 'get',
     path: '/v1/addresses/{address}',
-    summary: 'The latest record of an address that the nodes near it have; it may have expired',
+    summary: 'The latest known record for an address, which may have expired',
     params: z.strictObject({ address: hex32 }),
-    answers: jsonAnswer('It, or null.', foundAddressSchema),
+    answers: jsonAnswer('The record, or null.', foundAddressSchema),
     problems: [429],
   },
 } as const satisfies RouteDeclarations;

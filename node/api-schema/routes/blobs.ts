@@ -24,7 +24,7 @@ export const blobDeclarations = {
   putBlobSet: {
     method: 'post',
     path: '/v1/blob-sets',
-    summary: 'Store many small blobs: each behind its length, 4 bytes, big-endian',
+    summary: 'Store many small blobs, each prefixed with its 4-byte big-endian length',
     body: { types: [bytesType], bytesMax: blobSetBytesMax },
     answers: stored,
     problems: [429, 507],
@@ -40,7 +40,7 @@ export const blobDeclarations = {
   checkBlobs: {
     method: 'post',
     path: '/v1/blob-checks',
-    summary: 'Which of these content ids the node lacks; it keeps the others like fresh uploads',
+    summary: 'Find which content ids the node is missing, and renew the blobs that it has',
     body: { types: [bytesType], bytesMax: askedCountMax * cidBytes },
     answers: jsonAnswer('What to upload.', lackingSchema),
     problems: [429, 507],
@@ -48,7 +48,7 @@ export const blobDeclarations = {
   blob: {
     method: 'get',
     path: '/v1/blobs/{cid}',
-    summary: 'The bytes of a blob or a list; HEAD tells its size alone',
+    summary: 'Download a blob or a list; HEAD returns only its size',
     params: z.strictObject({
       cid: z
         .string()
@@ -60,7 +60,7 @@ export const blobDeclarations = {
     answers: {
       200: { description: 'All bytes.', content: bytesContent },
       206: { description: 'The bytes of the range.', content: bytesContent },
-      304: { description: 'The bytes that you have: a content id names nothing else.' },
+      304: { description: 'Not modified: the content of an id never changes.' },
     },
     problems: [404, 416, 429, 507],
   },

@@ -45,7 +45,10 @@ export const chainDeclarations = {
         .openapi({ type: 'integer', minimum: 1 }),
       limit: countText(50, 20),
     }),
-    answers: jsonAnswer('A page; `next` is the `from` of the next one.', pageOf(blockSchema)),
+    answers: jsonAnswer(
+      'A page of blocks. Pass `next` as `from` to get the next page.',
+      pageOf(blockSchema),
+    ),
     problems: [404, 429],
   },
   block: {

@@ -93,7 +93,7 @@ export function countText(max: number, fallback: number) {
 
 export const cursorText = z
   .string()
-  .regex(/^[!-~]{1,512}$/, 'a cursor as the page before gave it')
+  .regex(/^[!-~]{1,512}$/, 'a cursor from the previous page')
   .optional();
 
 /** How long a request is held, in milliseconds: half the clients' timeout. */
@@ -106,7 +106,7 @@ export const preferHeader = z.object({
     .optional()
     .openapi({
       description:
-        '`wait=0`: answer 503 API_OVERLOADED with Retry-After while work piles up. Without it, ' +
-        `the request is held for up to ${heldMsMax / 1_000} s, and then judged as usual.`,
+        '`wait=0`: answer 503 API_OVERLOADED with Retry-After if the network is overloaded. Without it, ' +
+        `the request is held for up to ${heldMsMax / 1_000} s, and then processed normally.`,
     }),
 });

@@ -31,17 +31,17 @@ export const jobDeclarations = {
   jobEvents: {
     method: 'get',
     path: '/v1/jobs/{id}/events',
-    summary: 'What happens to a job, as server-sent events',
+    summary: 'Follow a job with server-sent events',
     params: idParams,
     headers: z.object({ 'Last-Event-ID': z.string().optional() }),
     answers: {
       200: {
         description:
           'Events `seen` and `ended`: the id is the height, the data a Job. After Last-Event-ID ' +
-          'nothing older comes again; the stream ends after `ended`, whose id begins with 0.',
+          'no older event is repeated; the stream ends after `ended`, whose id begins with 0.',
         content: { [eventsType]: jobEventSchema },
       },
-      204: { description: 'Last-Event-ID is that of `ended`: nothing comes any more.' },
+      204: { description: 'Last-Event-ID refers to `ended`, so there are no more events.' },
     },
     problems: [404, 429],
   },
@@ -56,7 +56,7 @@ export const jobDeclarations = {
   jobReceipt: {
     method: 'get',
     path: '/v1/jobs/{id}/receipt',
-    summary: 'The receipt of a settled or failed job: what anybody can verify offline',
+    summary: 'The receipt of a settled or failed job, which can be verified offline',
     params: idParams,
     answers: { 200: { description: 'The bytes of the receipt.', content: cborContent } },
     problems: [404, 409, 429, 503],
@@ -64,24 +64,24 @@ export const jobDeclarations = {
   submitJob: {
     method: 'post',
     path: '/v1/jobs',
-    summary: 'Submit a signed job; the same job again changes nothing',
+    summary: 'Submit a signed job (idempotent)',
     headers: preferHeader.extend({
       'Idempotency-Key': z.string().max(255).optional(),
       'Job-Name': z
         .string()
         .optional()
         .openapi({
-          description: `What to call the job in lists of this node, percent-encoded: at most ${jobNameMax} characters.`,
+          description: `Display name of the job on this node, percent-encoded: at most ${jobNameMax} characters.`,
         }),
       'Job-Places': z.string().optional().openapi({
         description:
-          'Where its items lie in object stores: the content id of a stored list of pages.',
+          'Content id of a stored list of pages that locate the job’s items in object stores.',
       }),
     }),
     body: { types: [cborType], bytesMax: gossipBytesMax },
     answers: {
       202: {
-        description: 'The job is kept and announced.',
+        description: 'The job was stored and broadcast.',
         content: { 'application/json': acceptedJobSchema },
       },
     },
@@ -97,7 +97,7 @@ export const jobDeclarations = {
       state: z.enum(jobViewStates, `one of ${jobViewStates.join(', ')}`).optional(),
     }),
     answers: jsonAnswer(
-      'A page; with `state` it may be short, or empty, and not the last.',
+      'A page of jobs. With `state`, a short or empty page is not necessarily the last.',
       pageOf(jobSchema),
     ),
     problems: [429],
@@ -105,7 +105,7 @@ export const jobDeclarations = {
   job: {
     method: 'get',
     path: '/v1/jobs/{id}',
-    summary: 'A job: where it stands, why, and what it waits for',
+    summary: 'The status of a job, and what it is waiting for',
     params: idParams,
     answers: jobAnswer,
     problems: [404],
@@ -113,7 +113,7 @@ export const jobDeclarations = {
   cancelJob: {
     method: 'delete',
     path: '/v1/jobs/{id}',
-    summary: 'Announce a job no more, as long as no final block has ordered it',
+    summary: 'Stop broadcasting a job that is not yet in a final block',
     params: idParams,
     answers: jobAnswer,
     problems: [404, 409],
@@ -138,13 +138,16 @@ export const jobDeclarations = {
     path: '/v1/store-checks',
     summary: 'Whether this node would read objects for an account: {submitter, urls}',
     body: { types: ['application/json'], bytesMax: storeCheckBytesMax },
-    answers: jsonAnswer('By its settings alone: no store is asked.', storeRefusalSchema),
+    answers: jsonAnswer(
+      'The answer is based on the node’s settings; no store is contacted.',
+      storeRefusalSchema,
+    ),
     problems: [429],
   },
   jobStoreFailures: {
     method: 'get',
     path: '/v1/jobs/{id}/store-failures',
-    summary: 'Why this node and its peers could not read the objects of a job, on their word',
+    summary: 'Object store errors that this node and its peers report for a job (not verified)',
     params: z.strictObject({ id: hex32 }),
     answers: jsonAnswer('The first failure of each node that had one.', storeFailuresSchema),
     problems: [404, 429],

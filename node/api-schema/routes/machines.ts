@@ -51,7 +51,7 @@ export const machineDeclarations = {
   machineInbox: {
     method: 'get',
     path: '/v1/machines/{address}/inbox',
-    summary: 'Batches that wait for a machine, in the order of their arrival',
+    summary: 'Batches queued for a machine, oldest first',
     params,
     query: z.strictObject(paging),
     answers: jsonAnswer('A page of batches.', pageOf(waitingSchema)),
@@ -60,7 +60,7 @@ export const machineDeclarations = {
   machineChanges: {
     method: 'get',
     path: '/v1/machines/{address}/changes',
-    summary: 'What the administrators of a machine did, the latest first; not proved',
+    summary: 'Administrative changes to a machine, newest first (not verified)',
     params,
     query: adminLogQuery,
     answers: jsonAnswer('A page of changes, and the first indexed height.', adminLogSchema),
@@ -69,7 +69,7 @@ export const machineDeclarations = {
   machineTurns: {
     method: 'get',
     path: '/v1/machines/{address}/turns',
-    summary: 'Turns of a machine whose jobs the state still has, the latest first',
+    summary: 'Recent turns of a machine, newest first',
     params,
     query: z.strictObject(paging),
     answers: jsonAnswer('A page of turns.', pageOf(machineTurnSchema)),
@@ -99,7 +99,10 @@ export const machineDeclarations = {
       from: hex32.optional(),
       waitMs: z.coerce.number().int().min(0).max(waitMsMax).default(0),
     }),
-    answers: jsonAnswer('A page of entries inbox/N. A cursor is the least N.', pageOf(entrySchema)),
+    answers: jsonAnswer(
+      'A page of entries inbox/N. The cursor is the lowest N to return.',
+      pageOf(entrySchema),
+    ),
     problems: [],
   },
 } as const satisfies RouteDeclarations;

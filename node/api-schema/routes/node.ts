@@ -21,14 +21,14 @@ export const nodeDeclarations = {
   status: {
     method: 'get',
     path: '/v1/status',
-    summary: 'What is final, whether the node keeps up, and why not',
-    answers: jsonAnswer('How it is.', statusSchema),
+    summary: 'The last final block, the sync state, and any problems',
+    answers: jsonAnswer('The node’s status.', statusSchema),
     problems: [],
   },
   epoch: {
     method: 'get',
     path: '/v1/epoch',
-    summary: 'The epoch: its seats with their owners and bonds, who comes and goes, and when',
+    summary: 'The current epoch: seats, owners, bonds, and pending joins and departures',
     answers: jsonAnswer('The epoch.', epochSchema),
     problems: [],
   },
@@ -55,7 +55,7 @@ export const nodeDeclarations = {
   health: {
     method: 'get',
     path: '/v1/health',
-    summary: 'Whether the node is fit for use, with all that was found out about it',
+    summary: 'The node’s health, with the result of each check',
     answers: {
       200: { description: 'Ready.', content: healthContent },
       206: { description: 'Syncing.', content: healthContent },
@@ -66,14 +66,14 @@ export const nodeDeclarations = {
   liveness: {
     method: 'get',
     path: '/livez',
-    summary: 'Whether the process answers at all',
+    summary: 'Liveness probe',
     answers: { 200: { description: 'It does.', content: { 'text/plain': z.string() } } },
     problems: [],
   },
   readiness: {
     method: 'get',
     path: '/readyz',
-    summary: 'Whether the node is ready: for those who look at the status alone',
+    summary: 'Readiness probe; the HTTP status gives the answer',
     answers: {
       200: { description: 'Ready.', content: healthContent },
       503: { description: 'Syncing or unready.', content: healthContent },
@@ -91,14 +91,14 @@ export const nodeDeclarations = {
   dutySummary: {
     method: 'get',
     path: '/v1/duties/summary',
-    summary: 'What the draws of the latest jobs brought the own seat',
+    summary: 'A summary of this validator’s recent assignments',
     answers: jsonAnswer('A summary.', dutySummarySchema),
     problems: [],
   },
   duties: {
     method: 'get',
     path: '/v1/duties',
-    summary: 'Draws of the own seat, newest first: what became of each, and why',
+    summary: 'This validator’s assignments and their outcomes, newest first',
     query: z.strictObject({ cursor: cursorText, limit: countText(200, 50) }),
     answers: jsonAnswer('A page.', pageOf(dutySchema)),
     problems: [],

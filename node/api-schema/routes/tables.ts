@@ -61,7 +61,7 @@ export const tableDeclarations = {
     path: '/v1/tables/{address}',
     summary: 'A table: its head, the transition that is under way, and its queue',
     params: ofTable,
-    answers: jsonAnswer('The table; also one that was deleted.', tableSchema),
+    answers: jsonAnswer('The table, even if it was deleted.', tableSchema),
     problems: [404],
   },
   tableHoldings: {
@@ -96,7 +96,7 @@ export const tableDeclarations = {
       version: number.optional(),
     }),
     answers: jsonAnswer(
-      'A page of those from the number `since` on, with this writer, tag and version before.',
+      'A page of transitions from number `since`, filtered by writer, tag and previous version.',
       pageOf(transitionSchema),
     ),
     problems: [404],
@@ -132,7 +132,7 @@ export const tableDeclarations = {
     summary: 'A row by its key, optionally as a proof of it or of its absence',
     params: ofTable,
     query: z.strictObject({
-      key: z.string().refine(isKey, `a text of 1 to ${rowKeyBytesMax} bytes`),
+      key: z.string().refine(isKey, `a string of 1 to ${rowKeyBytesMax} bytes`),
       proof: z.enum(['true', 'false'], 'true or false').default('false'),
     }),
     answers: {
@@ -163,7 +163,7 @@ export const tableDeclarations = {
   tablePage: {
     method: 'get',
     path: '/v1/tables/{address}/versions/{version}/pages/{index}',
-    summary: 'A page of a version, by its place in the list',
+    summary: 'A page of a version, by its index in the list',
     params: ofVersion.extend({ index: number }),
     answers: { 200: { description: 'Lines of `[key, value]`.', content: bytesContent } },
     problems: [404, 503],

@@ -13,7 +13,7 @@ import { accountKey, keyFile, keyForms, keysIn, ownKeys, parseTokens } from './k
 
 export const accountNew = defineCommand({
   name: 'account new',
-  summary: 'Make the key of a new account, and print its public key. Needs no network.',
+  summary: 'Create an account key and print its public key. Works offline.',
   examples: [['anwansi account new --key-file owner.key', 'Only you can read the file.']],
   options: {
     keyFile: { kind: 'target', placeholder: 'FILE', describe: 'New file for the secret key.' },
@@ -24,18 +24,18 @@ export const accountNew = defineCommand({
     if (!(await makeKey(file)))
       throw catalogued(
         'OUTPUT_EXISTS',
-        `${file} is there already, and is left as it is`,
+        `${file} already exists and was not changed`,
         `Name another file, or print its public key: anwansi account key --key-file ${shellWord(file)}`,
       );
     const key = hex((await keysIn(file)).publicKey);
-    output.note(`made ${file}: keep it secret, with a copy in a safe place. Its public key:`);
+    output.note(`created ${file}; keep it secret and back it up. Public key:`);
     output.result({ key, file }, key);
   },
 });
 
 export const accountPublicKey = defineCommand({
   name: 'account key',
-  summary: 'Print the public key of a key file. Needs no network.',
+  summary: 'Print the public key of a key file. Works offline.',
   examples: [['anwansi account key --key-file owner.key', 'For `--to`, and for a genesis.']],
   options: { keyFile: { ...keyFile, describe: 'Key of an account, or keys/seat.key of a node.' } },
   run: async ({ output }, values) => {
@@ -54,7 +54,7 @@ export const accountShow = defineCommand({
   summary: 'Show the tokens, seats and bonds of an account.',
   examples: [
     ['anwansi account show dev1', 'A public account of a development network.'],
-    ['anwansi account show --key-file owner.key', 'Your own.'],
+    ['anwansi account show --key-file owner.key', 'Show your own account.'],
   ],
   arguments: {
     key: { kind: 'text', optional: true, describe: `Public key: ${keyForms}. Default: your own.` },
@@ -80,7 +80,10 @@ export const accountShow = defineCommand({
       const account = await client.account(key, { signal: context.signal });
       const { tokens, seats, owns = [], bonds = [] } = account;
       const lines = [`account  ${account.key}`, `tokens   ${tokens}`];
-      if (seats.length > 0) lines.push(`seats    ${seats.join(', ')}`);
+      if (seats.length > 0)
+        lines.push(
+          `seats    ${seats.join(', ')} (seat ${seats.length === 1 ? 'number' : 'numbers'})`,
+        );
       for (const { key: seat, joins } of owns)
         if (joins !== null) lines.push(`joins    ${shortened(seat)}: ${turnText(joins)}`);
       for (const bond of bonds) lines.push(`bond     ${bondText(bond)}`);
@@ -91,18 +94,15 @@ export const accountShow = defineCommand({
 
 export const accountSend = defineCommand({
   name: 'account send',
-  summary: 'Send tokens to an account, and wait until that is final.',
+  summary: 'Send tokens to an account, and wait until the transfer is final.',
   examples: [
     ['anwansi account send --to dev1 --tokens 1000', 'From dev0, on a development network.'],
-    [
-      'anwansi account send --to 2f… --tokens 1000 --key-file owner.key',
-      'From your own account. Networks of rules 1 have no transactions.',
-    ],
+    ['anwansi account send --to 2f… --tokens 1000 --key-file owner.key', 'From your own account.'],
   ],
   options: {
     ...nodeOptions,
-    to: { kind: 'text', placeholder: 'KEY', describe: `Who gets them: ${keyForms}.` },
-    tokens: { kind: 'text', placeholder: 'N', describe: 'How many, a whole number.' },
+    to: { kind: 'text', placeholder: 'KEY', describe: `Recipient: ${keyForms}.` },
+    tokens: { kind: 'text', placeholder: 'N', describe: 'Number of tokens to send.' },
     keyFile,
   },
   run: (context, values) =>

@@ -33,7 +33,7 @@ function parseAddress(text: string): Uint8Array {
 
 const publish = defineCommand({
   name: 'address publish',
-  summary: 'Tell the network where the owner of your key can be reached, for a while.',
+  summary: 'Publish a temporary record of where you can be reached.',
   examples: [
     ['anwansi address publish', 'The multiaddrs of your node, for an hour.'],
     ['anwansi address publish --meta service=shop --at https://example.org/', 'A service.'],
@@ -42,7 +42,7 @@ const publish = defineCommand({
     ...accountOptions,
     meta,
     at: repeated('PLACE', 'A multiaddr or URL. Default: the multiaddrs of the node.'),
-    replica: repeated('ADDRESS', 'Another address that serves the same.'),
+    replica: repeated('ADDRESS', 'Another address that offers the same service.'),
     for: { kind: 'text', placeholder: 'TIME', describe: 'At most 1d.', default: '1h' },
   },
   run: (context, values) =>
@@ -71,8 +71,12 @@ const publish = defineCommand({
 const find = defineCommand({
   name: 'address find',
   summary: 'Find where the owner of an address or key can be reached, and check its signature.',
-  examples: [['anwansi address find --key dev0 --meta service=shop', 'Its places and replicas.']],
-  arguments: { address: { kind: 'text', optional: true, describe: 'As `publish` printed it.' } },
+  examples: [
+    ['anwansi address find --key dev0 --meta service=shop', 'Print its locations and replicas.'],
+  ],
+  arguments: {
+    address: { kind: 'text', optional: true, describe: 'An address from `address publish`.' },
+  },
   options: {
     ...nodeOptions,
     key: { kind: 'text', placeholder: 'KEY', describe: `Instead of an address: ${keyForms}.` },

@@ -40,15 +40,15 @@ export async function accountKey(text: string, genesis: Genesis): Promise<Uint8A
   if (index !== undefined) {
     // The private key of a dev account is public, so on other networks anyone could take its tokens.
     if (!isDevGenesis(genesis))
-      throw usageError(`${text} is an account of development networks`, 'Give a public key.');
+      throw usageError(`${text} exists only on development networks`, 'Give a public key.');
     return devAccount(Number(index)).publicKey;
   }
   const key = savedBytes(text, publicKeyBytes);
   if (key === null) throw usageError(notAKey(text), `Expected ${keyForms}.`);
   if (nativeSuite.validKey(key)) return key;
   throw usageError(
-    `${text} is the key of nobody`,
-    'A digit is wrong, or this is an address or id and not the key of an account. Copy it again.',
+    `${text} is not a valid account key`,
+    'Check it for typos, and make sure that it is a public key, not an address or id.',
   );
 }
 
@@ -57,15 +57,15 @@ function notAKey(text: string): string {
   if (text.includes('anwansi:')) return 'expected a public key, but this is an invitation';
   if (text.startsWith(addressPrefix))
     return `${text} is a published address, not a public key; \`anwansi address find\` shows the key of its owner`;
-  return `${text} is ${parseCid(text) === null ? 'no' : 'a content id, not a'} public key`;
+  return `${text} is ${parseCid(text) === null ? 'not a' : 'a content id, not a'} public key`;
 }
 
 export function parseTokens(text: string | undefined, option = '--tokens'): bigint {
   const tokens = /^[1-9]\d{0,19}$/.test(text ?? '') ? BigInt(text!) : 0n;
   if (tokens > 0n && tokens < 2n ** 64n) return tokens;
   throw usageError(
-    text === undefined ? `missing ${option}` : `${option} ${text}: no number of tokens`,
-    `Give a whole number from 1 on, without separators: ${option} 1000.`,
+    text === undefined ? `missing ${option}` : `${option} ${text}: not a valid number of tokens`,
+    `Give a positive whole number, without separators: ${option} 1000.`,
   );
 }
 
@@ -82,7 +82,7 @@ export async function ownKeys(
   }
   throw new CliError({
     code: 'ACCOUNT_KEY_NEEDED',
-    message: 'this is not a development network: name the key of an account',
+    message: 'this is not a development network, so an account key is required',
     hint: 'Add --key-file FILE; `anwansi account new` makes one. A job can also be tried with --api embedded.',
     exitCode: exitCodes.keys,
   });

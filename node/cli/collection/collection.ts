@@ -28,13 +28,13 @@ export const local = { dataDir: dataDirOption } as const;
 export const peerOption = {
   kind: 'text',
   placeholder: 'URL|DIR',
-  describe: 'Another peer: ws://HOST:PORT, with ?token=… if it wants one, or a data directory.',
+  describe: 'Another peer: ws://HOST:PORT, with ?token=… if it requires one, or a data directory.',
 } as const;
 export const trustOption = {
   kind: 'text',
   placeholder: 'FILE|dev',
   orSource: true,
-  describe: 'Trust file that receipts and cuts of a network are audited by.',
+  describe: 'Trust file for verifying receipts and cuts.',
 } as const;
 export const machineOption = {
   kind: 'text',
@@ -78,7 +78,7 @@ const collectionNew = defineCommand({
   name: 'collection new',
   summary: 'Create a collection.',
   examples: [
-    ['anwansi collection new todos', 'The latest value under a key counts.'],
+    ['anwansi collection new todos', 'The latest value of each key wins.'],
     ['anwansi collection new votes --algebra sum --writers me', 'Sums; only you may write.'],
   ],
   arguments: { name },
@@ -159,7 +159,7 @@ const collectionList = defineCommand({
 
 const collectionShow = defineCommand({
   name: 'collection show',
-  summary: 'Show a collection: its terms, its root, what is proved, and what came since.',
+  summary: 'Show a collection’s settings, root, proved results and later writes.',
   examples: [['anwansi collection show readings --trust dev', 'Audits its receipts, offline.']],
   arguments: { name },
   options: {
@@ -168,7 +168,7 @@ const collectionShow = defineCommand({
     program: {
       kind: 'texts',
       placeholder: 'PROGRAM',
-      describe: 'Programs whose results count. Default: the example programs.',
+      describe: 'Programs whose results you accept. Default: the example programs.',
     },
   },
   run: async (context, values) => {
@@ -205,7 +205,7 @@ export function parseValue(text: string): unknown {
     if (!/^\s*[[{"]/.test(text)) return text;
     throw usageError(
       `the value is not JSON: ${(error as Error).message}`,
-      `Quote JSON for the shell. Write a text that begins like JSON as '"[x] text"'.`,
+      `Quote JSON for the shell. Write a string that begins like JSON as '"[x] text"'.`,
     );
   }
   const numbers = bare(text).match(/-?\d[\d.eE+-]*/g);
@@ -232,7 +232,7 @@ const writing = (verb: 'put' | 'add', summary: string, example: readonly [string
     arguments: {
       name,
       key,
-      value: { kind: 'text', optional: true, describe: 'JSON, or a text.' },
+      value: { kind: 'text', optional: true, describe: 'JSON, or a plain string.' },
     },
     options: {
       ...local,
@@ -258,8 +258,8 @@ const writing = (verb: 'put' | 'add', summary: string, example: readonly [string
 
 const collectionRemove = defineCommand({
   name: 'collection remove',
-  summary: 'Remove what this peer has seen under a key.',
-  examples: [['anwansi collection remove todos milk', 'A concurrent write stays.']],
+  summary: 'Remove a key’s value.',
+  examples: [['anwansi collection remove todos milk', 'Concurrent writes are kept.']],
   arguments: { name, key },
   options: local,
   run: async (context, values) => {
@@ -274,7 +274,7 @@ const collectionRemove = defineCommand({
 
 const collectionGrant = defineCommand({
   name: 'collection grant',
-  summary: 'Let another key write.',
+  summary: 'Give a public key write access.',
   examples: [['anwansi collection grant votes 2f…', '`collection list` shows a peer its key.']],
   arguments: { name, key: { kind: 'text', describe: 'Public key.' } },
   options: local,
@@ -282,7 +282,7 @@ const collectionGrant = defineCommand({
     const { definition, grant } = await openNamed(context, values);
     await grant(values.key.toLowerCase());
     if (definition.writers === null)
-      context.output.warn(`${values.name} has no writers: any connected peer may write anyway`);
+      context.output.warn(`${values.name} has no writer list: any connected peer may write anyway`);
     return printLines(context, { key: values.key }, []);
   },
 });
@@ -304,7 +304,7 @@ export async function writeBlob(
 
 const collectionGet = defineCommand({
   name: 'collection get',
-  summary: 'Print the best guess under a key, under all keys, or of a program over them.',
+  summary: 'Print the current, unproved value of one key or all keys, or run a program on them.',
   examples: [
     ['anwansi collection get todos milk', 'One value, as JSON.'],
     ['anwansi collection get todos', 'A line for each key.'],
@@ -390,10 +390,10 @@ const collectionWatch = defineCommand({
 
 const collectionSync = defineCommand({
   name: 'collection sync',
-  summary: 'Exchange entries with another peer until both hold the same.',
+  summary: 'Exchange entries with another peer until both are in sync.',
   examples: [
     ['anwansi collection sync todos --peer ws://127.0.0.1:26924', 'Joins it if it is new here.'],
-    ['anwansi collection sync todos --peer /media/stick', 'Through a folder that travels.'],
+    ['anwansi collection sync todos --peer /media/stick', 'Sync through a removable drive.'],
   ],
   arguments: { name },
   options: { ...local, peer: peerOption },
@@ -411,7 +411,7 @@ const collectionServe = defineCommand({
   name: 'collection serve',
   summary: 'Serve all collections of this peer over WebSockets, until you stop it.',
   examples: [
-    ['anwansi collection serve', 'For programs and pages of this machine.'],
+    ['anwansi collection serve', 'For programs and web pages on this computer.'],
     [
       'anwansi collection serve --host 0.0.0.0 --token-file token',
       'For peers that have the token.',
@@ -431,18 +431,18 @@ const collectionServe = defineCommand({
     gossip: {
       kind: 'texts',
       placeholder: 'URL',
-      describe: 'Servers, with a random one of which it exchanges entries each second.',
+      describe: 'Servers to gossip with; one is picked at random every second.',
     },
     tokenFile: {
       kind: 'source',
       placeholder: 'FILE',
       describe:
-        'File with the token that peers need; required on any but a loopback address, and behind a proxy.',
+        'File with the token that peers need; required on non-loopback addresses and behind a proxy.',
     },
     origin: {
       kind: 'texts',
       placeholder: 'URL',
-      describe: 'Sites whose pages may connect without a token, from a browser on this machine.',
+      describe: 'Sites whose pages may connect without a token, from a browser on this computer.',
     },
     memoryMax: {
       kind: 'integer',
@@ -485,13 +485,13 @@ export const collectionCommands = [
   collectionNew,
   collectionList,
   collectionShow,
-  writing('put', 'Write a value in place of all that this peer has seen under a key.', [
+  writing('put', 'Set a key’s value, replacing the values that this peer has seen.', [
     `anwansi collection put todos milk '{"done":false}'`,
-    'Also without a connection.',
+    'Works offline.',
   ]),
-  writing('add', 'Merge a value into yours under a key, beside those of others.', [
+  writing('add', 'Merge a value into your contribution to a key.', [
     'anwansi collection add votes yes 1',
-    'With the algebra sum, a counter.',
+    'Increment a counter (algebra sum).',
   ]),
   collectionRemove,
   collectionGet,

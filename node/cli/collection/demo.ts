@@ -17,7 +17,7 @@ type SensorSum = { readonly S: number; readonly N: number; readonly T: number };
 
 export const collectionDemo = defineCommand({
   name: 'collection demo',
-  summary: 'Watch twelve sensors guess apart, agree, have their mean proved, and get paid.',
+  summary: 'Run a demo in which twelve sensors sync readings, prove their mean and get paid.',
   examples: [['anwansi collection demo', 'All in this process; nothing is kept.']],
   run: async (context) => {
     await demonstrate(context);
@@ -64,16 +64,16 @@ async function demonstrate(context: Context): Promise<void> {
     output.event(data, `${line}guess ${(S / N).toFixed(2)}, of ${N} readings`);
   };
 
-  output.note('Twelve sensors, cut into three groups, each write one reading.');
+  output.note('Twelve sensors, split into three disconnected groups, each write one reading.');
   for (const [sensor, S] of readings.entries()) {
     if (!sides.includes(sensor)) link(sensor);
     await reactor(sensors[sensor]!, average).emit('reading', { S, N: 1, T: 0 });
   }
   for (let side = 0; side < 3; side++) await printGuess('apart', sides[side]!, sides[side + 1]!);
-  output.note('The first two groups meet.');
+  output.note('The first two groups connect.');
   link(sides[1]!);
   await printGuess('healing', 0, sides[2]!);
-  output.note('All meet. Nobody can know whether a reading is still missing.');
+  output.note('All groups connect. Nobody can know whether a reading is still missing.');
   link(sides[2]!);
   await printGuess('healed', 0, readings.length);
 

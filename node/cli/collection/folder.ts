@@ -34,23 +34,23 @@ async function contains(folder: string, path: string): Promise<boolean> {
 const nameOption = {
   kind: 'text',
   placeholder: 'NAME',
-  describe: 'Name of the collection. Default: that of its last run, or else that of the folder.',
+  describe: 'Collection name. Default: the name used last time, or the folder’s name.',
 } as const;
 
 const syncOptions = {
   ...local,
   name: nameOption,
   peer: peerOption,
-  watch: { kind: 'flag', describe: 'Go on until you stop it.' },
+  watch: { kind: 'flag', describe: 'Keep syncing until stopped.' },
   ignore: {
     kind: 'texts',
     placeholder: 'PATTERN',
     describe:
-      "Files to leave alone in this run, as in .gitignore. Lasting patterns go into the folder's .anwansiignore. Swap and lock files of editors are left out by default.",
+      "Files to skip in this run, as in .gitignore. Permanent patterns go into the folder's .anwansiignore. Swap and lock files of editors are left out by default.",
   },
   acceptDisks: {
     kind: 'flag',
-    describe: 'A disk inside the folder has gone or was replaced for good: write its files again.',
+    describe: 'Rewrite the files of a disk mounted in the folder that was removed or replaced.',
   },
 } as const;
 
@@ -111,11 +111,11 @@ function checkHoldsFolder({ definition }: Collection): void {
 
 const folderSync = defineCommand({
   name: 'folder sync',
-  summary: 'Store the changes of a folder in a collection, and write those of other peers.',
+  summary: 'Sync a folder with other peers through a collection.',
   examples: [
     ['anwansi folder sync notes', 'With the collection notes, which `collection serve` offers.'],
-    ['anwansi folder sync notes --peer ws://127.0.0.1:26924 --watch', 'On another machine.'],
-    ["anwansi folder sync site --ignore node_modules/ '*.log'", 'Leaves these alone.'],
+    ['anwansi folder sync notes --peer ws://127.0.0.1:26924 --watch', 'On another computer.'],
+    ["anwansi folder sync site --ignore node_modules/ '*.log'", 'Skip these files.'],
   ],
   arguments: { folder: { kind: 'path', describe: 'The folder; it is created if it is missing.' } },
   options: syncOptions,
@@ -284,7 +284,7 @@ const folderHistoryCommand = defineCommand({
 
 const folderRestore = defineCommand({
   name: 'folder restore',
-  summary: 'Put back an earlier version of a file, or the files that were removed from a folder.',
+  summary: 'Restore an earlier version of a file, or the files that were removed from a folder.',
   examples: [
     ['anwansi folder restore notes a.txt', 'The newest version that differs from the file.'],
     [
@@ -349,7 +349,7 @@ const folderRestore = defineCommand({
     context.output.note(
       restored.length === 0
         ? `${file} is this version already`
-        : 'the next `folder sync` passes this on',
+        : 'the next `folder sync` sends this change to other peers',
     );
     return printLines(context, { restored }, []);
   },

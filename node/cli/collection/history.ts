@@ -49,8 +49,8 @@ async function logOf(
 
 const collectionLog = defineCommand({
   name: 'collection log',
-  summary: 'List the entries of a key that count or are in a cut, and which came after which.',
-  examples: [['anwansi collection log todos milk', 'Oldest first; * marks those that count.']],
+  summary: 'List a key’s current entries and those kept in cuts, in causal order.',
+  examples: [['anwansi collection log todos milk', 'Oldest first; * marks current entries.']],
   arguments: { name, key },
   options,
   run: async (context, values) => {
@@ -92,14 +92,14 @@ const collectionDiff = defineCommand({
   name: 'collection diff',
   summary: 'Print the difference of two entries of a key, as a JSON Patch.',
   examples: [
-    ['anwansi collection diff todos milk', 'Of the last two in its log.'],
+    ['anwansi collection diff todos milk', 'Compare the last two entries.'],
     ['anwansi collection diff todos milk 1a2b3c4d', 'From that entry to the last.'],
   ],
   arguments: {
     name,
     key,
     from: { kind: 'text', optional: true, describe: 'Id from `collection log`.' },
-    to: { kind: 'text', optional: true, describe: 'Another. Default: the last.' },
+    to: { kind: 'text', optional: true, describe: 'Id of the second entry. Default: the latest.' },
   },
   options,
   run: async (context, values) => {

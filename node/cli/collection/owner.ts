@@ -8,15 +8,17 @@ import { local, name, openNamed, printLines } from './collection.ts';
 
 function warnIfOpen({ output }: Context, { definition }: Collection): void {
   if (definition.writers === null)
-    output.warn(`${definition.name} has no writers: any connected peer may write with a new key`);
+    output.warn(
+      `${definition.name} has no writer list: any connected peer may write with a new key`,
+    );
 }
 
 const collectionForget = defineCommand({
   name: 'collection forget',
-  summary: 'Have all peers delete the history up to a cut, for good. Values stay.',
+  summary: 'Permanently delete the history up to a cut on all peers. Current values are kept.',
   examples: [
-    ['anwansi collection forget readings', 'Up to a new cut of all that is here.'],
-    ['anwansi collection forget readings --cut 7 --blobs', 'With the blobs that no value names.'],
+    ['anwansi collection forget readings', 'Forget all history that this peer has.'],
+    ['anwansi collection forget readings --cut 7 --blobs', 'Also delete unreferenced blobs.'],
   ],
   arguments: { name },
   options: {
@@ -26,17 +28,16 @@ const collectionForget = defineCommand({
       placeholder: 'N',
       min: 1,
       max: 2 ** 21,
-      describe: 'Default: a new one.',
+      describe: 'The last cut to forget. Default: a new cut.',
     },
-    blobs: { kind: 'flag', describe: 'Also the blobs whose id is in no JSON value.' },
+    blobs: { kind: 'flag', describe: 'Also delete blobs that no JSON value refers to.' },
     facts: {
       kind: 'flag',
-      describe:
-        'Also replaced and removed facts, although that can change what rules have settled.',
+      describe: 'Also delete replaced and removed facts. This can change what rules have settled.',
     },
     keys: {
       kind: 'flag',
-      describe: 'Also the list of keys forgotten before. Writes that are not here yet can be lost.',
+      describe: 'Also delete the list of forgotten keys. Writes that have not arrived can be lost.',
     },
     takeOver: {
       kind: 'flag',
@@ -56,7 +57,7 @@ const collectionForget = defineCommand({
 
 const collectionRevoke = defineCommand({
   name: 'collection revoke',
-  summary: 'Take back for good that a key may write. Its entries that are here stay.',
+  summary: 'Permanently revoke a key’s write access. Entries already received are kept.',
   examples: [['anwansi collection revoke votes 2f…', '`collection writers` lists the keys.']],
   arguments: { name, key: { kind: 'text', describe: 'Public key.' } },
   options: local,
@@ -74,9 +75,11 @@ const collectionRevoke = defineCommand({
 
 const collectionQuota = defineCommand({
   name: 'collection quota',
-  summary: "Limit the bytes that each key but the owner's may use.",
-  examples: [['anwansi collection quota votes 1000000', 'An entry takes about 200 and its value.']],
-  arguments: { name, bytes: { kind: 'text', describe: 'For each key.' } },
+  summary: 'Limit the storage of each writer except the owner.',
+  examples: [
+    ['anwansi collection quota votes 1000000', 'An entry uses about 200 bytes plus its value.'],
+  ],
+  arguments: { name, bytes: { kind: 'text', describe: 'Limit per writer, in bytes.' } },
   options: local,
   run: async (context, values) => {
     if (!/^\d{1,15}$/.test(values.bytes) || Number(values.bytes) < 1_024)
@@ -94,7 +97,7 @@ const collectionQuota = defineCommand({
 
 const collectionWriters = defineCommand({
   name: 'collection writers',
-  summary: 'List who writes to a collection, what each uses, and what its owner has said.',
+  summary: 'List a collection’s writers, their storage use, and the owner’s restrictions.',
   examples: [['anwansi collection writers votes', 'As far as this peer knows.']],
   arguments: { name },
   options: local,

@@ -76,7 +76,7 @@ export async function commandPeer(
   }
   const theirs: CommandPeer['theirs'] = (name) =>
     withTimeout(peer.ask(name, signal), findMsMax, () => {
-      throw unreachable(`no peer has told what ${name} is`);
+      throw unreachable(`no peer has sent the definition of ${name}`);
     }).catch((error: CollectionError) =>
       error.code === 'COLLECTION_UNKNOWN' ? undefined : Promise.reject(error),
     );
@@ -137,7 +137,7 @@ function namesakes(own: Definition, other: Definition, where: string): CliError 
     'COLLECTION_UNKNOWN',
     `${own.name} here and ${own.name} at ${where} are two collections, each created on its own: they differ in ${terms.join(' and ')}`,
     own.algebra === 'files' && terms.join() === 'salt'
-      ? `If both folders are to be one, run \`folder sync\` once with --name ${own.name} and --peer. It merges their files.`
+      ? `To combine the two folders, run \`folder sync\` once with --name ${own.name} and --peer. It merges their files.`
       : 'Create one with a new name on one peer, join it on the other with `collection sync`, and put the values there.',
   );
 }

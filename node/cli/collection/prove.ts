@@ -58,8 +58,8 @@ async function accessTo(
 
 export const collectionCut = defineCommand({
   name: 'collection cut',
-  summary: 'Fix which entries count so far, for all peers.',
-  examples: [['anwansi collection cut orders', 'On the peer whose key is its order.']],
+  summary: 'Make a cut: a fixed set of entries that all peers agree on.',
+  examples: [['anwansi collection cut orders', 'Run this on the peer chosen with --order.']],
   arguments: { name },
   options,
   run: async (context, values) => {
@@ -77,7 +77,8 @@ export const collectionCut = defineCommand({
 
 export const collectionInput = defineCommand({
   name: 'collection input',
-  summary: 'Upload a cut as the input of a job, and print how a machine names it.',
+  summary:
+    'Upload a cut as the input of a job, and print a reference that you can send to a machine.',
   examples: [['anwansi collection input readings', 'The latest cut, as JSON for `machine send`.']],
   arguments: { name },
   options: {
@@ -111,7 +112,7 @@ export const collectionProve = defineCommand({
   examples: [
     [
       'anwansi collection prove readings --program mean',
-      'Through the node of this machine, or else on a network inside this command.',
+      'Uses the local node, or a temporary network if none is running.',
     ],
   ],
   arguments: { name },

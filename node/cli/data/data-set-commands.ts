@@ -14,7 +14,7 @@ const step =
 export const dataSetCommands = [
   defineCommand({
     name: 'data add',
-    summary: 'Give a name to files in a store or on this machine, for jobs to run on.',
+    summary: 'Register local or remote files as a named data set for jobs.',
     examples: [
       ['anwansi data add logs s3://lake/logs/', 'Then: anwansi run wordcount --data logs.'],
       [
@@ -37,7 +37,7 @@ export const dataSetCommands = [
   }),
   defineCommand({
     name: 'data show',
-    summary: 'Show a data set, and the forms that it was cut into.',
+    summary: 'Show a data set and how it was split into items.',
     examples: [['anwansi data show logs --json', 'With all its files.']],
     arguments: { name },
     run: step((steps) => steps.show),
@@ -51,7 +51,7 @@ export const dataSetCommands = [
   }),
   defineCommand({
     name: 'data update',
-    summary: 'Take new and changed files into a data set, and drop those that are gone.',
+    summary: 'Update a data set with new, changed and deleted files.',
     examples: [['anwansi data update logs', 'The next job reads only these files.']],
     arguments: { name },
     options: storeOptions,
@@ -59,7 +59,7 @@ export const dataSetCommands = [
   }),
   defineCommand({
     name: 'data remove',
-    summary: 'Forget a data set. Its files stay.',
+    summary: 'Remove a data set without deleting its files.',
     examples: [['anwansi data remove logs', 'Items that were packed into a store stay, too.']],
     arguments: { name },
     run: step((steps) => steps.remove),

@@ -51,13 +51,13 @@ async function listed(name: string, base: DataSource, given: StoreValues, contex
   const to = given.to?.replace(/\/?$/, '/') ?? base.to;
   if (to !== null && !(to.startsWith('s3://') && isPlaceable(`${to}item`)))
     throw usageError(
-      `--to ${to} is not a prefix that seats can fetch from`,
+      `--to ${to} is not a prefix that validators can fetch from`,
       'Write it like s3://lake/items/.',
     );
   if (to !== null && base.source.replace(/\/?$/, '/').startsWith(to))
     throw usageError(
       `--to ${to} holds the data set itself`,
-      'Give a prefix beside it, or below it.',
+      'Use a separate prefix, or a subfolder of this one.',
     );
   const { endpoint = base.endpoint, credentialsFile = base.credentialsFile } = given;
   const source = { source: base.source, to, endpoint, credentialsFile };
@@ -79,7 +79,7 @@ export async function add(
   if (!isStoreUrl(given) && /^\w+:\/\//.test(given))
     throw usageError(
       `${shownUrl(given)} is neither a path, s3://… nor https://…`,
-      'Plain HTTP is for this machine only. Other stores have an --endpoint for S3.',
+      'Plain HTTP is allowed only for localhost. For an S3-compatible store, use --endpoint.',
     );
   const source = isStoreUrl(given) ? given : context.resolvePath(given);
   const base = { source, to: null, endpoint: null, credentialsFile: null };

@@ -42,7 +42,7 @@ async function checkFile(file: string): Promise<number> {
   if (found.size > blobBytesMax)
     throw refused(
       'DATA_TOO_LONG',
-      `${file} has ${found.size} bytes, a blob at most ${blobBytesMax}`,
+      `${file} has ${found.size} bytes; the limit for a blob is ${blobBytesMax}`,
     );
   return found.size;
 }
@@ -50,8 +50,8 @@ async function checkFile(file: string): Promise<number> {
 function refused(code: string, message: string, exit: 'notFound' | 'usage' = 'usage'): CliError {
   const hint =
     code === 'DATA_TOO_LONG'
-      ? 'Cut it into several. An input of a job may be longer: `run --input` cuts it itself.'
-      : 'Check the path; it is meant from the directory you are in.';
+      ? 'Split the file, or use `run --input`, which splits large inputs automatically.'
+      : 'Check the path, which is relative to the current directory.';
   return new CliError({ code, message, hint, exitCode: exitCodes[exit] });
 }
 

@@ -5,7 +5,7 @@ export const storeOptions = {
   to: {
     kind: 'text',
     placeholder: 's3://…',
-    describe: 'Prefix for items that must be copied, as of tables. Default: uploaded to the node.',
+    describe: 'Store prefix for converted items, such as table rows. Default: upload to the node.',
   },
   endpoint: {
     kind: 'text',
@@ -15,7 +15,7 @@ export const storeOptions = {
   credentialsFile: {
     kind: 'path',
     placeholder: 'FILE',
-    describe: 'Keys of the store. Default: the AWS_* variables, or ~/.aws.',
+    describe: 'Credentials for the store. Default: the AWS_* variables, or ~/.aws.',
   },
 } as const;
 

@@ -61,11 +61,11 @@ const fleetInit = defineCommand({
     if (host === undefined || fault !== null)
       throw usageError(
         `--host: ${fault}`,
-        'Name the machine of the NATS server as the others reach it, and its port with --port.',
+        'Give the NATS server’s host as the workers see it. Set the port separately with --port.',
       );
     const directory = values.dir ?? resolvePath(defaultFolder);
     const settings = await createFleet(directory, host, values.port).catch(
-      withHint('Correct what the message names, or choose another folder with --dir.'),
+      withHint('Fix the problem above, or choose another folder with --dir.'),
     );
     const place = values.dir === undefined ? '' : ` --dir ${shellWord(directory)}`;
     output.note(`made ${directory}`);
@@ -79,7 +79,7 @@ const fleetInit = defineCommand({
 
 const fleetAdd = defineCommand({
   name: 'fleet add',
-  summary: 'Give a worker a user of its own, and write its settings.',
+  summary: 'Create credentials and a configuration file for a worker.',
   examples: [['anwansi fleet add rack1', 'Writes fleet/rack1.toml; then reload the server.']],
   arguments: { name: { kind: 'text', describe: 'Name of the worker.' } },
   options: { dir },
@@ -90,11 +90,11 @@ const fleetAdd = defineCommand({
     const directory = given ?? resolvePath(defaultFolder);
     const file = await addWorker(directory, name).catch(
       withHint(
-        'Correct what the message names. A name is free once its file and its line in users.conf are gone.',
+        'Fix the problem above. A name is free once its file and its line in users.conf are gone.',
       ),
     );
     const reload = `nats-server --signal reload=${shellWord(`${directory}/nats.pid`)}`;
-    output.note(`if the server runs, let it read its users again: ${reload}`);
+    output.note(`if the server is running, reload its users: ${reload}`);
     output.note(
       `copy this file to the worker, and run: anwansi worker start --config ${name}.toml`,
     );
@@ -105,8 +105,8 @@ const fleetAdd = defineCommand({
 
 const fleetStatus = defineCommand({
   name: 'fleet status',
-  summary: 'Show the workers of a running node, its tasks, repeats and wrong answers.',
-  examples: [['anwansi fleet status', 'Of the node on this machine.']],
+  summary: 'Show the workers of a running node, its tasks, retries and wrong answers.',
+  examples: [['anwansi fleet status', 'Query the local node.']],
   options: { dataDir: dataDirOption },
   run: async (context, { dataDir }) => {
     const [{ askFleet }, { settingsOf }] = await Promise.all([
@@ -142,14 +142,14 @@ function workerTable(workers: FleetStatus['workers']): string {
 
 export const workerStart = defineCommand({
   name: 'worker start',
-  summary: 'Run the subtasks of a seat on this machine, until you stop it.',
+  summary: 'Run a validator’s subtasks on this computer until stopped.',
   examples: [['anwansi worker start --config rack1.toml', 'With the file of `fleet add`.']],
   options: {
     config: { kind: 'path', placeholder: 'FILE', describe: 'Settings of the worker.' },
     cores: {
       kind: 'integer',
       placeholder: 'N',
-      describe: 'Tasks that run at once. Default: the cores of this machine.',
+      describe: 'Number of concurrent tasks. Default: the number of cores.',
       min: 1,
       max: 4_096,
     },

@@ -17,7 +17,7 @@ export const adapterOptions = {
   http: {
     kind: 'text',
     placeholder: 'URL',
-    describe: 'Answer get {path} and post {path, body} by requests below this URL.',
+    describe: 'Forward get {path} and post {path, body} messages to this base URL.',
   },
   files: {
     kind: 'path',
@@ -41,7 +41,7 @@ export async function chosenAdapter(
   if ([http, files, log].filter((given) => given !== undefined).length + Number(peers) > 1)
     throw usageError(
       '--http, --files, --log and --peers exclude each other',
-      'Listen under one name for each.',
+      'Run a separate listener, with its own name, for each.',
     );
   if (peers) return peerWatch(client);
   if (files !== undefined) return { adapter: withFixedFields(await fileAdapter(files)) };

@@ -43,7 +43,7 @@ const defaultStorageMB = Math.floor((Number(defaultBudgetFactor) * depositBytes)
 const text = (placeholder: string, describe: string) =>
   ({ kind: 'text', placeholder, describe }) as const;
 const trust = {
-  ...text('FILE|dev', 'Trust file for the proofs (default: that of the node).'),
+  ...text('FILE|dev', 'Trust file for the proofs (default: fetched from the node).'),
   orSource: true,
 } as const;
 const proof = {
@@ -106,7 +106,7 @@ export function parseValue(value = 'null'): unknown {
     if (!(error instanceof SyntaxError)) throw error;
     throw usageError(
       `${plainText(value, 80)} is not JSON`,
-      `A text needs two kinds of quotes: '"text"'.`,
+      `Quote a string for both JSON and the shell: '"text"'.`,
     );
   }
 }
@@ -158,9 +158,9 @@ const create = defineCommand({
   arguments: { program },
   options: {
     ...accountOptions,
-    as: text('NAME', 'Your name for it. Default: that of the program.'),
+    as: text('NAME', 'Your name for the machine. Default: the program’s name.'),
     loss: {
-      ...text('P', 'Probability that a wrong state is accepted, over its whole life.'),
+      ...text('P', 'Maximum error probability over the machine’s lifetime.'),
       default: defaultLoss,
     },
     tokens: text(
@@ -183,7 +183,7 @@ const create = defineCommand({
           throw catalogued(
             error.code,
             error.message,
-            `Once the network answers and half a minute has passed, run this command again: it takes the machine if one was made, and makes one if not.\nIf it says that the name is taken, you have the machine: anwansi machine show ${kept}`,
+            `Wait 30 seconds, then run this command again when the network is reachable. It will not create a second machine.\nIf it says that the name is taken, you have the machine: anwansi machine show ${kept}`,
           );
         });
       context.output.note(`you hold ${kept} and ${kept}.admin`);
@@ -203,7 +203,7 @@ const send = defineCommand({
   examples: [
     ['anwansi machine send counter add 5', 'Prints the new count.'],
     ['anwansi machine send purse issue 10 --keep ten', 'Names the capability in the answer.'],
-    ['anwansi machine send counter tell --may-ask', 'Without a turn, since it only reads.'],
+    ['anwansi machine send counter tell --may-ask', 'A read-only call needs no job.'],
     ['anwansi machine send counter.admin suspend', 'As its administrator.'],
   ],
   arguments: message,
@@ -217,15 +217,15 @@ const send = defineCommand({
     tokens: text('N', 'Tokens for the receiver.'),
     budget: text(
       'N',
-      `The most that it may cost, with all that follows. Default: ${defaultBudgetFactor} times the minimum fee.`,
+      `Maximum cost in tokens, including follow-up messages. Default: ${defaultBudgetFactor} times the minimum fee.`,
     ),
-    mayAsk: { kind: 'flag', describe: 'If it only reads, answer as `machine ask` does.' },
+    mayAsk: { kind: 'flag', describe: 'Run read-only calls locally, like `machine ask`.' },
     trust,
   },
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
       if (values.trust !== undefined && !values.mayAsk)
-        throw usageError('--trust is for an answer without a turn', 'Add --may-ask.');
+        throw usageError('--trust requires --may-ask', 'Add --may-ask, or omit --trust.');
       // Check that the machine exists, because anything sent to a mistyped address would be lost.
       if (/^[0-9a-f]{64}$/i.test(values.name))
         await client.machine(await account.locate(values.name), context);
@@ -242,7 +242,7 @@ const send = defineCommand({
         mayAsk: values.mayAsk,
         asked: ({ height }) => {
           askedAt = height;
-          context.output.note(`answered without a turn, at height ${height}`);
+          context.output.detail(`answered without a turn, at height ${height}`);
         },
       });
       return [{ answer, ...(values.mayAsk && { askedAt }) }, sentJson(answer)];
@@ -251,7 +251,7 @@ const send = defineCommand({
 
 const ask = defineCommand({
   name: 'machine ask',
-  summary: 'Run a step on this computer, on proved state. It changes and costs nothing.',
+  summary: 'Call a machine locally on verified state. This is free and changes nothing.',
   examples: [['anwansi machine ask counter tell', 'Prints the count.']],
   arguments: message,
   options: { ...accountOptions, trust, proof },
@@ -287,7 +287,7 @@ const get = defineCommand({
       if (proof !== undefined)
         return proved(client, machineKeys.entry(address, key), proof, values.trust, context);
       if (values.trust !== undefined)
-        throw usageError('--trust is for a proof', 'Add --proof FILE.');
+        throw usageError('--trust requires --proof', 'Add --proof FILE.');
       const { data } = await client.entries(address, {
         prefix: key,
         limit: 1,
@@ -353,7 +353,7 @@ const log = defineCommand({
     limit: {
       kind: 'integer',
       placeholder: 'N',
-      describe: 'How many changes.',
+      describe: 'Maximum number of changes.',
       min: 1,
       max: 8_192,
       default: 20,
@@ -375,8 +375,9 @@ const log = defineCommand({
 
 const remove = defineCommand({
   name: 'machine delete',
-  summary: 'End a machine for good, and take its tokens, deposits and capabilities without copies.',
-  examples: [['anwansi machine delete counter', 'Needs counter.admin, and rules 4.']],
+  summary:
+    'Permanently delete a machine, and reclaim its tokens, deposits and uncopyable capabilities.',
+  examples: [['anwansi machine delete counter', 'Requires counter.admin and protocol version 4.']],
   arguments: { name },
   options: accountOptions,
   run: (context, values) =>
@@ -423,19 +424,19 @@ const give = defineCommand({
   arguments: { name },
   options: {
     ...accountOptions,
-    to: text('KEY', `Who gets it: ${keyForms}.`),
+    to: text('KEY', `Recipient: ${keyForms}.`),
     methods: {
       kind: 'texts',
       placeholder: 'METHOD',
-      describe: 'Only these. Default: all that you may call.',
+      describe: 'Methods to allow. Default: all that you may call.',
     },
     invite: {
       kind: 'target',
       placeholder: 'FILE',
-      describe: 'Instead of --to: a new secret file, for the first account that accepts it.',
+      describe: 'Instead of --to, write a secret invitation file that one account can accept.',
     },
     text: { kind: 'flag', describe: 'Instead of --to: print an invitation as a secret to paste.' },
-    for: text('TIME', 'How long it works: 90s, 30min, 12h, 7d. Default: until it is revoked.'),
+    for: text('TIME', 'Lifetime: 90s, 30min, 12h, 7d. Default: until it is revoked.'),
   },
   run: (context, values) =>
     acting(context, values, async ({ account, genesis }) => {
@@ -459,7 +460,7 @@ const give = defineCommand({
 
 const accept = defineCommand({
   name: 'machine accept',
-  summary: 'Keep capabilities that were given or returned to you, under names of your own.',
+  summary: 'Accept capabilities that were given or returned to you.',
   examples: [
     ['anwansi machine accept counter --from dev0', 'What that account gave you under this name.'],
     ['anwansi machine accept returned/17 --as note', 'An entry that `machine list` shows.'],
@@ -468,7 +469,7 @@ const accept = defineCommand({
     what: {
       kind: 'text',
       describe:
-        "The giver's name for it, inbox/N, returned/N, or an invitation as text; - reads that.",
+        "The giver's name for it, inbox/N, returned/N, or an invitation as text; - reads an invitation from standard input.",
     },
   },
   options: {
@@ -510,8 +511,10 @@ const accept = defineCommand({
 
 const revoke = defineCommand({
   name: 'machine revoke',
-  summary: 'Take back a capability that you gave, with all copies that were made of it.',
-  examples: [['anwansi machine revoke counter --from dev1', 'Messages that wait for it fail too.']],
+  summary: 'Revoke a capability that you gave, and all its copies.',
+  examples: [
+    ['anwansi machine revoke counter --from dev1', 'Queued messages that use it also fail.'],
+  ],
   arguments: { name },
   options: { ...accountOptions, from: text('KEY', `Who got it: ${keyForms}.`) },
   run: (context, values) =>
@@ -543,7 +546,7 @@ const fund = defineCommand({
   summary: 'Give a machine tokens for the deposits of its entries.',
   examples: [['anwansi machine fund counter --tokens 5000', 'No step is run.']],
   arguments: { name },
-  options: { ...accountOptions, tokens: text('N', 'How many, a whole number.') },
+  options: { ...accountOptions, tokens: text('N', 'Number of tokens to send.') },
   run: (context, values) =>
     acting(context, values, async ({ account, client, genesis }) => {
       const to = await account.locate(values.name);
@@ -561,16 +564,16 @@ const fund = defineCommand({
 
 const listen = defineCommand({
   name: 'machine listen',
-  summary: 'Print or answer the messages that reach you by a capability of your own.',
+  summary: 'Print or answer messages sent to one of your endpoints.',
   examples: [
-    ['anwansi machine listen news', 'Keeps the capability news, and prints what comes by it.'],
+    ['anwansi machine listen news', 'Create the capability news and print its messages.'],
     [
       'anwansi machine listen disk --files notes',
       'An account that you give disk to can use that folder.',
     ],
   ],
   arguments: {
-    name: { kind: 'text', describe: 'Your name for the capability; it is made if it is new.' },
+    name: { kind: 'text', describe: 'Your name for the capability; it is created if needed.' },
   },
   options: {
     ...accountOptions,
@@ -578,7 +581,7 @@ const listen = defineCommand({
     count: {
       kind: 'integer',
       placeholder: 'N',
-      describe: 'End after N messages; 0 only makes the capability.',
+      describe: 'Exit after N messages; 0 only creates the capability.',
       min: 0,
       max: 2 ** 32,
     },

@@ -7,11 +7,11 @@ import { acting, parseValue } from './machine.ts';
 
 export const machineSeal = defineCommand({
   name: 'machine seal',
-  summary: 'Make a capability to an endpoint of yours, with a context that only its adapter reads.',
+  summary: 'Create a capability to your endpoint, with a context that only your adapter can read.',
   examples: [
     [
       `anwansi machine seal disk '{"method":"read","name":"a.txt"}' --as report`,
-      'An account that you give report to reads that file, and does not learn its name.',
+      'The holder of report can read that file without learning its name.',
     ],
   ],
   arguments: {

@@ -22,7 +22,7 @@ const stopMsMax = 30_000;
 
 export const dev = defineCommand({
   name: 'dev',
-  summary: 'Run a development network on this machine, until you stop it.',
+  summary: 'Run a development network on this computer, until you stop it.',
   examples: [
     [
       'anwansi dev',
@@ -54,13 +54,14 @@ export const dev = defineCommand({
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe: `Version of the rules. Default: ${defaultRules}, or that of the existing network.`,
+      describe: `Protocol version. Default: ${defaultRules}, or that of the existing network.`,
       min: 1,
       max: latestRules(),
     },
     upgrade: {
       kind: 'flag',
-      describe: 'Change the network in --data-dir to the latest rules, when its next epoch begins.',
+      describe:
+        'Upgrade the network in --data-dir to the latest protocol version at its next epoch.',
     },
     epoch: {
       kind: 'text',
@@ -77,7 +78,7 @@ export const dev = defineCommand({
       kind: 'integer',
       placeholder: 'PORT',
       describe:
-        'API port of validator 0; its port for peers is two lower, and the ports of each further validator are ten higher. 0 selects free ports.',
+        'API port of validator 0. Its peer port is 2 lower, and each further validator adds 10. Use 0 for free ports.',
       min: 0,
       max: 65_000,
       default: defaultPorts.api,
@@ -126,8 +127,8 @@ export const dev = defineCommand({
       );
     }
     output.note(
-      `starting ${layout.seats.length} validators with public keys, for development only` +
-        (values.dataDir === undefined ? '; deleted at the end (--data-dir keeps the data)' : ''),
+      `starting ${layout.seats.length} validators with publicly known keys, for development only` +
+        (values.dataDir === undefined ? '; data is deleted on exit unless you use --data-dir' : ''),
     );
     const log = openLog(values.logLevel, process.stderr);
     const start = values.processes ? startDevProcesses : startDevTogether;

@@ -33,11 +33,11 @@ export const genesisNew = defineCommand({
     ],
     [
       'anwansi genesis new --validator v*.json --account carol.json=1000000',
-      'With tokens for a user who submits jobs, by a public part or a public key in hexadecimal.',
+      'Give a user tokens for jobs. Use a validator.json file or a hexadecimal public key.',
     ],
     [
       'anwansi genesis new --validator v*.json --account carol.json=100000 --epoch 1h',
-      'Validators can join and leave from hour to hour.',
+      'Validators can join and leave every hour.',
     ],
     ['anwansi genesis new --validator v*.json --epoch none', 'The validators never change.'],
   ],
@@ -62,7 +62,7 @@ export const genesisNew = defineCommand({
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe: `Version of the rules (default: ${defaultRules}; with --contracts none and no --account, ${freeRules}).`,
+      describe: `Protocol version (default: ${defaultRules}; with --contracts none and no --account, ${freeRules}).`,
       min: 1,
       max: latestRules(),
     },
@@ -80,16 +80,17 @@ export const genesisNew = defineCommand({
       kind: 'text',
       placeholder: 'TOKENS',
       describe:
-        'Minimum tokens that a new validator must stake (default: so many that all tokens together buy less than a third of the seats).',
+        'Minimum tokens that a new validator must stake (default: high enough that all tokens together buy less than a third of the seats).',
     },
     admit: {
       kind: 'flag',
-      describe: 'A newcomer can join only once a quorum of the seats has admitted it (rules 4).',
+      describe:
+        'Require a quorum of validators to approve each new validator (protocol version 4).',
     },
     tableBytes: {
       kind: 'integer',
       placeholder: 'BYTES',
-      describe: `Most bytes of all tables together; 0 allows no rows (rules 4; default: ${defaultTableBytes / 2 ** 30} GiB).`,
+      describe: `Maximum total size of all tables; 0 allows no rows (rules 4; default: ${defaultTableBytes / 2 ** 30} GiB).`,
       min: 0,
       max: 2 ** 50,
     },
@@ -134,7 +135,7 @@ export const genesisNew = defineCommand({
     const out = values.out ?? resolvePath(defaultFiles.genesis);
     const trust = values.trust ?? resolvePath(defaultFiles.trust);
     if (out === trust)
-      throw usageError(`--out and --trust name one file, ${out}`, 'Name two: both are written.');
+      throw usageError(`--out and --trust are the same file, ${out}`, 'Use two different files.');
     for (const file of [out, trust]) await checkTarget(file);
     // Accepts a validator.json file in place of a 64-digit key.
     const keyedAccount = async (account: string): Promise<string> => {
@@ -175,7 +176,7 @@ export const genesisNew = defineCommand({
     output.note(`made ${trust}: ${policyText(defaultPolicy)}`);
     if (values.contracts === 'fees' && !isFunded)
       output.note('no account has tokens to pay for jobs: name one with --account KEY=TOKENS');
-    if (isFree) output.note('anybody may submit jobs for nothing, by rules of version 1');
+    if (isFree) output.note('anyone can submit jobs for free (protocol version 1)');
     if (values.admit) for (const note of admissionNotes(genesis)) output.note(note);
     else if ('epochMs' in epochs)
       output.note(
@@ -184,7 +185,7 @@ export const genesisNew = defineCommand({
     const safe = safeBond(genesis.accounts, seats.length);
     if ('epochMs' in epochs && !values.admit && isFunded && genesis.leastBond! < safe)
       output.warn(
-        `the tokens of this genesis can buy more seats than may be faulty, and with these the whole network; --least-bond ${safe} prevents that`,
+        `the tokens of this genesis can buy more seats than may be faulty, and so take over the network; --least-bond ${safe} prevents that`,
       );
     output.result(
       { network, genesis: out, trust, seats: seats.length, contracts: genesis.contracts, rules },
@@ -232,7 +233,7 @@ function readTime(text: string | undefined): number {
 }
 
 function policyText({ loss, adversary }: { loss: string; adversary: string }): string {
-  return `it asks for a loss of at most ${loss} against ${adversary} of the seats; edit it to ask for more`;
+  return `it requires an error probability of at most ${loss} if ${adversary} of the validators collude; edit it to be stricter`;
 }
 
 type EpochValues = {

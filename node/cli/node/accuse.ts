@@ -86,14 +86,14 @@ function accusations(file: string, bytes: Uint8Array, { genesis, epoch }: Accuse
   const invalid = (why: string, hint: string) =>
     catalogued('EVIDENCE_INVALID', `${file} ${why}`, hint);
   if (!sameBytes(proof.final.network, rules.network))
-    throw invalid('is of another network', 'Name a node of its network with --api URL.');
+    throw invalid('belongs to another network', 'Name a node of its network with --api URL.');
   const present = epoch.seats.flatMap(({ seat, key }) => (seat === null ? [] : [unhex(key)!]));
   const actions = earlyVotes(proof, rules, epoch.number, present);
   if (actions.length > 0) return actions;
   throw proof.final.epoch > epoch.number
     ? invalid(
         'has no vote that a seat has signed',
-        'Anybody could have made it: no auditor takes it.',
+        'Anyone could have made this file, and it would fail verification.',
       )
     : invalid(
         `is of epoch ${proof.final.epoch}, which has begun`,

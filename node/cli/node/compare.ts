@@ -12,7 +12,7 @@ const nodeCountMax = 32;
 
 export const nodeCompare = defineCommand({
   name: 'node compare',
-  summary: 'Ask several nodes, check their proofs, and name those that are wrong or behind.',
+  summary: 'Compare several nodes’ proofs, and report nodes that are wrong or behind.',
   examples: [
     [
       'anwansi node compare --api https://a.example --api https://b.example --trust trust.json',
@@ -20,7 +20,7 @@ export const nodeCompare = defineCommand({
     ],
   ],
   options: {
-    api: { kind: 'repeated', placeholder: 'URL', describe: 'A node; give it once for each.' },
+    api: { kind: 'repeated', placeholder: 'URL', describe: 'URL of a node. Repeat for each node.' },
     trust: {
       kind: 'text',
       placeholder: 'FILE|dev',
@@ -39,7 +39,10 @@ export const nodeCompare = defineCommand({
     if (api.length < 2 || api.length > nodeCountMax)
       throw usageError(`expected 2 to ${nodeCountMax} nodes`, 'Give --api URL for each.');
     if (trustName === undefined)
-      throw usageError('missing --trust', 'No node is believed: add --trust FILE, or --trust dev.');
+      throw usageError(
+        'missing --trust',
+        'Add --trust FILE or --trust dev, so that the nodes’ answers can be verified.',
+      );
     if (job !== undefined && !/^[0-9a-f]{64}$/.test(job))
       throw usageError(
         '--job is not a full job id',

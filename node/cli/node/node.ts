@@ -13,7 +13,7 @@ import { formatValidator, seatOf } from '../../operator/genesis.ts';
 import { makeKeys, readKey } from '../../operator/keys.ts';
 import { settledApi } from '../../operator/local-settings.ts';
 import { operatorPaths } from '../../operator/paths.ts';
-import { plainText, shellWord, validatorText } from '../../text.ts';
+import { plainText, seatsText, shellWord, validatorText } from '../../text.ts';
 import {
   agoText,
   askNode,
@@ -24,7 +24,7 @@ import {
 } from '../connection/connect.ts';
 import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { epochLines, ownState } from '../connection/print-seats.ts';
-import { type Context, defineCommand } from '../frame/command.ts';
+import { defineCommand } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
 import { table } from '../frame/output.ts';
 
@@ -60,8 +60,8 @@ export const nodeInit = defineCommand({
         `peer id     ${peerId}`,
         `public part ${paths.validator}`,
         '',
-        'Keep the folder keys/ to yourself, with a copy in a safe place.',
-        'Send the public part to the person who creates the genesis. With genesis.cbor in this folder:',
+        'Keep the keys/ folder secret, and back it up.',
+        'Send validator.json to the person who creates the genesis. With genesis.cbor in this folder:',
         `  anwansi node start --genesis genesis.cbor${place}`,
         `All but the first node also need the address of another one: --peer HOST:${defaultPorts.peers}`,
       ].join('\n'),
@@ -73,7 +73,7 @@ export const nodeStatus = defineCommand({
   name: 'node status',
   summary: 'Show the status of a node: last final block, sync, and problems.',
   examples: [
-    ['anwansi node status', 'The node on this machine.'],
+    ['anwansi node status', 'The node on this computer.'],
     ['anwansi node status --api https://node.example --json', 'Another node, as JSON.'],
   ],
   options: nodeOptions,
@@ -129,7 +129,7 @@ function statusLines(status: Status, url: string): readonly string[] {
   const missing = Array.from({ length: Math.min(seats, 4_096) }, (_, index) => index).filter(
     (index) => !heard.includes(index),
   );
-  const silent = missing.length === 0 ? '' : `, missing ${missing.slice(0, 16).join(', ')}`;
+  const silent = missing.length === 0 ? '' : `, missing ${seatsText(missing)}`;
   return [
     `node      ${url}, ${plainText(status.software, 60)}`,
     `network   ${status.network}`,
@@ -138,8 +138,8 @@ function statusLines(status: Status, url: string): readonly string[] {
     ...(reason === null ? [] : [`          ${plainText(reason.remedy, 160)}`]),
     `final     height ${final.height}, ${agoText(final.timeMs)}, ${final.hash}`,
     ...(status.catchUp ? [`time      ${catchUpText(status.catchUp)}`] : []),
-    `seat      ${seat === null ? 'none: an observer' : seat}, of ${seats}`,
-    `heard     ${heard.length} seats${silent}; a quorum takes ${quorum}`,
+    `seat      ${seat === null ? 'none: an observer' : seat} (the network has ${seats} seats)`,
+    `heard     ${heard.length} seats${silent}; a quorum needs ${quorum}`,
     ...(clock?.text ? [`clock     ${plainText(clock.text, 300)}`] : []),
     `peers     ${status.peers}`,
     ...(status.historyStart ? [`history   from height ${status.historyStart}`] : []),
@@ -163,13 +163,14 @@ const peerCountMax = 4_096;
 export const nodePeers = defineCommand({
   name: 'node peers',
   summary: 'List the peers of a node, and why some are not connected.',
-  examples: [['anwansi node peers', 'The node on this machine.']],
+  examples: [['anwansi node peers', 'The node on this computer.']],
   options: nodeOptions,
   run: (context, values) =>
     askNode(values, context, async (client) => {
       const { output, signal } = context;
       const peers = await allPeers(client, signal);
-      if (peers.length === 0) output.note('no peers: `anwansi node doctor` shows the consequences');
+      if (peers.length === 0)
+        output.note('no peers: `anwansi node doctor` can help to find out why');
       output.result({ peers }, peerTable(peers));
       return undefined;
     }),
@@ -199,9 +200,9 @@ function peerTable(peers: readonly Peer[]): string {
 
 export const nodeDuties = defineCommand({
   name: 'node duties',
-  summary: 'List the draws of a node’s seat and their outcomes, newest first.',
+  summary: 'List the work assigned to a validator and its outcomes, newest first.',
   examples: [
-    ['anwansi node duties', 'The latest twenty, on the node of this machine.'],
+    ['anwansi node duties', 'The latest 20 on the local node.'],
     ['anwansi node duties --limit 500 --json', 'More of them, as JSON.'],
   ],
   options: {
@@ -209,7 +210,7 @@ export const nodeDuties = defineCommand({
     limit: {
       kind: 'integer',
       placeholder: 'N',
-      describe: 'Maximum number of draws.',
+      describe: 'Maximum number of assignments.',
       min: 1,
       max: 10_000,
       default: 20,
@@ -225,7 +226,7 @@ export const nodeDuties = defineCommand({
         if (more) break;
         duties.push(duty);
       }
-      if (more) output.note(`the latest ${duties.length}; more with --limit`);
+      if (more) output.note(`showing the latest ${duties.length}; use --limit for more`);
       const summary = await client.dutySummary({ signal });
       output.note(plainText(summary.text, 400));
       output.result({ duties, more, summary }, dutyTable(duties));
@@ -253,7 +254,7 @@ export const nodeDoctor = defineCommand({
   name: 'node doctor',
   summary: 'Diagnose a node: problems, their consequences, and what to do.',
   examples: [
-    ['anwansi node doctor', 'Clock, ports, peers and quorum of the node on this machine.'],
+    ['anwansi node doctor', 'Clock, ports, peers and quorum of the node on this computer.'],
     ['anwansi node doctor --data-dir /var/lib/anwansi', 'Also its disk and the lock of its key.'],
   ],
   options: {
@@ -281,21 +282,36 @@ export const nodeDoctor = defineCommand({
     const { p2pPort: port = null } = values;
     const options = { directory, port, environment };
     const findings = await diagnose(client, options, context.signal);
-    if (directory === null) output.note('disk and key lock: not looked at without --data-dir');
+    if (directory === null)
+      output.note('skipped the disk and key lock checks, which need --data-dir');
     const failed = findings.some(({ state }) => state === 'failed');
-    const lines = findings.flatMap((finding) => findingLines(finding, context));
+    const lines = distinctFindings(findings).flatMap(findingLines);
     output.result({ api: client.url, healthy: !failed, findings }, lines.join('\n'));
     return failed ? exitCodes.network : exitCodes.done;
   },
 });
 
+/**
+ * Some checks run both here (`clock`) and in the node (`node clock`). A passed check is left out if
+ * the other one reports a problem, or says the same. Problems are never left out.
+ */
+function distinctFindings(findings: readonly Finding[]): readonly Finding[] {
+  return findings.filter(
+    ({ name, state }) =>
+      state !== 'ok' ||
+      !findings.some(
+        (other) =>
+          name === `node ${other.name}` || (other.name === `node ${name}` && other.state !== 'ok'),
+      ),
+  );
+}
+
 const marks = { ok: 'ok  ', warning: 'WARN', failed: 'FAIL' } as const;
 
-function findingLines(finding: Finding, { output }: Context): readonly string[] {
+function findingLines(finding: Finding): readonly string[] {
   const { name, state, cause, consequence, remedy } = finding;
   const first = `${marks[state]}  ${plainText(name, 40)}: ${plainText(cause, 300)}`;
   if (state === 'ok') return [first];
-  output.detail(`${name} is ${state}`);
   return [
     first,
     `      so    ${plainText(consequence, 300)}`,

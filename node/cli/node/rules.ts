@@ -23,17 +23,17 @@ const polling = { count: 12, ms: 250 };
 
 export const nodeRules = defineCommand({
   name: 'node rules',
-  summary: 'Show who is ready for other rules, or say that this validator is.',
+  summary: 'Show or declare readiness for a protocol upgrade.',
   examples: [
-    ['anwansi node rules', 'The version of the rules, and the seats that are ready for another.'],
-    ['anwansi node rules --ready 4', 'On the machine of a validator, while it runs or is stopped.'],
-    ['anwansi node rules --ready none', 'Take that back.'],
+    ['anwansi node rules', 'Show the protocol version and which validators are ready to upgrade.'],
+    ['anwansi node rules --ready 4', 'Run this on the validator’s computer.'],
+    ['anwansi node rules --ready none', 'Withdraw the declaration.'],
   ],
   options: {
     ready: {
       kind: 'text',
       placeholder: 'N',
-      describe: 'Version of the rules that this validator is ready for, or `none`.',
+      describe: 'Protocol version that this validator is ready for, or `none`.',
     },
     ...nodeOptions,
     dataDir: dataDirOption,
@@ -55,7 +55,9 @@ export const nodeRules = defineCommand({
     const owner = await keepReady(directory, requested);
     const seen = await takenUp(client, owner, requested, signal);
     if (seen === null)
-      output.note(`the node does not answer at ${client.url}; it acts on this whenever it runs`);
+      output.note(
+        `the node does not answer at ${client.url}; the setting takes effect when it starts`,
+      );
     if (requested === null)
       output.note('what this seat has signed already still counts for the next epoch');
     const kept = [`this node ${ownText(requested)}`];
@@ -156,6 +158,10 @@ function rulesLines({ version, epoch }: SeenRules): readonly string[] {
     ...(texts.length === 0 ? [nobody] : texts).map((text) => `ready     ${text}`),
     `this node ${isSeated ? ownText(requested) : 'has no seat, and follows what the seats decide'}`,
     `next      the rules can change ${turnText({ epoch: rules.epoch, time: ends })}`,
-    ...(lacks ? ['warning   this node stops when rules come that it lacks: upgrade it'] : []),
+    ...(lacks
+      ? [
+          'warning   this node stops if the network adopts a version that it does not support: upgrade it',
+        ]
+      : []),
   ];
 }

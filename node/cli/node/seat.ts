@@ -49,12 +49,10 @@ const defaultOfferFile = 'offer.json';
 const offerOption = {
   kind: 'source',
   placeholder: 'FILE',
-  describe: 'File of `node offer` from the validator’s machine. Default: the keys of this node.',
+  describe: 'File written by `node offer` on the validator. Default: this node’s keys.',
 } as const;
 
-const defaultSeat = seatOption(
-  'that of this node’s key, or else the only one that the account owns',
-);
+const defaultSeat = seatOption('this node’s seat, or the account’s only seat');
 
 type SeatValues = OptionValues<Omit<typeof seatOptions, 'keyFile'>> &
   Partial<OptionValues<{ keyFile: typeof seatOptions.keyFile; offer: typeof offerOption }>>;
@@ -97,8 +95,8 @@ async function withSeats(
   if (owner === null)
     throw catalogued(
       'KEY_MISSING',
-      'this machine has no key of a validator, and no key of an owner was named',
-      'As the owner of a seat, add --key-file FILE. On the machine of a validator, name its --data-dir, or run `anwansi node init`.',
+      'this computer has no validator key, and no owner key was given',
+      'As the owner of a seat, add --key-file FILE. On a validator’s computer, give its --data-dir, or run `anwansi node init`.',
     );
   const api =
     values.api ??
@@ -126,8 +124,8 @@ async function offered({ values, context, genesis, owner }: SeatState): Promise<
   if (keys !== null) return offerSeat(keys, owner.publicKey, network);
   throw catalogued(
     'SEAT_WITHOUT_CONSENT',
-    'this machine has no key of a validator, and no offer of one was named',
-    `On the machine of the validator: anwansi node offer --owner ${hex(owner.publicKey)} --out offer.json\nThen add --offer offer.json here. If this is that machine, name its --data-dir, or run \`anwansi node init\`.`,
+    'this computer has no validator key, and no offer was given',
+    `On the validator’s computer: anwansi node offer --owner ${hex(owner.publicKey)} --out offer.json\nThen add --offer offer.json here. If this is that computer, give its --data-dir, or run \`anwansi node init\`.`,
   );
 }
 
@@ -167,11 +165,11 @@ const seatWith = ({ seats }: EpochView, key: string): EpochSeat | undefined =>
 
 export const nodeOffer = defineCommand({
   name: 'node offer',
-  summary: 'Let an account on another machine ask for a seat for this node.',
+  summary: 'Write an offer that lets an account on another computer request a seat for this node.',
   examples: [
     [
       'anwansi node offer --owner 2f… --out offer.json',
-      'Beside the running node. The file is public; its owner gives it to `node join` or `node rekey`.',
+      'Run this on the node. The file is not secret; the owner passes it to `node join` or `node rekey`.',
     ],
   ],
   options: {
@@ -203,12 +201,12 @@ export const nodeOffer = defineCommand({
 
 export const nodeJoin = defineCommand({
   name: 'node join',
-  summary: 'Ask for a seat for this node, stake a bond, and say when it votes.',
+  summary: 'Stake a bond to make this node a validator. It may replace a silent validator.',
   examples: [
-    ['anwansi node join --bond 1000 --key-file owner.key', 'Beside the running node.'],
-    ['anwansi node join --offer offer.json --key-file owner.key', 'On the owner’s machine.'],
+    ['anwansi node join --bond 1000 --key-file owner.key', 'Run this on the node.'],
+    ['anwansi node join --offer offer.json --key-file owner.key', 'On the owner’s computer.'],
     ['anwansi node join', 'With the minimum bond, from the account of the node’s own key.'],
-    ['anwansi node join --replace-keys --key-file owner.key', 'In place of a lost machine.'],
+    ['anwansi node join --replace-keys --key-file owner.key', 'In place of a lost computer.'],
   ],
   options: {
     ...seatOptions,
@@ -285,7 +283,7 @@ function warnIfKeyDiffers({ own }: EpochView, key: string, { context, values }: 
 
 export const nodeAdmit = defineCommand({
   name: 'node admit',
-  summary: 'Agree that a newcomer joins, in a network whose genesis asks for that.',
+  summary: 'Approve a new validator, on a network that requires admission.',
   examples: [
     ['anwansi node admit 2f… --key-file owner.key', 'For all seats of this owner.'],
     ['anwansi node admit validator.json', 'For the seat of this node, which owns itself.'],
@@ -328,8 +326,7 @@ async function newcomerKey(named: string, { context, genesis }: SeatState): Prom
 
 export const nodeAccuse = defineCommand({
   name: 'node accuse',
-  summary:
-    'Bring a receipt or proof of an epoch that has not begun as evidence against its signers.',
+  summary: 'Report validators that signed a receipt or proof for a future epoch.',
   examples: [
     [
       'anwansi node accuse forged.receipt --key-file owner.key',
@@ -352,7 +349,7 @@ export const nodeAccuse = defineCommand({
 
 export const nodeLeave = defineCommand({
   name: 'node leave',
-  summary: 'Give up a seat, and say until when its node has to run.',
+  summary: 'Give up a seat, and show how long its node must keep running.',
   examples: [
     [
       'anwansi node leave --key-file owner.key',
@@ -360,7 +357,7 @@ export const nodeLeave = defineCommand({
     ],
     [
       'anwansi node leave --seat 3 --key-file owner.key',
-      'On the owner’s machine, which needs no node.',
+      'On the owner’s computer, which needs no node.',
     ],
   ],
   options: { ...seatOptions, seat: defaultSeat },
@@ -370,7 +367,7 @@ export const nodeLeave = defineCommand({
       const { document, cost, epoch } = await order(
         session,
         { kind: 'leave', key: unhex(key)! },
-        'Or only stop its node: a silent seat gives way to the next newcomer, but counts as faulty until then.',
+        'Or just stop its node. The next validator to join replaces a silent seat, which counts as faulty until then.',
       );
       const { leaves = null } = seatWith(epoch, key) ?? {};
       const { bonds = [] } = await session.client.account(session.owner.publicKey, context);
@@ -387,12 +384,12 @@ export const nodeLeave = defineCommand({
 
 export const nodeRekey = defineCommand({
   name: 'node rekey',
-  summary: 'Give a seat that you own the keys of another machine, after the old ones were lost.',
+  summary: 'Replace the lost keys of a seat that you own.',
   examples: [
-    ['anwansi node rekey --key-file owner.key', 'On the new machine: the one seat of this owner.'],
+    ['anwansi node rekey --key-file owner.key', 'On the new computer: the one seat of this owner.'],
     [
       'anwansi node rekey --seat 3 --offer offer.json --key-file owner.key',
-      'On the owner’s machine: one of several.',
+      'On the owner’s computer: one of several.',
     ],
   ],
   options: {
@@ -424,11 +421,11 @@ async function replaceKeys(session: SeatState, named: string | undefined): Promi
 
 export const nodeEntrust = defineCommand({
   name: 'node entrust',
-  summary: 'Give a seat to another account, which alone may change it from then on.',
+  summary: 'Transfer ownership of a seat to another account.',
   examples: [
     [
       'anwansi node entrust --to 2f…',
-      'A seat of the genesis belongs to its own key: entrust it to one that you keep elsewhere.',
+      'A genesis seat starts out owned by its own key. Transfer it to a key stored elsewhere.',
     ],
   ],
   options: {
@@ -474,7 +471,7 @@ function onlySeat(owner: string, { seats }: EpochView): EpochSeat {
   const owned = seats.filter((one) => one.owner === owner && one.leaves === null);
   const [only, ...others] = owned;
   if (only === undefined) {
-    const leaving = seats.some((one) => one.owner === owner) ? ' but those that leave already' : '';
+    const leaving = seats.some((one) => one.owner === owner) ? ' that is not already leaving' : '';
     throw catalogued('SEAT_UNKNOWN', `account ${owner} owns no seat${leaving}`);
   }
   if (others.length === 0) return only;

@@ -22,12 +22,12 @@ const startOptions = {
   listen: {
     kind: 'texts',
     placeholder: 'ADDR',
-    describe: `Address for connections of peers: a multiaddr or IP:PORT. Default: all IPv4, port ${defaultPorts.peers}.`,
+    describe: `Address to listen on for peers: a multiaddr or IP:PORT. Default: all IPv4, port ${defaultPorts.peers}.`,
   },
   announce: {
     kind: 'texts',
     placeholder: 'ADDR',
-    describe: 'Address that peers are told instead, as IP:PORT: that of a router which forwards.',
+    describe: 'Public IP:PORT to advertise to peers, for example behind port forwarding.',
   },
   peer: {
     kind: 'texts',
@@ -74,7 +74,10 @@ export const nodeStart = defineCommand({
       kind: 'flag',
       describe: 'Refuse to start unless the key holds a seat, or has asked for one.',
     },
-    observer: { kind: 'flag', describe: 'Follow the chain only; needs no key of a seat.' },
+    observer: {
+      kind: 'flag',
+      describe: 'Follow the chain without voting. Needs no validator key.',
+    },
   },
   stopMsMax,
   run: async (context, values) => {

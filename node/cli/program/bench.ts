@@ -36,7 +36,7 @@ export const programBench = defineCommand({
     ],
     [
       'anwansi program bench my.wasm --input data.csv --item 7',
-      'Only the item at which a job failed: the reason, its position, the function.',
+      'Run only the item on which a job failed, to see why and where.',
     ],
   ],
   arguments: {
@@ -67,10 +67,7 @@ export const programBench = defineCommand({
   },
   run: async (context, { program, input, params, items, item, ...values }) => {
     if (items !== undefined && item !== undefined)
-      throw usageError(
-        '--items and --item: one item is run, or some are',
-        'Leave one of them away.',
-      );
+      throw usageError('--items and --item exclude each other', 'Use one of them.');
     // Loaded on demand, so that help is fast.
     const requested = fuelLimitsOf(values);
     const sandboxed = await sandboxProgram(context, program, params ?? '');
@@ -194,8 +191,8 @@ function speedLines(bench: Bench): readonly (readonly [string, string])[] {
 
 function stoppedLines({ stoppedMs }: Bench): readonly string[] {
   if (stoppedMs === null) return [];
-  const seconds = `broken off after ${stoppedMs / 1_000} seconds`;
-  return [labelled('warning', `${seconds}: what is told is of the items that were run until then`)];
+  const seconds = `stopped after ${stoppedMs / 1_000} seconds`;
+  return [labelled('warning', `${seconds}: the figures cover only the items run so far`)];
 }
 
 function failedItems(bench: Bench): readonly string[] {

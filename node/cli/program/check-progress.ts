@@ -23,7 +23,7 @@ export function checkProgress(output: Pick<Output, 'progress'>, runs: number): C
     const elapsedMs = performance.now() - startedAt;
     if (elapsedMs < quietMs) return;
     shown.show({
-      state: broken ? 'a law is broken: making its example small' : 'checking the laws',
+      state: broken ? 'a law is broken: shrinking the counterexample' : 'checking the laws',
       elapsedMs,
       lanes: [],
       subtasks: { done: tried, total: broken ? 0 : runs, name: 'statements' },

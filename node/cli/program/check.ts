@@ -47,7 +47,7 @@ export const programCheck = defineCommand({
     ['anwansi program check my.wasm --seed 1729 --runs 10000', 'The same check, ten times longer.'],
     [
       'anwansi program check my.wasm --seed 1729 --report my.law',
-      'Write the report, which is the same on every machine.',
+      'Write the report, which is the same on every computer.',
     ],
   ],
   arguments: {
@@ -62,7 +62,7 @@ export const programCheck = defineCommand({
       max: 10_000_000,
       default: 1_000,
     },
-    seed: { kind: 'text', placeholder: 'S', describe: 'Seed that repeats a check.' },
+    seed: { kind: 'text', placeholder: 'S', describe: 'Random seed, to reproduce a check.' },
     input: {
       kind: 'inputs',
       placeholder: 'PATH',
@@ -75,7 +75,7 @@ export const programCheck = defineCommand({
     // Loaded on demand, so that help is fast.
     const seed = given ?? randomBytes(4).toString('hex');
     if (seed.length > seedLengthMax || !seed.isWellFormed())
-      throw usageError(`a seed has at most ${seedLengthMax} letters`, 'Choose a shorter one.');
+      throw usageError(`a seed has at most ${seedLengthMax} characters`, 'Choose a shorter one.');
     if (file !== undefined) await checkTarget(file);
     const start = await sandboxProgram(context, program, params ?? '');
     if (isTableProgram(start.program.bytes)) {
@@ -107,7 +107,7 @@ export const programCheck = defineCommand({
     if (check.report.verdict === 'refuted' || (failures.length === 0 && !barren))
       await rememberCheck(check, start.parameters, context);
     if (file !== undefined && check.blob === null)
-      context.output.warn('no report was written: this machine could not run something');
+      context.output.warn('no report was written: this machine could not finish the check');
     else if (file !== undefined) await writeTarget(file, check.blob!.bytes);
     const { verdict, pool } = check.report;
     const valueless = verdict === 'untested' && Object.values(pool).every((count) => count === 0);
@@ -138,7 +138,9 @@ function valuelessLines(refused: string, { input, params }: NamedJob): readonly 
   ];
   return [
     `none  no item that was tried gave a value; the first: ${refused}`,
-    ...(missing.length === 0 ? [] : [`      Give it what it takes; ${missing.join('; ')}.`]),
+    ...(missing.length === 0
+      ? []
+      : [`      Provide what the program needs; ${missing.join('; ')}.`]),
   ];
 }
 

@@ -47,33 +47,33 @@ export const programNew = defineCommand({
     ['anwansi program new counter --machine', 'A machine with state, in TypeScript.'],
   ],
   arguments: {
-    name: { kind: 'path', describe: 'The new folder; its name is that of the program.' },
+    name: { kind: 'path', describe: 'Folder to create. The program gets the same name.' },
   },
   options: {
     lang: {
       kind: 'text',
       placeholder: 'LANGUAGE',
-      describe: 'Language of its source. Default: as if AssemblyScript is installed, otherwise ts.',
+      describe: 'Source language. Default: `as` if AssemblyScript is installed, otherwise `ts`.',
       choices: languageNames,
     },
     table: { kind: 'flag', describe: 'A program over the rows of a table, in ts, js or python.' },
-    machine: { kind: 'flag', describe: 'The program of a machine, not of jobs, in ts.' },
-    forTable: { kind: 'flag', describe: 'The step of a table that validators keep, in ts.' },
+    machine: { kind: 'flag', describe: 'Create a program for a machine (ts only).' },
+    forTable: { kind: 'flag', describe: 'Create a step function for `anwansi table` (ts only).' },
   },
   run: async ({ output, resolvePath }, { name: folder, machine, table, forTable, lang: given }) => {
     if (forTable && (machine || table))
       throw usageError('--for-table excludes --machine and --table', 'Use one.');
     if (given === 'python' && (forTable || machine)) throw pythonUnsupported(basename(folder));
     if (forTable && (given ?? 'ts') !== 'ts')
-      throw usageError(`there is no template of a step for --lang ${given}`, 'Use --lang ts.');
+      throw usageError(`there is no --for-table template for --lang ${given}`, 'Use --lang ts.');
     if (machine && table) throw usageError('--machine and --table exclude each other', 'Use one.');
     const lang =
       given ?? (!machine && !table && !forTable && hasAssemblyScript(folder) ? 'as' : 'ts');
     if (machine && lang !== 'ts')
-      throw usageError(`there is no template of a machine for --lang ${lang}`, 'Use --lang ts.');
+      throw usageError(`there is no --machine template for --lang ${lang}`, 'Use --lang ts.');
     if (table && !['ts', 'js', 'python'].includes(lang))
       throw usageError(
-        `there is no template of a table for --lang ${lang}`,
+        `there is no --table template for --lang ${lang}`,
         'Use --lang ts, js or python.',
       );
     const kind = forTable ? 'step' : machine ? 'machine' : table ? 'table' : 'lines';
@@ -152,7 +152,7 @@ export const programTest = defineCommand({
   ],
   arguments: { folder: { kind: 'path', describe: 'A folder created by `program new`.' } },
   options: {
-    seed: { kind: 'text', placeholder: 'S', describe: 'Seed that repeats the orders.' },
+    seed: { kind: 'text', placeholder: 'S', describe: 'Random seed, to reproduce a run.' },
     keep: {
       kind: 'path',
       placeholder: 'DIR',

@@ -38,7 +38,7 @@ export const stateGet = defineCommand({
       kind: 'text',
       placeholder: 'FILE|dev',
       orSource: true,
-      describe: 'Trust file for the audit of the proof (default: that of the node).',
+      describe: 'Trust file for verifying the proof (default: fetched from the node).',
     },
   },
   run: (context, values) =>
@@ -47,7 +47,7 @@ export const stateGet = defineCommand({
       if (values.proof !== undefined)
         return proved(client, key, values.proof, values.trust, context);
       if (values.trust !== undefined)
-        throw usageError('--trust is for a proof', 'Add --proof FILE.');
+        throw usageError('--trust requires --proof', 'Add --proof FILE.');
       const { output, signal } = context;
       const entry = await client.state(key, { signal });
       const value = entry.value === null ? null : unhex(entry.value);
@@ -60,7 +60,9 @@ export const stateGet = defineCommand({
         stateRoot,
         proof: null,
       };
-      output.note(`on the word of the node, at height ${height}; prove it with --proof FILE`);
+      output.note(
+        `reported by the node at height ${height} (not verified); use --proof FILE to verify it`,
+      );
       output.result(document, entryWords(key, value, height));
       return undefined;
     }),
@@ -123,7 +125,7 @@ export async function proved(
     throw refuted(audit.code ?? 'CLIENT_PROOF_OTHER', because, exit);
   }
   if (!sameBytes(entry.key, key))
-    throw refuted('CLIENT_PROOF_OTHER', `it is of ${formatStateKey(entry.key)}`);
+    throw refuted('CLIENT_PROOF_OTHER', `it is for ${formatStateKey(entry.key)}`);
   await writeTarget(file, bytes);
   const again = `anwansi verify ${file} --trust ${trustWord(trust, trustName)}`;
   output.note(`proof ${file}, height ${entry.height}; check it offline: ${again}`);

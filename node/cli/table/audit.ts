@@ -24,7 +24,8 @@ import {
 
 export const tableAudit = defineCommand({
   name: 'table audit',
-  summary: 'Prove that a program, and no edit, made every version after a given one.',
+  summary:
+    'Prove that every version after a given one came from the program, with no direct edits.',
   examples: [
     ['anwansi table audit dev0/bank --since 1 --program bank', 'Allow only this program.'],
     ['anwansi table audit bank --since 1 --save bank.audit', 'Keep the evidence for `verify`.'],

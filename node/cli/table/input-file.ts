@@ -11,8 +11,8 @@ import { countOption, textOption } from './open.ts';
 const warningCountMax = 1_000;
 
 export const inputFileOptions = {
-  key: textOption('COLUMN', 'Column or field with the keys. A row is an object of the others.'),
-  text: { kind: 'repeated', placeholder: 'COLUMN', describe: 'A column that stays text.' },
+  key: textOption('COLUMN', 'Column or field to use as the key. The others form the row’s value.'),
+  text: { kind: 'repeated', placeholder: 'COLUMN', describe: 'Read this column as strings.' },
   ...readOptions,
   headerLine: countOption('N', readOptions.headerLine.describe),
 } as const;

@@ -31,7 +31,7 @@ export const tableOptions = {
 export const provingOptions = {
   ...tableOptions,
   trust: {
-    ...textOption('FILE|dev', 'Trust file for the proofs (default: that of the node).'),
+    ...textOption('FILE|dev', 'Trust file for the proofs (default: fetched from the node).'),
     orSource: true,
   },
 } as const;
@@ -78,7 +78,7 @@ export function withTables(
       throw catalogued(
         error.code,
         `account ${shortened(hex(tables.account))} has no table ${plainText(given, 80)}`,
-        'That of another account is OWNER/NAME. See what there is: anwansi table list --all',
+        'Use OWNER/NAME for another account’s table. To list all tables: anwansi table list --all',
       );
     });
     return undefined;

@@ -32,7 +32,10 @@ import {
   withTables,
 } from './open.ts';
 
-const atOption = textOption('N|before', 'A version that holders still keep. Default: the latest.');
+const atOption = textOption(
+  'N|before',
+  'Version to read, if it is still stored. Default: the latest.',
+);
 
 function parseAt(at: string | undefined): number | 'before' | undefined {
   if (at === undefined || at === 'before') return at;
@@ -82,7 +85,7 @@ async function* linesOf(rows: AsyncIterable<TableRow>): AsyncGenerator<string> {
 
 const exportRows = defineCommand({
   name: 'table export',
-  summary: 'Write all rows of one version as lines of JSON, checked against its root.',
+  summary: 'Export all rows of a version as JSON Lines, verified against its root.',
   examples: [
     ['anwansi table export bank', 'Lines of {"key":…,"value":…}.'],
     ['anwansi table export bank --at before --out old.jsonl', 'The version before the latest.'],
@@ -142,17 +145,17 @@ const log = defineCommand({
   name: 'table log',
   summary: 'List the transitions and administrative changes of a table, or fetch a receipt.',
   examples: [
-    ['anwansi table log bank', 'Also those that failed, and why.'],
+    ['anwansi table log bank', 'Includes failed batches, with the reason.'],
     ['anwansi table log bank --number 1 --receipt day1.receipt', 'For `anwansi verify`.'],
   ],
   arguments: { table },
   options: {
     ...tableOptions,
     limit: {
-      ...countOption('N', 'How many transitions, and how many changes.', 1, 8_192),
+      ...countOption('N', 'Maximum number of transitions, and of changes.', 1, 8_192),
       default: 20,
     },
-    number: countOption('N', 'Only this one, checked by its receipt.'),
+    number: countOption('N', 'Show only this transition, and verify its receipt.'),
     receipt: fileOption('Output file for that receipt.'),
   },
   run: (context, values) =>
@@ -197,7 +200,7 @@ function holdingLine({ seat, due, held }: TableHoldingView): string {
 
 const status = defineCommand({
   name: 'table status',
-  summary: 'Show a table, its running and queued batches, and which seats have its pages.',
+  summary: 'Show a table, its running and queued batches, and which validators store its pages.',
   examples: [['anwansi table status bank', 'Asks each holder.']],
   arguments: { table },
   options: tableOptions,
@@ -216,9 +219,12 @@ const status = defineCommand({
 
 const list = defineCommand({
   name: 'table list',
-  summary: 'List your tables, or all.',
-  examples: [['anwansi table list --all', 'Of every owner.']],
-  options: { ...tableOptions, all: { kind: 'flag', describe: 'Those of every owner.' } },
+  summary: 'List your tables.',
+  examples: [['anwansi table list --all', 'List all tables on the network.']],
+  options: {
+    ...tableOptions,
+    all: { kind: 'flag', describe: 'Include the tables of other accounts.' },
+  },
   run: (context, values) =>
     withTables(context, values, values.all, async ({ tables: account }) => {
       const tables: TableView[] = [];

@@ -48,7 +48,7 @@ const programText = 'Folder of a built program, .wasm file, or none.';
 const writers = {
   kind: 'texts',
   placeholder: 'KEY',
-  describe: `Who may write beside you: anybody, nobody, or accounts (${keyForms}).`,
+  describe: `Who else may write: anybody, nobody, or accounts (${keyForms}).`,
 } as const;
 
 async function programOf(given: string, context: Context): Promise<Uint8Array | null> {
@@ -69,9 +69,9 @@ async function writersOf(
 function progressText(progress: ApplyProgress): string | null {
   switch (progress.stage) {
     case 'resuming':
-      return `this batch was sent before, with the tag ${progress.tag}: looking whether it counted`;
+      return `this batch was sent before (tag ${progress.tag}); checking whether it was applied`;
     case 'sending':
-      return `tag ${progress.tag}, fuel ${progress.fuel} for a message, budget ${progress.budget}`;
+      return `tag ${progress.tag}, fuel ${progress.fuel} per message, budget ${progress.budget}`;
     case 'sent':
       return null;
     case 'queued':
@@ -92,14 +92,14 @@ const create = defineCommand({
   options: {
     ...provingOptions,
     program: textOption('PROGRAM', `${programText} Default: the name of the table.`),
-    from: { kind: 'source', placeholder: 'FILE', describe: 'Its first rows.' },
+    from: { kind: 'source', placeholder: 'FILE', describe: 'File with the initial rows.' },
     ...inputFileOptions,
     writers,
     loss: {
-      ...textOption('P', 'Probability that a wrong state is accepted, over its whole life.'),
+      ...textOption('P', 'Maximum error probability over the table’s lifetime.'),
       default: defaultLoss,
     },
-    adversary: textOption('SHARE', 'Seats that may lie together: 0.05, 0.1, 0.2 or max.'),
+    adversary: textOption('SHARE', 'Share of validators that may collude: 0.05, 0.1, 0.2 or max.'),
   },
   run: (context, values) =>
     withTables(context, values, false, async ({ tables, genesis }) => {
@@ -192,11 +192,11 @@ async function writeRefusals(
 
 const apply = defineCommand({
   name: 'table apply',
-  summary: 'Apply a batch of messages to a table, wholly or not at all.',
+  summary: 'Apply a batch of messages to a table atomically.',
   examples: [
     ['anwansi table apply bank transfers.jsonl --receipt day1.receipt', 'One transition.'],
     [`anwansi table apply bank --each '{"kind":"interest"}'`, 'A message for every row.'],
-    ['anwansi table apply bank rows.jsonl --edit', 'As its owner, write rows.'],
+    ['anwansi table apply bank rows.jsonl --edit', 'Write rows directly (owner only).'],
     ['anwansi table apply bank transfers.jsonl --dry-run', 'See what it would do, for free.'],
   ],
   arguments: {
@@ -209,7 +209,10 @@ const apply = defineCommand({
   },
   options: {
     ...provingOptions,
-    each: textOption('JSON', 'A message for each row that exists, before those of the file.'),
+    each: textOption(
+      'JSON',
+      'Send this message to every existing row, before the messages in the file.',
+    ),
     edit: { kind: 'flag', describe: 'The lines are {"key":…,"value":…}; null deletes a row.' },
     ...inputFileOptions,
     dryRun: {
@@ -217,13 +220,16 @@ const apply = defineCommand({
       describe: 'Run the whole batch on this computer. Nothing is changed or paid.',
     },
     expect: countOption('VERSION', 'Fail unless the table has this version.'),
-    receipt: fileOption('Output file for the receipt, also of a failure.'),
+    receipt: fileOption('Output file for the receipt, written even if the batch fails.'),
     refusals: fileOption('Output file for the refused messages, as lines of JSON.'),
     fuel: countOption('N', 'Fuel for each message. Default: measured on a sample.', 1, 2 ** 30),
-    budget: textOption('N', 'The most that it may cost; the rest comes back. Default: computed.'),
+    budget: textOption(
+      'N',
+      'Maximum cost in tokens; unused tokens are refunded. Default: estimated.',
+    ),
     rounds: countOption(
       'N',
-      `The most rounds that it may have. Default: ${roundCountMax}.`,
+      `Maximum number of rounds. Default: ${roundCountMax}.`,
       1,
       roundCountMax,
     ),
@@ -276,7 +282,7 @@ const apply = defineCommand({
       context.onExit(() => {
         if (isReported || tickets.file() === '') return;
         output.warn(
-          `run the same command again to learn whether the batch counts: while ${tickets.file()} exists, it is not applied twice`,
+          `run the same command again to learn whether the batch was applied: while ${tickets.file()} exists, it is not applied twice`,
         );
       });
       const finish = async (receipt: Uint8Array, print: () => void): Promise<void> => {
@@ -306,9 +312,11 @@ const apply = defineCommand({
         });
       const { receipt, ...outcome } = applied;
       if (outcome.resumed)
-        output.warn('an earlier try has applied this batch; run it again to apply it once more');
+        output.warn(
+          'an earlier attempt already applied this batch; running the command again will apply it a second time',
+        );
       if (outcome.refusals === null)
-        output.warn('the batch counts, but no holder gave its refusals');
+        output.warn('the batch was applied, but its refused messages could not be fetched');
       else await writeRefusals(refusalsFile, outcome.refusals);
       await finish(receipt, () =>
         printResult(context, outcome, [...appliedLines(applied), costLine(applied.cost)]),
@@ -319,10 +327,10 @@ const apply = defineCommand({
 
 const configure = defineCommand({
   name: 'table configure',
-  summary: 'Replace the program of your table, or say who may write to it.',
+  summary: 'Change your table’s program or writers.',
   examples: [
     ['anwansi table configure bank --program bank', 'After you have built the folder again.'],
-    ['anwansi table configure bank --writers dev1 dev2', 'These in place of the earlier ones.'],
+    ['anwansi table configure bank --writers dev1 dev2', 'Replace the list of writers.'],
   ],
   arguments: { table },
   options: { ...tableOptions, program: textOption('PROGRAM', programText), writers },
@@ -342,7 +350,7 @@ const configure = defineCommand({
 
 const cancel = defineCommand({
   name: 'table cancel',
-  summary: 'End a batch that waits or runs: your own, or any of your table.',
+  summary: 'Cancel a queued or running batch, as its sender or the table’s owner.',
   examples: [['anwansi table cancel bank 4711', 'By the tag that `table status` shows.']],
   arguments: { table, tag: { kind: 'text', describe: 'Tag of the batch.' } },
   options: tableOptions,
@@ -354,7 +362,10 @@ const cancel = defineCommand({
       // Prefer the user's own batch, because another writer can use the same tag.
       const { writer } = meant.find((one) => one.writer === hex(tables.account)) ?? meant[0] ?? {};
       if (writer === undefined)
-        throw catalogued('TABLE_NOT_WAITING', `no batch with the tag ${plainText(tag, 40)} waits`);
+        throw catalogued(
+          'TABLE_NOT_WAITING',
+          `no batch with the tag ${plainText(tag, 40)} is queued or running`,
+        );
       await tables.cancel(table, BigInt(tag), await accountKey(writer, genesis));
       printResult(context, { tag, writer }, [`the batch ${tag} is cancelled`]);
     }),
@@ -362,7 +373,7 @@ const cancel = defineCommand({
 
 const remove = defineCommand({
   name: 'table delete',
-  summary: 'Delete your table with all its rows, and take back its deposit.',
+  summary: 'Delete your table with all its rows, and reclaim its deposit.',
   examples: [['anwansi table delete bank', 'Its name can be used again.']],
   arguments: { table },
   options: tableOptions,

@@ -129,7 +129,7 @@ export function startDuties({ lane, finished, failed, ...limits }: DutiesParts):
         lane: number,
         reason:
           `waits for one of ${countMax} places: ${running.size} lanes run` +
-          (leaving.size > 0 ? `, ${leaving.size} are being broken off` : '') +
+          (leaving.size > 0 ? `, ${leaving.size} are being canceled` : '') +
           `, ${before} came before it; jobs take turns`,
       })),
     stop: async () => {

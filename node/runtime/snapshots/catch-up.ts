@@ -116,7 +116,7 @@ export function snapshotCatchUp(
     await stageRecord(store, targetKey, headerHash(manifest.header));
     host.report({ kind: 'downloading', manifest, isResumed: target !== null });
     const lied = (peer: string): void =>
-      host.report({ kind: 'refused', peer, reason: 'it sent a false piece' });
+      host.report({ kind: 'refused', peer, reason: 'it sent an invalid piece' });
     abandon = new AbortController();
     const timer = setTimeout(() => {
       downloadMsMax *= 2;

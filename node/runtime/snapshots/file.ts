@@ -40,7 +40,7 @@ export async function exportSnapshot(
     if (bytes.length === 0)
       throw unavailableSnapshot('the node has dropped the snapshot during the export');
     const piece = read(bytes);
-    if (piece === null) throw invalidSnapshot('the node sent a false piece');
+    if (piece === null) throw invalidSnapshot('the node sent an invalid piece');
     const frames = concatBytes(frame(snapshotRequestCodec.encode(request)), frame(bytes));
     writing = writing.then(() => file.writeFile(frames));
     await writing;

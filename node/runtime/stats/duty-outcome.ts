@@ -44,7 +44,7 @@ function statusOf({ lane, record }: LaneAt, slot: Slot, verdict: SlotVerdict): D
   const since = `the lane accepted at height ${closed}`;
   switch (verdict) {
     case 'equivocating':
-      return ['equivocated', 'it committed to two answers, and they exclude each other'];
+      return ['equivocated', 'it committed to two conflicting answers'];
     case 'abstaining':
       return slot.abstained === 'lawless'
         ? ['abstained', lawlessWhy]
@@ -58,7 +58,7 @@ function statusOf({ lane, record }: LaneAt, slot: Slot, verdict: SlotVerdict): D
   if (accepted) {
     if (slot.name !== null) return ['dissenting', `its answer differs from the one that ${since}`];
     return slot.commit === null
-      ? ['silent', `no commit of it was ordered before ${since}`]
+      ? ['silent', `its commit was not ordered before ${since}`]
       : ['late', `${since}, before its answer was named: those of others were enough`];
   }
   if (closed !== null || record.ended !== null) {
@@ -85,7 +85,7 @@ function payText({ record, lane, paid }: LaneAt, slot: Slot, rules: LaneRules): 
   const fuel = claimFuel(claim, rules);
   if (tokens === undefined)
     return claim === null
-      ? 'not paid: a lane without a result pays for commits, once a seat'
+      ? 'not paid: a lane without a result pays for commits, once per seat'
       : 'not paid: a lane pays for the answer that it accepted';
   return earnedText(tokens, fuel, record);
 }

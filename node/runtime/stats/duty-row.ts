@@ -78,5 +78,5 @@ export function earnedText(tokens: bigint, fuel: bigint, { fee }: JobRecord): st
   if (tokens > 0n) return `paid for ${fuel} units of fuel`;
   return fee === 0n
     ? 'not paid: the job offers no fee'
-    : `not paid: ${fuel} units of fuel come to no token here`;
+    : `not paid: ${fuel} units of fuel round down to 0 tokens`;
 }

@@ -34,8 +34,7 @@ export function legacyDutyRows(
 function statusOf(at: LegacyLaneAt, slot: LegacySlot): DutyStatus {
   const { lane, record } = at;
   const wave = lane.waves[slot.wave]!;
-  if (slot.equivocated)
-    return ['equivocated', 'it committed to two answers, and they exclude each other'];
+  if (slot.equivocated) return ['equivocated', 'it committed to two conflicting answers'];
   if (slot.abstained === 'lawless') return ['abstained', lawlessWhy];
   if (slot.abstained !== null)
     return ['abstained', `it said that it could not run the lane: ${slot.abstained}`];
@@ -84,7 +83,7 @@ function missedStatus(slot: LegacySlot, wave: LegacyWave): DutyStatus | null {
       ? null
       : [
           'silent',
-          `no commit of it was ordered before commits closed at height ${wave.commitClose}`,
+          `its commit was not ordered before commits closed at height ${wave.commitClose}`,
         ];
   if (slot.claim === null)
     return wave.revealClose === null

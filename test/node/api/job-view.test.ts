@@ -270,7 +270,7 @@ describe('jobs that no final block has ordered', () => {
       change: (state) => state.tree.set(hex(chain.hash), { chain } as never),
     });
     expect(view).toMatchObject({ state: 'pending', includedHeight: null });
-    expect(view!.awaits).toBe('Awaits that the block at height 3, which orders it, becomes final.');
+    expect(view!.awaits).toBe('Awaits finality of the block at height 3, which orders it.');
   });
 
   test('a cancelled job stays cancelled after its deadline', async () => {

@@ -247,7 +247,9 @@ describe('health', () => {
     const health = healthOf(status, found);
     expect(healthSchema.parse(health)).toEqual(health);
     expect(healthStatus(health)).toBe(503);
-    expect(health.findings.at(-1)!.consequence).toContain('keeps and announces nothing more');
+    expect(health.findings.at(-1)!.consequence).toContain(
+      'no longer stores or broadcasts anything',
+    );
     const well = await look(viewNode({ rules, chain: tip }));
     expect(well.map(({ name }) => name)).toEqual(found.slice(1).map(({ name }) => name));
     expect(healthStatus(healthOf(synced, []))).toBe(200);

@@ -112,7 +112,7 @@ test('an existing genesis is not overwritten without --force', async () => {
   // Both options name the same file: first explicitly, then through the default of --trust.
   for (const [names, because] of [
     [['--out', 'fresh.cbor', '--trust', 'fresh.cbor'], '--out and --trust are the same file'],
-    [['--out', 'trust.json'], '--out and --trust name one file'],
+    [['--out', 'trust.json'], '--out and --trust are the same file'],
   ] as const) {
     const one = await run([...fresh.slice(0, -2), ...names]);
     expect([one.exitCode, one.err]).toEqual([2, expect.stringContaining(because)]);

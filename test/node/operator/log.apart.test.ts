@@ -185,7 +185,7 @@ test('finalized blocks are logged once per interval; a stall is logged with its 
     expect(read()).toHaveLength(5);
     heard.add(3);
     vi.advanceTimersByTime(40_000);
-    expect(read().at(-1)).toMatchObject({ msg: /though a quorum is heard$/ });
+    expect(read().at(-1)).toMatchObject({ msg: /though a quorum is online$/ });
     // A known cause is logged first on its own, and then as part of the stall warning.
     clocks.set(1, -300_000);
     vi.advanceTimersByTime(4_000);
@@ -197,7 +197,7 @@ test('finalized blocks are logged once per interval; a stall is logged with its 
     const cause = /seat 1 is 5 min behind$/;
     expect(read().slice(-2)).toMatchObject([
       { level: 'warn', module: 'clock', apart: [{ seat: 1 }], msg: cause },
-      { level: 'warn', module: 'chain', msg: /though a quorum is heard: clocks differ/ },
+      { level: 'warn', module: 'chain', msg: /though a quorum is online: clocks differ/ },
     ]);
     clocks.clear();
     vi.advanceTimersByTime(1_000);
@@ -249,7 +249,12 @@ test('a repeated recoverable error is throttled, and a fatal one is logged once 
   stop();
   expect(ends).toEqual([reason]);
   expect(read().slice(1)).toMatchObject([
-    { level: 'fatal', module: 'node', code: 'STORE_FAILED', msg: 'the node cannot go on' },
+    {
+      level: 'fatal',
+      module: 'node',
+      code: 'STORE_FAILED',
+      msg: 'the node stopped after a fatal error',
+    },
   ]);
 });
 

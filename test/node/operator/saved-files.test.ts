@@ -48,7 +48,7 @@ test.each([
   [`${digits.slice(1)}g`, 'other characters'],
   ['{"schema":1}', 'JSON'],
   ['-----BEGIN PRIVATE KEY-----\n', 'PEM'],
-  [new Uint8Array(32).fill(0xfa), 'not a short text file'],
+  [new Uint8Array(32).fill(0xfa), 'too large, or not a text file'],
 ])('%j is rejected as a key: %s', async (content, why) => {
   await expect(readAccountKey(saved(content))).rejects.toThrow(why);
 });
@@ -97,7 +97,7 @@ test('a genesis tolerates a BOM and trailing newlines, and other damage is diagn
   for (const text of [latin, `${latin}\n`, `\xef\xbb\xbf${latin}\r\n\r\n`])
     expect(hex((await read(text)).bytes)).toBe(hex(bytes));
   await expect(read(`${latin}x`)).rejects.toMatchObject({ code: 'GENESIS_MALFORMED' });
-  await expect(read(latin.replaceAll('\n', '\r\n'))).rejects.toThrow('line feeds were converted');
+  await expect(read(latin.replaceAll('\n', '\r\n'))).rejects.toThrow('line endings were converted');
   await expect(read('{"schema":"anwansi/trust/1"}')).rejects.toThrow('it is a text');
   for (const text of [Buffer.from(`\ufeff${latin}`, 'utf16le'), Buffer.from(bytes).toString()])
     await expect(readGenesis(saved(text))).rejects.toThrow('saved as text');

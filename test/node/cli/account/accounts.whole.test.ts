@@ -84,11 +84,11 @@ test('account send moves tokens and prints the cost, and the recipient can spend
 test.each([
   ['--to dev1', 'missing --tokens'],
   ['--tokens 5', 'missing --to'],
-  ['--to dev1 --tokens 0', 'no number of tokens'],
-  ['--to dev1 --tokens 1e3', 'no number of tokens'],
-  [`--to dev1 --tokens ${2n ** 64n}`, 'no number of tokens'],
-  ['--to 2f --tokens 5', 'no public key'],
-  [`--to ${'00'.repeat(32)} --tokens 5`, 'the key of nobody'],
+  ['--to dev1 --tokens 0', 'not a valid number of tokens'],
+  ['--to dev1 --tokens 1e3', 'not a valid number of tokens'],
+  [`--to dev1 --tokens ${2n ** 64n}`, 'not a valid number of tokens'],
+  ['--to 2f --tokens 5', 'not a public key'],
+  [`--to ${'00'.repeat(32)} --tokens 5`, 'not a valid account key'],
 ])('account send %s is rejected before anything is sent', async (words, why) => {
   const refused = await run(`account send ${words}`);
   expect([refused.exitCode, refused.err]).toEqual([2, expect.stringContaining(why)]);

@@ -64,9 +64,9 @@ describe('for a running node', () => {
   test('checks the ports that the node reports', async () => {
     const [one, other] = [await port(true), await port(false)];
     listensOn(`/ip4/127.0.0.1/tcp/${one}/p2p/12D3`);
-    expect(await doors([])).toEqual([`ports ok: port ${one} takes connections`]);
+    expect(await doors([])).toEqual([`ports ok: port ${one} accepts connections`]);
     listensOn(`/ip4/127.0.0.1/tcp/${other}`);
-    expect(await doors([])).toEqual([`ports warning: nothing takes connections on port ${other}`]);
+    expect(await doors([])).toEqual([`ports warning: nothing is listening on port ${other}`]);
     listensOn(`/ip4/127.0.0.1/tcp/${one}`, `/ip4/127.0.0.1/tcp/${other}`);
     expect((await doors([])).map((line) => line.split(':')[0])).toEqual([
       'ports ok',
@@ -78,15 +78,15 @@ describe('for a running node', () => {
     const one = await port(true);
     // 192.0.2.1 is an unassigned address, which would not respond.
     listensOn(`/ip4/192.0.2.1/tcp/${one}/p2p/12D3`, `/ip4/127.0.0.1/tcp/${one}/p2p/12D3`);
-    expect(await doors([])).toEqual([`ports ok: port ${one} takes connections`]);
+    expect(await doors([])).toEqual([`ports ok: port ${one} accepts connections`]);
     listensOn(`/ip4/0.0.0.0/tcp/${one}`);
-    expect(await doors([])).toEqual([`ports ok: port ${one} takes connections`]);
+    expect(await doors([])).toEqual([`ports ok: port ${one} accepts connections`]);
   });
 
   test('warns if the node reports no usable address', async () => {
     for (const addresses of [[], ['/dns4/x/tcp/1', '/ip4/1.2.3.4/tcp/0', 'x'.repeat(9_999)]]) {
       listensOn(...addresses);
-      expect(await doors([])).toEqual(['ports warning: the node listens for peers nowhere']);
+      expect(await doors([])).toEqual(['ports warning: the node is not listening for peers']);
     }
   });
 
@@ -94,7 +94,7 @@ describe('for a running node', () => {
     const [one, other] = [await port(true), await port(false)];
     listensOn(`/ip4/127.0.0.1/tcp/${one}`);
     expect(await doors(['--p2p-port', `${other}`])).toEqual([
-      `ports warning: nothing takes connections on port ${other}`,
+      `ports warning: nothing is listening on port ${other}`,
     ]);
   });
 });

@@ -72,7 +72,7 @@ describe('the output of a check', () => {
     expect(lines).toContain(
       'none  replay: 1 of 1 items failed, alike each time; no values were compared (1 tried)',
     );
-    expect(lines.some((line) => line.includes('Give it what it takes'))).toBe(false);
+    expect(lines.some((line) => line.includes('Provide what the program needs'))).toBe(false);
   });
 
   test('explains why no item gave a value, and suggests the missing options', async () => {
@@ -240,7 +240,7 @@ describe('progress of a check', () => {
       expect(text()).toContain('160 of 1000');
       progress.broke();
       vi.advanceTimersByTime(3_000);
-      expect(text()).toContain('a law is broken: making its example small');
+      expect(text()).toContain('a law is broken: shrinking the counterexample');
       if (!terminal) expect(text().trimEnd().split('\n')).toHaveLength(2);
       progress.end();
       const after = text();

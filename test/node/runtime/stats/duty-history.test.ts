@@ -249,12 +249,12 @@ describe('rows', () => {
     const rows = await rowsOf(await bookOf(run, everyHeight(run), dutyChanges));
     const told = new Map(rows.map(({ state, why }) => [state, why]));
     expect(told.get('silent')).toMatch(
-      /^no commit of it was ordered before commits closed at height \d+; not paid/,
+      /^its commit was not ordered before commits closed at height \d+; not paid/,
     );
     expect(told.get('counted')).toMatch(
       /^its answer is the one that the lane accepted at height \d+; (paid for \d+ units of fuel|not paid: the job offers no fee)$/,
     );
-    expect(told.get('equivocated')).toContain('it committed to two answers');
+    expect(told.get('equivocated')).toContain('it committed to two conflicting answers');
     for (const { state, why, paid, seat } of rows) {
       expect(dutyStates).toContain(state);
       expect(why).not.toMatch(/undefined|null|NaN/);
