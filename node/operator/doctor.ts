@@ -19,6 +19,7 @@ import { createExecutor } from '../executor/pool.ts';
 import { engineReport } from '../executor/self-test.ts';
 import { isThisMachine } from '../loopback.ts';
 import { systemCode, systemReason } from '../system-error.ts';
+import { seatsText } from '../text.ts';
 import { freeBytes, freeBytesAdvised, freeBytesMin } from './disk-space.ts';
 import { OperatorError } from './error.ts';
 import { genesisOf } from './genesis.ts';

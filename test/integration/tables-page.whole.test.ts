@@ -161,3 +161,10 @@ test('a CSV batch adds to a decimal balance, and an empty batch names its file',
   const { document } = await table('apply money none.jsonl --json');
   expect(JSON.stringify(document)).toMatch(/TABLE_BATCH.*none\.jsonl has no messages/);
 });
+
+test('create and apply print their stages only with -v', slow, async () => {
+  const created = await table('create quiet --program bank --from accounts.csv --key id');
+  expect(created.err).toMatch(/^loading.*\nquiet: version 1.*\n$/);
+  expect((await table('apply quiet transfers.jsonl')).err).toBe('applying the batch\n');
+  expect((await table('apply quiet transfers.jsonl -v')).err).toMatch(/fuel \d+ per message/);
+});

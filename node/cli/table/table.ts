@@ -8,13 +8,13 @@ import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { total } from '../../../protocol/machine/value.ts';
 import { roundCountMax } from '../../../protocol/table/round-formats.ts';
 import { loadStepProgram } from '../../authoring/load-program.ts';
-import type { AppliedBatch, ApplyProgress } from '../../client/tables/apply.ts';
+import type { AppliedBatch } from '../../client/tables/apply.ts';
 import type { DryRunResult } from '../../client/tables/dry-run.ts';
 import { type BatchCost, TableError } from '../../client/tables/error.ts';
 import type { TableRefusal } from '../../client/tables/read.ts';
 import { batchIn, rowsIn } from '../../client/tables/rows-file.ts';
 import type { TableSettings } from '../../client/tables/tables.ts';
-import { howMany, stageText, tallyText, versionText } from '../../client/tables/text.ts';
+import { tallyText, versionText } from '../../client/tables/text.ts';
 import { codeEntry } from '../../codes.ts';
 import { defaultLoss } from '../../defaults.ts';
 import { tableProgram } from '../../program/kind.ts';
@@ -38,6 +38,7 @@ import {
   textOption,
   withTables,
 } from './open.ts';
+import { batchProgress } from './progress.ts';
 import { tableLines, tableReadCommands } from './read.ts';
 import { restore } from './restore.ts';
 
@@ -64,21 +65,6 @@ async function writersOf(
   if (words.length === 0) return undefined;
   if (words.join() === 'anybody') return 'anybody';
   return words.join() === 'nobody' ? [] : Promise.all(words.map((one) => accountKey(one, genesis)));
-}
-
-function progressText(progress: ApplyProgress): string | null {
-  switch (progress.stage) {
-    case 'resuming':
-      return `this batch was sent before (tag ${progress.tag}); checking whether it was applied`;
-    case 'sending':
-      return `tag ${progress.tag}, fuel ${progress.fuel} per message, budget ${progress.budget}`;
-    case 'sent':
-      return null;
-    case 'queued':
-      return `waiting behind ${howMany(progress.ahead, 'batch', 'batches')}`;
-    default:
-      return stageText(progress);
-  }
 }
 
 const create = defineCommand({
@@ -123,16 +109,17 @@ const create = defineCommand({
       context.onExit(() => {
         if (isLoading && context.signal.aborted) output.warn(`the table may lack rows: ${again}`);
       });
+      const display = batchProgress(context, 'loading');
       const view = await tables
         .create(name, {
           ...requested,
           rows,
-          onProgress: (progress, { done, total }) => {
+          onProgress: (progress, loaded) => {
             isLoading = true;
-            if (progress.stage !== 'sending') output.detail(progressText(progress) ?? 'sent');
-            else output.note(`loading: ${done.toLocaleString('en')} of ${howMany(total, 'row')}`);
+            display.report(progress, loaded);
           },
         })
+        .finally(display.end)
         .catch((error: unknown) => {
           if (!hasCode(error, 'TABLE_LOAD_FAILED')) throw error;
           const remedy = codeEntry((error.cause as ProtocolError).code)?.remedy ?? '';
@@ -291,16 +278,15 @@ const apply = defineCommand({
         await tickets.forget();
         isReported = true;
       };
+      const display = batchProgress(context, 'applying the batch');
       const applied = await tables
         .apply(table, {
           ...requested,
           tickets,
           messages: messages ?? undefined,
-          onProgress: (progress) => {
-            const text = progressText(progress);
-            if (text !== null) output.note(text);
-          },
+          onProgress: display.report,
         })
+        .finally(display.end)
         .catch(async (error: unknown) => {
           if (!(error instanceof TableError) || error.detail.receipt === undefined) throw error;
           const { transition, receipt, key, line, cost = null } = error.detail;

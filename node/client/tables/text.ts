@@ -17,7 +17,7 @@ export function versionText({
 export function stageText({ stage, round, parts, stored }: NonNullable<TableView['run']>): string {
   if (stage === 'storing') return `storing the new pages: ${howMany(stored ?? 0, 'seat')} done`;
   if (stage === 'step') return `round ${round}: running ${howMany(parts ?? 0, 'part')}`;
-  return round === 0 ? 'sorting the batch by page' : `round ${round}: gathering what it has made`;
+  return round === 0 ? 'sorting the batch by page' : `round ${round}: collecting the results`;
 }
 
 export function batchText({ edit, batch, each }: TableView['queue'][number] | TransitionView) {

@@ -61,6 +61,33 @@ const listensOn = (...addresses: string[]): void =>
   node.on('GET /v1/status', says({ ...status, addresses }));
 
 describe('for a running node', () => {
+  test('prints a check once, hides no problem, and keeps all findings in JSON', async () => {
+    const finding = { cause: 'A cause.', consequence: 'An effect.', remedy: 'A fix.' };
+    const findings = [
+      { ...finding, name: 'quorum', state: 'ok' },
+      { ...finding, name: 'peers', state: 'warning' },
+      { ...finding, name: 'disk', state: 'ok' },
+    ];
+    const addresses = [`/ip4/127.0.0.1/tcp/${await port(true)}`];
+    node.on(
+      'GET /v1/status',
+      says({ ...status, addresses, peers: 1, seats: 4, quorum: 3, heard: [0, 1, 2] }),
+    );
+    node.on('GET /v1/health', says({ state: 'ready', findings }));
+    const words = ['node', 'doctor', '--api', node.url];
+    const { out } = await runWords([nodeDoctor], words, { directory: scratch });
+    expect(out.match(/^\w+ +(node )?(quorum|peers|disk):/gm)).toEqual([
+      'WARN  quorum:',
+      'WARN  node peers:',
+      'ok    node disk:',
+    ]);
+    expect(out).toContain('missing seat 3');
+    const { document } = await runWords([nodeDoctor], [...words, '--json'], { directory: scratch });
+    expect(document.data.findings.map(({ name }: Finding) => name)).toEqual(
+      expect.arrayContaining(['quorum', 'node quorum', 'peers', 'node peers']),
+    );
+  });
+
   test('checks the ports that the node reports', async () => {
     const [one, other] = [await port(true), await port(false)];
     listensOn(`/ip4/127.0.0.1/tcp/${one}/p2p/12D3`);
