@@ -157,7 +157,7 @@ describe.skipIf(lacksRouters)('behind routers', { timeout }, () => {
         .filter(({ name }) => name === 'address' || name === 'ports')
         .map(({ state, cause }) => `${state}: ${cause}`);
     };
-    const open = 'ok: port 26920 takes connections';
+    const open = 'ok: port 26920 accepts connections';
     expect(await Promise.all([said(0), said(forwarded)])).toEqual([
       [expect.stringContaining('ok: 192.168.1.2 is private'), open],
       [expect.stringContaining('ok: peers dial port 4000 of 192.0.2.13'), open],

@@ -163,8 +163,10 @@ test('a CSV batch adds to a decimal balance, and an empty batch names its file',
 });
 
 test('create and apply print their stages only with -v', slow, async () => {
-  const created = await table('create quiet --program bank --from accounts.csv --key id');
+  const created = await table(
+    'create quiet --program bank --from accounts.csv --key id --trust dev',
+  );
   expect(created.err).toMatch(/^loading.*\nquiet: version 1.*\n$/);
-  expect((await table('apply quiet transfers.jsonl')).err).toBe('applying the batch\n');
+  expect((await table('apply quiet transfers.jsonl --trust dev')).err).toBe('applying the batch\n');
   expect((await table('apply quiet transfers.jsonl -v')).err).toMatch(/fuel \d+ per message/);
 });

@@ -9,7 +9,7 @@ import { askedCountMax, lackingSchema } from '../store-views.ts';
 import { bytesContent, jsonAnswer, type RouteDeclarations } from './declaration.ts';
 
 const stored = {
-  201: { description: 'It is stored.', content: { 'application/json': blobSchema } },
+  201: { description: 'The upload was stored.', content: { 'application/json': blobSchema } },
 };
 
 export const blobDeclarations = {

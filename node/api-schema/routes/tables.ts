@@ -69,14 +69,14 @@ export const tableDeclarations = {
     path: '/v1/tables/{address}/holdings',
     summary: 'Asks each holder of a table how many of its pages it has',
     params: ofTable,
-    answers: jsonAnswer('What the holders say.', pageOf(tableHoldingSchema)),
+    answers: jsonAnswer('The page counts that the holders report.', pageOf(tableHoldingSchema)),
     problems: [404, 503],
   },
   tableChanges: {
     method: 'get',
     path: '/v1/tables/{address}/changes',
     summary:
-      'Creations, deletions and changes of the program or the writers, the latest first; not proved',
+      'Creations, deletions and changes of the program or the writers, newest first (not verified)',
     params: ofTable,
     query: adminLogQuery,
     answers: jsonAnswer('A page of changes, and the first indexed height.', adminLogSchema),
@@ -112,7 +112,7 @@ export const tableDeclarations = {
   transitionCost: {
     method: 'get',
     path: '/v1/tables/{address}/transitions/{number}/cost',
-    summary: 'What the writer of a recent transition paid; not proved',
+    summary: 'What the writer of a recent transition paid (not verified)',
     params: ofTransition,
     answers: jsonAnswer('The cost in tokens.', transitionCostSchema),
     problems: [404],

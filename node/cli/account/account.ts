@@ -80,13 +80,12 @@ export const accountShow = defineCommand({
       const account = await client.account(key, { signal: context.signal });
       const { tokens, seats, owns = [], bonds = [] } = account;
       const lines = [`account  ${account.key}`, `tokens   ${tokens}`];
-      if (seats.length > 0)
-        lines.push(
-          `seats    ${seats.join(', ')} (seat ${seats.length === 1 ? 'number' : 'numbers'})`,
-        );
+      if (seats.length > 0) lines.push(`seats    ${seats.join(', ')}`);
       for (const { key: seat, joins } of owns)
         if (joins !== null) lines.push(`joins    ${shortened(seat)}: ${turnText(joins)}`);
       for (const bond of bonds) lines.push(`bond     ${bondText(bond)}`);
+      if (seats.length > 0)
+        context.output.note('this is a validator’s account; `seats` lists its seat numbers');
       context.output.result(account, lines.join('\n'));
       return undefined;
     }),

@@ -213,7 +213,7 @@ export function parseValue(text: string): unknown {
   if (rounded !== undefined)
     throw usageError(`${rounded} would be rounded`, `Write it as a string: "${rounded}" in JSON.`);
   if (fieldCountOf(text) > fieldCount)
-    throw usageError('an object in the value has one field twice', 'Leave one of them out.');
+    throw usageError('an object in the value has a duplicate field', 'Leave one of them out.');
   return value;
 }
 

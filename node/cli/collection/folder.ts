@@ -92,7 +92,7 @@ async function collectionToSync(
         );
       await peer.adopt(other);
       output.warn(
-        `${name} is the collection of the other peer from now on, also for your other folders and peers`,
+        `${name} now refers to the other peer’s collection, including for your other folders and peers`,
       );
     }
   }

@@ -302,8 +302,8 @@ const show = defineCommand({
   name: 'machine show',
   summary: 'Show a machine: its program, inbox, turn, last failure and first entries.',
   examples: [
-    ['anwansi machine show counter --holders', 'Also who can reach it, and through whom.'],
-    ['anwansi machine show - < invitation.txt', 'What the text of an invitation gives.'],
+    ['anwansi machine show counter --holders', 'Also list who has access, and who gave it.'],
+    ['anwansi machine show - < invitation.txt', 'Show what an invitation grants.'],
   ],
   arguments: { name },
   options: {
@@ -475,7 +475,7 @@ const accept = defineCommand({
   options: {
     ...accountOptions,
     invite: { kind: 'source', placeholder: 'FILE', describe: 'Instead of --from: an invitation.' },
-    from: text('KEY', `Who gave it: ${keyForms}.`),
+    from: text('KEY', `Sender: ${keyForms}.`),
     as: { kind: 'texts', placeholder: 'NAME', describe: 'Your names for them.' },
   },
   run: (context, values) =>
@@ -516,7 +516,7 @@ const revoke = defineCommand({
     ['anwansi machine revoke counter --from dev1', 'Queued messages that use it also fail.'],
   ],
   arguments: { name },
-  options: { ...accountOptions, from: text('KEY', `Who got it: ${keyForms}.`) },
+  options: { ...accountOptions, from: text('KEY', `Holder: ${keyForms}.`) },
   run: (context, values) =>
     acting(context, values, async ({ account, genesis }) => {
       const from = await otherAccount(values.from, '--from', genesis);

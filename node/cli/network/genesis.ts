@@ -233,7 +233,7 @@ function readTime(text: string | undefined): number {
 }
 
 function policyText({ loss, adversary }: { loss: string; adversary: string }): string {
-  return `it requires an error probability of at most ${loss} if ${adversary} of the validators collude; edit it to be stricter`;
+  return `it limits the chance of a wrong result to ${loss} if ${adversary} of the validators collude; edit it to be stricter`;
 }
 
 type EpochValues = {

@@ -138,7 +138,7 @@ function statusLines(status: Status, url: string): readonly string[] {
     ...(reason === null ? [] : [`          ${plainText(reason.remedy, 160)}`]),
     `final     height ${final.height}, ${agoText(final.timeMs)}, ${final.hash}`,
     ...(status.catchUp ? [`time      ${catchUpText(status.catchUp)}`] : []),
-    `seat      ${seat === null ? 'none: an observer' : seat} (the network has ${seats} seats)`,
+    `seat      ${seat === null ? 'none: an observer' : seat}, of ${seats} seats numbered from 0`,
     `heard     ${heard.length} seats${silent}; a quorum needs ${quorum}`,
     ...(clock?.text ? [`clock     ${plainText(clock.text, 300)}`] : []),
     `peers     ${status.peers}`,

@@ -229,7 +229,7 @@ export const nodeJoin = defineCommand({
       throw usageError('a seat keeps its bond when its keys are replaced', 'Leave out --bond.');
     if (!replaces && seat !== undefined)
       throw usageError(
-        'a newcomer cannot choose its seat',
+        'a new validator cannot choose its seat',
         'Add --replace-keys, or leave out --seat.',
       );
     return withSeats(values, context, (session) =>
@@ -305,7 +305,7 @@ export const nodeAdmit = defineCommand({
         throw catalogued(
           'SEAT_UNKNOWN',
           `account ${hex(owner.publicKey)} owns no seat`,
-          'Only owners admit newcomers: name the key of one with --key-file FILE.',
+          'Only seat owners can admit validators. Give an owner’s key with --key-file FILE.',
         );
       const { document, cost, epoch: after } = await order(session, { kind: 'admit', key: bytes });
       const { seats, needed, missing, text } = admissionOf(after, key)!;

@@ -43,7 +43,7 @@ export const programNew = defineCommand({
         [`anwansi program new my-sum --lang ${name}`, `In ${languages[name].title}.`] as const,
     ),
     ['anwansi program new sales --table', 'Over the rows of a CSV file, in TypeScript.'],
-    ['anwansi program new shop --for-table', 'The step of a table that validators keep.'],
+    ['anwansi program new shop --for-table', 'A step function for `anwansi table`.'],
     ['anwansi program new counter --machine', 'A machine with state, in TypeScript.'],
   ],
   arguments: {
