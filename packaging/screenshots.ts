@@ -14,6 +14,7 @@ import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
+import { createClient, openTables } from '../node/client/index.ts';
 import { chromiumPath, startChromium } from '../test/fixtures/browser/chromium.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -59,7 +60,16 @@ const temporary = await mkdtemp(join(tmpdir(), 'anwansi-screenshots-'));
 const network = await startNetwork();
 const browser = await startChromium(chromiumPath);
 try {
-  const shoot = (page: Page, name: string) => page.screenshot({ path: join(folder, name) });
+  const shoot = async (page: Page, name: string): Promise<void> => {
+    await page.evaluate('scrollTo(0, 0)');
+    await page.screenshot({ path: join(folder, name) });
+  };
+  const tables = await openTables({ node: createClient({ url: network.api }) });
+  const rows = Object.entries({ cocoa: 120, coffee: 45, tea: 80 }).map(([key, bags]) => ({
+    key,
+    value: { bags },
+  }));
+  await tables.create('stock', { rows });
   const page = await browser.context.newPage();
   await page.setViewportSize(size);
   await page.goto(network.api);

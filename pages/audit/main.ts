@@ -158,7 +158,7 @@ async function audit(): Promise<void> {
   const { sections, needsTrust } = reportView(
     report,
     name,
-    'drop yours on this page',
+    'drop your copy on this page to check it',
     trust?.trust ?? null,
   );
   byId('report').replaceChildren(...sections);
@@ -200,7 +200,7 @@ function showTrust(): void {
   const isDev = trust?.trust.kind === 'dev';
   byId('trust-dev').ariaPressed = String(isDev);
   const description =
-    trust === null ? 'None yet: nothing can be verified without it.' : trustWords(trust);
+    trust === null ? 'Choose a network to verify receipts against.' : trustWords(trust);
   byId('trusted').replaceChildren(description);
 }
 
@@ -209,8 +209,8 @@ function trustWords({ name, trust: trusted }: NonNullable<typeof trust>): string
   const { network, seats, policy, renewed } = trusted;
   const since = renewed === undefined ? '' : ` at its start, known up to epoch ${renewed.epoch}`;
   return (
-    `${visible(name)}: network ${hex(network).slice(0, 12)} of ${count(seats.length, 'seat')}${since}. ` +
-    `A job must allow for at most ${policy.loss} as the probability of a wrong result.`
+    `${visible(name)}: network ${hex(network).slice(0, 12)} of ${count(seats.length, 'validator')}${since}. ` +
+    `Results are accepted if their error probability is at most ${policy.loss}.`
   );
 }
 

@@ -1,4 +1,4 @@
-/** Displays the verifier's report: the verdict, the question, the result, the assurance and the findings. */
+/** Displays the verifier's report: the verdict, the result, the question, the assurance and the findings. */
 
 import type { JobReport } from '../../node/client/verify/chain.ts';
 import type { Fact, ReportFinding } from '../../node/client/verify/evidence.ts';
@@ -7,10 +7,11 @@ import { capitalized, sentence } from '../../node/client/verify/text.ts';
 import { validatorsOf } from '../../node/client/verify/validators.ts';
 import type { VerifyReport } from '../../node/client/verify/verify.ts';
 import { hex } from '../../protocol/bytes.ts';
+import { sha256 } from '../../protocol/crypto/hash.ts';
 import { sourceOf } from '../../protocol/receipt/job/question.ts';
 import { developmentSentence } from '../../protocol/receipt/signers.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
-import { element, visible } from '../elements.ts';
+import { count, element, visible } from '../elements.ts';
 import { resultView, textView } from './result.ts';
 import { seatsView } from './seats.ts';
 
@@ -43,6 +44,8 @@ const remedies: Readonly<Record<string, string>> = {
 /** What the verdict means, whichever check failed. */
 const refutedWords =
   'Do not rely on this file: it was changed, or no honest node issued it. Get another one from a node.';
+/** The result comes before the question, so the verdict has to point out an unchecked question. */
+const uncomparedWords = 'Check below that the program and the input are the ones you expect.';
 const trustCodes = [
   'AUDIT_NO_TRUST',
   'AUDIT_OTHER_NETWORK',
@@ -62,17 +65,22 @@ export function reportView(
   howToGive: string,
   trust: Trust | null = null,
 ): ReportView {
-  const { code, result, facts, assumptions, warnings } = report;
+  const { code, result, facts } = report;
+  const { assumptions, warnings } = report.display;
   const job = 'outputs' in report ? report : null;
   const hashes = job?.proved?.hashesOnly ?? null;
   const paragraph = (text: string): HTMLElement => element('p', {}, visible(text));
   const sections = [
     verdictPanel(report),
-    facts.length === 0 ? null : factsView(facts, job, howToGive),
     result && resultView(result, file, job?.proved?.rows ?? null),
+    facts.length === 0 ? null : factsView(facts, job, howToGive),
     hashes === null ? null : section('Files', paragraph(hashes), paragraph(checkWords)),
     code === null
-      ? section('How sure it is', ...[...assumptions, ...warnings].map(paragraph))
+      ? section(
+          'How sure it is',
+          ...[...assumptions, ...warnings].map(paragraph),
+          element('p', { className: 'hint' }, validatorWords),
+        )
       : null,
     job && drawnView(job, trust),
     findingsView(report.findings),
@@ -115,6 +123,9 @@ function verdictPanel(report: VerifyReport): HTMLElement {
     element('h2', {}, hasFailed ? 'VERIFIED: failed' : verdictWords[verdict]),
     lead === null ? null : element('p', {}, lead),
     hint === null ? null : element('p', { className: 'hint' }, hint),
+    verdict === 'verified' && report.dependencies.some(({ status }) => status === 'not-compared')
+      ? element('p', {}, uncomparedWords)
+      : null,
   );
 }
 
@@ -126,32 +137,55 @@ function codeWords({ verdict, code, isDevelopment }: VerifyReport): string {
   return verdict === 'refuted' ? meaning : `${meaning} ${remedies[code!] ?? remedy}`;
 }
 
+const validatorWords =
+  'Validators are the computers that run the network. They collude if they cooperate to report the same wrong result.';
+
+/** Details that only identify something by its hash. They are collapsed. */
+const isIdentifier = (detail: string): boolean =>
+  /^(content id |[\d,]+ items? with the root |\d+ bytes of rows, SHA-256 )\w+$/.test(detail);
+
+function identifiersView(facts: readonly Fact[], job: JobReport): HTMLElement {
+  const { audit, result } = job;
+  const lines = [
+    ...facts.flatMap(({ name, details = [] }) =>
+      details.filter(isIdentifier).map((one) => `${capitalized(name)}: ${one}`),
+    ),
+    ...(result ? [`Result: ${count(result.length, 'byte')}, SHA-256 ${hex(sha256(result))}`] : []),
+    ...(audit.jobId ? [`Job: ${hex(audit.jobId)}`] : []),
+  ];
+  return element(
+    'details',
+    {},
+    element('summary', {}, 'Checksums and identifiers'),
+    ...lines.map((line) => element('div', { className: 'hint' }, line)),
+  );
+}
+
 const checkWords = 'To check a folder, save the result, and run sha256sum -c with it there.';
 
 function factsView(facts: readonly Fact[], job: JobReport | null, howToGive: string): HTMLElement {
-  const id = job?.audit.jobId ? [{ name: 'job', text: hex(job.audit.jobId) }] : [];
-  const cells = [...facts, ...id].flatMap(
-    ({ name, text, details = [], lines, doubtful, give }: Fact) => [
-      element('dt', {}, capitalized(name)),
+  const cells = facts.flatMap(({ name, text, details = [], lines, doubtful, give }: Fact) => [
+    element('dt', {}, capitalized(name)),
+    element(
+      'dd',
+      {},
       element(
-        'dd',
-        {},
-        element(
-          'span',
-          { className: doubtful === true ? 'doubtful' : '' },
-          visible(give === undefined ? text : `${text}; ${howToGive}`),
-        ),
-        ...details.map((one) => element('div', { className: name === 'query' ? '' : 'hint' }, one)),
-        lines === undefined
-          ? null
-          : element(
-              'pre',
-              { className: 'source' },
-              ...lines.map((line) => element('div', {}, `${line}\n`)),
-            ),
+        'span',
+        { className: doubtful === true ? 'doubtful' : '' },
+        visible(give === undefined ? text : `${text}; ${howToGive}`),
       ),
-    ],
-  );
+      ...details
+        .filter((one) => job === null || name === 'query' || !isIdentifier(one))
+        .map((one) => element('div', { className: name === 'query' ? '' : 'hint' }, one)),
+      lines === undefined
+        ? null
+        : element(
+            'pre',
+            { className: 'source' },
+            ...lines.map((line) => element('div', {}, `${line}\n`)),
+          ),
+    ),
+  ]);
   const view = section(
     job === null ? 'What it shows' : 'What was asked',
     element('dl', {}, ...cells),
@@ -159,6 +193,7 @@ function factsView(facts: readonly Fact[], job: JobReport | null, howToGive: str
   view.className = 'question';
   const source = job && sourceView(job);
   if (source !== null) view.append(source);
+  if (job !== null) view.append(identifiersView(facts, job));
   return view;
 }
 

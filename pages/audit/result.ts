@@ -2,8 +2,6 @@
 import { formatResult } from '../../node/sql/format.ts';
 import type { SqlResult } from '../../node/sql/result.ts';
 import { utf8Text } from '../../node/text.ts';
-import { hex } from '../../protocol/bytes.ts';
-import { sha256 } from '../../protocol/crypto/hash.ts';
 import { count, element, visible } from '../elements.ts';
 import { tableView } from './table.ts';
 
@@ -39,15 +37,10 @@ export function resultView(
     element('h2', {}, 'Result'),
     ...view,
     element('p', { className: 'actions' }, csv, link('Save the result', result, ending)),
-    element(
-      'p',
-      { className: 'hint' },
-      `${count(result.length, 'byte')}, SHA-256 ${hex(sha256(result))}`,
-    ),
   );
 }
 
-/** A result in the form that suits it, without its checksum. */
+/** A result in the form that suits it, without the buttons to save it. */
 export function valueView(result: Uint8Array): readonly HTMLElement[] {
   return viewOf(result)[0];
 }
@@ -55,7 +48,7 @@ export function valueView(result: Uint8Array): readonly HTMLElement[] {
 function viewOf(result: Uint8Array): readonly [view: readonly HTMLElement[], ending: string] {
   const text = utf8Text(result);
   if (text === null) return [[element('p', {}, 'Binary data.')], 'bin'];
-  if (text === '') return [[element('p', {}, 'An empty text.')], 'txt'];
+  if (text === '') return [[element('p', {}, 'The result is empty.')], 'txt'];
   const number = /^(-?)(\d+)(\.\d+)?\n?$/.exec(text);
   if (number !== null && text.length <= digitCountMax) return [[numberView(text.trim())], 'txt'];
   const value = jsonOf(text);

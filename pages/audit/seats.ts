@@ -9,11 +9,11 @@ type SeatVerdict = LaneReport['seats'][number]['verdict'];
 /** A symbol for each verdict, so that color is not needed; the most serious first. */
 const signs: Readonly<Record<SeatVerdict, readonly [sign: string, meaning: string]>> = {
   equivocating: ['‼', 'contradicted itself'],
-  dissenting: ['✗', 'had another result'],
-  unproven: ['≠', 'repeated the result without proof that it had it'],
-  unopened: ['?', 'did not open its work'],
+  dissenting: ['✗', 'reported a different result'],
+  unproven: ['≠', 'repeated the result without proof of computing it'],
+  unopened: ['?', 'did not show its work when asked'],
   silent: ['…', 'did not answer in time'],
-  abstaining: ['–', 'abstained'],
+  abstaining: ['–', 'declined the job'],
   agreed: ['✓', 'agreed'],
 };
 
@@ -39,8 +39,8 @@ export function seatsView(
       element('span', { className: `seat ${verdict}`, ariaHidden: 'true' }, signs[verdict][0]),
       ' ',
       name ? element('bdi', {}, quotedName(name)) : null,
-      name ? ` (seat ${seat})` : `Seat ${seat}`,
-      ` ${outcomes.map(({ words }) => words).join(', ')}`,
+      name ? ` (validator ${seat})` : `Validator ${seat}`,
+      ` ${outcomes.map(({ words }) => words).join(lanes.length === 1 ? ' in one attempt, and ' : ', ')}${lanes.length === 1 && outcomes.length > 1 ? ' in another' : ''}`,
     );
   });
   const parts = lanes.length === 1 ? '' : `, for the ${lanes.length} parts of the job`;
@@ -48,7 +48,11 @@ export function seatsView(
     'section',
     { className: 'drawn' },
     element('h2', {}, 'Who computed it'),
-    element('p', {}, `${drawn.length} of ${count(seatCount, 'seat')} were drawn${parts}.`),
+    element(
+      'p',
+      {},
+      `${drawn.length} of ${count(seatCount, 'validator')} were chosen at random${parts}.`,
+    ),
     element('ul', {}, ...rows),
   );
 }

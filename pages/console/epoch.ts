@@ -15,13 +15,13 @@ export function showEpoch(view: EpochView): void {
   const ms = Date.parse(ends) - Date.now();
   const when = ms > 1_000 ? `in about ${spanText(ms)}` : 'any moment';
   const changes = seats.flatMap(changesOf);
-  const stay = changes.length === 0 ? ' The seats stay.' : '';
+  const stay = changes.length === 0 ? ' No validator is joining or leaving.' : '';
   say(byId('epoch-state'), `Epoch ${number} ends ${when}.${stay}`);
   const lacks = rules?.ready.some(({ version }) => version > rules.latest);
   const ready = [
-    ...(rules === undefined ? [] : [`The rules have version ${rules.version}`]),
+    ...(rules === undefined ? [] : [`Protocol version ${rules.version}`]),
     ...readinessTexts(view),
-    ...(lacks ? ['This node lacks those rules, and stops if they come: upgrade it'] : []),
+    ...(lacks ? ['Upgrade this node: it will stop when the network switches to that version'] : []),
   ];
   say(byId('epoch-rules'), ready.map((text) => `${text}.`).join(' '));
   const more = changes.length - changesShownMax;

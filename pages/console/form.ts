@@ -1,6 +1,7 @@
 /** The form that runs a query or a program on the reader's files. */
 
 import type { RunEvent } from '../../node/client/jobs/generator.ts';
+import { jobNameMax } from '../../node/interfaces.ts';
 import { plainText } from '../../node/text.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import { seedBytes } from '../../protocol/crypto/signature.ts';
@@ -12,16 +13,15 @@ import type { WatchedNetwork } from './network.ts';
 import { say } from './overview.ts';
 import { type OfferedProgram, offeredPrograms, parametersOf } from './programs.ts';
 import { perform } from './start-worker.ts';
+import type { TableChoice } from './table-choice.ts';
 import type { PageWork } from './worker.ts';
-
-const jobNameMax = 100;
 
 export type RunForm = {
   /** On a development network a public account pays; on other networks the reader's account does. */
   readonly isFor: (isDev: boolean) => void;
 };
 
-export function openForm(network: WatchedNetwork, panel: JobPanel): RunForm {
+export function openForm(network: WatchedNetwork, panel: JobPanel, tables: TableChoice): RunForm {
   const choice = byId('program') as HTMLSelectElement;
   const file = byId('file') as HTMLInputElement;
   const query = byId('query') as HTMLTextAreaElement;
@@ -54,8 +54,9 @@ export function openForm(network: WatchedNetwork, panel: JobPanel): RunForm {
     const { name, bytes, input, fields: wanted } = program();
     const files = input === null ? [] : [...(file.files ?? [])];
     const values = fields.map(({ value }) => value);
+    if (bytes === 'sql')
+      return [{ query: query.value, files, tables: tables.offered() }, query.value];
     if (input !== null && bytes !== 'own' && files.length === 0) throw new Error(`${input} first.`);
-    if (bytes === 'sql') return [{ query: query.value, files }, `SQL: ${files[0]!.name}`];
     const [chosen] = files;
     const titled = (title: string): string =>
       chosen === undefined ? title : `${title}: ${chosen.name}`;
@@ -76,7 +77,7 @@ export function openForm(network: WatchedNetwork, panel: JobPanel): RunForm {
     const seed = needsKey ? await seedOf(key.files?.[0] ?? null) : null;
     const name = plainText(title, jobNameMax);
     const task = { kind: 'run', access: network.access, work, name, seed } as const;
-    say(byId('run-state'), 'Preparing: a few parts are tried on this device …');
+    say(byId('run-state'), 'Preparing: testing a sample in this browser …');
     const receipt = Promise.withResolvers<Uint8Array | null>();
     let job: string | null = null;
     const heard = (event: RunEvent): void => {
@@ -140,7 +141,7 @@ function eventWords(event: RunEvent): string {
     case 'renewed':
       return 'The job was lost and is submitted again …';
     case 'progress':
-      return 'The network computes it.';
+      return 'The job is running …';
     case 'ended':
       return endWords[event.verdict];
   }

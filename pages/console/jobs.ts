@@ -15,7 +15,7 @@ export function openJobList(): JobList {
   addEventListener('hashchange', mark);
   return {
     show: (jobs) => {
-      byId('jobs-none').hidden = jobs.length > 0;
+      byId('jobs-panel').hidden = jobs.length === 0;
       for (const id of rows.keys()) if (!jobs.some((job) => job.id === id)) rows.delete(id);
       for (const job of jobs) {
         const row = rows.get(job.id) ?? element('li');
@@ -40,7 +40,7 @@ function jobLink(job: JobView): HTMLElement {
   return element(
     'a',
     { href: `#job=${job.id}` },
-    jobTitle(job),
+    element('span', { className: 'job-name', title: jobTitle(job) }, jobTitle(job)),
     element('span', { className: 'hint' }, `${stateWords[state].name}${at}`),
   );
 }

@@ -1,5 +1,7 @@
 /** Display text for what a node reports: job states, errors and times. */
 import type { JobView } from '../../node/client/http/http.ts';
+import { jobNameMax } from '../../node/interfaces.ts';
+import { plainText } from '../../node/text.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { visible } from '../elements.ts';
 
@@ -9,22 +11,32 @@ declare const codes: Readonly<Record<string, readonly [meaning: string, remedy: 
 type StateWords = { readonly name: string; readonly sentence: string };
 
 export const stateWords: Readonly<Record<JobView['state'], StateWords>> = {
-  pending: { name: 'waiting', sentence: 'It waits for a block to take it in.' },
+  pending: { name: 'waiting', sentence: 'The job is waiting for the network to accept it.' },
   ordered: {
     name: 'ordered',
-    sentence: 'It is in a block. The random number of the next block draws its seats.',
+    sentence: 'The network is choosing validators at random.',
   },
-  running: { name: 'running', sentence: 'The drawn seats compute it, each on its own.' },
-  settled: { name: 'settled', sentence: 'Enough seats agree in every lane. The result is final.' },
-  failed: { name: 'failed', sentence: 'The program failed, and enough seats agree on that.' },
+  running: {
+    name: 'running',
+    sentence: 'The chosen validators are computing the job independently.',
+  },
+  settled: { name: 'settled', sentence: 'Enough validators agree. The result is final.' },
+  failed: { name: 'failed', sentence: 'The program failed, and enough validators agree on that.' },
   expired: { name: 'expired', sentence: 'It ended without a result.' },
   voided: { name: 'voided', sentence: 'It could not run.' },
-  cancelled: { name: 'cancelled', sentence: 'It was withdrawn before a block took it in.' },
+  cancelled: { name: 'cancelled', sentence: 'The job was canceled before it started.' },
 };
 
-/** A job's title: the name that the submitter gave it, or the name of its program. */
-export function jobTitle({ id, name, program }: JobView): string {
-  return visible(name ?? program?.name ?? `Job ${id.slice(0, 8)}`);
+/** A job's title: its name (by default its query), its command line, or its program and parameters. */
+export function jobTitle({ id, name, program, parameters }: JobView): string {
+  if (name != null) return visible(name);
+  // Long parameters arrive truncated, so they cannot be parsed as JSON.
+  const args = /^\{"args":\[((?:"(?:[^"\\]|\\.)*",?)+)/.exec(parameters ?? '')?.[1];
+  const words = args
+    ?.match(/"(?:[^"\\]|\\.)*"/g)
+    ?.map((word) => word.replace(/^"([^\s\\]+)"$/, '$1'));
+  const title = words ?? [program?.name ?? `Job ${id.slice(0, 8)}`, parameters ?? ''];
+  return visible(plainText(title.join(' '), jobNameMax));
 }
 
 /** An error as a sentence, with what to do about it if that can be done here. */

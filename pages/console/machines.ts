@@ -12,13 +12,14 @@ const limit = 20;
 const textLengthMax = 300;
 
 /** Returns a function that refreshes the panel. */
-export function openMachines(node: Client): () => void {
+export function openMachines(node: Client, isSupported: () => boolean): () => void {
   const search = byId('machine-search') as HTMLInputElement;
   let chosen: string | undefined;
   const show = async (): Promise<void> => {
     const prefix = search.value.trim().toLowerCase();
     const { data, next } = await node.machines({ limit, cursor: prefix });
     const found = data.filter(({ address }) => address.startsWith(prefix));
+    byId('machines-panel').hidden = prefix === '' && found.length === 0;
     chosen = /^#machine=([0-9a-f]{64})$/.exec(location.hash)?.[1] ?? chosen ?? found[0]?.address;
     renew(
       byId('machines'),
@@ -28,7 +29,7 @@ export function openMachines(node: Client): () => void {
     byId('machines-more').textContent = found.length === 0 ? 'No machine found.' : more;
     if (chosen !== undefined) renew(byId('machine'), await machineParts(node, unhex(chosen)!));
   };
-  const look = lookingAt(byId('machines-panel'), byId('machine'), show);
+  const look = lookingAt(isSupported, byId('machine'), show);
   search.addEventListener('input', look);
   return look;
 }
@@ -60,7 +61,7 @@ async function machineParts(node: Client, address: Uint8Array): Promise<readonly
     node.turns(address, { limit: 5 }),
     node.holders(address, { limit }),
   ]);
-  const { tokens, loss, published, lastFailure: failure } = machine;
+  const { tokens, error probability, published, lastFailure: failure } = machine;
   const open = published.length === 0 ? 'No public methods' : `Public: ${published.join(', ')}`;
   const failed = failure === null ? '' : ` Last failure: ${failure.code} ${failure.detail}`;
   const name = (text: string): HTMLElement => element('code', {}, visible(text));
@@ -70,7 +71,7 @@ async function machineParts(node: Client, address: Uint8Array): Promise<readonly
     element(
       'p',
       {},
-      visible(`${tokens} tokens, loss ${loss}, ${stateText(machine)}. ${open}.${failed}`),
+      visible(`${tokens} tokens, error probability ${loss}, ${stateText(machine)}. ${open}.${failed}`),
     ),
     ...listed('State', entries, (entry) => [
       name(entry.key),

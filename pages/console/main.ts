@@ -5,7 +5,8 @@
  * - `overview.ts` shows the state, the seats and the blocks. `epoch.ts` shows who joins and leaves.
  * - `jobs.ts` lists the jobs, `machines.ts` shows machines, and `tables.ts` shows tables.
  * - `job.ts` shows one job: its lanes, its subtasks (`grid.ts`), a provisional result and its receipt.
- * - `form.ts` runs a query or a program (`programs.ts`) on the reader's files.
+ * - `form.ts` runs a query or a program (`programs.ts`) on the reader's files or on the network's
+ *   tables (`table-choice.ts`).
  * - `worker.ts` does the slow work: running a job and auditing a receipt. `start-worker.ts` starts it.
  *
  * `packaging/bundle.ts` bundles this folder into one HTML file. The page and the worker share its only
@@ -22,6 +23,7 @@ import { openJobList } from './jobs.ts';
 import { openMachines } from './machines.ts';
 import { watchNetwork } from './network.ts';
 import { showBlocks, showDissent, showNames, showStatus } from './overview.ts';
+import { openTableChoice } from './table-choice.ts';
 import { openTablePanel } from './tables.ts';
 import { openToken } from './token.ts';
 import { serveTasks } from './worker.ts';
@@ -31,9 +33,11 @@ function openConsole(): void {
   const network = watchNetwork(token.given());
   const panel = openJobPanel(network);
   const jobs = openJobList();
-  const showMachines = openMachines(network.node);
-  const showTables = openTablePanel(network.node);
-  const form = openForm(network, panel);
+  let features: ReturnType<typeof featuresOf> | undefined;
+  const choice = openTableChoice();
+  const showMachines = openMachines(network.node, () => features?.machines === true);
+  const showTables = openTablePanel(network.node, () => features?.tables === true, choice.offer);
+  const form = openForm(network, panel, choice);
   byId('unlock').addEventListener('click', () => token.ask(false));
   network.watch((change) => {
     switch (change.kind) {
@@ -58,8 +62,7 @@ function openConsole(): void {
         jobs.show(change.jobs);
         return panel.offer(change.jobs);
       case 'network':
-        byId('machines-panel').hidden = !featuresOf(change.rules).machines;
-        byId('tables-panel').hidden = !featuresOf(change.rules).tables;
+        features = featuresOf(change.rules);
         return form.isFor(change.isDev);
       case 'refused':
         byId('columns').hidden = true;

@@ -16,7 +16,7 @@ const seatsNumberedMax = 32;
 const syncWords = {
   synced: 'The network is running.',
   syncing: 'This node is catching up with the network.',
-  stalled: 'The network stands still.',
+  stalled: 'The network has stalled.',
 } as const;
 
 export function showStatus(status: Status): void {
@@ -26,6 +26,7 @@ export function showStatus(status: Status): void {
   const why = reason === null ? '' : ` ${visible(reason.meaning)}`;
   say(state, `${syncWords[sync]}${why}${catchUp ? ` Its ${catchUpText(catchUp)}.` : ''}`);
   showSeats(status);
+  say(byId('height'), `Latest block: ${status.final.height.toLocaleString('en')}`);
   say(byId('about'), `Network ${network.slice(0, 12)}, ${visible(software)}`);
 }
 
@@ -47,16 +48,14 @@ function showSeats({ seats, seat: own, heard, quorum }: Status): void {
   if (list.dataset.key !== key) list.replaceChildren(...marks);
   list.dataset.key = key;
   list.classList.toggle('many', seats > seatsNumberedMax);
-  const present = missing.length === 0 ? 'All take part.' : `Missing: ${seatsText(missing)}.`;
+  const present = missing.length === 0 ? 'All are online.' : `Missing: ${seatsText(missing)}.`;
   say(byId('seats-state'), `${present} A block needs ${quorum} of ${seats}.`);
 }
 
 export function showDissent(view: DissentView): void {
   const [all, ...named] = dissentTexts(view).map((text) => visible(text));
-  say(
-    byId('dissent'),
-    `Dissent from accepted results: ${all}. No error bound rests on this count.`,
-  );
+  say(byId('dissent'), `Disagreement reported by this node (not verified): ${all}.`);
+  byId('dissent').hidden = named.length === 0;
   showLines(byId('dissenters'), named);
 }
 
@@ -84,15 +83,16 @@ const itemWords: Readonly<Record<string, string>> = {
   publish: 'publication',
 };
 
+/** Adds the new blocks that have content. Empty blocks are left out. */
 export function showBlocks(blocks: readonly BlockView[]): void {
   const list = byId('blocks');
-  const known = new Map(
-    ([...list.children] as HTMLElement[]).map((row) => [row.dataset.hash, row]),
+  const known = [...list.children] as HTMLElement[];
+  const added = blocks.filter(
+    ({ header, items }) =>
+      items.length > 0 && !known.some((row) => row.dataset.hash === header.hash),
   );
-  arrange(
-    list,
-    blocks.map((block) => known.get(block.header.hash) ?? blockRow(block)),
-  );
+  arrange(list, [...added.map(blockRow), ...known].slice(0, blocks.length));
+  byId('blocks-panel').hidden = list.childElementCount === 0;
 }
 
 function blockRow({ header, items }: BlockView): HTMLElement {
@@ -103,9 +103,9 @@ function blockRow({ header, items }: BlockView): HTMLElement {
   );
   const row = element(
     'li',
-    { className: items.length === 0 ? 'empty' : '' },
-    element('strong', {}, String(header.height)),
-    element('span', {}, content.length === 0 ? 'empty' : content.join(', ')),
+    {},
+    element('strong', {}, `Block ${header.height}`),
+    element('span', {}, content.join(', ')),
     element('time', { dateTime: header.time }, clockText(header.timeMs)),
   );
   row.dataset.hash = header.hash;

@@ -5,14 +5,14 @@ import { failureText } from './labels.ts';
 
 /** Returns a function that refreshes a panel. One refresh runs at a time, and at most one is queued. */
 export function lookingAt(
-  panel: HTMLElement,
+  isSupported: () => boolean,
   details: HTMLElement,
   show: () => Promise<void>,
 ): () => void {
   let looking = Promise.resolve();
   let isQueued = false;
   const look = (): void => {
-    if (isQueued || panel.hidden) return;
+    if (isQueued || !isSupported()) return;
     isQueued = true;
     looking = looking.then(() => {
       isQueued = false;
@@ -43,8 +43,8 @@ export function listed<T>(
   { data, next }: Page<T>,
   row: (one: T) => readonly [HTMLElement, string],
 ): readonly HTMLElement[] {
+  if (data.length === 0) return [];
   const rows = data.map(row).map(([head, rest]) => element('li', {}, head, ` ${visible(rest)}`));
-  if (next !== null || data.length === 0)
-    rows.push(element('li', { className: 'hint' }, next === null ? 'Empty.' : 'And more.'));
+  if (next !== null) rows.push(element('li', { className: 'hint' }, 'And more.'));
   return [element('h3', {}, title), element('ul', { ariaLabel: title }, ...rows)];
 }

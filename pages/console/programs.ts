@@ -30,8 +30,7 @@ export const offeredPrograms: readonly OfferedProgram[] = [
   {
     name: 'SQL',
     bytes: 'sql',
-    about:
-      'One SELECT over CSV, JSON or Parquet files. FROM names a file; with one file, any name means it.',
+    about: 'Query CSV, JSON or Parquet files, or tables on this network.',
     input: 'Choose the files',
     fields: [],
   },

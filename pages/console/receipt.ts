@@ -50,7 +50,7 @@ export function openReceipt(
         message: 'the node gave a file that is not the receipt of this job',
       });
     const name = job === null ? 'job' : jobTitle(job).replaceAll(/[^\p{L}\p{N}.-]+/gu, '-');
-    save.download = `${name}.receipt`;
+    save.download = `${name.slice(0, 40)}.receipt`;
     save.href = URL.createObjectURL(new Blob([receipt as BlobPart], { type: bytesType }));
     save.hidden = false;
     report.replaceChildren(
@@ -93,7 +93,7 @@ export function openReceipt(
   };
 }
 
-const onAuditPage = 'the audit page compares it with yours';
+const onAuditPage = 'compare your copy on the audit page';
 
 /** Never a type that a browser would open as a page. */
 const bytesType = 'application/octet-stream';
@@ -102,7 +102,7 @@ function trustNote(): HTMLElement {
   return element(
     'p',
     { className: 'hint' },
-    'Checked in this browser, against the trust file of this node. To depend on nobody, save the receipt and open it on the ',
+    'Checked in this browser, against the trust file of this node. For an independent check, save the receipt and open it on the ',
     element('a', { href: routes.auditPage.path }, 'audit page'),
     ' with a trust file of your own.',
   );

@@ -1,9 +1,10 @@
-/** Lists tables and shows one's transition rounds and pages, as reported by the node (unverified). */
+/** Lists tables and shows one's rows, writers and history, as reported by the node (unverified). */
 
 import type { TableView, TransitionView } from '../../node/api-schema/table-views.ts';
 import type { Client } from '../../node/client/http/http.ts';
 import { short } from '../../node/client/machines/capability-text.ts';
 import { type TableEndpoints, tableEndpoints } from '../../node/client/tables/endpoints.ts';
+import { openVersion } from '../../node/client/tables/read.ts';
 import {
   batchText,
   endText,
@@ -12,18 +13,26 @@ import {
   versionText,
 } from '../../node/client/tables/text.ts';
 import { unhex } from '../../protocol/bytes.ts';
+import { parseCid } from '../../protocol/merkle/cid.ts';
 import { byId, element, visible } from '../elements.ts';
 import { failureText } from './labels.ts';
 import { listed, lookingAt, renew } from './panel.ts';
+import { rowParts } from './table-rows.ts';
 
 /** Maximum rows per list, and maximum pages drawn. */
 const limit = 20;
 const pageCountMax = 2_048;
 
 /** Returns a function that refreshes the panel. */
-export function openTablePanel(node: Client): () => void {
+export function openTablePanel(
+  node: Client,
+  isSupported: () => boolean,
+  onListed: (tables: readonly TableView[]) => void,
+): () => void {
   const ask = tableEndpoints(node);
   const search = byId('table-search') as HTMLInputElement;
+  const key = byId('table-key') as HTMLInputElement;
+  let rows: { readonly of: string; readonly parts: readonly HTMLElement[] } | null = null;
   let chosen: string | undefined;
   /** Cached, because the pages of a version never change and may have to be fetched from a holder. */
   let drawn: { readonly of: string; readonly parts: readonly HTMLElement[] } | null = null;
@@ -31,6 +40,8 @@ export function openTablePanel(node: Client): () => void {
     const searchPrefix = search.value.trim().toLowerCase();
     const { data, next } = await ask.tables({ limit, cursor: searchPrefix });
     const found = data.filter(({ address }) => address.startsWith(searchPrefix));
+    byId('tables-panel').hidden = searchPrefix === '' && found.length === 0;
+    onListed(found);
     const [, named, number] = /^#table=([0-9a-f]{64})(?:\/(\d{1,14}))?$/.exec(location.hash) ?? [];
     chosen = named ?? chosen ?? found[0]?.address;
     renew(
@@ -56,8 +67,8 @@ export function openTablePanel(node: Client): () => void {
             (parts) => (drawn = { of, parts }).parts,
             (error: unknown) => [element('p', { className: 'hint' }, failureText(error))],
           );
-    renew(byId('table'), [
-      ...headParts(table),
+    renew(byId('table-head'), headParts(table));
+    renew(byId('table-history'), [
       ...(table.run !== null && number === undefined ? runParts(table.run) : endedParts(ended)),
       element('h3', {}, `Pages of version ${version.version}`),
       ...pages,
@@ -70,8 +81,17 @@ export function openTablePanel(node: Client): () => void {
         `${batchText(one)}; ${endText(one)}`,
       ]),
     ]);
+    if (table.deleted) return renew(byId('table-rows'), []);
+    const wanted = key.value;
+    if (rows?.of !== `${of} ${wanted}`) {
+      const root = parseCid(version.root)!;
+      const opened = await openVersion({ ask }, address, { version: version.version, root });
+      rows = { of: `${of} ${wanted}`, parts: await rowParts(opened, wanted) };
+    }
+    renew(byId('table-rows'), rows.parts);
   };
-  const look = lookingAt(byId('tables-panel'), byId('table'), show);
+  const look = lookingAt(isSupported, byId('table-rows'), show);
+  key.addEventListener('input', look);
   search.addEventListener('input', look);
   return look;
 }
@@ -87,11 +107,28 @@ function tableRow({ address, name, rows, run }: TableView, chosen: string | unde
 }
 
 function headParts(table: TableView): readonly HTMLElement[] {
-  const state = table.deleted ? 'it was deleted' : versionText(table);
+  const state = table.deleted ? 'deleted' : versionText(table);
+  const writers = table.writers && [
+    `${short(table.owner)} (owner)`,
+    ...table.writers.map((one) => short(one)),
+  ];
+  const facts = {
+    State: state,
+    Owner: short(table.owner),
+    Writers: writers?.join(', ') ?? 'anyone',
+    'Error probability': `at most ${table.loss}`,
+  };
   return [
     element('h2', {}, `Table ${visible(table.name)}`),
     element('p', { className: 'hint' }, table.address),
-    element('p', {}, `Of ${short(table.owner)}, with loss ${table.loss}: ${state}.`),
+    element(
+      'dl',
+      {},
+      ...Object.entries(facts).flatMap(([name, text]) => [
+        element('dt', {}, name),
+        element('dd', {}, text),
+      ]),
+    ),
   ];
 }
 

@@ -3,6 +3,7 @@
 import { type RunEvent, runJob } from '../../node/client/jobs/generator.ts';
 import { fetchProgram } from '../../node/client/jobs/named-program.ts';
 import { queryEvents, type SqlRequest } from '../../node/client/jobs/sql/generator.ts';
+import { isSameTable } from '../../node/client/jobs/sql/table-sources.ts';
 import { executorHost } from '../../node/client/verify/host.ts';
 import { type VerifyReport, verifyFile } from '../../node/client/verify/verify.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';
@@ -23,9 +24,21 @@ import { clientOf, type NodeAccess } from './network.ts';
 /** The program that runs queries, in Base64; injected by the bundler. */
 declare const sqlEngineText: string;
 
+export type OfferedTable = {
+  readonly name: string;
+  readonly address: string;
+  readonly isSelected: boolean;
+};
+
+type PageQuery = {
+  readonly query: string;
+  readonly files: readonly File[];
+  readonly tables: readonly OfferedTable[];
+};
+
 export type PageWork =
   | { readonly program: Uint8Array; readonly input: File | undefined; readonly params: string }
-  | { readonly query: string; readonly files: readonly File[] };
+  | PageQuery;
 
 export type PageTask =
   | {
@@ -81,7 +94,9 @@ async function perform(task: PageTask, post: (answer: TaskAnswer) => void): Prom
       };
       const events =
         'query' in work
-          ? queryEvents({ ...sqlRequest(work), name }, options)
+          ? queryEvents({ ...sqlRequest(work), name }, options, {
+              networkTables: selectedTables(work),
+            })
           : runJob({ ...work, name }, options);
       for await (const event of events) post({ kind: 'event', event });
       return { kind: 'ran' };
@@ -132,15 +147,32 @@ async function guess({
   return fold.kind === 'rendered' ? fold.result : null;
 }
 
+/** The addresses of the selected tables that the query reads. */
+function selectedTables({ query, tables }: PageQuery): readonly string[] {
+  const { tables: names } = parseQuery(query);
+  return tables
+    .filter(({ name, isSelected }) => isSelected && names.some((one) => isSameTable(one, name)))
+    .map(({ address }) => address);
+}
+
 /** Maps each table to the files that match its name or pattern, or to the one file named `TABLE.*`. */
-function sqlRequest({ query, files }: Extract<PageWork, { readonly query: string }>): SqlRequest {
+function sqlRequest({ query, files, tables: offered }: PageQuery): SqlRequest {
   const { tables: names } = parseQuery(query);
   const sorted = files.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const all = sorted.map((file) => memoryFile(file.name, file));
   const tables = names.map((table) => {
-    if (names.length === 1 && files.length === 1) return [table, files] as const;
+    const onNetwork = offered.filter(({ name }) => isSameTable(name, table));
+    if (onNetwork.some(({ isSelected }) => isSelected)) return [table, []] as const;
+    // A file left over from an earlier query must not stand in for a table of the network.
+    if (names.length === 1 && files.length === 1 && onNetwork.length === 0)
+      return [table, files] as const;
     const named = filesNamed(table, all);
     const own = named.length > 0 ? named : filesNamed(`${table}.*`, all);
+    if (own.length === 0 && onNetwork.length > 0)
+      throw new SqlError(
+        'SQL_TABLE',
+        `to query ${table}, select it under “Tables on this network”`,
+      );
     const isShared = names.some(
       (other) => other !== table && other.split('/').at(-1) === table.split('/').at(-1),
     );

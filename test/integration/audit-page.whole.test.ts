@@ -156,7 +156,7 @@ describe('the page', () => {
     await expect.poll(() => verdictOf(page), patience).toMatch(/^VERIFIED\n/);
     const shown = await verdictOf(page);
     expect(shown).toMatch(
-      /\nProgram\nprimes 1\.0\.0, an example .*\nDate\n20.*\nResult\n.*wrong only if 2 or more seats lie/s,
+      /\nResult\n.*\nProgram\nprimes 1\.0\.0, an example .*\nDate\n20.*unless 2 or more validators colluded/s,
     );
     expect(await page.locator('#report').innerText()).toMatch(/^Anyone could have made this file/);
     expect(await page.locator('.verdict').getAttribute('class')).toBe('verdict development');
@@ -167,6 +167,26 @@ describe('the page', () => {
     const refuted = await report(page, { name: 'flipped.receipt', bytes });
     expect(refuted).toMatch(/^REFUTED\nDo not rely on this file: .*\n.*\.\nFindings/);
     expect(refuted).not.toContain('78498');
+    await page.close();
+  });
+
+  browse('leads with the verdict and the result, without hashes or protocol terms', async () => {
+    const page = await openPage();
+    await page.setViewportSize({ width: 390, height: 844 });
+    const color = () =>
+      page.evaluate("getComputedStyle(document.querySelector('.verdict')).backgroundColor");
+    expect(await report(page, 'primes.receipt')).toMatch(/^CANNOT TELL/);
+    const undecided = await color();
+    await page.click('#trust-dev');
+    await page.locator('.verdict.development').waitFor(patience);
+    expect(await color()).not.toBe(undecided);
+    await page.evaluate('scrollTo(0, 0)');
+    const { y, height } = (await page.locator('.number').boundingBox())!;
+    expect(y + height).toBeLessThan(844);
+    const technical = /\b(seat|lane|wave|beacon|quorum|loss)s?\b|\w{40}/i;
+    expect(await page.innerText('main')).not.toMatch(technical);
+    await page.click('text=Checksums and identifiers');
+    expect(await page.innerText('main')).toMatch(technical);
     await page.close();
   });
 
@@ -330,7 +350,7 @@ describe('the page', () => {
     const page = await openPage();
     const shown = await report(page, trust, 'mean.receipt');
     expect(shown).toMatch(/Computed (in parts )?by "<img src=x>.*, \d of the 4 validators/);
-    expect(shown).toMatch(/"<img src=x>\\u\{202e\}(\d)"\s+\(seat \1\)/);
+    expect(shown).toMatch(/"<img src=x>\\u\{202e\}(\d)"\s+\(validator \1\)/);
     expect(await page.locator('img, a[href^=javascript]').count()).toBe(0);
     await page.close();
   });
@@ -411,9 +431,9 @@ describe('the page', () => {
     expect(await page.locator('#chosen').innerText()).toBe(name);
     expect(await page.locator('img').count()).toBe(0);
     expect(await page.title()).toBe('Anwansi audit');
-    expect(shown).toContain('6 of 7 seats were drawn.');
+    expect(shown).toContain('6 of 7 validators were chosen at random.');
     expect(await page.locator('.drawn .dissenting').count()).toBe(2);
-    expect(new Set(shown.match(/Seat \d/g)).size).toBe(6);
+    expect(new Set(shown.match(/Validator \d/g)).size).toBe(6);
     expect(await page.locator('.drawn li').count()).toBe(6);
     await page.close();
   });
@@ -425,7 +445,7 @@ describe('the page', () => {
     const network = (seats: number) => devWorld(seats, 2);
     const { bytes } = scene({ seats: 7, roles, network });
     const shown = await report(page, { name: 'copied.receipt', bytes });
-    expect(shown).toContain('repeated the result without proof that it had it');
+    expect(shown).toContain('repeated the result without proof of computing it');
     expect(await page.locator('.drawn .unproven').count()).toBeGreaterThan(0);
     await page.close();
   });

@@ -10,6 +10,7 @@ import type { App } from '../../node/api/app.ts';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import type { JobView } from '../../node/api-schema/schemas.ts';
 import { bundledProgram } from '../../node/authoring/load-program.ts';
+import { createClient, openTables, sql } from '../../node/client/index.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
 import type { Action } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/bytes.ts';
@@ -105,8 +106,8 @@ async function openPage(
   return page;
 }
 
-const heights = async (page: Page): Promise<number[]> =>
-  (await page.locator('#blocks strong').allInnerTexts()).map(Number);
+const height = async (page: Page): Promise<number> =>
+  Number((await page.innerText('#height')).replace(/\D/g, ''));
 
 /** Asserts that the page fits a narrow screen and that dark mode changes the background. */
 async function fitsPhone(page: Page): Promise<void> {
@@ -128,7 +129,9 @@ describe('the page', () => {
   browse('shows the epoch, and a seat that wants to leave', async () => {
     const page = await openPage();
     const shown = () => page.locator('#epoch').innerText();
-    await expect.poll(shown, patience).toMatch(/^Epoch \d+ ends .*\. The seats stay\./);
+    await expect
+      .poll(shown, patience)
+      .toMatch(/^Epoch \d+ ends .*\. No validator is joining or leaving\./);
     const [node, keys] = [network.nodes[0]!, devSeatKeys(3)];
     const key = keys.publicKey;
     const send = (from: typeof keys, action: Action): string =>
@@ -163,13 +166,14 @@ describe('the page', () => {
 
   browse('shows new blocks live, and which seats are participating', async () => {
     const page = await openPage();
-    await page.locator('#blocks li').first().waitFor();
-    const [first = 0] = await heights(page);
-    await expect.poll(async () => (await heights(page))[0], patience).toBeGreaterThan(first);
-    const shown = await heights(page);
-    expect(shown).toEqual([...shown].sort((a, b) => b - a));
+    await page.locator('#seats li').first().waitFor();
+    const first = await height(page);
+    await expect.poll(() => height(page), patience).toBeGreaterThan(first);
+    expect(await page.locator('#blocks span').allInnerTexts()).not.toContain('');
+    for (const name of ['jobs', 'tables', 'machines'])
+      expect(await page.isVisible(`#${name}-panel`), name).toBe(false);
     await expect.poll(() => page.locator('#seats .agreed').count(), patience).toBe(4);
-    expect(await page.locator('#seats-state').innerText()).toMatch(/^All take part\. .* 3 of 4/);
+    expect(await page.locator('#seats-state').innerText()).toMatch(/^All are online\. .* 3 of 4/);
     await page.route('**/v1/status', async (route) => {
       const response = await route.fetch();
       await route.fulfill({ response, json: { ...(await response.json()), heard: [0, 1, 3] } });
@@ -301,7 +305,7 @@ describe('the page', () => {
     ] as const) {
       await page.fill('#token', typed);
       await page.keyboard.press('Enter');
-      const expected = isRight ? '#blocks li' : 'text=does not accept this token';
+      const expected = isRight ? '#seats li' : 'text=does not accept this token';
       await page.locator(expected).first().waitFor();
     }
     expect(await page.evaluate('[localStorage.length, document.cookie]')).toEqual([0, '']);
@@ -312,12 +316,62 @@ describe('the page', () => {
 
   browse('is read-only on a publicly readable node until the token is entered', async () => {
     const page = await openPage(2);
-    await page.locator('#blocks li').first().waitFor();
+    await page.locator('#seats li').first().waitFor();
     expect(await page.locator('#start').isVisible()).toBe(false);
     await page.click('text=Enter the token');
     await page.keyboard.type(token);
     await page.keyboard.press('Enter');
     await page.locator('#start').waitFor();
+    await page.close();
+  });
+
+  browse('shows the rows and writers of a table, looks up a key, and queries it', async () => {
+    const node = createClient({ url: listening[0]!.address });
+    const rows = Array.from({ length: 12 }, (_, n) => ({ key: `<b>${n}`, value: { n } }));
+    const writer = devAccount(1).publicKey;
+    const page = await openPage();
+    await (await openTables({ node })).create('stock', { rows, writers: [writer] });
+    const cells = () => page.locator('#table-rows td').allInnerTexts();
+    await expect.poll(cells, patience).toHaveLength(20);
+    expect(await page.innerText('#table-head')).toContain(`(owner), ${hex(writer).slice(0, 8)}`);
+    expect(await page.isVisible('#blocks-panel')).toBe(true);
+    await page.fill('#table-key', '<b>11');
+    await expect.poll(cells, patience).toEqual(['<b>11', '{"n":11}']);
+    await page.fill('#table-key', 'absent');
+    await page.getByText('No row has this key.').waitFor();
+
+    await page.setInputFiles('#file', {
+      name: 'other.csv',
+      mimeType: '',
+      buffer: Buffer.from('n\n1\n'),
+    });
+    await page.fill('#query', 'select sum(n) from stock');
+    await page.click('#start');
+    await expect.poll(() => page.innerText('#run-error'), patience).toContain('To query stock');
+    await page.getByRole('checkbox', { name: 'stock' }).check();
+    await page.click('#start[aria-disabled=false]');
+    await page.locator('#job .rows, #run-error:not(:empty)').waitFor(patience);
+    expect(await page.locator('#run-error, #job .rows td').allInnerTexts()).toEqual(['', '66']);
+    await fitsPhone(page);
+    await page.close();
+  });
+
+  browse('lists jobs first, named by their query or command', async () => {
+    const node = createClient({ url: listening[0]!.address });
+    await sql('select max(n)\n  from t', { node, tables: { t: Buffer.from('n\n1\n') } });
+    const page = await openPage();
+    const first = page.locator('#columns section').first().locator('.job-name').first();
+    expect(await first.innerText()).toBe('select max(n) from t');
+    const job = {
+      ...largeJob(1),
+      name: null,
+      parameters: '{"args":["grep","-c","a b"],"env":["A=…',
+    };
+    await page.route('**/v1/jobs?*', (route) =>
+      route.fulfill({ json: { data: [job], next: null } }),
+    );
+    await page.reload();
+    expect(await first.innerText()).toBe('grep -c "a b"');
     await page.close();
   });
 

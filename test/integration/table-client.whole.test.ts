@@ -341,6 +341,7 @@ test('the console shows the rounds and the pages of a transition', slow, async (
   await page.getByLabel('Find a table').fill(view.address.slice(0, 8));
   await expect.poll(() => page.locator('#tables a').count(), slow).toBe(1);
   await page.locator('#tables a').press('Enter');
+  await page.click('text=History and storage');
   const rounds = () => page.getByRole('list', { name: 'Rounds' }).innerText();
   await expect.poll(rounds, slow).toBe('Sorting: done\nRound 1: done\nRound 2: running 5 parts');
   const changed = () => page.locator('#table .cell.accepted').count();

@@ -57,7 +57,7 @@ describe.each([
         /^date +20\d\d-.* UTC$/,
         /^result +\d+ bytes/,
         /^ +\| "?13\.25/,
-        /^2 of 4 seats computed this and agree; it is wrong only if 2 or more seats lie together\.$/,
+        /^Computed independently by 2 of the 4 validators, chosen at random, with identical results\. The result is correct unless both colluded\.$/,
         /^VERIFIED job/,
       ].map((line) => expect.stringMatching(line)),
     );

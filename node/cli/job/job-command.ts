@@ -61,7 +61,7 @@ export async function runJobCommand(
     const connection =
       client === null
         ? await connectEmbedded(start, plan, { ...values, ...faults }, context)
-        : await connectRemote(client, values, context);
+        : await connectRemote(client, { ...values, name: values.name ?? work.title }, context);
     const networkMs = Date.now() - startedAt;
     printer.connect(connection);
     const running = runPipeline(plan, { ...engine, ...connection }).catch((error: unknown) => {

@@ -1,8 +1,7 @@
 /** Prints the assurance of a job's result, for the commands that run jobs. */
 import { assuranceSentence } from '../../../protocol/receipt/job/assurance.ts';
 import type { Audit } from '../../../protocol/receipt/job/audit.ts';
-import { signerWarnings } from '../../../protocol/receipt/signers.ts';
-import { boundSentences } from '../../client/verify/bounds.ts';
+import { jobConfidence, validatorWarnings } from '../../client/verify/confidence.ts';
 import type { Output } from '../frame/output.ts';
 
 type SignedAssurance = Pick<Audit, 'assurance' | 'signers' | 'segments'>;
@@ -12,7 +11,7 @@ export function certaintySentences(audit: SignedAssurance): readonly string[] {
   const { assurance, segments = [audit] } = audit;
   if (assurance === null) return [];
   const signers = segments.flatMap((part) => part.signers ?? []);
-  return [...boundSentences({ kind: 'job', assurance }), ...signerWarnings(signers)];
+  return [jobConfidence(assurance), ...validatorWarnings(signers)];
 }
 
 export function tellCertainty(audit: SignedAssurance, output: Output): void {

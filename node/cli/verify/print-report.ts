@@ -33,7 +33,7 @@ export function printReport(
     ...(report.isDevelopment ? [developmentSentence] : []),
     // The query and the result of a verified job are shown exactly as they are.
     ...(report.verdict === 'verified' ? body : body.map(withoutVerdict)),
-    ...[...report.assumptions, ...report.warnings].map(withoutVerdict),
+    ...[...report.display.assumptions, ...report.display.warnings].map(withoutVerdict),
     ...report.findings.filter(decides).map(findingLine),
     ...remedyLines(report),
     verdictLine(report),
@@ -57,9 +57,9 @@ function chainLines(
   return steps.flatMap((step, at) => [
     row(`step ${at + 1}`, oneLine(step.name)),
     ...bodyLines(step, at === 0 ? out : null, output),
-    ...step.assumptions,
+    ...step.display.assumptions,
     // For a verified chain, the warnings of all steps are printed at the end instead.
-    ...(verdict === 'verified' ? [] : step.warnings),
+    ...(verdict === 'verified' ? [] : step.display.warnings),
     row('job', step.audit.jobId === null ? 'unknown' : hex(step.audit.jobId)),
     '',
   ]);
@@ -87,7 +87,7 @@ const row = (name: string, text: string): string => `${name.padEnd(12)}${text}`;
 const withoutVerdict = (line: string): string => line.replaceAll('VERIFIED', '\\u{56}ERIFIED');
 
 function factLines({ name, text, details = [], lines = [], give }: Fact): readonly string[] {
-  const hint = give === undefined ? '' : `; give yours with --${give}`;
+  const hint = give === undefined ? '' : `; compare your copy with --${give}`;
   const below = [...details, ...lines.map((line) => (line === '' ? '|' : `| ${line}`))];
   return [row(name, text + hint), ...below.map((line) => row('', line))];
 }
@@ -199,5 +199,5 @@ function shownTable(table: SqlResult): readonly string[] {
   const short = lines.map((line) =>
     line.length > shownBytesMax ? `${line.slice(0, shownBytesMax)}…` : line,
   );
-  return more > 0 ? [...short, `… and ${more} more rows; --out FILE has all`] : short;
+  return more > 0 ? [...short, `… and ${more} more rows; --out FILE saves them all`] : short;
 }

@@ -15,6 +15,8 @@ export type JobWork = Pick<
   JobOptions,
   'program' | 'parameters' | 'input' | 'isLawful' | 'freeFuel' | 'defaultSubtasks' | 'preflight'
 > & {
+  /** The name under which a node lists the job, unless the user gives one. */
+  readonly title?: string;
   /** The data set that `input` reads. */
   readonly data?: DataSetInput | undefined;
   /** The object stores of further data sets, which the engine reads itself (`arrangement.ts`). */

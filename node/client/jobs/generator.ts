@@ -166,7 +166,7 @@ async function runToEnd(
   const emit: Emit = (event) =>
     event.kind === 'warning' ? void warnings.push(event.text) : steps(event);
   const context = { host: openHost({ signal, emit }), signal, emit, option: String };
-  const session = await openJobSession(options, request.name, context);
+  const session = await openJobSession(options, request.name ?? work.title, context);
   const adversary = adversaryOf(request.adversary, session.gateway.seats);
   const plan = { ...work, ...terms, adversary, subtasks: null, isLenient: true };
   const arranged = await work.arrange?.(plan, session);

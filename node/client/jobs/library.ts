@@ -155,7 +155,7 @@ async function runSteps(
   const work = await prepare(context);
   if (options.out !== undefined && work.outputs === undefined)
     throw invalidOptions('out: the result does not consist of files', 'Write `result` yourself.');
-  const session = await openJobSession(options, options.name, context);
+  const session = await openJobSession(options, options.name ?? work.title, context);
   const adversary = checked(() => adversaryOf(options.adversary, session.gateway.seats));
   const plan: JobPlan & EngineWork = { ...work, ...settings, adversary };
   await checkPlan(plan, session);

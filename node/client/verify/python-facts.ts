@@ -95,7 +95,11 @@ export async function pythonFacts(
   return {
     question: { kind, version: pythonRelease.python, name, source, added, isBytecodeChecked },
     rows: [
-      { role: 'engine', description: `${engineName}, as Anwansi released it`, status: 'released' },
+      {
+        role: 'engine',
+        description: `${engineName}, an official Anwansi build`,
+        status: 'released',
+      },
       isCompiled ? asBytecode(own, program) : own,
       code.call,
       ...sourceRows(source, isCompiled && !isBytecodeChecked),

@@ -12,7 +12,7 @@ export function queryRows(
 ): readonly (Fact | Dependency)[] {
   const reading = JSON.stringify(options ?? {});
   return [
-    { role: 'engine', description: `${engine}, as Anwansi released it`, status: 'released' },
+    { role: 'engine', description: `${engine}, an official Anwansi build`, status: 'released' },
     query === null ? statementsRow(statements) : queryRow(query),
     ...(version === legacySqlVersion ? [] : [readerRow(version, tables)]),
     ...(reading === '{}' ? [] : [{ name: 'read with', text: oneLine(reading) }]),

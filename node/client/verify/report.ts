@@ -18,6 +18,7 @@ import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { type AuditVerdict, fails, untold, verdictOf } from '../../../protocol/receipt/verdict.ts';
 import { oneLine } from '../../text.ts';
 import { boundSentences, checkBound } from './bounds.ts';
+import { confidenceSentences, validatorWarnings } from './confidence.ts';
 import {
   type Dependency,
   type ErrorBound,
@@ -52,6 +53,8 @@ export type CommonReport = {
   readonly assumptions: readonly string[];
   /** Reasons for doubt about a verified file. Show them with the result. */
   readonly warnings: readonly string[];
+  /** The assumptions and warnings as the commands and pages show them. This wording may change. */
+  readonly display: Pick<CommonReport, 'assumptions' | 'warnings'>;
   /** The file is from a development network. Its keys are public, so anyone could have made the file. */
   readonly isDevelopment: boolean;
   /** Remarks about your request. */
@@ -102,6 +105,10 @@ export function conclude<Fields extends KindFields>(
     dependencies: asked.filter(isDependency),
     assumptions: isVerified ? [...new Set(bounds.flatMap(boundSentences))] : [],
     warnings: isVerified ? [...new Set(outcome?.warnings), ...signerWarnings(signers)] : [],
+    display: {
+      assumptions: isVerified ? [...new Set(bounds.flatMap(confidenceSentences))] : [],
+      warnings: isVerified ? [...new Set(outcome?.warnings), ...validatorWarnings(signers)] : [],
+    },
     isDevelopment: verdict !== 'refuted' && signers.some((one) => one.isDevelopment),
     notes: evidence.notes ?? [],
     findings,
@@ -138,7 +145,7 @@ function partFindings(parts: readonly SignedPart[]): readonly ReportFinding[] {
       isOtherHistory &&
         fails(
           'AUDIT_OTHER_SUCCESSION',
-          `${name} and ${latest.name} disagree on how the seats changed`,
+          `${name} and ${latest.name} disagree on how the validators changed`,
         ),
       !isUsed && untold('AUDIT_UNUSED_PART', `the result does not depend on ${name}`),
     ];
@@ -186,7 +193,7 @@ function factOf(dependency: Dependency): Fact {
 function comparisonWords(dependency: Dependency): string {
   switch (dependency.status) {
     case 'same': {
-      const how = dependency.role === 'input' ? ', as the program reads it' : '';
+      const how = dependency.role === 'input' ? ' (compared after parsing)' : '';
       return `the same as ${oneLine(dependency.copy)}${how}`;
     }
     case 'different':

@@ -47,7 +47,7 @@ export function runSql(
 export async function* queryEvents(
   request: SqlRequest,
   options: RunOptions,
-  preference: QueryPreference = {},
+  preference: QueryPreference & { readonly networkTables?: readonly string[] } = {},
 ): AsyncGenerator<SqlEvent, void, undefined> {
   // Loaded on demand: most users of this package never parse a query.
   const [{ queryWork }, { readSqlResult }, { contextOf }] = await Promise.all([
@@ -74,7 +74,7 @@ export async function* queryEvents(
   const filesOf = async (names: readonly string[]) => names.map(sourceOf);
   const { signal = new AbortController().signal } = options;
   const work = await queryWork(
-    { ...preference, query, reading, engine, filesOf, data: [], networkTables: [] },
+    { networkTables: [], ...preference, query, reading, engine, filesOf, data: [] },
     await contextOf({ ...options, signal }, []),
   );
   for await (const event of jobEvents(work, request, options))

@@ -20,9 +20,11 @@
  * The program is Anwansi's own, so a failure is reported as a failure of the query, with SQLite's message.
  */
 
+import { jobNameMax } from '../../../interfaces.ts';
 import { sqlFuel } from '../../../sql/job.ts';
 import { tableInputs } from '../../../sql/load-tables.ts';
 import { legacySqlVersion } from '../../../sql/table.ts';
+import { plainText } from '../../../text.ts';
 import type { EngineWork } from '../arrangement.ts';
 import type { EngineContext, Explanation, JobFault } from '../engine.ts';
 import { trapOf } from '../explain-failure.ts';
@@ -37,7 +39,15 @@ export async function queryWork(
   const { host, option, signal } = context;
   const opened = await openQuery(request, context);
   const { sources, proof, engine, version } = opened;
-  const common = { parameters: '', isLawful: true, freeFuel: sqlFuel, tables: proof, explain };
+  const title = plainText(request.query.replace(/\s+/g, ' '), jobNameMax);
+  const common = {
+    title,
+    parameters: '',
+    isLawful: true,
+    freeFuel: sqlFuel,
+    tables: proof,
+    explain,
+  };
   if (request.since !== undefined || version === legacySqlVersion) {
     const obstacle = request.since === undefined ? 'the engine of version 0.2' : option('since');
     return { ...common, ...(await linkedWork(opened, obstacle, signal)) };

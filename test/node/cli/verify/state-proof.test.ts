@@ -119,7 +119,7 @@ describe('verify', () => {
       expect.stringMatching(/^Anyone could have made this file/),
       `entry       account/${hex(devAccount(0).publicKey)} held ${tokens} tokens`,
       `at          height ${header.height}, 2023-11-14 22:13:25 UTC; it may have changed since`,
-      'A quorum of the seats signed this state. It is correct if fewer than a third of them lie.',
+      'The validators signed this state. It is correct if fewer than a third of them collude.',
       `VERIFIED account/${hex(devAccount(0).publicKey)}`,
     ]);
   });

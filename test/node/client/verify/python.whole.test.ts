@@ -76,7 +76,7 @@ afterAll(async () => {
 });
 const on = { node: localNode(network).node, executor: threadExecutor() };
 const modules = await readLinkedModules();
-const released = 'as Anwansi released it';
+const released = 'an official Anwansi build';
 
 const at = (name: string): string => join(directory, name);
 const read = (name: string): Uint8Array => new Uint8Array(readFileSync(at(name)));
