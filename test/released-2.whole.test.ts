@@ -69,7 +69,7 @@ test('a build by that release is distinguished from a different program', {
     (await ask(words(`verify words.receipt --trust dev --program ${program}`))).documents[0]!;
   expect(await verify('words')).toMatchObject({
     data: { verdict: 'verified' },
-    warnings: [expect.stringContaining('builds other bytes')],
+    warnings: [expect.stringContaining('builds a different module')],
   });
   execFileSync('sh', ['-c', 'cp -r words source-only && rm source-only/*.wasm*'], {
     cwd: directory,

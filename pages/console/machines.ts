@@ -61,7 +61,7 @@ async function machineParts(node: Client, address: Uint8Array): Promise<readonly
     node.turns(address, { limit: 5 }),
     node.holders(address, { limit }),
   ]);
-  const { tokens, error probability, published, lastFailure: failure } = machine;
+  const { tokens, loss, published, lastFailure: failure } = machine;
   const open = published.length === 0 ? 'No public methods' : `Public: ${published.join(', ')}`;
   const failed = failure === null ? '' : ` Last failure: ${failure.code} ${failure.detail}`;
   const name = (text: string): HTMLElement => element('code', {}, visible(text));
@@ -71,7 +71,9 @@ async function machineParts(node: Client, address: Uint8Array): Promise<readonly
     element(
       'p',
       {},
-      visible(`${tokens} tokens, error probability ${loss}, ${stateText(machine)}. ${open}.${failed}`),
+      visible(
+        `${tokens} tokens, error probability ${loss}, ${stateText(machine)}. ${open}.${failed}`,
+      ),
     ),
     ...listed('State', entries, (entry) => [
       name(entry.key),

@@ -16,13 +16,13 @@ export async function chosenTrust(
   const { signal } = context;
   if (name !== undefined) {
     const trust = (await readTrust(name, context))!;
-    if (name !== 'dev') note(`audited by the trust file ${context.resolvePath(name)}`);
+    if (name !== 'dev') note(`verifying with the trust file ${context.resolvePath(name)}`);
     return trust;
   }
   const trust = parseTrust(await client.trust({ signal }));
   note(
-    `audited by the trust file of the node itself, network ${hex(trust.network).slice(0, 12)}: ` +
-      'to depend on nobody, give your own with --trust',
+    `verifying with the node's own trust file, network ${hex(trust.network).slice(0, 12)}: ` +
+      'for an independent check, pass your own with --trust',
   );
   return trust;
 }

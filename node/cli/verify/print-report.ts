@@ -97,8 +97,11 @@ function hashesHint(
   outputs: readonly ComparedOutput[],
   output: Output,
 ): readonly string[] {
-  if (out !== null) return [`${out} has the hashes alone, as SHA256SUMS for sha256sum -c.`];
-  return outputs.length > 0 ? [] : [output.typed('`anwansi verify --output FOLDER` checks yours.')];
+  if (out !== null)
+    return [`${out} contains only the hashes, in SHA256SUMS. Check your files with sha256sum -c.`];
+  return outputs.length > 0
+    ? []
+    : [output.typed('`anwansi verify --output FOLDER` checks your copies.')];
 }
 
 /** Maximum number of paths printed for each kind. The JSON document lists all of them. */

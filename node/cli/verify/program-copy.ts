@@ -44,7 +44,7 @@ export async function programCopy(
   try {
     const bytes = asRun(await buildProgram(project.recipe, { signal }));
     if (isKept && compareProgram(ran, bytes).value === 'other-build')
-      return unconfirmed(`this version builds other bytes from the source in ${name}`);
+      return unconfirmed(`this version builds a different module from the source in ${name}`);
     return { name: `a new build of ${name}`, bytes };
   } catch (error) {
     if (!(isKept && error instanceof AuthoringError && error.code === 'PROGRAM_TOOL_MISSING'))

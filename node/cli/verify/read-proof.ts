@@ -15,7 +15,7 @@ import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 
 const proofFileBytesMax = 512 * 1024 * 1024;
-const hint = 'Name a file that `anwansi run --receipt` or `anwansi state get --proof` wrote.';
+const hint = 'Pass the receipt of a job, or a proof saved with --proof.';
 
 /**
  * Reads a receipt or a state proof.
@@ -57,7 +57,7 @@ export async function readTrust(
       {
         code: 'TRUST_NOT_FOUND',
         message: `there is no trust file ${file}`,
-        hint: 'Name a trust file, or `dev` for a development network.',
+        hint: 'Pass a trust file, or `dev` for a development network.',
         exitCode: exitCodes.notFound,
       },
       { cause },

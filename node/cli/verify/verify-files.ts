@@ -123,8 +123,10 @@ async function saveProved(
     return writeTarget(source, utf8(python.source));
   const carried = audit.question && sourceOf(audit.receipt!.program);
   if (carried === null)
-    return output.warn(`${source} was not written: the receipt proves no program with a source`);
+    return output.warn(`${source} was not written: the receipt has no verified source code`);
   await writeTarget(source, utf8(carried.text));
   const what = carried.isWhole ? 'the source' : 'the functions, without the other statements,';
-  output.note(`${source} has ${what} inside the program; only --program proves that this ran`);
+  output.note(
+    `${source} contains ${what} embedded in the program; use --program to check that this code is what ran`,
+  );
 }

@@ -19,31 +19,34 @@ export const verify = defineCommand({
   name: 'verify',
   summary: 'Verify a receipt or a proof offline.',
   examples: [
-    ['anwansi verify primes-1a2b3c4d.receipt --trust dev', 'A receipt of a development network.'],
-    ['anwansi verify job.receipt --trust trust.json', 'With your own trust file.'],
+    [
+      'anwansi verify primes-1a2b3c4d.receipt --trust dev',
+      'Verify a receipt from a development network.',
+    ],
+    ['anwansi verify job.receipt --trust trust.json', 'Verify it against your own trust file.'],
     [
       'anwansi verify job.receipt --trust trust.json --input sales.csv --program ./totals',
-      'And that it was this program, on this input.',
+      'Also check that the job ran your program on your input.',
     ],
     [
       'anwansi verify words.receipt --trust dev --reexecute 3 --input book.txt',
-      'Also execute three randomly chosen subtasks again.',
+      'Also rerun three random parts of the job on this computer.',
     ],
     [
       'anwansi verify words.receipt --trust dev --out words.txt',
-      'Write the proved result to a file.',
+      'Write the verified result to a file.',
     ],
     ['anwansi verify html.receipt --trust dev --output html/', 'Check the files that a job wrote.'],
     ['anwansi verify account.proof --trust trust.json', 'Verify a state entry.'],
     [
       'anwansi verify job.receipt --trust trust.json --renew',
-      'Also remember how the validators have changed.',
+      'Also update the trust file with changes of validators.',
     ],
   ],
   arguments: {
     receipt: {
       kind: 'source',
-      describe: 'A receipt (from `run`) or a proof (from `state get --proof`).',
+      describe: 'The receipt of a job, or a proof saved with --proof.',
     },
   },
   options: {
@@ -51,81 +54,83 @@ export const verify = defineCommand({
       kind: 'text',
       placeholder: 'FILE|dev',
       orSource: true,
-      describe: 'Trust file with the network and your policy.',
+      describe: 'Trust file that identifies the network, or `dev` for any development network.',
     },
     renew: {
       kind: 'flag',
-      describe: 'If the file is verified, move the trust file forward to its epoch.',
+      describe: 'Update the trust file with the changes of validators that the file proves.',
     },
     confirm: {
       kind: 'flag',
       describe:
-        'With --renew: the file is from a second, independent source, and confirms an earlier renewal.',
+        'With --renew, confirm an earlier update. Use a file from a second, independent source.',
     },
     reexecute: {
       kind: 'integer',
       placeholder: 'K',
-      describe: 'Number of subtasks to execute again on this machine.',
+      describe: 'Rerun this many random parts of the job on this computer.',
       min: 1,
       max: 65_536,
     },
     input: {
       kind: 'inputs',
       placeholder: 'PATH',
-      describe: 'Your copy of the input; the job must have run on it.',
+      describe: 'Check that the job ran on these files.',
     },
     data: {
       kind: 'repeated',
       placeholder: 'NAME',
-      describe: 'The same, from a data set of yours, which is read whole.',
+      describe: 'Check that the job ran on this data set. Reads the whole data set.',
     },
     program: {
       kind: 'text',
       placeholder: 'FOLDER|FILE',
       describe:
-        'Your copy of the program, WASI command or Python script, or the name of an example; the job must have run it.',
+        'Check that the job ran this program, WASI command, Python script or named example.',
     },
     file: {
       kind: 'inputs',
       placeholder: 'PATH',
-      describe: 'Your copies of the files that the job was given with --file or --with.',
+      describe: 'Check the files that were passed to the job with --file or --with.',
     },
     output: {
       kind: 'inputs',
       orStore: true,
       placeholder: 'PATH',
-      describe: 'Your folders, files or s3://PREFIX; they must be outputs of the job.',
+      describe: 'Check that these files, folders or s3://PREFIX match the output of the job.',
     },
     next: {
       kind: 'inputs',
       placeholder: 'RECEIPT',
-      describe: 'Receipts of further jobs; each must have run on the outputs of the one before.',
+      describe:
+        'Verify a pipeline: each of these jobs must have read the output of the previous job.',
     },
     table: {
       kind: 'source',
       placeholder: 'FILE',
-      describe: 'The file RECEIPT.table of `run` or `sql`; the job must have run on that version.',
+      describe:
+        'Check which table versions the job read, using the RECEIPT.table file saved with the receipt.',
     },
     rows: {
       kind: 'sources',
       placeholder: 'FILE',
-      describe:
-        'With --table, what `table export` wrote of it. Default: a node is asked if need be.',
+      describe: 'With --table, the output of `table export`. Default: fetch the rows from a node.',
     },
     ...nodeOptions,
     api: {
       ...nodeOptions.api,
-      describe: `${nodeOptions.api.describe} Only for the pages of a table.`,
+      describe: `${nodeOptions.api.describe} Used only to fetch the rows of a table.`,
     },
     source: {
       kind: 'target',
       placeholder: 'FILE',
-      describe: 'Output file for the source of a Python job or a JavaScript program.',
+      describe: 'Save the source of a Python script or JavaScript program to this file.',
     },
     out: {
       kind: 'target',
       placeholder: 'FILE',
-      describe: 'Output file for the verified result; a folder if it consists of files.',
+      describe:
+        'Save the verified result to this file, or to this folder if the job produced files.',
     },
   },
   misnamed: { '--each': 'Give the same files with --input.' },
@@ -133,7 +138,7 @@ export const verify = defineCommand({
     const { receipt: name, renew, confirm, out = null, source = null } = values;
     const trustName = values.trust ?? null;
     if (renew && (trustName === null || trustName === 'dev'))
-      throw usageError('--renew needs a trust file', 'Name one with --trust FILE.');
+      throw usageError('--renew needs a trust file', 'Pass one with --trust FILE.');
     if (confirm && !renew) throw usageError('--confirm needs --renew', 'Add --renew.');
     // The general help loads this file too, and should not wait for the verifier.
     const { commandHost, readOutputCopy } = await import('./host.ts');
@@ -216,18 +221,18 @@ async function renewFile(
   const confirmedTrust = isSecondSource && !isSameBlock ? confirmTrust(trust, verified) : trust;
   if (isSecondSource && isSameBlock && trust.renewed?.confirmed !== undefined)
     output.warn(
-      `${file} was renewed from this very block. To confirm it, get a newer proof from another source`,
+      `${file} was renewed from this same block. To confirm it, get a newer proof from another source`,
     );
   const later = renewTrust(confirmedTrust, verified, Date.now());
   const epoch = later.renewed?.epoch ?? 0;
   if (later === trust)
     return output.note(`${file} stays at epoch ${epoch}: this proof is not from a later epoch`);
   await writeWhole(file, formatTrust(later));
-  output.note(`${file} now knows the seats up to epoch ${epoch}`);
+  output.note(`${file} now lists the validators up to epoch ${epoch}`);
   const confirmed = later.renewed?.confirmed;
   if (confirmed !== undefined)
     output.warn(
       `the changes after epoch ${confirmed.epoch} come from a single source, so warnings about former keys stay. ` +
-        'To end them, verify a receipt or proof from another source with --renew --confirm',
+        'To clear them, verify a receipt or proof from another source with --renew --confirm',
     );
 }

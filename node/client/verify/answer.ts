@@ -177,7 +177,7 @@ function askedFacts({ to, method, value, reply }: Message): readonly Fact[] {
 
 function answerOutcome({ message, answer, changes, height, timeMs }: ProvedAnswer): ProvedOutcome {
   const unsent =
-    'the message would change something, and was not sent; that the machine can pay for it is not proved';
+    'the message would change something, and was not sent; this does not prove that the machine can pay for it';
   return {
     title: `machine ${hex(message.to.to)} at height ${height}, ${new Date(timeMs).toISOString()}`,
     summary: 'The machine would have given this answer at that time.',

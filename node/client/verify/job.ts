@@ -203,7 +203,7 @@ function jobOutcome(
   const rerun = found('reexecution');
   const facts = rerun === undefined ? [] : [{ name: 'run again', text: rerun }];
   if (result !== null) {
-    const summary = 'The network ran the program below, and this is its result.';
+    const summary = 'The network computed the result below.';
     return { summary, result, facts, warnings };
   }
   const why = failure === null ? found('fold')! : failureSentence(failure);

@@ -43,7 +43,7 @@ function queryRow(query: string): Fact {
 function statementsRow(statements: readonly string[]): Fact {
   return {
     name: 'query',
-    text: 'not shown: the job is not what this version makes of its query. The engine was given:',
+    text: 'not shown: the job does not match the plan that this version produces for its query. The engine was given:',
     details: statements.map((one) => oneLine(withoutQuery(one))),
     doubtful: true,
   };
@@ -78,7 +78,7 @@ export function columnsRow(
   if (query === null) return [];
   const details =
     comparison.status === 'not-compared'
-      ? ['the root does not cover these names or their order']
+      ? ['the checksum of the input does not cover these names or their order']
       : [];
   return [{ role: 'columns', description: oneLine(columnNames(input)), details, ...comparison }];
 }

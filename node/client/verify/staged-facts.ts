@@ -10,8 +10,8 @@ import type { ComparedTables } from './staged-input.ts';
 import { counted, dateText } from './text.ts';
 
 const rowOrders = {
-  file: 'where the query leaves the order open, rows are in the order of their files',
-  sorted: 'where the query leaves the order open, rows are sorted by their values',
+  file: 'unless ORDER BY decides, rows are in the order of their files',
+  sorted: 'unless ORDER BY decides, rows are sorted by their values',
 } as const;
 
 export function stagedRows(

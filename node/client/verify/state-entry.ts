@@ -31,9 +31,9 @@ function wordsOf(entry: StateReading): string {
     case 'recent':
       return `block ${hex(entry.hash)} of height ${entry.height}, view ${entry.view}`;
     case 'entry':
-      return `${oneLine(entry.text)} (what a machine's steps wrote is right within its loss, and that of the machines that sent to it)`;
+      return `${oneLine(entry.text)} (subject to the error probability of this machine, and of the machines that sent it messages)`;
     case 'machine':
-      return `a machine with the program ${entry.program} and a loss of 1e-${entry.lossExponent}`;
+      return `a machine with the program ${entry.program} and an error probability of 1e-${entry.lossExponent}`;
     case 'nonce':
       return entry.used ? 'a used nonce' : 'nothing: the nonce is unused';
     case 'jobs':

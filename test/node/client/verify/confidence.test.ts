@@ -1,0 +1,41 @@
+// Goal: the sentence that says how sure a result is never claims more than the receipt proves.
+// Method: one example for each kind of guarantee.
+import { expect, test } from 'vitest';
+import { confidenceSentences, jobConfidence } from '../../../../node/client/verify/confidence.ts';
+import { one, ratio } from '../../../../protocol/ratio.ts';
+import type { Assurance } from '../../../../protocol/receipt/job/assurance.ts';
+
+const base: Partial<Assurance> = {
+  tier: 'exact',
+  seats: 7,
+  adversarial: 2,
+  validators: [3],
+  bound: null,
+  loss: ratio(1n, 10n ** 9n),
+  blocksUntilWrong: null,
+};
+const bound = ratio(1n, 10n ** 6n);
+
+test.for<[Partial<Assurance>, RegExp]>([
+  [{}, /^Computed independently by 3 of the 7 validators.*unless all 3 colluded\.$/],
+  [{ validators: [2], adversarial: 1 }, /unless both colluded/],
+  [{ validators: [1], adversarial: 0 }, /^Computed by 1 .*unless a validator was dishonest/],
+  [{ validators: [4] }, /by 4 of .*unless 3 or more/],
+  [{ validators: [3, 4] }, /^Each part .* at least 3 .*unless 3 or more/],
+  [{ bound, blocksUntilWrong: 5_000n }, /no more than 2 .* at most 1e-6\..* 5,000 blocks/],
+  [{ bound, isRedrawn: true }, /exceeds the requested 1e-9/],
+  [{ bound: one }, /no guarantee/],
+  [{ tier: 'none' }, /^Nothing was checked/],
+  [{ segments: 2 }, /combines 2 jobs/],
+])('explains the guarantee of job %#', ([changes, expected]) => {
+  expect(jobConfidence({ ...base, ...changes } as Assurance)).toMatch(expected);
+});
+
+test('speaks of validators for chains and stored state', () => {
+  const terms = { subject: 'it', lossExponent: 9, adversary: 'max', rules: 4 } as const;
+  for (const bound of [
+    { kind: 'state', terms },
+    { kind: 'chain', steps: [base as Assurance], hasOtherTables: false },
+  ] as const)
+    expect(confidenceSentences(bound).join()).toContain('validators collude');
+});
