@@ -79,7 +79,12 @@ export function reportView(
       ? section(
           'How sure it is',
           ...[...assumptions, ...warnings].map(paragraph),
-          element('p', { className: 'hint' }, validatorWords),
+          element(
+            'p',
+            { className: 'hint' },
+            validatorWords,
+            /epoch|stake|bonds/.test(warnings.join()) ? epochWords : null,
+          ),
         )
       : null,
     job && drawnView(job, trust),
@@ -123,7 +128,7 @@ function verdictPanel(report: VerifyReport): HTMLElement {
     element('h2', {}, hasFailed ? 'VERIFIED: failed' : verdictWords[verdict]),
     lead === null ? null : element('p', {}, lead),
     hint === null ? null : element('p', { className: 'hint' }, hint),
-    verdict === 'verified' && report.dependencies.some(({ status }) => status === 'not-compared')
+    report.result !== null && report.dependencies.some(({ status }) => status === 'not-compared')
       ? element('p', {}, uncomparedWords)
       : null,
   );
@@ -137,6 +142,8 @@ function codeWords({ verdict, code, isDevelopment }: VerifyReport): string {
   return verdict === 'refuted' ? meaning : `${meaning} ${remedies[code!] ?? remedy}`;
 }
 
+const epochWords =
+  ' Validators can join or leave after each period, called an epoch. While they serve, they have a deposit (bond) at stake.';
 const validatorWords =
   'Validators are the computers that run the network. They collude if they cooperate to report the same wrong result.';
 
@@ -144,19 +151,25 @@ const validatorWords =
 const isIdentifier = (detail: string): boolean =>
   /^(content id |[\d,]+ items? with the root |\d+ bytes of rows, SHA-256 )\w+$/.test(detail);
 
+/** Settings that do not change the meaning of any cell. They are collapsed too. */
+const isRoutine = ({ name, text }: Fact): boolean =>
+  (name === 'reader' && /^version \d+$/.test(text)) ||
+  (name === 'read with' && text === '{"oneItem":true}');
+
 function identifiersView(facts: readonly Fact[], job: JobReport): HTMLElement {
   const { audit, result } = job;
   const lines = [
     ...facts.flatMap(({ name, details = [] }) =>
       details.filter(isIdentifier).map((one) => `${capitalized(name)}: ${one}`),
     ),
+    ...facts.filter(isRoutine).map(({ name, text }) => `${capitalized(name)}: ${text}`),
     ...(result ? [`Result: ${count(result.length, 'byte')}, SHA-256 ${hex(sha256(result))}`] : []),
     ...(audit.jobId ? [`Job: ${hex(audit.jobId)}`] : []),
   ];
   return element(
     'details',
     {},
-    element('summary', {}, 'Checksums and identifiers'),
+    element('summary', {}, 'Technical details'),
     ...lines.map((line) => element('div', { className: 'hint' }, line)),
   );
 }
@@ -164,28 +177,30 @@ function identifiersView(facts: readonly Fact[], job: JobReport): HTMLElement {
 const checkWords = 'To check a folder, save the result, and run sha256sum -c with it there.';
 
 function factsView(facts: readonly Fact[], job: JobReport | null, howToGive: string): HTMLElement {
-  const cells = facts.flatMap(({ name, text, details = [], lines, doubtful, give }: Fact) => [
-    element('dt', {}, capitalized(name)),
-    element(
-      'dd',
-      {},
+  const cells = facts
+    .filter((fact) => !isRoutine(fact))
+    .flatMap(({ name, text, details = [], lines, doubtful, give }: Fact) => [
+      element('dt', {}, capitalized(name)),
       element(
-        'span',
-        { className: doubtful === true ? 'doubtful' : '' },
-        visible(give === undefined ? text : `${text}; ${howToGive}`),
+        'dd',
+        {},
+        element(
+          'span',
+          { className: doubtful === true ? 'doubtful' : '' },
+          visible(give === undefined ? text : `${text}; ${howToGive}`),
+        ),
+        ...details
+          .filter((one) => job === null || name === 'query' || !isIdentifier(one))
+          .map((one) => element('div', { className: name === 'query' ? '' : 'hint' }, one)),
+        lines === undefined
+          ? null
+          : element(
+              'pre',
+              { className: 'source' },
+              ...lines.map((line) => element('div', {}, `${line}\n`)),
+            ),
       ),
-      ...details
-        .filter((one) => job === null || name === 'query' || !isIdentifier(one))
-        .map((one) => element('div', { className: name === 'query' ? '' : 'hint' }, one)),
-      lines === undefined
-        ? null
-        : element(
-            'pre',
-            { className: 'source' },
-            ...lines.map((line) => element('div', {}, `${line}\n`)),
-          ),
-    ),
-  ]);
+    ]);
   const view = section(
     job === null ? 'What it shows' : 'What was asked',
     element('dl', {}, ...cells),

@@ -6,7 +6,7 @@ import { JobError } from '../../node/program/job-error.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { reportView } from '../audit/report.ts';
 import { element } from '../elements.ts';
-import { failureText, jobTitle } from './labels.ts';
+import { failureText } from './labels.ts';
 import type { WatchedNetwork } from './network.ts';
 import { perform } from './start-worker.ts';
 
@@ -49,8 +49,8 @@ export function openReceipt(
         code: 'CLIENT_RECEIPT_OTHER',
         message: 'the node gave a file that is not the receipt of this job',
       });
-    const name = job === null ? 'job' : jobTitle(job).replaceAll(/[^\p{L}\p{N}.-]+/gu, '-');
-    save.download = `${name.slice(0, 40)}.receipt`;
+    const name = (job?.program?.name ?? 'job').replaceAll(/[^\p{L}\p{N}.-]+/gu, '-');
+    save.download = `${name}-${id.slice(0, 8)}.receipt`;
     save.href = URL.createObjectURL(new Blob([receipt as BlobPart], { type: bytesType }));
     save.hidden = false;
     report.replaceChildren(

@@ -185,7 +185,7 @@ describe('the page', () => {
     expect(y + height).toBeLessThan(844);
     const technical = /\b(seat|lane|wave|beacon|quorum|loss)s?\b|\w{40}/i;
     expect(await page.innerText('main')).not.toMatch(technical);
-    await page.click('text=Checksums and identifiers');
+    await page.click('text=Technical details');
     expect(await page.innerText('main')).toMatch(technical);
     await page.close();
   });

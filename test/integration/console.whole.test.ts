@@ -40,7 +40,7 @@ beforeAll(async () => {
     parameters: { stepMinMs: 100, heartbeatMs: 1_000 },
   });
   const lent = { node: network.nodes[0]!, executor: network.executor, scratch: network.scratch };
-  open = testApi(lent).app;
+  open = testApi(lent, { stateProof: lent.node.stateProof }).app;
   guarded = testApi(lent, { token }).app;
   watched = testApi(lent, { token, openToRead: true }).app;
   const place = { host: '127.0.0.1', port: 0, allowRemote: false, log: () => undefined };

@@ -78,7 +78,7 @@ export function columnsRow(
   if (query === null) return [];
   const details =
     comparison.status === 'not-compared'
-      ? ['the checksum of the input does not cover these names or their order']
+      ? ['these names and their order are the submitter’s claim until you compare the input']
       : [];
   return [{ role: 'columns', description: oneLine(columnNames(input)), details, ...comparison }];
 }
