@@ -489,6 +489,7 @@ describe('the page', () => {
          document.body.dispatchEvent(new DragEvent('drop', { dataTransfer, bubbles: true })); }`,
     );
     await expect.poll(() => page.locator('#chosen').innerText(), patience).toBe('dropped.receipt');
+    await page.getByText('Technical details').press('Enter');
     expect(await verdictOf(page)).toContain('SHA-256 c9ab187dc9a3');
     await page.close();
   });
