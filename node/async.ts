@@ -264,7 +264,10 @@ export function deadline(): Deadline {
   };
   const set = (ms: number): void => {
     clear();
-    timer = setTimeout(() => controller.abort(new Error(`${Math.round(ms)} ms are over`)), ms);
+    timer = setTimeout(
+      () => controller.abort(new Error(`timed out after ${Math.round(ms)} ms`)),
+      ms,
+    );
     // The timer must not keep the process alive: the guarded work does that itself if it matters.
     timer.unref();
   };

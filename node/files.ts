@@ -115,10 +115,13 @@ export class FileError extends ProtocolError<FileErrorDetail> {
 
 function describe(detail: FileErrorDetail): string {
   if (detail.code === 'STORE_NO_SPACE')
-    return `no space left for ${detail.directory}; free some and start again`;
+    return `no space left for ${detail.directory}; free some disk space and start again`;
   const { path, reason, userId } = detail;
   if (userId === null) return `${path} cannot be used: ${reason}`;
-  return `${path} cannot be used by user ${userId}: ${reason}; if it should be: chown -R ${userId} '${path}'`;
+  return (
+    `${path} cannot be used by user ${userId}: ${reason}; to give this user access, run ` +
+    `chown -R ${userId} '${path}'`
+  );
 }
 
 /** Converts the system's error for a path. */

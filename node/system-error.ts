@@ -13,30 +13,30 @@ const refusals: Readonly<Record<string, Refusal>> = {
   EISDIR: { code: 'FILE_REFUSED', reason: 'it is a folder, expected a file' },
   EACCES: { code: 'FILE_REFUSED', reason: 'permission denied' },
   EPERM: { code: 'FILE_REFUSED', reason: 'not permitted' },
-  EROFS: { code: 'FILE_REFUSED', reason: 'it lies on a disk that is read-only' },
+  EROFS: { code: 'FILE_REFUSED', reason: 'the file system is read-only' },
   ENAMETOOLONG: { code: 'FILE_REFUSED', reason: 'its name is too long for this system' },
-  ELOOP: { code: 'FILE_REFUSED', reason: 'its links lead in a circle' },
-  EINVAL: { code: 'FILE_REFUSED', reason: 'this system does not take it for a file' },
+  ELOOP: { code: 'FILE_REFUSED', reason: 'its symbolic links form a loop' },
+  EINVAL: { code: 'FILE_REFUSED', reason: 'it is not a valid file on this system' },
   ENXIO: { code: 'FILE_REFUSED', reason: 'it is a socket, or a device that does not exist' },
   ENODEV: { code: 'FILE_REFUSED', reason: 'it is a device that does not exist' },
-  ENOTSUP: { code: 'FILE_REFUSED', reason: 'its disk does not support that' },
-  EBUSY: { code: 'FILE_REFUSED', reason: 'another program has it in use' },
-  ETXTBSY: { code: 'FILE_REFUSED', reason: 'it is a program that runs' },
-  EEXIST: { code: 'FILE_REFUSED', reason: 'something else is there already' },
+  ENOTSUP: { code: 'FILE_REFUSED', reason: 'the file system does not support this operation' },
+  EBUSY: { code: 'FILE_REFUSED', reason: 'another program is using it' },
+  ETXTBSY: { code: 'FILE_REFUSED', reason: 'it is a running program' },
+  EEXIST: { code: 'FILE_REFUSED', reason: 'it already exists' },
   ENOTEMPTY: { code: 'FILE_REFUSED', reason: 'the folder is not empty' },
-  EFBIG: { code: 'FILE_REFUSED', reason: 'it would be longer than its disk or this user may have' },
-  EIO: { code: 'FILE_REFUSED', reason: 'its disk reports a fault' },
-  ESTALE: { code: 'FILE_REFUSED', reason: 'the server that has it does not know it any more' },
+  EFBIG: { code: 'FILE_REFUSED', reason: 'it would exceed the maximum file size' },
+  EIO: { code: 'FILE_REFUSED', reason: 'the disk reported an I/O error' },
+  ESTALE: { code: 'FILE_REFUSED', reason: 'the network file handle is stale' },
   ENOSPC: { code: 'DISK_FULL', reason: 'no space is left on its disk' },
-  EDQUOT: { code: 'DISK_FULL', reason: 'this user’s share of its disk is used up' },
-  EMFILE: { code: 'SYSTEM_LIMIT', reason: 'this process may open no more files (ulimit -n)' },
-  ENFILE: { code: 'SYSTEM_LIMIT', reason: 'this machine can open no more files' },
-  ENOMEM: { code: 'SYSTEM_LIMIT', reason: 'this machine has no memory left for it' },
+  EDQUOT: { code: 'DISK_FULL', reason: 'the disk quota is exceeded' },
+  EMFILE: { code: 'SYSTEM_LIMIT', reason: 'this process has too many open files (ulimit -n)' },
+  ENFILE: { code: 'SYSTEM_LIMIT', reason: 'this computer has too many open files' },
+  ENOMEM: { code: 'SYSTEM_LIMIT', reason: 'this computer is out of memory' },
   // Our own codes, for cases where the system's code would suggest the wrong cause.
-  ENOFOLDERS: { code: 'FILE_REFUSED', reason: 'the system lets no folder be made there' },
+  ENOFOLDERS: { code: 'FILE_REFUSED', reason: 'a folder cannot be created there' },
   EDEADLINK: {
     code: 'FILE_NOT_FOUND',
-    reason: 'a part of its path is a link to a place that is missing',
+    reason: 'its path contains a broken symbolic link',
   },
 };
 
@@ -49,7 +49,7 @@ export function systemError(code: string, syscall: string, path: string): NodeJS
 /** The error for starting a process when the user's limit is reached. */
 const noProcess: Refusal = {
   code: 'SYSTEM_LIMIT',
-  reason: 'this user may start no more processes (ulimit -u)',
+  reason: 'this user has too many processes (ulimit -u)',
 };
 
 /** System calls on open files. Their errors contain no path, just like network errors. */
@@ -82,7 +82,7 @@ export function systemRefusal(error: unknown): (Refusal & { readonly message: st
     const isOfFiles = path !== undefined || openFileCalls.includes(syscall);
     if (refusal === undefined || syscall === '') continue;
     if (!isOfFiles && refusal.code !== 'SYSTEM_LIMIT') continue;
-    return { ...refusal, message: `${path ?? 'the system refuses a file'}: ${refusal.reason}` };
+    return { ...refusal, message: `${path ?? 'a file operation failed'}: ${refusal.reason}` };
   }
   return null;
 }

@@ -9,7 +9,7 @@ import { systemReason } from './system-error.ts';
 /** The error for an unusable temporary folder. */
 class TemporaryError extends ProtocolError<{ readonly code: 'TEMPORARY_FOLDER' }> {
   constructor(path: string, cause: unknown) {
-    const message = `no temporary folder can be made in ${path}: ${systemReason(cause)}`;
+    const message = `cannot create a temporary folder in ${path}: ${systemReason(cause)}`;
     super({ code: 'TEMPORARY_FOLDER' }, message, { cause });
   }
 }

@@ -32,8 +32,8 @@ export function seatsText(seats: readonly number[]): string {
 /** What a network without a quorum waits for. */
 export function awaitedQuorum(heard: number, needed: number, missing: readonly number[]): string {
   return (
-    `a quorum: ${heard} seats were heard lately, ${needed} are needed, missing ` +
-    `${seatsText(missing)}; it goes on by itself once enough are back`
+    `a quorum: ${heard} validators were recently active, ${needed} are needed, missing ` +
+    `${seatsText(missing)}; it resumes automatically once enough are back`
   );
 }
 

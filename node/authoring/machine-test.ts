@@ -50,7 +50,7 @@ export async function testMachine(
     differing: null,
   });
   if (inputPath === null || expected === null)
-    return failed(`the test of a machine is tests/${name}.input and tests/${name}.expected`);
+    return failed(`a machine test needs both tests/${name}.input and tests/${name}.expected`);
   const lines = linesOf(await readFile(inputPath));
   const wantedLines = linesOf(expected);
   if (lines === null || wantedLines === null)

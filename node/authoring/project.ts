@@ -65,7 +65,10 @@ const inputSchema = z.discriminatedUnion('kind', [
       digits: parameterName,
       digitsMax: z.int().min(0).max(19),
     })
-    .refine(({ column, digits }) => column !== digits, 'column and digits name one parameter'),
+    .refine(
+      ({ column, digits }) => column !== digits,
+      'column and digits must name different parameters',
+    ),
 ]) satisfies z.ZodType<InputForm>;
 
 const projectSchema = z.strictObject({
@@ -116,7 +119,7 @@ export async function openProject(folder: string): Promise<Project> {
   if (isRowsForm(project.input) && project.cut.kind === 'fixed')
     throw wrong(`${projectFile}: rows cannot be cut by size; expected "cut": {"kind":"lines"}`);
   if (project.table && (project.machine || project.input !== undefined))
-    throw wrong(`${projectFile}: the program of a table has neither "machine" nor "input"`);
+    throw wrong(`${projectFile}: the program of a table cannot have "machine" or "input"`);
   if (project.language === 'python' && (project.table || project.machine))
     throw pythonUnsupported(project.name);
   const source = join(folder, 'source');
@@ -141,7 +144,7 @@ async function whyUnread(folder: string): Promise<string> {
   const above = await projectAbove(folder);
   if (above !== null)
     return `this is a ${above.what} of the project ${above.project}: use that folder`;
-  if (found?.isDirectory() === true) return `it has no ${projectFile}, or none that can be read`;
+  if (found?.isDirectory() === true) return `it has no ${projectFile}, or that file cannot be read`;
   if (found !== null) return 'it is a file, expected the folder that contains it';
   const near = await readdir(dirname(folder), { withFileTypes: true }).catch(() => []);
   const folders = near.filter((entry) => entry.isDirectory()).map(({ name }) => name);

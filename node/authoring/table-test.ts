@@ -113,10 +113,13 @@ export function readBatches(file: string, bytes: Uint8Array): readonly TestBatch
       open.messages.push({ text, line });
       return;
     }
-    if (open.each !== null) throw new InvalidRow('a batch has one "each": end it by an empty line');
+    if (open.each !== null)
+      throw new InvalidRow(
+        'a batch can have only one "each": start a new batch with an empty line',
+      );
     open.each = valueText(given.each);
     if (utf8(open.each).length > eachBytesMax)
-      throw new InvalidRow(`a message to each row has at most ${eachBytesMax} bytes`);
+      throw new InvalidRow(`a message to each row can have at most ${eachBytesMax} bytes`);
   });
   return batches;
 }
@@ -242,7 +245,7 @@ export async function testTable(
   const passed = { name, state: 'passed', fault: null, tried: [], differing: null } as const;
   const failed = (fault: string): TestedCase => ({ ...passed, state: 'failed', fault });
   if (inputPath === null || expected === null)
-    return failed(`the test of a table is tests/${name}.input and tests/${name}.expected`);
+    return failed(`a table test needs both tests/${name}.input and tests/${name}.expected`);
   try {
     const batches = readBatches(`tests/${basename(inputPath)}`, await readFile(inputPath));
     const wanted = readExpected(`tests/${name}.expected`, expected);

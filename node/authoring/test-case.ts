@@ -97,7 +97,7 @@ async function faultOf(
 ): Promise<Fault | null> {
   const given = { ...opened, parameters: checkParameters(parameters) };
   if (expected === null)
-    return failed(`tests/${name}.expected is missing: it has the expected result`);
+    return failed(`tests/${name}.expected is missing: create it with the expected result`);
   const { sandboxed, items } = await openItems(given, inputPath);
   if (items.count === 0)
     return failed(`tests/${name}.input is missing: the program needs an input`);
@@ -138,8 +138,8 @@ async function againSmaller(
   return one !== other
     ? failed(`${one} from one item, but ${other} from ${lines}: ${rule}`, differing)
     : failed(
-        `${lines} give another result than one item; ` +
-          `${differenceText(result, job.result)}: ${rule}`,
+        `${lines} give a different result than one item; ${differenceText(result, job.result)}: ` +
+          `${rule}`,
         differing,
       );
 }

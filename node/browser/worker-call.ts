@@ -87,14 +87,14 @@ function ask(worker: PageWorker, task: WorkerTask, wallMs: number): Promise<Work
   const answer = new Promise<WorkerAnswer>((resolve) => {
     worker.onmessage = ({ data }) =>
       resolve(isAnswer(data) ? data : local('invalid reply from the worker'));
-    worker.onmessageerror = () => resolve(local('what the worker said could not be read'));
+    worker.onmessageerror = () => resolve(local("the worker's reply could not be read"));
     worker.onerror = (event) => {
       event.preventDefault();
       resolve(local(event.message ?? 'the worker did not start'));
     };
     worker.postMessage(task);
   });
-  return withTimeout(answer, wallMs, () => local(`nothing came back within ${wallMs} ms`));
+  return withTimeout(answer, wallMs, () => local(`no response within ${wallMs} ms`));
 }
 
 /**

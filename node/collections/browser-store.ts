@@ -83,9 +83,13 @@ function isOpen(database: IDBPDatabase): boolean {
 
 function browserFailure(cause: DOMException): CollectionError {
   if (cause.name === 'QuotaExceededError')
-    return new CollectionError('COLLECTION_FULL', 'the browser gives this site no more space', {
-      cause,
-    });
+    return new CollectionError(
+      'COLLECTION_FULL',
+      "the browser's storage quota for this site is full",
+      {
+        cause,
+      },
+    );
   const reason = `the browser has closed or refused the store: ${cause.message}`;
   return new CollectionError('COLLECTION_CLOSED', reason, { cause });
 }

@@ -53,7 +53,7 @@ async function idOfCut(
   if (byMachine(collection) && sequencer === undefined)
     throw new CollectionError(
       'COLLECTION_NOT_ORDERER',
-      'a machine orders these cuts: reading them needs the trust file of its network',
+      'a machine orders these cuts, so you need the trust file of its network to read them',
     );
   const ids = new Set<string>();
   let doubt: CollectionError | undefined;
@@ -91,7 +91,7 @@ export async function readCuts(
     const cut = await sealsOfCut(collection, id);
     if (cut === undefined) return null;
     if (cut?.previous !== (cuts.at(-1)?.id ?? null))
-      throw invalid(cuts.length + 1, 'does not follow the one before');
+      throw invalid(cuts.length + 1, 'does not follow the previous cut');
     return openCut(collection, cuts, id, cut.sealed);
   };
   const cuts: CollectionCut[] = [];
@@ -205,8 +205,8 @@ export async function makeCut(
         throw new CollectionError(
           'COLLECTION_NOT_ORDERER',
           order === null
-            ? `${name} was made without an order`
-            : `only the key ${order} makes cuts of ${name}`,
+            ? `${name} has no cuts, because it was created without an order`
+            : `only the key ${order} can make cuts of ${name}`,
         );
       return perform(records, sealedOf(draft, entries));
     });

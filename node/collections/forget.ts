@@ -139,7 +139,9 @@ export async function planForgetting(
 ): Promise<(context: AmendmentContext) => Promise<Amendment>> {
   const { name, algebra } = collection.definition;
   if (algebra === 'files')
-    throw refused(`${name} is a folder: without its removals, files would come back from disks`);
+    throw refused(
+      `${name} is a synchronized folder: forgetting its deletions would bring deleted files back`,
+    );
   const cuts = await readCuts(collection);
   const { id: baseId, batches } = await readBase(collection);
   const { cut: wanted = cuts.length } = options;
@@ -149,7 +151,7 @@ export async function planForgetting(
   )
     throw refused(`${name} has no cut ${wanted}: it has ${cuts.length}`);
   if (wanted < batches.length)
-    throw refused(`history is forgotten up to cut ${batches.length} already`);
+    throw refused(`history is already forgotten up to cut ${batches.length}`);
   for (const { id } of cuts.slice(batches.length, wanted))
     batches.push((await sealsOfCut(collection, id))?.sealed ?? []);
 
@@ -203,7 +205,8 @@ export async function planForgetting(
     );
     if (fact !== undefined && !options.facts)
       throw refused(
-        `a cut has the fact ${fact.key}, which was replaced or removed; without it, rules can settle otherwise`,
+        `a cut contains the fact ${fact.key}, which was replaced or removed; forgetting it could ` +
+          'change what the rules derive',
       );
 
     const isSpent = ({ key }: NamedEntry): boolean => {

@@ -33,7 +33,8 @@ export function openDefined(peer: LocalPeer, definition: Definition): Collection
   const refuse = (): never => {
     throw new CollectionError(
       'COLLECTION_DEFINITION',
-      `only its application knows the algebra ${definition.algebra} of ${definition.name}`,
+      `the algebra ${definition.algebra} of ${definition.name} is custom, so only the ` +
+        'application that defines it can read or write the collection',
     );
   };
   const algebra = namedAlgebras.find(({ name }) => name === definition.algebra) ?? {
@@ -71,7 +72,7 @@ export async function caughtUp(collection: Collection, signal: AbortSignal): Pro
     if (refusal !== null && ms > timeoutMs.refused)
       throw new CollectionError(refusal.code, `${name}: ${refusal.reason}`);
     if (ms > timeoutMs.silent)
-      throw new CollectionError('COLLECTION_UNREACHABLE', `${name}: the peer does not answer`);
+      throw new CollectionError('COLLECTION_UNREACHABLE', `${name}: the peer is not responding`);
     return undefined;
   };
   const watching = poll(check, { intervalMs: 100, signal: either });
@@ -90,7 +91,7 @@ export function lastingDialer(url: string, warn: (problem: string) => void): Dia
       return duplex;
     } catch (error) {
       if (!hasWarned && !signal.aborted)
-        warn(`${(error as Error).message}: it is down, or refuses the token; trying again`);
+        warn(`${(error as Error).message}: the peer is down or rejects the token; trying again`);
       hasWarned = true;
       throw error;
     }
@@ -140,7 +141,7 @@ export const collectionsServer: ServerStart = async ({ config: { collections }, 
     ...collections,
     memoryMax: collections.memory_max_bytes,
     token: file === undefined ? undefined : await readTokenFile(file),
-    warn: (reason) => log.warn({ module: 'collections', reason }, 'replication has a problem'),
+    warn: (reason) => log.warn({ module: 'collections', reason }, 'replication error'),
   });
   return { name: 'collections', address: url, stop: close };
 };

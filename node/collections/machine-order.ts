@@ -33,7 +33,7 @@ export function machineOrder(trust: Trust, proposer?: CutProposer): Sequencer {
     if (proof === null) return null;
     const { proved, verdict, code } = auditStateProof(proof, trust, { nowMs: Date.now() });
     if (verdict === 'cannot-tell')
-      return notOrderer(`this trust file cannot tell whether cut ${number} is proved: ${code}`);
+      return notOrderer(`cut ${number} cannot be verified with this trust file: ${code}`);
     const { network, key } = placeOf(collection, number);
     if (!proved?.value || hex(proved.network) !== network || !sameBytes(proved.key, key))
       return null;

@@ -128,7 +128,7 @@ export async function editDocument<T>(
     if (bytes.length > documentBytesMax)
       throw new CollectionError(
         'COLLECTION_ENTRY_INVALID',
-        `a document has at most ${documentBytesMax} bytes`,
+        `a document can have at most ${documentBytesMax} bytes`,
       );
     // Store the plain value too, because it is the common ancestor if another peer also edits it.
     if (plainBytes !== null) await putBlob(collection, plainBytes);

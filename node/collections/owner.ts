@@ -243,7 +243,7 @@ async function amend(
     if (terms.revoked.length > charterListMax || terms.horizons.length > charterListMax)
       throw new CollectionError(
         'COLLECTION_FULL',
-        `a charter names at most ${charterListMax} keys or stores`,
+        `a charter can list at most ${charterListMax} keys or stores`,
       );
     const isPrinted = ({ key, author, stamp }: NamedEntry): boolean =>
       stamp <= (prints.get(keyPrint(key, author)) ?? -1);
@@ -315,13 +315,13 @@ export async function setQuota(collection: Collection, bytes: number): Promise<v
   if (!Number.isInteger(bytes) || bytes < quotaBytesMin || bytes > 2 ** 50)
     throw new CollectionError(
       'COLLECTION_ENTRY_INVALID',
-      `a quota is a whole number of bytes from ${quotaBytesMin} to 2^50`,
+      `a quota must be a whole number of bytes from ${quotaBytesMin} to 2^50`,
     );
   const change = ({ held, terms }: AmendmentContext): Amendment => {
     const isStricter = bytes < (terms.quota ?? Infinity);
     for (const [key, used] of usageOf(held))
       if (isStricter && used > bytes && key !== ownerOf(collection.definition))
-        throw new CollectionError('COLLECTION_FULL', `the key ${key} uses ${used} bytes already`);
+        throw new CollectionError('COLLECTION_FULL', `the key ${key} already uses ${used} bytes`);
     return { terms: { quota: bytes } };
   };
   await amend(collection, change, await writersInCuts(collection));

@@ -130,7 +130,9 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
       if (canReplicate(definition))
         Promise.all([named(name, definition), replicator.status()]).then(([first]) => {
           if (hex(collectionId(first!)) !== id)
-            host.warn(`${name}: this store has another collection of that name, with other terms`);
+            host.warn(
+              `${name}: this store already has a collection with that name and a different definition`,
+            );
         }, host.warn);
       if (canReplicate(definition)) followCharter(replicator, host.warn);
       connections.attach(replicator);
@@ -241,7 +243,7 @@ function checkName(name: string): void {
   if (typeof name !== 'string' || name.length > 64 || !/^[\p{L}\p{M}\p{N}_.-]+$/u.test(name))
     throw new CollectionError(
       'COLLECTION_DEFINITION',
-      'the name of a collection or an algebra has 1 to 64 letters, digits, _ . or -',
+      'the name of a collection or an algebra must have 1 to 64 letters, digits, _ . or -',
     );
 }
 
@@ -258,12 +260,12 @@ function defined(
   )
     throw new CollectionError(
       'COLLECTION_DEFINITION',
-      'writers are public keys, each of 64 hexadecimal digits in lower case',
+      'writers must be public keys of 64 lowercase hexadecimal digits',
     );
   if (order !== null && !/^(machine:[0-9a-f]{64}:)?[0-9a-f]{64}$/.test(order))
     throw new CollectionError(
       'COLLECTION_DEFINITION',
-      'the order is a public key, or machine:NETWORK:ADDRESS',
+      'the order must be a public key or machine:NETWORK:ADDRESS',
     );
   if (typeof salt !== 'string' || salt.length > 64 || !salt.isWellFormed())
     throw new CollectionError(

@@ -237,7 +237,7 @@ export function program(wasm: Uint8Array, params: string | object = ''): Program
   const parameters = utf8(paramsOf({ program: wasm, params }));
   const outcome = (call: CallResult): Uint8Array => {
     if (call.ok) return call.value;
-    throw new CollectionError('COLLECTION_ENTRY_INVALID', `the program fails: ${call.reason}`);
+    throw new CollectionError('COLLECTION_ENTRY_INVALID', `the program failed: ${call.reason}`);
   };
   return {
     name: `program-${hex(hash('collection', namingBytes(wasm), parameters)).slice(0, 56)}`,

@@ -63,11 +63,11 @@ export async function servePeer(
 ): Promise<PeerServer> {
   const { host = defaultHost, port = defaultPorts.collections } = options;
   if (options.token === '')
-    throw new CollectionError('COLLECTION_LISTEN', 'an empty token would admit everybody');
+    throw new CollectionError('COLLECTION_LISTEN', 'the token must not be empty');
   if (options.token === undefined && !isLoopback(host))
     throw new CollectionError(
       'COLLECTION_LISTEN',
-      `other machines reach ${host}: it needs a token`,
+      `listening on ${host} needs a token, because other computers can reach it`,
     );
   const sites = options.token === undefined ? (options.origins ?? []).map(siteOf) : [];
   const sockets = new WebSocketServer({
@@ -77,7 +77,9 @@ export async function servePeer(
   });
   const limits = { headersTimeout: handshakeMs, connectionsCheckingInterval: handshakeMs / 5 };
   const server = createServer(limits, (_request, response) => {
-    response.writeHead(426, { connection: 'close' }).end('This port takes WebSockets of peers.\n');
+    response
+      .writeHead(426, { connection: 'close' })
+      .end('This port only accepts WebSocket connections from peers.\n');
   });
   server.maxConnections = connectionCountMax;
   server.on('upgrade', (request, socket, head) => {
@@ -117,7 +119,7 @@ function siteOf(origin: string): string {
   if (url === null || origin === 'null' || !/^[^*]+$/.test(url.host))
     throw new CollectionError(
       'COLLECTION_LISTEN',
-      `the origin ${origin} is not one site, such as https://example.org; other pages need a token`,
+      `the origin ${origin} must be a single site, such as https://example.org; to allow any site, use a token`,
     );
   return `${url.protocol}//${url.host}`;
 }

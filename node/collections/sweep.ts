@@ -56,7 +56,8 @@ async function sweep(replicator: Replicator): Promise<void> {
   if (charter === null || charter.swept === pastNames) return;
   if (last !== null && undoes(charter.terms, last.terms))
     replicator.warn(
-      `${replicator.definition.name}: the owner wrote charters from two stores; a revocation or quota is undone`,
+      `${replicator.definition.name}: the owner wrote charters from two stores; a revocation ` +
+        'or quota was lost as a result',
     );
   if (charter.swept === '') await keepNamedBlobs(replicator);
   for (let isDone = false; !isDone; )

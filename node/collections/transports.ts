@@ -71,7 +71,7 @@ export type Libp2pByteStream = AsyncIterable<{ subarray(): Uint8Array }> & {
 
 export function libp2pStream(stream: Libp2pByteStream): ByteDuplex {
   return {
-    readable: readableOf(stream, () => stream.abort(new Error('the peer has closed the link'))),
+    readable: readableOf(stream, () => stream.abort(new Error('the peer closed the connection'))),
     writable: new WritableStream({
       write: (bytes) => (stream.send(bytes) ? undefined : stream.onDrain()),
     }),

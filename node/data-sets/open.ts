@@ -42,7 +42,8 @@ export async function openData(name: string, user: DataUser): Promise<OpenDataSe
   if (removed.length > 0) throw changedError(set, `${someOf(removed, 'was', 'were')} removed`);
   if (added.length > 0)
     user.warn(
-      `${someOf(added, 'is', 'are')} new, and no part of ${set.name} before \`anwansi data update ${set.name}\``,
+      `${someOf(added, 'is', 'are')} new, and will not be part of ${set.name} until you run ` +
+        `\`anwansi data update ${set.name}\``,
     );
   return data;
 }

@@ -28,7 +28,8 @@ export function setFolder(root: string, name: string): string {
   if (namePattern.test(name)) return join(root, name.toLowerCase());
   throw new DataError(
     'DATA_SET_NAME',
-    `${JSON.stringify(name)} is not a valid name for a data set, which has up to 64 letters, digits, _ and -, and a letter first`,
+    `${JSON.stringify(name)} is not a valid name for a data set: use up to 64 letters, ` +
+      'digits, _ and -, starting with a letter',
   );
 }
 
@@ -65,7 +66,11 @@ export async function readSet(root: string, name: string): Promise<DataSet> {
     const { version: _, ...set } = setSchema.parse(JSON.parse(text));
     return set;
   } catch (cause) {
-    throw new DataError('DATA_SET_DAMAGED', `${file} is damaged, or of a later version`, { cause });
+    throw new DataError(
+      'DATA_SET_DAMAGED',
+      `${file} is damaged, or was written by a newer version`,
+      { cause },
+    );
   }
 }
 
@@ -74,7 +79,7 @@ const textOf = (set: DataSet): string => `${JSON.stringify({ version: 1, ...set 
 /** @throws DataError DATA_SET_EXISTS */
 export async function addSet(root: string, set: DataSet): Promise<void> {
   if (await writeOnce(setFile(root, set.name), textOf(set))) return;
-  throw new DataError('DATA_SET_EXISTS', `there is a data set ${set.name} already`);
+  throw new DataError('DATA_SET_EXISTS', `the data set ${set.name} already exists`);
 }
 
 export function replaceSet(root: string, set: DataSet): Promise<void> {

@@ -41,7 +41,7 @@ export async function listObjects(
     const key = url.slice(folder.length);
     if (/(^|\/)(\.\.?(\/|$)|$)/.test(key))
       notes.push(
-        `skipped ${url}: its key ends with / or has . or .. as a part. Rename it to read it`,
+        `skipped ${url}: its key ends with / or has . or .. as a path segment. Rename it to read it`,
       );
     else if (!key.split('/').some(isPassedOver)) {
       // Keys such as a/b and a//b are different objects, and must not get the same name.

@@ -68,7 +68,11 @@ export async function readPacked(
   signal: AbortSignal,
 ): Promise<Uint8Array> {
   const damaged = (cause?: unknown): DataError =>
-    new DataError('DATA_SET_COPY_DAMAGED', `${object.url} is not what its name says`, { cause });
+    new DataError(
+      'DATA_SET_COPY_DAMAGED',
+      `the content of ${object.url} does not match the hash in its name`,
+      { cause },
+    );
   if (object.bytes > 2 * itemBytesMax) throw damaged();
   const packed = await wholeOf(stores.to!.read(object, signal));
   let bytes: Uint8Array;
@@ -208,14 +212,15 @@ function copyWarning(
     isWarned = true;
     const why =
       start === undefined
-        ? `the program does not take ${file.path} as it is, but decompressed or rewritten`
+        ? `${file.path} must be decompressed or converted for the program`
         : stores.source === null
-          ? `${file.path} is on this machine`
-          : (sourceRefusal ?? `seats do not fetch a name such as ${file.path}`);
+          ? `${file.path} is on this computer`
+          : (sourceRefusal ?? `validators do not fetch objects with names such as ${file.path}`);
     const how =
       to !== null
-        ? `packed into ${to}, once`
-        : `uploaded to the node, unless it has them (${toRefusal ?? `\`anwansi data update ${set.name} --to s3://…\` names a store for them`})`;
+        ? `compressed and written to ${to} once`
+        : 'uploaded to the node, unless it already has them ' +
+          `(${toRefusal ?? `\`anwansi data update ${set.name} --to s3://…\` names a store for them`})`;
     options.warn(`items of ${set.name} must be copied: ${why}. They are ${how}`);
   };
 }

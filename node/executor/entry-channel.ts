@@ -34,7 +34,7 @@ function readAnswer(length: number): Buffer {
   const bytes = Buffer.alloc(length);
   for (let at = 0; at < length; ) {
     const count = readSync(0, bytes, at, length - at, null);
-    if (count === 0) throw new Error('the parent is gone');
+    if (count === 0) throw new Error('the parent process has exited');
     at += count;
   }
   return bytes;

@@ -136,7 +136,10 @@ type Instance = {
 };
 
 function broken(reason: string): HostFailure {
-  return new HostFailure('killed', `the program is not what was admitted: ${reason}`);
+  return new HostFailure(
+    'killed',
+    `the program does not match the module that was validated: ${reason}`,
+  );
 }
 
 /** Runs `use` on a fresh instance and classifies its errors. @throws {@link HostFailure} */
@@ -148,7 +151,7 @@ function withInstance<T>(module: Module, fuelLeft: bigint, use: (instance: Insta
     const { memory, [fuelExport]: fuel, [depthExport]: depth } = exports;
     if (!(memory instanceof engine.Memory)) throw broken('it exports no memory');
     if (!(fuel instanceof engine.Global) || !(depth instanceof engine.Global))
-      throw broken('it counts no fuel');
+      throw broken('it has no fuel counter');
     try {
       fuel.value = fuelLeft;
       depth.value = depthLimit;
@@ -232,7 +235,10 @@ function enter(
   const outcome = runOutcome(end);
   if (outcome === 'ok') return result;
   if (outcome === 'host-oom')
-    throw new HostFailure('host-oom', 'the machine had no memory for the program to grow by');
+    throw new HostFailure(
+      'host-oom',
+      "this computer ran out of memory while the program's memory was growing",
+    );
   const shown = name === startExport ? 'the start function' : name;
   // If the program reports what went wrong and where, omit the stack of compiled functions.
   const message = failureMessage(exports, { fuel, depth });
@@ -340,7 +346,7 @@ export function callProgram(
   call: ProgramCall & { readonly valueBytesMax: number },
 ): CallResult {
   return callNumber(program, call, (result, memory) => {
-    if (typeof result !== 'bigint') throw broken(`${call.name} is of another type`);
+    if (typeof result !== 'bigint') throw broken(`${call.name} has the wrong type`);
     return copyResult(memory, result, call.valueBytesMax);
   });
 }

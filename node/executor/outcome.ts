@@ -184,7 +184,13 @@ function coherent(states: Uint8Array): boolean {
 export function subtaskOutcomes(result: TaskResult): readonly SubtaskOutcome[] {
   if (result.kind === 'local') return [sanitizedLocal(result)];
   if (result.kind !== 'subtasks')
-    return [{ kind: 'local', class: 'killed', reason: 'the child answered another question' }];
+    return [
+      {
+        kind: 'local',
+        class: 'killed',
+        reason: 'the sandbox process replied to a different request',
+      },
+    ];
   return result.results.map(subtaskOutcome);
 }
 
@@ -216,7 +222,11 @@ export function callOutcome(result: TaskResult): CallOutcome {
       };
     case 'subtasks':
     case 'examined':
-      return { kind: 'local', class: 'killed', reason: 'the child answered another question' };
+      return {
+        kind: 'local',
+        class: 'killed',
+        reason: 'the sandbox process replied to a different request',
+      };
     case 'failed':
       return { ...result, reason: sanitizedLine(result.reason) };
     default:

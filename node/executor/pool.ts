@@ -361,7 +361,7 @@ function childLimits(crew: PoolState, order: TaskOrder, options: ExecutorOptions
     while (bytes > haltedBytesMax) {
       const largest = held.pop()!;
       bytes -= largest.bytes;
-      const reason = `halted tasks held more than ${haltedBytesMax} bytes, this one the most`;
+      const reason = `halted tasks held more than ${haltedBytesMax} bytes, and this task held the most`;
       largest.member.task!.settle({ kind: 'local', class: 'host-oom', reason });
       release(largest.member);
     }

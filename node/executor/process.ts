@@ -43,10 +43,10 @@ export class ExecutorError extends ProtocolError<ExecutorErrorDetail> {
 function describe(detail: ExecutorErrorDetail): string {
   switch (detail.code) {
     case 'EXECUTOR_START':
-      return `the sandbox did not start: ${detail.reason}; a node without it cannot execute`;
+      return `the sandbox did not start: ${detail.reason}; a node needs the sandbox to run jobs`;
     case 'EXECUTOR_ENGINE': {
       const { vector, expected, found } = detail;
-      return `this engine fails "${vector}": expected ${expected}, found ${found}; it cannot execute`;
+      return `this WebAssembly engine cannot run jobs, because it fails "${vector}": expected ${expected}, found ${found}`;
     }
   }
 }
@@ -140,7 +140,9 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
       resolve();
     };
     child.once('error', (cause) => gone(cause.message, { cause }));
-    child.once('exit', (code, signal) => gone(`the child ended with ${signal ?? `code ${code}`}`));
+    child.once('exit', (code, signal) =>
+      gone(`the sandbox process ended with ${signal ?? `code ${code}`}`),
+    );
   });
 
   child.on('message', (message: ChildMessage | null) => {
@@ -173,7 +175,7 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
     new Promise((resolve) => {
       const watch = watchWall(guard, workedMs, () => {
         child.kill('SIGKILL');
-        pending?.settle(local('timeout', `nothing came back within ${guard.wallMs} ms`));
+        pending?.settle(local('timeout', `no response within ${guard.wallMs} ms`));
       });
       keepAlive(child, true);
       pending = {

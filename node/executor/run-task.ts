@@ -150,7 +150,7 @@ function runSubtask(
     },
     combine: (a, b) => {
       if (fuel.isRationed && spent.combineSum > unpaidFuelMax(paid))
-        throw new HostFailure('timeout', 'its combines, which are not paid, take too much fuel');
+        throw new HostFailure('timeout', 'its unpaid combine calls use too much fuel');
       const combined = combine(program, a, b, fuel.combine);
       const used = combined.ok ? combined.fuel : fuel.combine;
       spent.combineMax = larger(spent.combineMax, used);

@@ -56,7 +56,9 @@ export function testEngine(run: (task: Task) => Promise<TaskResult>): Promise<En
 async function test(run: (task: Task) => Promise<TaskResult>): Promise<EngineReport> {
   const result = await run({ kind: 'examine', vectors: await readVectors() });
   if (result.kind !== 'examined')
-    throw startError(`no test of its engine: ${'reason' in result ? result.reason : result.kind}`);
+    throw startError(
+      `the engine's self-test could not run: ${'reason' in result ? result.reason : result.kind}`,
+    );
   const error = engineError(result.report);
   if (error !== null) throw error;
   return result.report;

@@ -146,7 +146,7 @@ export function openQueue(parts: QueueParts): TaskQueue {
       if ((await abortable(askStatus(nats, leaseMs), ended)) !== null)
         throw new FleetError(
           'FLEET_IN_USE',
-          'another node uses this server: a fleet serves one seat',
+          'another node uses this server: a fleet can serve only one validator',
         );
       const api = await abortable(createStream(nats, parts), ended);
       link = { nats, api };

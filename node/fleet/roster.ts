@@ -78,7 +78,7 @@ export function openRoster(leaseMs: number, log: FleetLog): Roster {
       for (const record of records.values())
         for (const [worker, { heardMs }] of record.processes)
           if (heardMs < oldestMs && remove(record, worker))
-            log.warn({ worker }, 'a worker has fallen silent');
+            log.warn({ worker }, 'a worker stopped responding');
     },
     cores: () => cores,
     hasBeside: (avoid) => {

@@ -53,7 +53,7 @@ function ban({ host, knows, bans, score, log }: WatchdogParts, peer: string): vo
   bans.add(peer);
   log({ kind: 'banned', peer, score: score(peer) });
   // Aborts, so that data that was already sent is not read any more.
-  const reason = new Error('its messages were false');
+  const reason = new Error('it sent invalid messages');
   for (const connection of host.getConnections())
     if (connection.remotePeer.toString() === peer) connection.abort(reason);
 }

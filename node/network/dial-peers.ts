@@ -99,7 +99,7 @@ export function readAddress(address: string): { target: Multiaddr; peer: string 
     const target = multiaddr(address);
     const parts = target.getComponents();
     const peer = parts.findLast(({ name }) => name === 'p2p')?.value ?? null;
-    if (!parts.some(({ name }) => name === 'tcp')) throw new Error('it names no tcp port');
+    if (!parts.some(({ name }) => name === 'tcp')) throw new Error('it has no TCP port');
     return { target, peer };
   } catch (cause) {
     const reason = (cause as Error).message;
@@ -127,7 +127,7 @@ export function createRedial(
     const entry = known.get(address) ?? unknown(address, [target], peer, false);
     const given = entries().filter(({ isFound }) => !isFound).length;
     if (!known.has(address) && given >= knownPeerCountMax) {
-      const reason = `${knownPeerCountMax} addresses are known already`;
+      const reason = `the limit of ${knownPeerCountMax} known addresses is reached`;
       throw new NetworkError({ code: 'NETWORK_ADDRESS', address, reason });
     }
     known.set(address, entry);
@@ -191,7 +191,7 @@ function unknown(
     failureCount: 0,
     reachedMs: 0,
     goodMs: performance.now(),
-    reason: 'not dialled yet',
+    reason: 'not dialed yet',
     timer: null,
     dialling: null,
   };
@@ -299,7 +299,7 @@ async function dialOnce(dialler: Dialler, entry: Known): Promise<void> {
     return;
   }
   if (entry.isFound && host.getPeers().length >= wantedPeerCountMax) {
-    entry.reason = `${wantedPeerCountMax} other peers are connected: it is not needed`;
+    entry.reason = `not needed, because ${wantedPeerCountMax} other peers are connected`;
     dialLater(dialler, entry);
     return;
   }
@@ -336,10 +336,11 @@ function reasonOf(error: unknown): string {
   };
   walk(error);
   const text = all.map(({ name, message }) => `${name} ${message}`).join('; ');
-  if (text.includes('ECONNREFUSED')) return 'nobody listens there (connection refused)';
-  if (text.includes('EHOSTUNREACH') || text.includes('ENETUNREACH')) return 'no route to it';
+  if (text.includes('ECONNREFUSED')) return 'nothing is listening there (connection refused)';
+  if (text.includes('EHOSTUNREACH') || text.includes('ENETUNREACH')) return 'no route to the host';
   if (/DialDenied|ConnectionIntercepted/.test(text)) return shutOutReason;
-  if (/UnexpectedPeer|does not match|peer id/i.test(text)) return 'another peer answers there';
+  if (/UnexpectedPeer|does not match|peer id/i.test(text))
+    return 'a different peer is at that address';
   if (/Timeout|Abort/.test(text)) return `no answer within ${dialMsMax} ms`;
   return all.at(-1)?.message ?? String(error);
 }

@@ -88,7 +88,7 @@ function withoutDials(components: KadDHTComponents): KadDHTComponents {
   const needHere = (peer: DialTarget): void => {
     const id = peer.toString();
     const isHere = connectionManager.getConnections().some((one) => `${one.remotePeer}` === id);
-    if (!isHere) throw new Error('only peers that are connected are asked');
+    if (!isHere) throw new Error('only connected peers can be queried');
   };
   const openStream: ConnectionManager['openStream'] = async (peer, protocol, options) => {
     needHere(peer);

@@ -4,36 +4,37 @@ import { type DetailOf, messageOf, ProtocolError } from '../../protocol/errors.t
 const messages = {
   NETWORK_STOPPED: () => 'the network is stopped: start it before asking a peer',
   NETWORK_LISTEN: (detail: { addresses: readonly string[]; reason: string }) =>
-    `cannot listen on ${detail.addresses.join(', ')} (${detail.reason}): ` +
-    'choose another address, or stop what holds it',
+    `cannot listen on ${detail.addresses.join(', ')} (${detail.reason}): choose another ` +
+    'address, or stop the process that is using it',
   NETWORK_ADDRESS: (detail: { address: string; reason: string }) =>
-    `${detail.address} is not an address of a peer (${detail.reason}): ` +
-    'write it like /ip4/192.0.2.1/tcp/26900/p2p/12D3…',
+    `${detail.address} is not a valid peer address (${detail.reason}): write it like ` +
+    '/ip4/192.0.2.1/tcp/26900/p2p/12D3…',
   NETWORK_PEER_UNKNOWN: (detail: { peer: string }) =>
-    `not connected to ${detail.peer}: ask one of the peers that are`,
+    `not connected to ${detail.peer}: ask a connected peer`,
   NETWORK_TIMEOUT: (detail: { peer: string; doing: string }) =>
     `${detail.peer} did not finish ${detail.doing} in time: ask another peer`,
   NETWORK_REFUSED: (detail: { peer: string; reason: string }) =>
     `${detail.peer} refused: ${detail.reason}`,
   NETWORK_CLOSED: (detail: { peer: string; reason: string }) =>
-    `${detail.peer} broke off (${detail.reason}): ask again, or ask another peer`,
+    `${detail.peer} closed the stream (${detail.reason}): try again, or ask another peer`,
   NETWORK_BUSY: (detail: { peer: string; waitingMax: number }) =>
-    `${detail.waitingMax} requests already wait for ${detail.peer}: ` +
-    'ask another peer, or later',
+    `${detail.waitingMax} requests are already queued for ${detail.peer}: ask another peer, ` +
+    'or try again later',
   NETWORK_TOO_LARGE: (detail: { peer: string; what: 'request' | 'response'; bytesMax: number }) =>
-    `the ${detail.what} would pass ${detail.bytesMax} bytes, the most that one may have: ` +
-    'ask for less at once',
+    `the ${detail.what} would exceed the limit of ${detail.bytesMax} bytes: request less ` +
+    'data at a time',
   NETWORK_MESSAGE_TOO_LARGE: (detail: { topic: string; bytes: number; bytesMax: number }) =>
     `a message of ${detail.bytes} bytes on ${detail.topic} was not sent: at most ` +
     `${detail.bytesMax} are allowed; use a stream for larger data`,
   NETWORK_JUDGE_FAILED: (detail: { topic: string }) =>
-    `the judge of ${detail.topic} threw: a bug of ours; the message was ignored`,
+    `the validation handler for ${detail.topic} threw an exception, so the message was ` +
+    'ignored; please report this bug',
   NETWORK_BLOB_TOO_LONG: (detail: { cid: string; bytes: number; bytesMax: number }) =>
-    `${detail.cid} has ${detail.bytes} bytes where at most ${detail.bytesMax} are wanted`,
+    `${detail.cid} has ${detail.bytes} bytes, but the limit is ${detail.bytesMax}`,
   NETWORK_BLOB_MALFORMED: (detail: { cid: string }) =>
-    `${detail.cid} names blocks that do not make up its size: its manifest is invalid`,
+    `${detail.cid} has an invalid manifest: its blocks do not add up to its size`,
   NETWORK_BLOB_UNAVAILABLE: (detail: { cid: string; reasons: readonly string[] }) =>
-    `nobody gave ${detail.cid}: ${detail.reasons.join('; ') || 'no peer to ask'}`,
+    `no peer provided ${detail.cid}: ${detail.reasons.join('; ') || 'no peer to ask'}`,
 };
 
 export type NetworkErrorDetail = DetailOf<typeof messages>;

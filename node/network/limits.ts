@@ -205,7 +205,7 @@ function strangerReason(prefix: string, protocols: readonly string[]): string {
     const [, version, other] = syncName.exec(protocol) ?? [];
     if (version === undefined || other === undefined) continue;
     if (version !== ourVersion)
-      return `it speaks version ${version} of the protocol, this node version ${ourVersion}`;
+      return `it speaks version ${version} of the protocol, but this node speaks version ${ourVersion}`;
     return `it belongs to another network: its genesis begins with ${other}, ours with ${prefix}`;
   }
   return 'it is not an Anwansi node: it speaks none of our protocols';

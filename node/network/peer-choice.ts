@@ -203,7 +203,7 @@ async function askAll<T>(
     }
   } finally {
     members.hedges -= hedges;
-    over.abort(new Error('another peer gave it'));
+    over.abort(new Error('another peer provided it'));
   }
 }
 
@@ -296,12 +296,12 @@ function judge<T>(members: Members, { peer, askedMs }: Asked<T>, attempt: Attemp
   const { options, liars } = members;
   const now = performance.now();
   if (attempt === 'absent') {
-    failed(members, peer, `${peer} has not got it`);
+    failed(members, peer, `${peer} does not have it`);
     return 'absent';
   }
   if (attempt === 'lie') {
     mark('W31');
-    failed(members, peer, `${peer} gave other bytes`);
+    failed(members, peer, `${peer} sent the wrong bytes`);
     options.standing.failed(peer, lieWeight, now);
     if (!liars.has(peer)) options.blame(peer);
     liars.add(peer);

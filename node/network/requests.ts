@@ -154,7 +154,7 @@ function takeIdle(lane: Lane): Kept | null {
     if (kept === undefined) return null;
     const { stream } = kept;
     if (stream.status === 'open' && stream.remoteWriteStatus === 'writable') return kept;
-    stream.abort(new Error('closed while it was kept'));
+    stream.abort(new Error('the stream closed while it was idle'));
   }
 }
 
@@ -255,7 +255,7 @@ function decodeLength(prefix: { byteLength: number; get: (index: number) => numb
     length += (byte & 127) * 128 ** i;
     if (byte < 128) return length;
   }
-  if (prefix.byteLength < prefixBytesMax) throw new RangeError('more of the prefix is to come');
+  if (prefix.byteLength < prefixBytesMax) throw new RangeError('the length prefix is incomplete');
   throw new PrefixError('a length prefix has at most 4 bytes');
 }
 

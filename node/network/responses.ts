@@ -156,7 +156,7 @@ function refusalFrame(reason: string): Uint8Array {
 async function drained(stream: Stream, signal: AbortSignal): Promise<void> {
   while (stream.writeBufferLength > 0) {
     signal.throwIfAborted();
-    if (stream.status !== 'open') throw new Error('the peer is gone');
+    if (stream.status !== 'open') throw new Error('the peer disconnected');
     await new Promise<void>((resolve) => {
       const wake = (): void => {
         for (const event of ['idle', 'close'] as const) stream.removeEventListener(event, wake);

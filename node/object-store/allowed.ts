@@ -133,14 +133,14 @@ export function selectStore(
   const name = placeableName(url);
   if (name === null) {
     const reason =
-      'seats refuse names with % ; \\ or a query, and with parts that are empty or dots';
+      'validators refuse names that contain % ; \\ or a query, or a path segment that is empty or only dots';
     return new StoreError('OBJECT_NAME', url, reason);
   }
   const [store] = stores
     .filter(({ prefix }) => below(prefix, name) !== null)
     .sort((a, b) => b.prefix.segments.length - a.prefix.segments.length);
   if (store === undefined)
-    return new StoreError('OBJECT_NOT_ALLOWED', url, 'no [[stores]] has a prefix of this name');
+    return new StoreError('OBJECT_NOT_ALLOWED', url, 'no [[stores]] prefix matches this name');
   if (submitter !== null && store.submitters?.includes(submitter) === false) {
     const reason = `account ${submitter} is not among the submitters of its [[stores]]`;
     return new StoreError('OBJECT_NOT_ALLOWED', url, reason);

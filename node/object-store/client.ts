@@ -66,7 +66,11 @@ export async function openStore(url: string, options: OpenStoreOptions): Promise
     if (origin !== prefix.origin)
       throw new StoreError('OBJECT_NAME', url, `expected an object of ${prefix.origin}`);
     if (bucket !== null && segments.some((one) => one === '.' || one === '..'))
-      throw new StoreError('OBJECT_NAME', url, 'a key with . or .. as a part has no address');
+      throw new StoreError(
+        'OBJECT_NAME',
+        url,
+        'a key with . or .. as a path segment cannot be requested',
+      );
     const address = bucket === null ? url : access.address + segments.map(escaped).join('/');
     return { url, address, region, keys, retryPolicy, environment: options.environment };
   };

@@ -87,6 +87,7 @@ export async function listPage(
 async function completeText(response: IncomingMessage): Promise<string> {
   const text = (await answerText(response, pageBytesMax)) ?? '';
   const isUnclosed = text.includes('<ListBucketResult') && !text.includes('</ListBucketResult>');
-  if (isUnclosed || text.includes('<Error>')) throw new TransientFailure('its listing broke off');
+  if (isUnclosed || text.includes('<Error>'))
+    throw new TransientFailure('its listing was interrupted');
   return text;
 }

@@ -108,7 +108,7 @@ async function sendOnce(
     signal.addEventListener('abort', abort);
     request.on('close', () => signal.removeEventListener('abort', abort));
     request.on('timeout', () =>
-      end(new Silence(`it was silent for ${spanText(retryPolicy.idleMs)}`)),
+      end(new Silence(`it sent nothing for ${spanText(retryPolicy.idleMs)}`)),
     );
     request.on('error', (error) => reject(withoutProxyUrl(error)));
     request.on('response', (arrived) => {

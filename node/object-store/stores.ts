@@ -163,7 +163,7 @@ async function fetchSpans(
   await Promise.all(fetchers.map((one) => one.catch((error: unknown) => failed.abort(error))));
   outer.removeEventListener('abort', abort);
   await Promise.allSettled([...files.values()].map(async (file) => (await file).close()));
-  if (outer.aborted) return { kind: 'local', class: 'killed', reason: 'it was cancelled' };
+  if (outer.aborted) return { kind: 'local', class: 'killed', reason: 'it was canceled' };
   if (!signal.aborted) return null;
   const error: unknown = signal.reason;
   const reason = error instanceof StoreError ? errorReason(error) : systemRefusal(error)?.message;
@@ -188,7 +188,7 @@ async function fetchSpan(
     const at = place.start - start;
     const item = await itemOf(place, range.subarray(at, at + place.bytes));
     if (item === null || !sameBytes(nameBlob(item).cid, cid)) {
-      const what = `its ${place.bytes} bytes from ${place.start} on are not the item of the job`;
+      const what = `the ${place.bytes} bytes at offset ${place.start} do not match the job's item`;
       throw new StoreError('OBJECT_CHANGED', url, `${what}: the object has changed`);
     }
     checked.push(item);

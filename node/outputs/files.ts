@@ -67,9 +67,11 @@ export const isPrefix = (path: string | undefined): boolean => path?.startsWith(
 
 /** @param reasons - One reason for each file that was not written. */
 export function unwritten(folder: string, reasons: readonly string[], cause?: unknown): JobError {
-  const more = reasons.length > 1 ? `; nor can ${reasons.length - 1} more of its files` : '';
+  const more =
+    reasons.length > 1 ? `; ${reasons.length - 1} more of its files cannot be written either` : '';
   const message = `the result cannot be written to ${folder}: ${withoutControls(reasons[0]!)}${more}`;
-  const hint = 'The receipt holds it: `anwansi verify` with --out writes it to another folder.';
+  const hint =
+    'The receipt contains the result. Run `anwansi verify` with --out to write it to another folder.';
   return new JobError({ code: 'OUTPUT_UNWRITABLE', message, hint }, { cause });
 }
 
@@ -77,5 +79,5 @@ export function unwritten(folder: string, reasons: readonly string[], cause?: un
 export function filesFor(folder: string, result: Uint8Array): readonly OutputFile[] {
   const files = outputFiles(result);
   if (files !== null) return files;
-  throw unwritten(folder, ['it is not a listing of files with names in UTF-8']);
+  throw unwritten(folder, ['it is not a list of files with UTF-8 names']);
 }

@@ -20,14 +20,14 @@ export async function checkFolder(folder: string): Promise<void> {
     );
     if (found === null) continue;
     if (!found.isDirectory())
-      throw unwritable(folder, `${at} is a file, and the result is a folder`);
+      throw unwritable(folder, `${at} is a file, but the result is a folder`);
     return access(at, constants.W_OK | constants.X_OK).catch(refuse);
   }
 }
 
 function unwritable(folder: string, reason: string, cause?: Error): JobError {
   const message = `${folder} cannot be written: ${reason}`;
-  const hint = 'Name a file in a directory that exists and that you may write to.';
+  const hint = 'Choose a path in an existing, writable directory.';
   return new JobError({ code: 'OUTPUT_UNWRITABLE', message, hint }, { cause });
 }
 
@@ -44,7 +44,7 @@ export async function folderSink(folder: string, replaces: boolean): Promise<Fil
   const identity = (path: string): string => `${found(path)?.dev}:${found(path)?.ino}`;
   /** Creates a file's parent folders. @returns Why the file cannot be written there; null if it can. */
   const enter = (place: string): string | null => {
-    if (!isPlainPath(place)) return `it has the path ${JSON.stringify(place)}`;
+    if (!isPlainPath(place)) return `it contains the invalid path ${JSON.stringify(place)}`;
     let at = folder;
     for (const name of place.split('/').slice(0, -1)) {
       at = join(at, name);
@@ -72,8 +72,9 @@ export async function folderSink(folder: string, replaces: boolean): Promise<Fil
     if (there !== undefined) {
       if (!there.isFile()) return `${file} is a folder or a link`;
       // Some file systems treat two different spellings as the same name.
-      if (written.has(identity(file))) return `two of its files are ${file} here`;
-      if (!replaces) return `${file} is there with other content, and is kept`;
+      if (written.has(identity(file))) return `two of its files map to the same path, ${file}`;
+      if (!replaces)
+        return `${file} already exists with different content, and was not overwritten`;
       rmSync(file);
     }
     writeFileSync(file, bytes, { flag: 'wx' });

@@ -57,7 +57,7 @@ export async function storeSink(url: string, user: StoreUser): Promise<FileSink>
       return (await hashedFile(file)).digest === digest;
     },
     write: async ({ place }, bytes) => {
-      if (!isPlainPath(place)) return `it has the path ${JSON.stringify(place)}`;
+      if (!isPlainPath(place)) return `it contains the invalid path ${JSON.stringify(place)}`;
       await store.put(`${prefix}${place}`, bytes, user.signal);
       return null;
     },

@@ -31,7 +31,7 @@ export function rewriterFields({ bytes, firstRefusal }: Program, rules: number) 
   if (firstRefusal === undefined) return {};
   if (!featuresOf(rules).paidCombines)
     throw firstRefusal(
-      `such a program needs a network with rules 4, and this one has rules ${rules}`,
+      `such a program needs protocol version 4, but this network runs version ${rules}`,
     );
   return { version: paidJobVersion, rewriter: largeRewriterVersion, programBytes: bytes.length };
 }
@@ -42,7 +42,7 @@ export function machineProgram(program: Program): Uint8Array {
   refuseTableProgram(program, 'a machine');
   if (isPythonProgram(program)) throw pythonUnsupported(program.name);
   if (firstRefusal !== undefined)
-    throw firstRefusal('a job can run such a program, a machine cannot');
+    throw firstRefusal('such a program can run as a job, but not as a machine');
   return bytes;
 }
 

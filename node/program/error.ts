@@ -13,8 +13,8 @@ const authoringMessages = {
   PROGRAM_PROJECT: (detail: { folder: string; reason: string }) =>
     `${detail.folder} is not the folder of a program: ${detail.reason}`,
   PROGRAM_NAME: (detail: { name: string; like: string }) =>
-    `${JSON.stringify(detail.name)} is not a valid program name: use lower-case letters, ` +
-    `digits and -, starting with a letter, and not too long; such as ${detail.like}`,
+    `${JSON.stringify(detail.name)} is not a valid program name: use a short name of ` +
+    `lowercase letters, digits and - that starts with a letter, such as ${detail.like}`,
   PROGRAM_EXISTS: (detail: { folder: string }) =>
     `${detail.folder} already exists and was not changed`,
   PROGRAM_NO_TESTS: (detail: { folder: string }) =>
@@ -120,7 +120,7 @@ function describe(detail: ClientErrorDetail): string {
     case 'INPUT_UNREADABLE':
       return `the input ${detail.path} cannot be read: ${detail.reason}`;
     case 'INPUT_DAMAGED':
-      return `the input ${detail.path} begins as ${detail.format} does, but is damaged or cut off`;
+      return `the input ${detail.path} looks like ${detail.format}, but is damaged or cut off`;
     case 'INPUT_COMPRESSION_RATIO':
       return (
         `the input ${detail.path} decompresses to more than ${detail.freeBytes / 2 ** 20} MiB and ` +
@@ -146,16 +146,17 @@ function describe(detail: ClientErrorDetail): string {
       return detail.sentence;
     case 'RESULT_TOO_LARGE':
       return (
-        `based on a sample of items, the output will have about ${Math.ceil(detail.bytes / 2 ** 20)} MiB, ` +
-        `and a result may have ${detail.bytesMax / 2 ** 20} MiB; ` +
+        'based on a sample of items, the output will have about ' +
+        `${Math.ceil(detail.bytes / 2 ** 20)} MiB, but a result is limited to ` +
+        `${detail.bytesMax / 2 ** 20} MiB; ` +
         `${detail.reason === undefined ? '' : `${detail.reason}; `}nothing was submitted or paid`
       );
     case 'ACCOUNT_KEY_NEEDED':
       return 'this is not a development network: a job needs an account that pays for it';
     case 'FEE_TOO_HIGH':
       return (
-        `the network now asks for ${detail.fee} tokens for a million units of fuel, ` +
-        `and the job may offer at most ${detail.feeMax}`
+        `the network now charges ${detail.fee} tokens per million units of fuel, but the job may ` +
+        `offer at most ${detail.feeMax}`
       );
     case 'JOB_REFUSED':
       return `the network refused the job: ${detail.refusal}`;

@@ -52,7 +52,7 @@ async function matches(pattern: string): Promise<InputFile[]> {
   // `anwansi-verify` also runs on Node 20, which has no `glob`.
   const { glob } = await import('node:fs/promises');
   if (glob === undefined) {
-    const reason = 'patterns need Node 22: name the folder of the files';
+    const reason = 'patterns need Node 22: pass the folder that contains the files instead';
     throw new ClientError({ code: 'INPUT_UNREADABLE', path: pattern, reason });
   }
   // `glob` silently skips a folder that it cannot open because its name is not UTF-8.

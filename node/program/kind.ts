@@ -44,7 +44,7 @@ export function refuseTableProgram({ name, bytes }: Program, wanted: 'a job' | '
 export function tableProgram({ name, bytes, bundled, exports, firstRefusal }: Program): Uint8Array {
   if (isPythonProgram({ bytes })) throw pythonUnsupported(name);
   if (firstRefusal !== undefined)
-    throw firstRefusal('a job can run such a program, a table cannot');
+    throw firstRefusal('such a program can run as a job, but not in a table');
   if (isTableProgram(bytes)) return bytes;
   const script = sectionText(bytes, 'anwansi.source');
   if (script === null && !bundled && exports.render) return bytes;

@@ -86,8 +86,8 @@ export function openEnds(
   limits: FuelLimits,
 ) {
   const longer = (what: string, name: keyof FuelLimits): string =>
-    `${what} takes more than the ${formatFuel(measuredLimit[name])} units of fuel within which it is ` +
-    `measured; the job gives it ${formatFuel(limits[name])}`;
+    `${what} needs more than the ${formatFuel(measuredLimit[name])} units of fuel allowed ` +
+    `for measuring it; the job gives it ${formatFuel(limits[name])}`;
   const ran = (failure: FailureClass | null | undefined, name: keyof FuelLimits): boolean =>
     failure === 'out-of-fuel' && measuredLimit[name] < limits[name];
   const expensive = items.find(
@@ -110,7 +110,7 @@ function failureLine(failure: PredictedFailure, said: string): string {
   const units = `${formatFuel(failure.limit)} units of fuel`;
   const ended = (all: string): string =>
     ranOut
-      ? `used up ${units} here, all that ${all}${said}`
+      ? `used up ${units} here, which is all that ${all}${said}`
       : `failed here: ${failure.class}${said}`;
   switch (failure.what) {
     case 'item': {
@@ -151,9 +151,9 @@ export function linesText(lines: FailingLines | null): string {
   const { first, last, of, least } = lines;
   const where = of === 'input' ? 'of the input' : 'of that item';
   const text = shownLine(lines);
-  if (first === last) return `; so does line ${last} ${where}: ${text}`;
+  if (first === last) return `; it also fails on line ${last} ${where}: ${text}`;
   const end = least ? `the last of them: ${text}` : 'where the search ended';
-  return `; so do lines ${first} to ${last} ${where}, ${end}`;
+  return `; it also fails on lines ${first} to ${last} ${where}, ${end}`;
 }
 
 const lineLengthMax = 80;
@@ -239,7 +239,12 @@ export async function refuseUnkept(
       'the node or one of its peers is too old to keep larger outputs',
     );
   if (job.subtasks < job.items)
-    refuseOverflow(program, job, job.subtasks, `so may each of its ${job.subtasks} subtasks`);
+    refuseOverflow(
+      program,
+      job,
+      job.subtasks,
+      `the same limit applies to each of its ${job.subtasks} subtasks`,
+    );
   const tried = job.measured.items;
   const share = tried.filter(({ valueBytes = 0 }) => valueBytes > 0).length / tried.length;
   const bytes = Math.round(share * summedBytes(request.input?.files.map(({ name }) => name) ?? []));

@@ -111,7 +111,7 @@ export async function linkScript(
   const settingBytes = settingSizes.find((size) => size >= used);
   if (settingBytes === undefined)
     throw tooLarge(
-      `its files and compiled modules have ${used} bytes; a script may have ${settingSizes.at(-1)}`,
+      `its files and compiled modules have ${used} bytes; the limit for a script is ${settingSizes.at(-1)}`,
     );
   const files = [...visible, { name: paddingName, bytes: new Uint8Array(settingBytes - used) }];
   const setting = { ...parts.setting, name: commandName, linker: 2 };

@@ -49,7 +49,7 @@ export async function scriptProgram(
   const bytes = withEngine(standIn, await linkedEngine(variantOf(parts), options));
   if (bytes.length > largeProgramBytesMax)
     throw tooLarge(
-      `Python and the files have ${bytes.length} bytes; a program may have ${largeProgramBytesMax}`,
+      `Python and the files have ${bytes.length} bytes; the limit for a program is ${largeProgramBytesMax}`,
     );
   // The released engine is admissible, and the stand-in has everything else.
   const { exports, manifest } = admittedParts(standIn.bytes, ({ reason }) => tooLarge(reason));

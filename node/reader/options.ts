@@ -75,7 +75,10 @@ const rules: Readonly<Record<keyof ReadOptions, OptionRule>> = {
     (value) => isRecordOf(value, (type) => columnTypes.includes(type as ColumnType)),
     `one of ${columnTypes.join(', ')} for each column`,
   ],
-  headerLine: [(value) => Number.isSafeInteger(value) && (value as number) >= 0, 'a line from 0'],
+  headerLine: [
+    (value) => Number.isSafeInteger(value) && (value as number) >= 0,
+    'a line number, or 0 for none',
+  ],
   decimal: [matches(/^[.,]$/), "'.' or ','"],
   delimiter: [matches(/^[^\r\n]{1,8}$/), 'one to eight characters'],
   quote: [matches(/^[!-~]?$/), 'one ASCII character, or an empty string for none'],

@@ -48,7 +48,7 @@ export function textRefusal(
         (blocking ??
           remark(
             cell,
-            `which CAST would cut short: add --type ${shellWord(name)}=decimal, or clean it with replace()`,
+            `which CAST would truncate: add --type ${shellWord(name)}=decimal, or clean it with replace()`,
           ))
       );
     }

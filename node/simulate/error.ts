@@ -12,5 +12,8 @@ export function demand(holds: unknown, otherwise: string): asserts holds {
 }
 
 export function demandWhole(value: number, name: string, least = 0): void {
-  demand(Number.isSafeInteger(value) && value >= least, `${name} is a whole number from ${least}`);
+  demand(
+    Number.isSafeInteger(value) && value >= least,
+    `${name} must be a whole number of at least ${least}`,
+  );
 }

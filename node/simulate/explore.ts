@@ -32,7 +32,7 @@ export async function simulate(
   { seed = 0, steps }: { readonly seed?: number; readonly steps?: readonly TraceStep[] } = {},
 ): Promise<SimulatedRun> {
   const isTrace = Array.isArray(steps) && steps.every((step) => step?.ms >= 0);
-  demand(steps === undefined || isTrace, 'steps are those of an earlier run');
+  demand(steps === undefined || isTrace, 'steps must come from an earlier run');
   return runScenario(scenario, seed, steps && { steps, by: 'atMs' });
 }
 
@@ -55,7 +55,7 @@ export async function explore(
     if (!isDeepStrictEqual(await simulate(scenario, run), run))
       throw new SimulationError(
         'SIMULATION_UNREPEATABLE',
-        `seed ${seed} violates "${run.violation.name}", but runs otherwise when it is repeated`,
+        `seed ${seed} violates "${run.violation.name}", but behaves differently when it is repeated`,
       );
     const shrunk = await shrink(scenario, run, shrinkRuns);
     return { ...shrunk, report: reportOf(shrunk) };

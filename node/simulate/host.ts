@@ -58,7 +58,7 @@ export class HostProcess implements SimulatedHost, Reach {
 
   send(...[to, method, data, options = {}]: Parameters<SimulatedHost['send']>): void {
     const { links, hosts, calls } = this.#parts;
-    demand(typeof to === 'string', 'a message goes to the name of a host or a machine');
+    demand(typeof to === 'string', 'a message must be addressed to a host or a machine by name');
     if (!this.#runs()) return;
     const from = this.name;
     const text = sentJson(data);
@@ -94,8 +94,11 @@ export class HostProcess implements SimulatedHost, Reach {
   }
 
   sometimes(name: string, act: () => void, perSecond = 1): void {
-    demand(perSecond >= 0 && perSecond <= 10, 'an action happens 0 to 10 times a second');
-    demand(!this.#actions.has(name), `${this.name} has two actions ${name}`);
+    demand(
+      perSecond >= 0 && perSecond <= 10,
+      'the rate of an action must be 0 to 10 times a second',
+    );
+    demand(!this.#actions.has(name), `${this.name} has two actions named ${name}`);
     if (this.#runs()) this.#actions.set(name, { act, perSecond });
   }
 

@@ -42,7 +42,7 @@ export class SimulatedJobs {
     const isItem = (item: unknown) => typeof item === 'string' || item instanceof Uint8Array;
     demand(
       Array.isArray(items) && items.length > 0 && items.every(isItem),
-      'an input is a non-empty array of strings or Uint8Arrays',
+      'an input must be a non-empty array of strings or Uint8Arrays',
     );
     const cids = items.map((item) =>
       this.put(typeof item === 'string' ? utf8(item) : Uint8Array.from(item)),

@@ -165,13 +165,13 @@ export class SimulatedLedger {
   async #prepare(call: Omit<MachineCall, 'from'>): Promise<void> {
     const what = `${call.method} of ${call.to}`;
     const answered = ({ failure }: MachineAnswer): void =>
-      demand(failure === null, `${what} failed in the set-up: ${failure}`);
+      demand(failure === null, `${what} failed during setup: ${failure}`);
     this.calls.push({ ...call, from: maker, answered });
     for (let count = 0; count < preparingBlockCountMax; count++) {
       await this.block(true);
       if (!this.isBusy) return;
     }
-    throw new SimulationError('SIMULATION_ENDLESS', `the machines do not rest after ${what}`);
+    throw new SimulationError('SIMULATION_ENDLESS', `the machines are still busy after ${what}`);
   }
 
   /**
@@ -236,7 +236,7 @@ export class SimulatedLedger {
     if (outcome.kind === 'failed')
       throw new MachineError(outcome.code, outcome.detail, blameOf(program, to));
     const answer = outcome.update.sends.find((sent) => sent.to.context === 'ask');
-    demand(answer, `${name} does not answer ${method} at once`);
+    demand(answer, `${name} does not answer ${method} immediately`);
     return dataOf(answer.value);
   }
 
@@ -256,7 +256,7 @@ export class SimulatedLedger {
 
   #capability(name: string): Capability {
     const [capability] = heldIn(this.#ledger.entry(addressOf(maker), name).get());
-    demand(capability, `${name} cannot be read before the set-up has ended`);
+    demand(capability, `${name} cannot be read before setup has ended`);
     return capability;
   }
 

@@ -121,7 +121,7 @@ export class SimulatedReplica {
     const { key } = entryDraft;
     demand(
       typeof key === 'string' && !isPermanent(key),
-      'a key is text that does not begin with $',
+      'a key must be a string that does not begin with $',
     );
     const { added, refusals } = this.#transact((scope) => writeEntries(scope, [entryDraft]));
     if (refusals[0]) throw new CollectionError(refusals[0].code, refusals[0].reason);

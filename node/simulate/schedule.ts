@@ -67,8 +67,11 @@ export class Schedule {
 
   constructor(seed: number, rates: Partial<FaultRates> = {}, trace?: GivenTrace) {
     for (const [name, rate] of Object.entries(rates)) {
-      demand(name in defaultFaults, `no fault ${name}: expected ${Object.keys(defaultFaults)}`);
-      demand(typeof rate === 'number' && rate >= 0 && rate <= 1, `${name} is from 0 to 1`);
+      demand(
+        name in defaultFaults,
+        `unknown fault ${name}: expected ${Object.keys(defaultFaults)}`,
+      );
+      demand(typeof rate === 'number' && rate >= 0 && rate <= 1, `${name} must be from 0 to 1`);
     }
     this.#seed = seed;
     this.#rates = { ...defaultFaults, ...rates };

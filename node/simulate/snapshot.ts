@@ -58,7 +58,7 @@ export function parseSnapshot(
   try {
     const { rules, root, entries, blobs, ...block } = snapshotSchema.parse(JSON.parse(text));
     const map = mapUpdate(emptyMap, entries);
-    demand(rules === version, `the snapshot is of rules ${rules}, not ${version}`);
+    demand(rules === version, `the snapshot uses protocol version ${rules}, not ${version}`);
     demand(hex(mapRoot(map)) === root, 'the snapshot is damaged');
     for (const [cid, blob] of Object.entries(blobs)) {
       const isIntact = hex(blobCid(blob)) === cid || verifyListBlob(unhex(cid)!, blob) !== null;

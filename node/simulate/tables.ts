@@ -123,7 +123,7 @@ export class SimulatedTables {
 
   head(name: string): TableHead {
     const declared = this.#tables.get(name);
-    demand(declared, `${name} cannot be read before the set-up has ended`);
+    demand(declared, `${name} cannot be read before setup has ended`);
     return tableStore(this.#parts.ledger().cursor).head(declared.address).get()!;
   }
 

@@ -83,7 +83,7 @@ export async function runScenario(
   seed: number,
   trace?: GivenTrace,
 ): Promise<SimulatedRun> {
-  demand(typeof scenario?.setup === 'function', 'a scenario has a function setup');
+  demand(typeof scenario?.setup === 'function', 'a scenario needs a setup function');
   const { setup, faults, durationMs = 10_000, settleMs = 10_000, from } = scenario;
   for (const [name, value] of Object.entries({ seed, durationMs, settleMs }))
     demandWhole(value, name);
@@ -115,13 +115,16 @@ export async function runScenario(
   const guard = (host: string, act: () => unknown): void => judge(`${host} throws`, act, false);
   const parts = { links, hosts, guard, calls: ledger.calls, replicas: new Map() };
   const declare = (name: string): void => {
-    demand(!isSetUp, `${name} is declared after the set-up`);
-    demand(/^[a-z][\w-]{0,31}$/i.test(name), `${name} is not a name of 1 to 32 letters and digits`);
+    demand(!isSetUp, `${name} must be declared during setup`);
+    demand(
+      /^[a-z][\w-]{0,31}$/i.test(name),
+      `${name} is not a valid name: use 1 to 32 letters and digits`,
+    );
     const isFree = ![hosts, machines, tables].some((all) => all.has(name)) && !publicAddress(name);
     demand(isFree, `the name ${name} is taken`);
   };
   const invariant = (kind: keyof typeof invariants) => (name: string, holds: () => unknown) => {
-    demand(typeof holds === 'function', 'an invariant has a name and a function');
+    demand(typeof holds === 'function', 'an invariant needs a name and a function');
     invariants[kind].push(() => judge(name, holds, true));
   };
   const world: SimulatedWorld = {
@@ -137,11 +140,14 @@ export async function runScenario(
     },
     machine: (name, program) => {
       declare(name);
-      demand(typeof program?.call === 'function', `${name} needs a program of await loadMachine()`);
+      demand(
+        typeof program?.call === 'function',
+        `${name} needs a program from await loadMachine()`,
+      );
       machines.set(name, program);
       return {
         prepare: (method, value) => {
-          demand(!isSetUp, `${name} is prepared after the set-up`);
+          demand(!isSetUp, `${name} must be prepared during setup`);
           first.push({ to: name, method, value });
         },
         get: <T>(key: string) => ledger.entry(name, key) as T | undefined,

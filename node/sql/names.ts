@@ -316,7 +316,7 @@ function derived(select: Select, { all, isOpen }: SqlFields): SqlFields {
 
 function commonFields(names: Resolver, table: CommonTable, span: Span): SqlFields {
   if (table.fields === null)
-    throw errorAt('SQL_UNKNOWN_NAME', span, `${table.node.tblName.text} is defined by itself`);
+    throw errorAt('SQL_UNKNOWN_NAME', span, `${table.node.tblName.text} refers to itself`);
   if (table.fields !== undefined) return table.fields;
   table.fields = null;
   const { node, scope } = table;

@@ -98,17 +98,21 @@ export function parseSelect(text: string, locate?: QueryTranslation['locate']): 
   const [statement, second] = parsed.root.cmds;
   if (statement === undefined) throw new SqlError('SQL_SYNTAX', 'the query is empty');
   if (statement.type !== 'SelectStmt' || second !== undefined)
-    throw errorAt('SQL_UNSUPPORTED', (second ?? statement).span, 'a query is one SELECT statement');
+    throw errorAt(
+      'SQL_UNSUPPORTED',
+      (second ?? statement).span,
+      'a query must be one SELECT statement',
+    );
   return statement.body;
 }
 
 /** Replaces the parser's own hints where they would suggest statements that modify tables. */
 function syntaxHint(text: string, offset: number, given: string | undefined): string | undefined {
   const start = text.replace(/^(\s+|--.*|\/\*[\s\S]*?\*\/)*/, '');
-  if (!/^(select|with|values)\b/i.test(start)) return 'a query begins with SELECT or WITH';
+  if (!/^(select|with|values)\b/i.test(start)) return 'a query must begin with SELECT or WITH';
   if (/\b(from|join)\s+[\w.~-]*$/i.test(text.slice(0, offset).slice(-200)))
     return "write a file's name in single quotes";
-  return given?.startsWith('expected delete') ? 'a query is one SELECT statement' : given;
+  return given?.startsWith('expected delete') ? 'a query must be one SELECT statement' : given;
 }
 
 type AddedFunctions = ReadonlyMap<string, DialectFunction>;
@@ -127,7 +131,11 @@ function checkTree(
     }
     if (depth > depthMax) throw tooDeep(node.span);
     if (node.type === 'SelectFrom' && ++selects > selectCountMax)
-      throw errorAt('SQL_TOO_LARGE', node.span, `a query has at most ${selectCountMax} SELECTs`);
+      throw errorAt(
+        'SQL_TOO_LARGE',
+        node.span,
+        `a query can have at most ${selectCountMax} SELECTs`,
+      );
     const reason = isCall(node) ? callRefusal(node, added) : refusal(node);
     const { span } = node.type === 'TableCallSelectTable' ? node.tblName : node;
     if (reason !== null) throw errorAt('SQL_UNSUPPORTED', span, reason);

@@ -60,24 +60,24 @@ function describe(detail: StorageErrorDetail, causeText: string): string {
     }
     case 'STORE_OTHER_NETWORK':
       return (
-        `${detail.directory} belongs to network ${detail.found}, not to ${detail.expected}; ` +
-        'use a data directory of its own for each network'
+        `${detail.directory} belongs to network ${detail.found}, not to ${detail.expected}; use ` +
+        'a separate data directory for each network'
       );
     case 'STORE_OTHER_SCHEMA':
       return (
-        `${detail.directory} has schema ${detail.found} where this version reads ` +
+        `${detail.directory} has schema ${detail.found}, but this version reads ` +
         `${detail.expected}; use the version that wrote it, or a new data directory`
       );
     case 'STORE_CORRUPT': {
       const { directory, bucket } = detail;
-      const found = bucket === undefined ? '' : `: an entry of '${bucket}' is not what was written`;
+      const found = bucket === undefined ? '' : `: an entry of '${bucket}' is corrupt`;
       return (
         `${directory} is damaged${found}; check the disk. Then run "anwansi node restore" on a ` +
         'validator, or move the directory away on an observer'
       );
     }
     case 'STORE_NO_SPACE':
-      return `no space left for ${detail.directory}; free some and start again`;
+      return `no space left for ${detail.directory}; free some disk space and start again`;
     case 'STORE_FAILED':
       return `could not ${detail.action} ${detail.directory}${causeText}; check the disk and its permissions`;
     case 'STORE_OTHER_SEAT': {
@@ -85,29 +85,30 @@ function describe(detail: StorageErrorDetail, causeText: string): string {
       const what = detail.keys === undefined ? 'seat' : 'key';
       const who = expected === null ? 'an observer' : `${what} ${expected}`;
       return (
-        `${detail.directory} holds votes of ${what} ${found} and is started as ${who}; ` +
-        'use the data directory of this key, and never another one’s'
+        `${detail.directory} holds votes of ${what} ${found}, but the node was started as ` +
+        `${who}; use the data directory that belongs to this node's key`
       );
     }
     case 'STORE_CLOSED':
-      return 'the store is closed: a part of the node outlived its store';
+      return 'the store is closed, but part of the node is still using it';
     case 'BLOB_CORRUPT':
       return (
         `blob ${detail.cid} on disk did not match its hash and was removed; it will be ` +
         'fetched again when it is needed. If this repeats, check the disk'
       );
     case 'BLOB_MISMATCH':
-      return `the bytes are not those of blob ${detail.cid}; nothing is stored`;
+      return `the data does not match the hash of blob ${detail.cid}; nothing was stored`;
     case 'BLOB_QUOTA':
       return (
-        `${detail.bytes} bytes more do not fit: of the quota of ${detail.quotaBytes} bytes ` +
-        `${detail.pinnedBytes} are in use by open jobs, and ${detail.uploadedBytes} by uploads that ` +
-        'no job names yet. An input must fit whole: on a node, set blobs.quota_bytes to more than ' +
-        'twice its size; for an embedded network, set TMPDIR to a folder with more room; or run ' +
-        'it as several smaller jobs. Unused uploads make room after an hour'
+        `no room for ${detail.bytes} more bytes: the quota is ${detail.quotaBytes} bytes, of ` +
+        `which open jobs use ${detail.pinnedBytes} and uploads without a job use ` +
+        `${detail.uploadedBytes}. The whole input must fit. On a node, set blobs.quota_bytes to ` +
+        "more than twice the input's size; for an embedded network, set TMPDIR to a folder with " +
+        'more room; or split the input into smaller jobs. Unused uploads can be evicted after an ' +
+        'hour'
       );
     case 'BLOB_NO_SPACE':
-      return `no space left for ${detail.bytes} bytes in ${detail.directory}; free some`;
+      return `no space left for ${detail.bytes} bytes in ${detail.directory}; free some disk space`;
     case 'BLOB_FAILED':
       return `could not ${detail.action} ${detail.path}${causeText}; check the disk and its permissions`;
   }

@@ -29,8 +29,8 @@ export async function commandProgram(
   }
   if (bytes.length > largeProgramBytesMax)
     throw tooLarge(
-      `linked${files.length > 0 ? ' with its files' : ''}, it has ${bytes.length} bytes; ` +
-        `a program may have ${largeProgramBytesMax}`,
+      `linked${files.length > 0 ? ' with its files' : ''}, it has ${bytes.length} bytes; the ` +
+        `limit for a program is ${largeProgramBytesMax}`,
     );
   return { name: setting.name, bundled: false, ...admittedParts(bytes, refused) };
 }

@@ -77,11 +77,13 @@ export type CommandParts = {
 export function linkCommand({ module, shims, setting, files }: CommandParts): Uint8Array {
   const guest = openGuest(module);
   const hiding = files.find((file) => hidesDevice(file.name));
-  if (hiding !== undefined) throw notWasi(`no file of a command can be called ${hiding.name}`);
+  if (hiding !== undefined) throw notWasi(`the file name ${hiding.name} is reserved`);
   const { name, cut, combine, memoryMiB, linker = 1, header, decompress } = setting;
   assert(isLinkerVersion(linker), 'the version of the linker is known');
   if (guest.pages > memoryMiB * 16)
-    throw tooLarge(`it begins with ${Math.ceil(guest.pages / 16)} MiB of memory: raise --memory`);
+    throw tooLarge(
+      `it needs ${Math.ceil(guest.pages / 16)} MiB of memory to start: raise --memory`,
+    );
   const linked = assemble(
     guest,
     openModule(shims[linker]),

@@ -75,16 +75,16 @@ export function addressFault(
       ({ name }, at) => /^[\w.-]+$/.test(name) && name > (metadata[at - 1]?.name ?? ''),
     )
   )
-    return 'names of metadata have letters, digits, . and -, and come in order, each once';
-  if (metadata.some((one) => /\p{Cc}/u.test(one.text))) return 'metadata is plain text';
+    return 'metadata names must be sorted and unique, and contain only letters, digits, . and -';
+  if (metadata.some((one) => /\p{Cc}/u.test(one.text))) return 'metadata must be plain text';
   if (!places.every((place) => /^((https?|wss?):\/\/|\/(ip[46]|dns[46]?)\/)[!-~]+$/.test(place)))
-    return 'a place is a multiaddr, or a URL of http, https, ws or wss';
+    return 'a place must be a multiaddr, or an http, https, ws or wss URL';
   if (expiresMs <= seenMs || expiresMs > seenMs + recordLifeMsMax)
-    return 'a record holds for at most a day';
+    return 'a record must expire within a day';
   if (seenMs > nowMs + aheadMsMax || isForgotten(record, nowMs))
-    return 'its time is ahead of the clock, or more than a day ago';
+    return 'its timestamp is in the future, or more than a day old';
   const isSigned = rules.verify(key, addressMessage(rules.network, record), signature);
-  return isSigned ? null : 'its key has not signed it for this network';
+  return isSigned ? null : 'its signature is not valid for this network';
 }
 
 /** Whether a record can be forgotten, because every record that it replaced has also expired. */

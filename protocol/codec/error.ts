@@ -26,13 +26,13 @@ export class CodecError extends ProtocolError<CodecErrorDetail> {
 function describe(detail: CodecErrorDetail): string {
   switch (detail.code) {
     case 'CODEC_TOO_LONG':
-      return `${detail.bytes} bytes where at most ${detail.bytesMax} are allowed`;
+      return `${detail.bytes} bytes, but at most ${detail.bytesMax} are allowed`;
     case 'CODEC_TOO_MANY':
-      return `more than ${detail.headsMax} items where at most that many are allowed`;
+      return `more than the limit of ${detail.headsMax} items`;
     case 'CODEC_MALFORMED':
       return `not dag-cbor: ${detail.reason}`;
     case 'CODEC_NOT_CANONICAL':
-      return 'dag-cbor, but not the one way to write this value';
+      return 'valid dag-cbor, but not in canonical form';
     case 'CODEC_SHAPE':
       return `${detail.at === '' ? 'value' : detail.at}: expected ${detail.expected}`;
     case 'CODEC_RANGE':

@@ -38,7 +38,7 @@ export const union = {
   name: 'union',
   map: <T>(value: T): T[] => {
     if (exactJson(value, valueDepthMax) === JSON.stringify(value)) return [value];
-    throw new CollectionError('COLLECTION_ENTRY_INVALID', 'a union does not tell -0 from 0');
+    throw new CollectionError('COLLECTION_ENTRY_INVALID', 'a union cannot distinguish -0 from 0');
   },
   merge: <T>(a: T[], b: T[]): T[] =>
     [...new Set([...a, ...b].map(canonicalJson))].sort().map((one) => parseJson(one) as T),
@@ -78,7 +78,7 @@ export function packValue<V>(algebra: Algebra<never, V>, value: V): EntryValue {
   if (algebra.accepts?.(value) === false)
     throw new CollectionError(
       'COLLECTION_ENTRY_INVALID',
-      `the algebra ${algebra.name} does not take this value`,
+      `the algebra ${algebra.name} does not accept this value`,
     );
   if (value instanceof Uint8Array) return new Uint8Array(value);
   return exactJson(value, valueDepthMax);

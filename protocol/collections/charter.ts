@@ -70,7 +70,7 @@ export function coverOf(
   if (terms.revoked.includes(writer))
     return { code: 'COLLECTION_NOT_WRITER', reason: `the owner has revoked the key ${writer}` };
   if (terms.granted !== null && isGrant(key) && writer !== owner)
-    return { code: 'COLLECTION_NOT_WRITER', reason: 'only the owner grants' };
+    return { code: 'COLLECTION_NOT_WRITER', reason: 'only the owner can grant access' };
   const horizon = horizonOf(terms, author)?.[isPrinted ? 'recent' : 'all'];
   return horizon !== undefined && stamp <= horizon ? forgotten : null;
 }
@@ -78,7 +78,7 @@ export function coverOf(
 /** This reason is the only information about charters that reaches a peer that does not support them. */
 const forgotten: EntryRefusal = {
   code: 'COLLECTION_ENTRY_INVALID',
-  reason: 'the owner has had an entry forgotten; a peer that goes on sending it needs an update',
+  reason: 'the owner removed this entry from the history; update any peer that keeps sending it',
 };
 
 /** A view of the active charter, for one transaction. */
@@ -102,7 +102,7 @@ export class CharterView {
     const { owner, charter } = this;
     if (owner !== null && isCharterKey(entry.key)) {
       if (keyOfAuthor(entry.author) !== owner)
-        return { code: 'COLLECTION_NOT_WRITER', reason: 'only the owner writes a charter' };
+        return { code: 'COLLECTION_NOT_WRITER', reason: 'only the owner can write a charter' };
       if (charter === null || charterIdOf(entry) >= charter.id) return null;
       return entry.key.startsWith(`$owner/${charter.terms.base}/b`) ? null : forgotten;
     }

@@ -227,12 +227,12 @@ class Intake {
     )
       return full(`the peer keeps at most ${bytesMax} bytes of a collection`);
     if (after.length > siblingCountMax || weightOf(after) > placeBytesMax)
-      return full(`a key has at most ${siblingCountMax} entries and ${placeBytesMax} bytes`);
+      return full(`a key can have at most ${siblingCountMax} entries and ${placeBytesMax} bytes`);
     const heapGrowth = heapBytesOf(after.length - before.length, growth);
     const heapBytesMax =
       (isCharter || isOwnersRecord || isRemoval ? 2 : 1) * (heap?.bytesMax ?? Infinity);
     if (heapGrowth > 0 && this.#heapBytes + heapGrowth > heapBytesMax)
-      return full('the peer has reached its cap on memory');
+      return full('the peer has reached its memory limit');
     this.#heapBytes += heapGrowth;
     this.#place(entry.key, after);
     this.added.add(entry);

@@ -90,7 +90,7 @@ export function* inputLines(values: readonly unknown[], isTable: boolean): Gener
       if (found.add(title).size > columnCountMax)
         throw new CollectionError(
           'COLLECTION_NOT_PROVED',
-          `the values have more different fields than the ${columnCountMax} columns of a table`,
+          `the values have too many distinct fields: a table can have at most ${columnCountMax} columns`,
         );
   const titles = [...found].sort();
   const line = (cells: readonly string[]): Uint8Array =>

@@ -138,11 +138,11 @@ export function withEntry<T extends NamedEntry>(held: readonly T[], entry: T): T
 /** Why an entry is invalid, or null. */
 export function entryFault({ stamp, key, seen, value }: EntryBody, nowMs: number): string | null {
   mark('P3');
-  if (key.startsWith('\ufeff')) return 'a key does not begin with U+FEFF, the byte order mark';
+  if (key.startsWith('\ufeff')) return 'a key must not begin with U+FEFF, the byte order mark';
   if (key === '' || !fits(key, entryKeyBytesMax))
-    return `a key is text of 1 to ${entryKeyBytesMax} bytes`;
+    return `a key must be a string of 1 to ${entryKeyBytesMax} bytes`;
   if (value !== null && !fits(value, entryValueBytesMax))
-    return `a value has at most ${entryValueBytesMax} bytes`;
+    return `a value can have at most ${entryValueBytesMax} bytes`;
   if (seen.some((one) => one.stamp >= stamp)) return 'it replaces an entry that is not older';
   if (!Number.isSafeInteger(stamp) || stamp > nowMs * stampsPerMs + stampLeadMax)
     return 'its time is more than 139 years ahead';

@@ -12,7 +12,7 @@ export function exactJson(value: unknown, depthMax: number, isSorted = false): s
     const steps = path.map((step) => (typeof step === 'number' ? `[${step}]` : `.${step}`));
     throw new CollectionError(
       'COLLECTION_ENTRY_INVALID',
-      `value${steps.join('')} is ${what}, which JSON does not keep`,
+      `value${steps.join('')} is ${what}, which JSON cannot represent`,
     );
   };
   const part = (step: string | number, one: unknown): string => {

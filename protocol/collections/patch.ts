@@ -57,7 +57,7 @@ function* stepsOf(from: unknown, to: unknown, path: string): Generator<PatchStep
  */
 export function applyPatch(value: unknown, patch: unknown): unknown {
   if (!Array.isArray(patch))
-    throw new CollectionError('COLLECTION_PATCH', 'a patch is a list of steps');
+    throw new CollectionError('COLLECTION_PATCH', 'a patch must be a list of steps');
   const top: JsonParts = { '': copyOf(value) };
   for (const [at, step] of patch.entries()) {
     const fault = applyStep(top, Object(step));
@@ -68,7 +68,7 @@ export function applyPatch(value: unknown, patch: unknown): unknown {
 
 function applyStep(top: JsonParts, { op, path, value }: JsonParts): string | null {
   if (typeof op !== 'string' || !['test', 'add', 'remove', 'replace'].includes(op))
-    return 'expected the "op" test, add, remove or replace';
+    return '"op" must be test, add, remove or replace';
   if (typeof path !== 'string' || !/^(\/|$)/.test(path) || (op === 'remove' && path === ''))
     return 'expected a "path" like /items/0';
   if (op !== 'remove' && value === undefined) return 'expected a "value"';

@@ -279,7 +279,7 @@ function recall(draft: EngineDraft, vote: Vote): void {
   const { seat, view, kind } = vote;
   checkLog(
     seat === rules.self && vote.epoch === rules.epoch,
-    `a vote of view ${view} is not of our seat`,
+    `a vote of view ${view} belongs to another seat`,
   );
   const own = ownVotes(draft.state, view);
   checkLog(own[kind] === null, `the votes of view ${view} break I1`);

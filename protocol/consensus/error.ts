@@ -9,7 +9,7 @@ export type LogErrorDetail = { readonly code: 'LOG_UNSOUND'; readonly reason: st
  */
 export class LogError extends ProtocolError<LogErrorDetail> {
   constructor(reason: string) {
-    super({ code: 'LOG_UNSOUND', reason }, `what was kept is unsound: ${reason}`);
+    super({ code: 'LOG_UNSOUND', reason }, `the stored consensus state is inconsistent: ${reason}`);
   }
 }
 

@@ -28,13 +28,13 @@ function describe(detail: InputErrorDetail): string {
       );
     case 'INPUT_TOO_MANY_ITEMS':
       return (
-        `the input makes more than ${detail.itemCountMax} items; send it as several jobs, or use ` +
-        'a program with larger items'
+        `the input has more than ${detail.itemCountMax} items; send it as several jobs, or use a ` +
+        'program with larger items'
       );
     case 'INPUT_NOT_TEXT':
       return (
-        `the program works on a text, and the input is ${detail.found} ` +
-        `(line ${detail.line}): decompress it, or save it as text or CSV`
+        `the program expects text, but the input is ${detail.found} (line ${detail.line}): ` +
+        'decompress it, or save it as text or CSV'
       );
     case 'INPUT_QUOTES':
       return (

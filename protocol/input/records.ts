@@ -211,7 +211,7 @@ function findingText(finding: RecordKind, rule: RecordRule, isOne: boolean): str
   const total = isOne ? 'a total' : 'totals';
   switch (finding) {
     case 'caption':
-      return `stand${s} above the data of the table${fate}`;
+      return `appear${s} above the table's data${fate}`;
     case 'header':
       return `looks like a header row${fate}`;
     case 'repeated':
@@ -219,7 +219,7 @@ function findingText(finding: RecordKind, rule: RecordRule, isOne: boolean): str
     case 'empty':
       return `${is} empty${fate}`;
     case 'ragged':
-      return `${isOne ? 'does' : 'do'} not have one cell for each column title, and ${counted}`;
+      return `${isOne ? 'does' : 'do'} not have one cell for each column, and ${counted}`;
     case 'total':
       if (rule.keepsTotals) return null;
       return `${is} ${total} of rows above${fate}${

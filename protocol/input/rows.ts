@@ -30,7 +30,7 @@ export function rowHeader(layout: TableLayout, declared: DeclaredColumns): RowHe
   for (const [position, name] of Object.keys(declared).entries()) {
     const column = header === null ? position : titledColumn(layout, name);
     if (named.has(column) || column >= names.length) {
-      const reason = `the table has no column of its own for it: ${shownCells(rows[header ?? 0] ?? [])}`;
+      const reason = `the table has no separate column for it: ${shownCells(rows[header ?? 0] ?? [])}`;
       throw new InputError({ code: 'INPUT_COLUMN', column: name, reason });
     }
     named.set(column, name);
@@ -62,8 +62,9 @@ function writtenNumbers(layout: TableLayout, names: readonly string[]): string[]
       if (!Number.isNaN(Number(cell)) || readDecimal(cell) === null) continue;
       const title = JSON.stringify(shownCells([names[column] ?? `${column + 1}`]));
       return [
-        `line ${lines[at]} has "${shownCells([cell])}", which the program gets as that text; for ` +
-          `plain numbers, its program.json needs "input": {"kind":"rows","columns":{${title}:"number"}}`,
+        `line ${lines[at]} has "${shownCells([cell])}", which the program gets as a string; for ` +
+          'plain numbers, its program.json needs "input": ' +
+          `{"kind":"rows","columns":{${title}:"number"}}`,
       ];
     }
   return [];

@@ -13,13 +13,13 @@ const headBytes = 4_096;
 /** Magic numbers of binary formats (null matches any byte), with a description for error messages. */
 const signatures: readonly (readonly [start: readonly (number | null)[], name: string])[] = [
   [[0x1f, 0x8b], 'compressed by gzip'],
-  [[0x50, 0x4b, 0x03, 0x04], 'a zip archive, as .xlsx, .ods and .docx are'],
+  [[0x50, 0x4b, 0x03, 0x04], 'a zip archive (such as .xlsx, .ods or .docx)'],
   [[0x42, 0x5a, 0x68, null, 0x31, 0x41, 0x59], 'compressed by bzip2'],
   [[0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00], 'compressed by xz'],
   [[0x28, 0xb5, 0x2f, 0xfd], 'compressed by zstd'],
   [[0x37, 0x7a, 0xbc, 0xaf], 'a 7z archive'],
   [[0x25, 0x50, 0x44, 0x46, 0x2d], 'a PDF'],
-  [[0xd0, 0xcf, 0x11, 0xe0], 'an old Office file, as .xls and .doc are'],
+  [[0xd0, 0xcf, 0x11, 0xe0], 'an old Office file (such as .xls or .doc)'],
   [[0x50, 0x41, 0x52, 0x31, 0x15], 'a Parquet file'],
 ];
 
@@ -84,9 +84,9 @@ export class TextReader {
   notes(): readonly string[] {
     if (this.#oddLine === null) return [];
     return [
-      `line ${this.#oddLine} of the input is not ${this.#encoding.toUpperCase()}, and is read as far ` +
-        'as it is: save the file as UTF-8; an older one of Windows by ' +
-        '`iconv -f WINDOWS-1252 -t UTF-8 FILE > NEWFILE`',
+      `line ${this.#oddLine} of the input is not ${this.#encoding.toUpperCase()}, so some ` +
+        'characters may be misread: save the file as UTF-8, or convert a legacy Windows file ' +
+        'with `iconv -f WINDOWS-1252 -t UTF-8 FILE > NEWFILE`',
     ];
   }
 
@@ -161,7 +161,7 @@ export function textEncoding(
   const [encoding, markBytes] = encodingOf(head);
   if (encoding === 'utf-8' && !options.allowsControls && 20 * controls(head) > head.length) {
     mark('X104');
-    const kind = 'not a text: it is full of control characters';
+    const kind = 'binary data with many control characters';
     throw new InputError({ code: 'INPUT_NOT_TEXT', line: 1, found: kind });
   }
   return [encoding, markBytes];

@@ -196,7 +196,7 @@ function whole(manifest: BlobManifest, at: string): BlobManifest {
     throw new CodecError({
       code: 'CODEC_SHAPE',
       at,
-      expected: `one raw block id for every ${blobBlockBytes} bytes of its size, begun or full`,
+      expected: `one raw block id for every ${blobBlockBytes} bytes of its size, rounded up`,
     });
   }
   return manifest;
@@ -209,8 +209,8 @@ export class BlobError extends ProtocolError<BlobErrorDetail> {
   constructor(detail: BlobErrorDetail) {
     super(
       detail,
-      `the blob is longer than ${detail.bytesMax} bytes, the most that one may have: ` +
-        'cut it into several, and name them in a list',
+      `the blob exceeds the limit of ${detail.bytesMax} bytes: split it into several blobs, ` +
+        'and reference them in a list',
     );
   }
 }

@@ -20,8 +20,8 @@ export class SamplingError extends ProtocolError<SamplingErrorDetail> {
 function describe(detail: SamplingErrorDetail): string {
   const { seats, denominator, adversarial, adversarialMax } = detail;
   return (
-    `1/${denominator} of ${seats} seats is ${adversarial} adversarial seats, ` +
-    `but consensus among ${seats} bears at most ${adversarialMax}: ` +
-    `choose a smaller share, or "max" for ${adversarialMax}`
+    `1/${denominator} of ${seats} seats is ${adversarial} adversarial seats, but consensus ` +
+    `among ${seats} tolerates at most ${adversarialMax}: choose a smaller share, or "max" ` +
+    `for ${adversarialMax}`
   );
 }

@@ -69,7 +69,7 @@ export function limitBytes(byteCount: number, rewriter = rewriterVersion): void 
   const { moduleBytes } = limitsOfRewriter(rewriter);
   if (byteCount <= moduleBytes) return;
   mark('X1');
-  const reason = `${byteCount} bytes; a program has at most ${moduleBytes}`;
+  const reason = `${byteCount} bytes; a program can have at most ${moduleBytes}`;
   refuse('PROGRAM_TOO_LARGE', moduleBytes, reason);
 }
 
@@ -104,7 +104,7 @@ function memoryPages({ memories, exports }: ModuleOutline, end: number): number 
     return refuse('PROGRAM_MEMORY', offset, reason);
   };
   if (memory === undefined || memories.length > 1)
-    return wrong(end, `${memories.length} memories; a program defines exactly one`);
+    return wrong(end, `${memories.length} memories; a program must define exactly one`);
   if (exported === undefined || exported.kind !== 'memory')
     return wrong(exported?.offset ?? end, 'the memory is not exported as "memory"');
   const { offset, pagesMin, pagesMax } = memory;
@@ -163,7 +163,7 @@ function checkName({ name, offset }: ModuleExport, known: boolean): void {
   }
   if ((name.startsWith(abiPrefix) && !known) || name.startsWith(reservedPrefix)) {
     mark('X11');
-    const reason = `the export ${shownName(name)} means nothing in ${abiMarker}; rename or remove it`;
+    const reason = `the export ${shownName(name)} is not defined in ${abiMarker}; rename or remove it`;
     refuse('PROGRAM_UNKNOWN_EXPORT', offset, reason);
   }
 }

@@ -41,7 +41,7 @@ export function readBlockType(
   }
   const index = reader.index(types.length, 'type');
   // The index is encoded as a signed integer, so a set sign bit would make it negative.
-  if ((reader.bytes[reader.at - 1]! & 0x40) !== 0) unsupported(offset, 'this type of a block');
+  if ((reader.bytes[reader.at - 1]! & 0x40) !== 0) unsupported(offset, 'this block type');
   return [types[index]!.parameters.length, types[index]!.results.length];
 }
 
@@ -95,7 +95,7 @@ export function passOver(reader: Reader, kind: number, scope: Scope): void {
       readValueType(reader);
       break;
     case form.selectTyped:
-      if (reader.u32() !== 1) reader.malformed('a select of one type');
+      if (reader.u32() !== 1) reader.malformed('a select must have exactly one type');
       readValueType(reader);
       break;
     case form.functionIndex:

@@ -24,14 +24,14 @@ export function shownName(name: string): string {
 const remedies: readonly (readonly [import: RegExp, remedy: string])[] = [
   [
     /^function env\.abort$/,
-    'AssemblyScript puts it there unless told not to: build with `anwansi program build`, or with ' +
+    'AssemblyScript adds this import by default: build with `anwansi program build`, or with ' +
       '`asc --use abort=`',
   ],
   [
     /^function env\.seed$/,
-    'chance would differ on each machine: draw numbers of your own from the item',
+    'random numbers would differ between validators: derive them from the item instead',
   ],
-  [/^function env\.(trace$|\w+\.)/, 'a program sees no clock and no terminal: leave the call out'],
+  [/^function env\.(trace$|\w+\.)/, 'a program has no clock and no terminal: remove the call'],
   [
     /^\w+ wasi_/,
     'it was built for WASI: run a command with `anwansi exec`; for a program, build for bare ' +
@@ -39,13 +39,12 @@ const remedies: readonly (readonly [import: RegExp, remedy: string])[] = [
   ],
   [
     /^\w+ (wbg\.|__wbindgen|\.\/.*_bg\.js\.)/,
-    'wasm-bindgen puts it there: build a plain cdylib for wasm32-unknown-unknown',
+    'wasm-bindgen adds this import: build a plain cdylib for wasm32-unknown-unknown',
   ],
-  [/^memory /, 'a program brings its own memory and exports it: build without importing one'],
+  [/^memory /, 'a program must define and export its own memory: build without importing one'],
 ];
 
-const defaultRemedy =
-  'a program gets its input by the ABI and nothing else: define in it what it needs, or do without';
+const defaultRemedy = 'a program cannot have imports: define what it needs inside the module';
 
 /**
  * Describes the first entry of an import section and how to remove it. Returns null for an empty

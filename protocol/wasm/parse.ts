@@ -201,7 +201,7 @@ function readTypeSection(draft: AnatomyDraft, section: Reader): void {
 
 function readGlobalType(draft: AnatomyDraft, reader: Reader): void {
   if (readValueType(reader) === 'v') draft.vectors = true;
-  if (reader.byte() > 1) reader.malformed('a global is mutable or not');
+  if (reader.byte() > 1) reader.malformed('a global has an invalid mutability flag');
 }
 
 /** The index of a function that can be called indirectly or from outside. */
@@ -276,7 +276,7 @@ function readFunctions(draft: AnatomyDraft, section: Reader): void {
 
 function readTable(draft: AnatomyDraft, reader: Reader): void {
   const offset = reader.at;
-  if (readValueType(reader) !== 'r') reader.malformed('a table holds references');
+  if (readValueType(reader) !== 'r') reader.malformed('a table must hold references');
   draft.tables += 1;
   draft.tableElements += readLimits(reader).min;
   const { tableElements } = draft.limits;
@@ -319,7 +319,7 @@ function readExport(draft: AnatomyDraft, reader: Reader): void {
   const name = reader.name();
   if (name.startsWith(reservedPrefix)) {
     mark('X38');
-    const reason = `the export ${shownName(name)} has a name of the node; rename it`;
+    const reason = `the export ${shownName(name)} has a reserved name; rename it`;
     throw new ProgramError('PROGRAM_UNKNOWN_EXPORT', offset, reason);
   }
   const kind = reader.byte();
@@ -343,7 +343,7 @@ function readElements(draft: AnatomyDraft, reader: Reader): void {
   }
   if (passive !== 0 || explicit !== 0) {
     if (expressions !== 0) readValueType(reader);
-    else if (reader.byte() !== 0) reader.malformed('an element is a function');
+    else if (reader.byte() !== 0) reader.malformed('an element must be a function');
   }
   reader.each((entry) => {
     if (expressions !== 0) readConstant(draft, entry);

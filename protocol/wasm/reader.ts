@@ -45,7 +45,7 @@ export class Reader {
 
   /** Skips bytes. */
   skip(count: number): void {
-    if (count > this.end - this.at) this.malformed(`${count} bytes exceed what is left`);
+    if (count > this.end - this.at) this.malformed(`${count} bytes exceed the remaining data`);
     this.at += count;
   }
 
@@ -64,7 +64,7 @@ export class Reader {
 
   /** A reader of the next `length` bytes; this one continues after them. */
   part(length: number): Reader {
-    if (length > this.end - this.at) this.malformed(`${length} bytes exceed what is left`);
+    if (length > this.end - this.at) this.malformed(`${length} bytes exceed the remaining data`);
     const part = new Reader(this.bytes, this.at, this.at + length);
     this.at += length;
     return part;
@@ -97,7 +97,7 @@ export class Reader {
   /** A count of entries that take at least a byte each. */
   count(): number {
     const count = this.u32();
-    if (count > this.end - this.at) this.malformed(`${count} entries exceed what is left`);
+    if (count > this.end - this.at) this.malformed(`${count} entries exceed the remaining data`);
     return count;
   }
 

@@ -204,7 +204,7 @@ export function readLimits(reader: Reader): { min: number; max: number | null } 
 function readTables(reader: Reader, offset: number, max: number): number {
   let elements = 0;
   reader.list((table) => {
-    if (readValueType(table) !== 'r') table.malformed('a table holds references');
+    if (readValueType(table) !== 'r') table.malformed('a table must hold references');
     elements += readLimits(table).min;
   });
   if (elements > max) limit(offset, `${elements} table elements`, max);

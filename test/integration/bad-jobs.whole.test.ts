@@ -76,7 +76,7 @@ const rows: readonly Row[] = [
     ['./endless-combine.wasm', '--fuel-combine', '64M'],
     'COMBINE_FAILED',
     8,
-    'used up 64M units of fuel here, all that the job would give a combine',
+    'used up 64M units of fuel here, which is all that the job would give a combine',
   ],
   ['too deep', ['./deep-recursion.wasm'], 'ITEM_FAILED', 8, 'too-deep'],
   ['parameters', ['mean', '--params', '{}', '--input', 'text'], 'ITEM_FAILED', 8, 'from line 1'],

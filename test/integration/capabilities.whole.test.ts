@@ -97,7 +97,7 @@ test(
 
     // A capability that a stranger sends to the invitation's account is not mistaken for the original.
     await stranger.give(hex(giver.address), nativeKeys(parseInvitation(text).seed).publicKey);
-    await expect(guest.redeem(text, 'again')).rejects.toThrow('was used');
+    await expect(guest.redeem(text, 'again')).rejects.toThrow('was already used');
 
     const copy = await giver.invite('clock');
     await giver.revoke('clock', nativeKeys(parseInvitation(copy).seed).publicKey);

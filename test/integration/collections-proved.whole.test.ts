@@ -133,7 +133,7 @@ test(
 
     const genesis = { ...fleet.layout.genesis, timeMs: 1 };
     const stranger = machineOrder(checkpointOf(genesis, devPolicy));
-    await expect(readCuts(a!, stranger)).rejects.toThrow(/cannot tell whether cut 1/);
+    await expect(readCuts(a!, stranger)).rejects.toThrow(/cut 1 cannot be verified/);
 
     const api = `--api ${node.url}`;
     await command(`collection new ordered --machine sequencer ${api}`);

@@ -106,8 +106,10 @@ describe.skipIf(lacksS3)('data sets in S3', { timeout: 300_000 }, () => {
         plain.data.result,
         plain.data.result,
       ]);
-      expect(mixed.warnings).toMatch(/must be copied: seats do not fetch a name such as .*100% b/);
-      expect(closed.warnings).toMatch(/must be copied: .*no \[\[stores\]\] has a prefix/);
+      expect(mixed.warnings).toMatch(
+        /must be copied: validators do not fetch objects with names such as .*100% b/,
+      );
+      expect(closed.warnings).toMatch(/must be copied: .*no \[\[stores\]\] prefix matches/);
       expect(
         (await run('verify mixed.receipt --trust dev --input', folder('closed'))).exitCode,
       ).toBe(0);

@@ -73,7 +73,7 @@ test(
     await rename(machines.directoryOf(0), machines.directoryOf(1));
     const [found, given] = machines.genesis.seats.map(({ publicKey }) => hex(publicKey));
     await expect(machines.start([1])).rejects.toThrow(
-      `votes of key ${found} and is started as key ${given}`,
+      `votes of key ${found}, but the node was started as key ${given}`,
     );
   },
   fetchTimeoutMs,

@@ -108,7 +108,7 @@ test.each([
   ['run cat.wasm --input cat.wasm', 'run a command with `anwansi exec`'],
   ['exec cat.wasm --header', 'the command has no input'],
   ['exec cat.wasm --each cat.wasm --header', 'their own header rows'],
-  ['exec cat.wasm --input cat.wasm cat.wasm --each cat.wasm', 'exclude each other'],
+  ['exec cat.wasm --input cat.wasm cat.wasm --each cat.wasm', 'cannot be used together'],
   ['exec cat.wasm --each cat.wasm cat.wasm --out o', 'are both called cat.wasm'],
   ['exec cat.wasm --input cat.wasm --env A', '--env A has no value'],
   ['exec cat.wasm --input cat.wasm --memory 1G', 'Expected 1M to 256M'],

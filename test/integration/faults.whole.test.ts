@@ -46,7 +46,9 @@ describe('three faulty validators of seven', () => {
       const { data, errors } = documentOf(ended);
       expect(data).toEqual({ job: expect.any(String), state: 'stalled', result: null });
       expect(errors).toMatchObject([{ code: 'NETWORK_NO_QUORUM', retryable: true }]);
-      expect(ended.err).toContain('4 seats were heard lately, 5 are needed, missing seats 4, 5, 6');
+      expect(ended.err).toContain(
+        '4 validators were recently active, 5 are needed, missing seats 4, 5, 6',
+      );
       const warning = 'beyond the assumption: the result may be wrong';
       expect(documentOf(ended).warnings).toEqual([warning]);
       const [warned, submitted] = [`warning ${warning}\n`, 'submitted'].map((words) =>
@@ -57,7 +59,7 @@ describe('three faulty validators of seven', () => {
       expect(ended.err).toContain('network of 7 validators, silent: seats 4, 5, 6\n');
       expect(errors[0].hint).toContain('ended with it, and so did the job');
       expect(errors[0].hint).toContain('--faulty 2');
-      expect(errors[0].hint, 'nothing of it is left').not.toContain('goes on');
+      expect(errors[0].hint, 'nothing of it is left').not.toMatch(/goes on|continues|resumes/);
       expect(stall.to - stall.from).toBeLessThan(40_000);
     },
     fetchTimeoutMs,

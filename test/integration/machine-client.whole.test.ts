@@ -113,12 +113,12 @@ test(
     const forged: readonly (readonly [string, Partial<AnswerProof>])[] = [
       ['not proved', { proofs: proofs.toSpliced(1, 1) }],
       ['not proved', { proofs: proofs.toSpliced(2, 1) }],
-      ['one state', { proofs: proofs.with(2, old.proofs[2]!) }],
-      ['one state', { proofs: old.proofs.with(-1, proofs.at(-1)!) }],
-      ['one state', { proofs: old.proofs.with(2, proofs[2]!) }],
+      ['different states', { proofs: proofs.with(2, old.proofs[2]!) }],
+      ['different states', { proofs: old.proofs.with(-1, proofs.at(-1)!) }],
+      ['different states', { proofs: old.proofs.with(2, proofs[2]!) }],
       ['another machine', { message: { ...message, to: { ...message.to, to: owner.address } } }],
       ['not reach', { message: { ...message, to: { ...message.to, expiresMs: 1 } } }],
-      ['no reply', { message: { ...message, value: jsonValue(0, [message.reply!]) } }],
+      ['single-use reply', { message: { ...message, value: jsonValue(0, [message.reply!]) } }],
       ['the program', { program: program.subarray(1) }],
     ];
     for (const [because, change] of forged)

@@ -61,10 +61,7 @@ test.runIf(hasCmark())(
     const verdict = async () => (await run('verify receipt --trust dev --output html')).exitCode;
     expect(await verdict()).toBe(5);
     const { exitCode, err } = await run(fetching);
-    expect([exitCode, err]).toEqual([
-      0,
-      expect.stringMatching(/\d+ of the files were there already/),
-    ]);
+    expect([exitCode, err]).toEqual([0, expect.stringMatching(/\d+ of the files already existed/)]);
     expect(await verdict()).toBe(0);
     let bytes = 0;
     for (const name of names) {

@@ -80,7 +80,7 @@ test(
     put({ 'big.wasm': largeCat(), 'cat.wasm': catGuest, 'in.txt': 'one\ntwo\n' });
     expect(statSync(at('big.wasm')).size).toBeGreaterThan(20e6);
     const exec = 'exec big.wasm --input in.txt --nodes 4 --receipt r';
-    expect(run(`${exec} --rules 3`)).toEqual(ended(2, /needs a network with rules 4.*has rules 3/));
+    expect(run(`${exec} --rules 3`)).toEqual(ended(2, /needs protocol version 4.*runs version 3/));
     expect(run(`${exec} --rules 4`)).toEqual(
       ended(0, /verified on this machine.*--program \S+r\.wasm\n[\s\S]*one\ntwo\n/),
     );
@@ -139,7 +139,7 @@ test(
     put({ 'ab.csv': '1,3,5,6\n2,4,7,8\n' });
     const job = 'run matmul-masked --input ab.csv --params {"rows":2,"columns":2} --nodes 4';
     expect(run(job.concat(' --rules 3'))).toEqual(
-      ended(8, /it encodes its items; .*needs a network with rules 4/),
+      ended(8, /it encodes its items; .*needs protocol version 4/),
     );
     expect(run(`${job} --rules 4 --receipt m`)).toEqual(
       ended(0, /"product":\[\[19,22\],\[43,50\]\]/),

@@ -51,7 +51,7 @@ test.skipIf(lacksS3 || lacksNats)(
     const first = await done(...sql, ...api, '--receipt', 'first');
     expect([first.data.rows, `${first.warnings}`]).toEqual([
       rows,
-      expect.stringContaining('packed into'),
+      expect.stringContaining('compressed and written to'),
     ]);
     expect(first.data.stages.length).toBeGreaterThan(2);
     expect(first.data.work.seats).toContainEqual(

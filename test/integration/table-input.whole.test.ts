@@ -117,7 +117,7 @@ test.each([
   ['run wordcount --table nothing', 'TABLE_UNKNOWN'],
   ['run wordcount --table empty', 'has no rows'],
   ['run wordcount --table bank@9', 'TABLE_VERSION_UNKNOWN'],
-  ['run wordcount --table bank --input now.jsonl', 'the whole input'],
+  ['run wordcount --table bank --input now.jsonl', 'cannot be combined with other inputs'],
   ['run mean --table bank', 'reads columns'],
   ['sql select(1)from(t) --table bank', 'reads no such table'],
   ['verify now --trust dev --table now', 'TABLE_INPUT_FOREIGN'],

@@ -28,7 +28,7 @@ test('reports a file or a broken link that is in the way', async () => {
   await symlink(join(root, 'unmounted'), join(root, 'link'));
   for (const below of ['', 'x/y']) {
     expect(await refusal(join(root, 'file', below))).toMatch(/is a file, not a folder/);
-    expect(await refusal(join(root, 'link', below))).toMatch(/link to a place that is missing/);
+    expect(await refusal(join(root, 'link', below))).toMatch(/broken symbolic link/);
   }
 });
 
@@ -38,7 +38,7 @@ test.runIf(existsSync('/proc/self'))(
   async () => {
     expect(await makeFolder('/proc/anwansi/keys').catch(systemRefusal)).toMatchObject({
       code: 'FILE_REFUSED',
-      message: '/proc/anwansi: the system lets no folder be made there',
+      message: '/proc/anwansi: a folder cannot be created there',
     });
   },
 );

@@ -33,7 +33,7 @@ export async function bundle(source: string, entry: string, isTable = false): Pr
   if (isTable && !plain.exports.includes('step'))
     throw buildFailed(
       `the build of ${entry}`,
-      `the program of a table exports a step: write "export function step(row, message, context) {…"`,
+      'the program of a table must export a step function: write "export function step(row, message, context) {…"',
     );
   if (isTable || !plain.exports.includes('step') || plain.exports.includes('map')) return plain;
   // Include the kind checks only if they are used, so that changing them does not alter other

@@ -181,7 +181,7 @@ export async function evaluate(
     const where = textOf('where');
     throw failed(
       isEndless
-        ? `a statement outside of functions did not end within ${evaluationFuel} units of fuel, ${where} or below`
+        ? `a top-level statement did not end within ${evaluationFuel} units of fuel, ${where} or below`
         : `${error.message} ${where}`,
     );
   }
@@ -213,6 +213,6 @@ export async function evaluate(
     memory: image,
     addresses: { runtime, context, nothing, operands, functions: new Map(entries), script },
     missing,
-    warnings: hidden === '' ? [] : [`a catch outside of functions hid this: ${hidden}`],
+    warnings: hidden === '' ? [] : [`a top-level catch hid this error: ${hidden}`],
   };
 }

@@ -36,7 +36,7 @@ export async function scriptModule(
     needed: neededNames(used, bundled),
   };
   if (bundled.exports.includes('encodeItem') !== bundled.exports.includes('decodeValue'))
-    warn('items are not encoded: that takes both encodeItem and decodeValue');
+    warn('items are not encoded: encoding requires both encodeItem and decodeValue');
   const linked = ({ memory, addresses }: Evaluated): Uint8Array =>
     link(engine.linkable, {
       pages: memory.length / pageBytes,
@@ -60,8 +60,8 @@ export async function scriptModule(
   const deferred = isMixed ? mixed : linked(await evaluated({ now: null, later }));
   if (deferred.length <= moduleBytesMax)
     warn(
-      'the program is too large to be stored ready to run, so its statements outside of functions ' +
-        `run again for ${isMixed ? 'each item' : 'every call'}; \`program bench\` shows the fuel`,
+      'the program is too large to be stored ready to run, so its top-level statements run ' +
+        `again for ${isMixed ? 'each item' : 'every call'}; \`program bench\` shows the fuel`,
     );
   return deferred;
 }

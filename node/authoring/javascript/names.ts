@@ -113,7 +113,7 @@ export function nameWarnings(
     warnings.push(`${file}:${line}: ${name} ${methodWarnings[name]}`);
   for (const [owner, names] of packages)
     warnings.push(
-      `parts of ${owner} need what programs lack, and throw if you use them: ${[...names].join(', ')}`,
+      `parts of ${owner} need APIs that programs do not have, and throw if you use them: ${[...names].join(', ')}`,
     );
   return warnings;
 }

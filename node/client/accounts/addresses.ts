@@ -53,7 +53,7 @@ function withinLimits<T>(encode: () => T): T {
 function resourceOf(key: Uint8Array, metadata: Metadata): KeyResource {
   const names = Object.keys(metadata).sort();
   if (names.some((name) => typeof metadata[name] !== 'string'))
-    throw new AddressError('metadata is plain text');
+    throw new AddressError('metadata must be plain text');
   return { key, metadata: names.map((name) => ({ name, text: metadata[name]! })) };
 }
 
@@ -92,10 +92,10 @@ export async function findAddress(
   if (text === null) return null;
   const signed = tryDecode(signedAddressCodec, unhex(text) ?? new Uint8Array(0));
   if (signed === null || !sameBytes(resourceAddress(signed.record.resource), address))
-    throw malformed(node.url, 'it gives no record of this address');
+    throw malformed(node.url, 'it returned no record for this address');
   if (signed.record.expiresMs <= Date.now()) return null;
   const rules = { network: networkId(await node.genesis(asking)), verify: verifySignature };
   const fault = addressFault(signed, rules, Date.now());
-  if (fault !== null) throw malformed(node.url, `its record does not count: ${fault}`);
+  if (fault !== null) throw malformed(node.url, `its record is invalid: ${fault}`);
   return signed.record;
 }

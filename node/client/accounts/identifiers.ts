@@ -28,7 +28,7 @@ const descriptions = {
   transaction: 'the id of a transaction',
   block: 'the hash of a block',
   network: 'the id of the network',
-  'vrf-key': 'the VRF key of a seat',
+  'vrf-key': 'the VRF key of a validator',
   unknown: 'not a valid public key',
 } as const;
 

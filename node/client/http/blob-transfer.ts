@@ -69,7 +69,8 @@ async function checkedList(cid: Cid, pieces: AsyncIterable<Uint8Array>): Promise
   let bytes = 0;
   for await (const piece of pieces) {
     bytes += piece.length;
-    if (bytes > listBlobBytesMax) throw mismatch(cid, 'something longer than any list');
+    if (bytes > listBlobBytesMax)
+      throw mismatch(cid, 'a response that exceeds the size limit for a list');
     parts.push(piece);
   }
   const whole = new Uint8Array(bytes);
@@ -114,7 +115,7 @@ export function startUpload(source: BlobSource, url: string, idleMs: number): Up
     const error = new ClientError({ code: 'CLIENT_TIMEOUT', url, ms: idleMs, what });
     timer = awakeTimer(idleMs, () => control.abort(error));
   };
-  wait('it takes nothing');
+  wait('the node is not accepting the upload');
   const body = new ReadableStream<Uint8Array>(
     {
       pull: async (controller) => {
@@ -126,12 +127,12 @@ export function startUpload(source: BlobSource, url: string, idleMs: number): Up
           if (done === true) {
             cid = finishBlob(draft).cid;
             controller.close();
-            wait('no answer came');
+            wait('no response');
             return;
           }
           draft = pushBlock(draft, sha256(value), value.length);
           controller.enqueue(value);
-          wait('it takes nothing more');
+          wait('the upload stalled');
         } catch (error) {
           if (!over) failure = error;
           controller.error(error);

@@ -404,7 +404,7 @@ function blobEndpoints(
 ): Part<'putBlob' | 'putBlobs' | 'putList' | 'hasBlob' | 'getBlob'> {
   const named = ({ cid: reported }: BlobView, cid: Cid): Cid => {
     if (reported !== formatCid(cid))
-      throw mismatch(cid, `${plainText(reported, 80)}, as the node says`);
+      throw mismatch(cid, `${plainText(reported, 80)}, according to the node`);
     return cid;
   };
   /** For each blob, whether it has to be uploaded. */
@@ -484,7 +484,7 @@ async function explained<T>(
   } catch (error) {
     if (!(error instanceof ClientError) || !isTransient(error)) throw error;
     await call(transport, routes.status, {}, asking);
-    const reason = 'it answers, but closed the connection in the middle of the upload';
+    const reason = 'it is reachable, but closed the connection in the middle of the upload';
     throw new ClientError(
       { code: 'CLIENT_BROKEN_OFF', url: transport.url, reason },
       { cause: error },
@@ -511,7 +511,7 @@ async function putStream(
       jsonBytesMax,
     );
     const cid = upload.cid();
-    if (cid === null) throw malformed(transport.url, 'it answered before it had the whole blob');
+    if (cid === null) throw malformed(transport.url, 'it responded before the upload was complete');
     return [responseOf(routes.putBlob, parseJson(bytes), transport.url), cid];
   } catch (error) {
     throw upload.failure() ?? error;
@@ -531,7 +531,8 @@ async function* piecesOf(
   let bytes = 0;
   for await (const piece of answer.chunks()) {
     bytes += piece.length;
-    if (bytes > blobBytesMax) throw mismatch(cid, 'something longer than any blob');
+    if (bytes > blobBytesMax)
+      throw mismatch(cid, 'a response that exceeds the size limit for a blob');
     yield piece;
   }
 }

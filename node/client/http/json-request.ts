@@ -152,13 +152,13 @@ export function textOf(bytes: Uint8Array, url: string): string {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
   } catch {
-    throw malformed(url, 'a text is not UTF-8');
+    throw malformed(url, 'the response is not UTF-8');
   }
 }
 
 /** @throws RangeError if the id is invalid */
 export function checkedId(id: string): string {
-  if (unhex(id)?.length !== 32) throw new RangeError('a job id has 64 hexadecimal digits');
+  if (unhex(id)?.length !== 32) throw new RangeError('a job id must have 64 hexadecimal digits');
   return id;
 }
 
@@ -215,7 +215,7 @@ export async function* jobEvents(
         throw new ClientError({
           code: 'CLIENT_BROKEN_OFF',
           url: transport.url,
-          reason: `the events ended ${eventTriesMax} times before the job did`,
+          reason: `the event stream closed ${eventTriesMax} times before the job ended`,
         });
     } catch (error) {
       const silent = error instanceof ClientError && error.code === 'CLIENT_TIMEOUT';

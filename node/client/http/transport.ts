@@ -146,7 +146,7 @@ function baseOf(url: string): string {
     refuse('it must start with http: or https:');
   if (parsed.username !== '' || parsed.password !== '')
     refuse('it contains a password: put that in a token file instead');
-  if (parsed.search !== '' || parsed.hash !== '') refuse('it has a query');
+  if (parsed.search !== '' || parsed.hash !== '') refuse('it must not have a query string');
   return `${parsed.origin}${parsed.pathname.replace(/\/+$/, '')}`;
 }
 
@@ -179,7 +179,7 @@ async function openAnswer(shared: Shared, request: Request): Promise<Answer> {
     const { answers } = shared;
     timer = awakeTimer(ms, () => {
       if (shared.answers > answers && extensions < extensionCountMax) awaitAnswer(extensions + 1);
-      else control.abort(timeout((extensions + 1) * ms, 'no answer came'));
+      else control.abort(timeout((extensions + 1) * ms, 'no response'));
     });
   };
   // A streamed upload has no overall timeout: each of its chunks has its own.
@@ -263,7 +263,7 @@ async function* chunksOf(
       yield read.value;
     }
   } catch (error) {
-    throw failureOf(error, control.signal, base, 'the answer has no end');
+    throw failureOf(error, control.signal, base, 'the response ended early');
   } finally {
     close();
     void reader?.cancel().catch(() => {});
@@ -302,7 +302,7 @@ async function refusal(answer: Answer, url: string): Promise<Error> {
       code: status >= 500 ? 'CLIENT_ANSWER_MALFORMED' : 'CLIENT_NOT_ANWANSI',
       url,
       // A proxy in front of a node also responds with 5xx.
-      reason: `status ${status}, ${reason}${status >= 500 ? '; a proxy, or no node at all' : ''}`,
+      reason: `status ${status}, ${reason}${status >= 500 ? '; the response may come from a proxy or another server' : ''}`,
     });
   if (!/^application\/(problem\+)?json$/.test(answer.type)) {
     answer.close();
@@ -344,7 +344,7 @@ function failureOf(error: unknown, signal: AbortSignal, url: string, otherwise?:
   const reason = plainText(innermost(error), 200);
   if (speaksNoHttp(error))
     return new ClientError(
-      { code: 'CLIENT_NOT_ANWANSI', url, reason: `no HTTP, ${reason}` },
+      { code: 'CLIENT_NOT_ANWANSI', url, reason: `the response is not HTTP: ${reason}` },
       { cause: error },
     );
   if (otherwise !== undefined)

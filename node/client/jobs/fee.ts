@@ -30,5 +30,7 @@ export function anchored(
 
 export function feeNotes(fee: bigint, requested: bigint): readonly string[] {
   if (fee === requested) return [];
-  return [`the network now takes ${fee} tokens for a million units of fuel, and not ${requested}`];
+  return [
+    `the network now charges ${fee} tokens per million units of fuel instead of ${requested}`,
+  ];
 }

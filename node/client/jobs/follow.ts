@@ -108,7 +108,7 @@ async function followOne(options: FollowOptions, startedAt: number): Promise<Job
     return { prepared, record, elapsedMs: Date.now() - startedAt };
   } finally {
     clearInterval(ticks);
-    over.abort(new Error('following the job has ended'));
+    over.abort(new Error('stopped following the job'));
   }
 }
 

@@ -195,7 +195,7 @@ export async function remoteGateway(
       const accepted = await client.submit(signed, { signal, name: jobName, places });
       if (places !== undefined) placed.add(accepted.id);
       if (accepted.id !== hex(jobId(signed.job)))
-        throw malformed(client, `it took job ${accepted.id} instead of the one that it was given`);
+        throw malformed(client, `it acknowledged job ${accepted.id} instead of the submitted job`);
     },
     look: async (job, signal) => {
       const view = await unlessUnknown(client.job(hex(job), { signal }));
@@ -225,7 +225,8 @@ export async function remoteGateway(
 const causeTexts: Readonly<Record<StoreCause, string>> = {
   'not-allowed': 'is not allowed by [[stores]] for this account and a job of this size',
   denied: 'was denied by its store: credentials are wrong or have expired',
-  unreachable: 'was not sent by its store, which fails, redirects or sends no ranges',
+  unreachable:
+    'could not be downloaded: the store failed, redirected, or does not support range requests',
   changed: 'has changed or is gone',
 };
 

@@ -27,8 +27,8 @@ export async function openInput(
     };
   if (names.length > 1 || sources.length > 0)
     throw invalidOptions(
-      `${option('data')} is the whole input`,
-      'Give one data set, and no files beside it.',
+      `${option('data')} cannot be combined with other inputs`,
+      'Pass exactly one data set and no files.',
     );
   const data = await host.openDataSet(names[0]!);
   return { files: data.files, data };

@@ -246,8 +246,8 @@ function settingsOf(options: CallOptions & { readonly data?: unknown }) {
     );
   if (listOf(options.data).length === 0 && (since !== undefined || upload))
     throw invalidOptions(
-      `${upload ? 'upload' : 'since'} needs data`,
-      'Make the files a data set: anwansi data add NAME PATH',
+      `${upload ? 'upload' : 'since'} requires the data option`,
+      'Create a data set from the files: anwansi data add NAME PATH',
     );
   checkInteger('subtasks', subtasks, 1, subtaskCountMax);
   checkInteger('spare', spare, 0, spareCountMax);
@@ -316,7 +316,7 @@ function updates(report: (update: JobUpdate) => void): Emit {
           report({ kind: 'submitted', job: hex(event.step.prepared.id), stage: event.label });
         return steps(event);
       case 'node-away':
-        return report({ kind: 'note', text: 'the node does not answer: waiting for it' });
+        return report({ kind: 'note', text: 'the node is not responding; waiting for it' });
       case 'laws-skipped':
         return warn(`not tested: ${untested}`);
       case 'laws-checked':

@@ -109,7 +109,7 @@ export async function writeOutputs(
   if (delivery.missing.length > 0) throw missing(delivery, total);
   if (delivery.refusals.length > 0) throw unwritten(out, delivery.refusals);
   if (delivery.present > 0)
-    emit({ kind: 'note', text: `${delivery.present} of the files were there already` });
+    emit({ kind: 'note', text: `${delivery.present} of the files already existed` });
   return files;
 }
 
@@ -117,7 +117,7 @@ function missing({ missing: files, overflowed }: FileDelivery, total: number): J
   const isDropped = overflowed > 0;
   const why = isDropped
     ? `${overflowed} were dropped, because the items of their subtask wrote more than 16 MiB together`
-    : 'no seat gives them';
+    : 'no validator provides them';
   return new JobError({
     code: 'OUTPUTS_MISSING',
     message: `${files.length} of ${total} files are missing, such as ${oneLine(files[0]!.path)}: ${why}`,

@@ -52,12 +52,13 @@ export async function checkSince(
   const since = option('since');
   const without = `Leave out ${since}.`;
   if (tables !== undefined)
-    throw invalidOptions(`${since} and ${option('table')} exclude each other`, without);
+    throw invalidOptions(`${since} and ${option('table')} cannot be used together`, without);
   if (data === undefined)
     throw invalidOptions(`${since}: the largest table is not a data set`, without);
   if (tier !== 'none' && lossExponent + segmentLossDigits > lossExponentMax)
     throw invalidOptions(
-      `${since}: each job takes a hundredth of the error probability, so it must be 1e-${lossExponentMax - segmentLossDigits} or more`,
+      `${since} needs an error probability of 1e-${lossExponentMax - segmentLossDigits} or ` +
+        'more, because each job is allowed one hundredth of it',
       `Choose a larger ${option('loss')}.`,
     );
   await segmentsIn(earlier, program.bytes, host);
@@ -184,7 +185,7 @@ async function segmentsIn(
   if (value === null) refuse(file, because);
   const ran = value.program.length > 0 ? value.program : claimedJob(bytes, [program])!.program;
   if (sameBytes(ran, program)) return value.segments;
-  refuse(file, 'its jobs ran another program, or joined other small tables');
+  refuse(file, 'its jobs ran a different program or joined different small tables');
 }
 
 type Terms = Pick<JobPlan, 'program' | 'lossExponent' | 'tier' | 'adversary'> & {
@@ -216,7 +217,7 @@ async function usableSegments(
     if (!sameBytes(parameters, terms.parameters))
       refuse(
         file,
-        'its jobs had other parameters, or another query; or new data has changed the type of a column',
+        'its jobs had different parameters or a different query, or new data has changed the type of a column',
       );
     const isAsSure =
       tier === 'exact' && lossExponent >= terms.lossExponent && adversary === terms.adversary;

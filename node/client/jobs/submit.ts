@@ -124,8 +124,8 @@ export async function finishJob(
 export function otherReceipt(found: Uint8Array, requested: Uint8Array): JobError {
   return new JobError({
     code: 'CLIENT_RECEIPT_OTHER',
-    message: `the node gave the receipt of another job, ${hex(found)}`,
-    hint: 'Ask another node; this one is at fault.',
+    message: `the node returned the receipt of another job, ${hex(found)}`,
+    hint: 'This node is faulty. Try another node.',
     job: hex(requested),
   });
 }
@@ -148,7 +148,7 @@ function refuseCutDependent({ supplied }: JobPlan, { cutFault, items }: Prepared
   throw new JobError({
     code,
     message: `${cutFault}; this input is cut into ${items} items, so the job was not submitted`,
-    hint: `${cutRemedy}\nTo submit it all the same: --unchecked.\nMore: anwansi explain ${code}`,
+    hint: `${cutRemedy}\nTo submit it anyway, add --unchecked.\nMore: anwansi explain ${code}`,
   });
 }
 

@@ -16,7 +16,7 @@ export async function openInputTables(
   { openTable, emit }: EngineContext,
 ): Promise<{ readonly versions: readonly InputVersion[]; readonly proof: Uint8Array }> {
   if (names.length > inputTableCountMax)
-    throw invalidOptions(`a job reads at most ${inputTableCountMax} tables`, 'Name fewer.');
+    throw invalidOptions(`a job can read at most ${inputTableCountMax} tables`, 'Name fewer.');
   const versions = [];
   for (const text of names) {
     const [, name, number] = /^(.*?)(?:@(\d{1,15}))?$/s.exec(text)!;

@@ -60,9 +60,8 @@ function refute(because: string): never {
 }
 
 export function machineIn({ key, value }: ProvedEntry, { to }: Message): MachineRecord {
-  if (!sameBytes(key, machineKeys.machine(to.to))) refute('a proof is of another machine');
-  if (value === null)
-    throw new MachineError('API_MACHINE_UNKNOWN', 'there is no such machine to ask');
+  if (!sameBytes(key, machineKeys.machine(to.to))) refute('a proof belongs to another machine');
+  if (value === null) throw new MachineError('API_MACHINE_UNKNOWN', 'the machine does not exist');
   return tryDecode(machineCodec, value) ?? refute('the record of the machine is malformed');
 }
 
@@ -78,8 +77,9 @@ function checkOneState(held: readonly EpochEntry[], program: Uint8Array, message
     epoch >= first.epoch &&
     epoch <= last.epoch;
   if (!held.every(isBetween) || machineIn(first, message).revision !== machine.revision)
-    refute('the proofs are not of one state');
-  if (!sameBytes(blobCid(program), machine.program)) refute("the program is not the machine's");
+    refute('the proofs refer to different states');
+  if (!sameBytes(blobCid(program), machine.program))
+    refute("the program does not match the machine's program");
 }
 
 /**
@@ -112,7 +112,7 @@ export async function runStep(
   const { reply } = message;
   const isReply = (one: Capability): boolean => capabilityName(one) === capabilityName(reply!);
   if (reply?.use !== 'once' || message.value.capabilities.some(isReply))
-    refute('the message has no reply of its own');
+    refute('the message needs a single-use reply capability that is not also in its value');
   const asker = reply.to;
   const messages = [{ ...message, tokens: 0n }];
   const batch = { from: asker, payer: asker, budget: notionalTokens, messages, upgrade: null };
@@ -152,11 +152,11 @@ export async function runStep(
         .concat(writes.map(({ key }) => key))
         .some((key) => heldIn(store.entry(address, key).get()).some(isReply))
     )
-      refute('the machine holds the reply already');
+      refute('the machine already holds the reply capability');
     if (answer === undefined)
       throw new MachineError(
         'MESSAGE_INVALID',
-        'the step does not answer at once: send the message',
+        'the machine does not answer this message immediately: send it instead of asking',
       );
     const shown = {
       answer: dataOf(

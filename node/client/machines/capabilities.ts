@@ -67,7 +67,8 @@ export function endpointMethods(
     seal: async (target, context, name) => {
       const plain = endpointOf(address, target);
       const sealer = sealerOf(target);
-      if (sealer === null) throw new TypeError('to seal a context, the keys need keyedHash');
+      if (sealer === null)
+        throw new TypeError('sealing a context requires keys that implement keyedHash');
       if (capabilityName(await draftUpdate(entry).take(target)) !== capabilityName(plain))
         throw new MachineError('MACHINE_NAME', `${target} is not one of your endpoints`);
       await keepOwn(name, { ...plain, context: await sealer.seal(context) });
@@ -90,7 +91,7 @@ export function givingMethods(
     }
     throw new MachineError(
       'MACHINE_NAME',
-      `this name was revoked from that account ${revocationCountMax} times`,
+      `this capability has reached the limit of ${revocationCountMax} revocations for that account`,
     );
   };
   const give = async (
@@ -104,7 +105,10 @@ export function givingMethods(
     if (!isInvitation) await checkRecipient(to, 'account-or-machine', lookup);
     const isCopy = held.use === 'many';
     if (!isCopy && (methods ?? forMs) !== undefined)
-      throw new MachineError('MESSAGE_INVALID', `${name} has no copies, and cannot be narrowed`);
+      throw new MachineError(
+        'MESSAGE_INVALID',
+        `${name} cannot be copied, so it cannot be narrowed`,
+      );
     const key = givenKey(name, to);
     const tag = await liveTag(key);
     const expiresMs =
@@ -138,7 +142,10 @@ export function givingMethods(
       const key = givenKey(name, from);
       const given = await entry(key);
       if (given === null)
-        throw new MachineError('MACHINE_NAME', `you have given no copy of ${name} to ${hex(from)}`);
+        throw new MachineError(
+          'MACHINE_NAME',
+          `you have not given a copy of ${name} to ${hex(from)}`,
+        );
       await update({ ...emptyUpdate, writes: [{ key, value: null }], revokes: [given.value.text] });
     },
   };
@@ -168,7 +175,10 @@ export function redeemMethod(
     if (invitation !== undefined && first?.capabilities[0]?.revoked)
       throw new MachineError('CAPABILITY_REVOKED', 'the invitation was revoked');
     if (first === null)
-      throw new MachineError('MACHINE_NAME', 'the invitation was used, or is of another network');
+      throw new MachineError(
+        'MACHINE_NAME',
+        'the invitation was already used, or belongs to another network',
+      );
     const { key, bytes } = first;
     const { value } = ownedEntryCodec.decode(unhex(bytes)!);
     const message = plainMessage(publicCapability(address), 'give', value);

@@ -114,7 +114,10 @@ export async function listenTo(
     if (found === null) continue;
     const { key, opened, value, envelope } = found;
     if (value.capabilities.some(({ use }) => use !== 'many')) {
-      trouble?.(key, 'stays in the inbox: taking it would destroy a capability without copies');
+      trouble?.(
+        key,
+        'stays in the inbox: taking it would destroy a capability that cannot be copied',
+      );
       continue;
     }
     if (value.capabilities.length > 0) trouble?.(key, 'the capabilities in its value are not kept');

@@ -40,7 +40,7 @@ export function contextSealer(
       if (json.length > plainBytes)
         throw new MachineError(
           'MESSAGE_INVALID',
-          `a sealed context has at most ${plainBytes} bytes of JSON, and this one ${json.length}`,
+          `a sealed context can have at most ${plainBytes} bytes of JSON, but this one has ${json.length}`,
         );
       const padded = utf8(' '.repeat(plainBytes)).slice();
       padded.set(json);

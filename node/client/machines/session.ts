@@ -42,7 +42,7 @@ export async function openSession(request: AccountRequest) {
   const [genesis, status] = await Promise.all([node.genesis({ signal }), node.status({ signal })]);
   const rules = rulesOf(status, genesis);
   if (!featuresOf(rules).machines)
-    throw new MachineError('MACHINES_UNSUPPORTED', `the network has rules of version ${rules}`);
+    throw new MachineError('MACHINES_UNSUPPORTED', `the network runs protocol version ${rules}`);
   const { publicKey: address, keyedHash } = request.keys ?? devAccount(0);
   const price = machinePrice({ genesis });
   const inbox = { node, address, retryPolicy: { ...retryPolicyOf(request), signal } };
@@ -68,7 +68,7 @@ export async function openSession(request: AccountRequest) {
       if (!/^[\w.-]{1,72}$/.test(name) || publicAddress(name) !== null)
         throw new MachineError(
           'MACHINE_NAME',
-          `${name} cannot be a name: use letters, digits, . and -, and no built-in machine`,
+          `${name} is not a valid name: use letters, digits, . and -, and avoid the names of built-in machines`,
         );
       if (names.indexOf(name) < at || (!freed.includes(name) && (await entry(name)) !== null))
         throw new MachineError('MACHINE_NAME', `the name ${name} is taken`);
@@ -76,7 +76,8 @@ export async function openSession(request: AccountRequest) {
   };
   const accept: MachineAccount['accept'] = async (key, requested = []) => {
     const found = isReserved(key) ? await entry(key) : null;
-    if (found === null) throw new MachineError('MACHINE_NAME', `nothing was received as ${key}`);
+    if (found === null)
+      throw new MachineError('MACHINE_NAME', `there is no received message with the key ${key}`);
     const names = heldIn(found).map((_, at) => requested[at] ?? `kept-${key.split('/')[1]}.${at}`);
     await checkFree(names);
     await update(unpacking(key, found, names));
@@ -118,7 +119,7 @@ export async function inAnswerTime<T>(receive: (over: AbortSignal) => Promise<T>
   const over = new AbortController();
   const timer = awakeTimer(answerMsMax, () =>
     over.abort(
-      new MachineError('MACHINE_NO_ANSWER', 'the message was sent, and has no answer yet'),
+      new MachineError('MACHINE_NO_ANSWER', 'the message was sent, but has no answer yet'),
     ),
   );
   return receive(over.signal).finally(timer.clear);

@@ -169,13 +169,14 @@ export function checkedRequest(
   const each = options.each === undefined ? null : checkedValue(options.each, null, null);
   const { fuel = 1n, rounds = 1, budget = 0n, expected = 0 } = options;
   const flaw = [
-    batch === null && each === null && 'there is no message',
+    batch === null && each === null && 'the batch has no messages',
     each !== null &&
       bytesOfLines([each]).length > eachBytesMax + 1 &&
-      `the message for each row has at most ${eachBytesMax} bytes`,
-    (fuel < 1n || fuel > messageFuelMax) && `the fuel of a message is 1 to ${messageFuelMax}`,
+      `the message for each row can have at most ${eachBytesMax} bytes`,
+    (fuel < 1n || fuel > messageFuelMax) &&
+      `the fuel per message must be from 1 to ${messageFuelMax}`,
     !(Number.isInteger(rounds) && rounds >= 1 && rounds <= roundCountMax) &&
-      `a transition has 1 to ${roundCountMax} rounds`,
+      `the number of rounds must be from 1 to ${roundCountMax}`,
     budget < 0n && 'the budget must not be negative',
     !(Number.isSafeInteger(expected) && expected >= 0) && 'the version must be a whole number',
   ].find(Boolean);
@@ -230,7 +231,7 @@ async function termsOf(
     node.account(account, { signal }),
   ]);
   if (queue.length >= queuedCountMax + Number(owner === hex(account)))
-    throw new TableError('TABLE_BUSY', `${queue.length} batches wait for the table`);
+    throw new TableError('TABLE_BUSY', `${queue.length} batches are already queued for the table`);
   const terms = { genesis, seats, head, fuel, isEdit };
   const price = machinePrice({ genesis });
   const fees = queueFee(queue.length, work.each, price) + transactionPrices * price;
@@ -297,7 +298,7 @@ async function resultOf(
     throw failureError(
       failure,
       batch,
-      (place) => `transition ${number} has failed${place}, and has changed nothing`,
+      (place) => `transition ${number} failed${place}; the table is unchanged`,
       { transition, receipt, cost },
     );
   const refusals = await provedRefusals(session, table, record, batch?.lineOf).catch(

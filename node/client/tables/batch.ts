@@ -64,7 +64,7 @@ function checkIsJson(value: unknown, depth: number): void {
   const isPlain =
     type === 'object' && [Object.prototype, null].includes(Object.getPrototypeOf(value));
   if (!isList && !isPlain)
-    throw new InvalidRow(`a value is JSON, and ${type === 'object' ? 'a class' : type} is not`);
+    throw new InvalidRow(`a value must be JSON, but found ${type === 'object' ? 'a class' : type}`);
   if (depth < rowDepthMax)
     for (const one of isList ? value : Object.values(value as object)) checkIsJson(one, depth + 1);
 }
@@ -115,7 +115,7 @@ export async function* batchesOf(
 export function tooManyMessages(line: number): TableError {
   return new TableError(
     'TABLE_TOO_LARGE',
-    `a batch has at most ${lineCountMax} messages, and line ${line} exceeds that limit`,
+    `a batch can have at most ${lineCountMax} messages, and line ${line} exceeds that limit`,
     { line },
   );
 }
@@ -129,7 +129,7 @@ export async function oneBatch(entries: Streamed<TableMessage | TableRow>) {
     const line = batch.lineOf(fitting.reduce((sum, byte) => sum + Number(byte === 0x0a), 1));
     throw new TableError(
       'TABLE_TOO_LARGE',
-      `a batch has at most ${roundBytesMax} bytes, and line ${line} exceeds that limit`,
+      `a batch can have at most ${roundBytesMax} bytes, and line ${line} exceeds that limit`,
       { line },
     );
   }

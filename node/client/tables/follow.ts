@@ -112,7 +112,7 @@ async function provedFate(
   for (const key of [tableKeys.queue(table), tableKeys.run(table), tableKeys.head(table)]) {
     const bytes = await node.stateProof(key, { signal });
     const { proved, code } = auditStateProof(bytes, trust, { nowMs: Date.now() });
-    if (proved === null) throw new TableError(code!, 'a proof of the table does not hold');
+    if (proved === null) throw new TableError(code!, 'a proof for the table is invalid');
     if (!sameBytes(proved.key, key)) throw wrongAnswer('a proof of another entry');
     if (proved.timeMs <= latestMs || proved.height < (entries.at(-1)?.height ?? 0)) return 'open';
     entries.push(proved);

@@ -151,7 +151,7 @@ export function isSideFile(bytes: Uint8Array): boolean {
  */
 export function readSavedVersions(bytes: Uint8Array): ShapeOf<typeof savedShape>['tables'] | null {
   if (frontVersion(bytes, magic) !== 1)
-    throw new TableError('TABLE_INPUT_FOREIGN', 'this is not the file that --table has saved');
+    throw new TableError('TABLE_INPUT_FOREIGN', 'this file was not saved by --table');
   return tryDecode(savedCodec, bytes)?.tables ?? null;
 }
 

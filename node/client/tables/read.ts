@@ -14,7 +14,7 @@ import { TableError } from './error.ts';
 import { ofKnownTable, type TableSession } from './session.ts';
 
 export function wrongAnswer(what: string): TableError {
-  return new TableError('TABLE_ANSWER_WRONG', `the node has sent ${what}`);
+  return new TableError('TABLE_ANSWER_WRONG', `the node sent ${what}`);
 }
 
 /** For optional data: turns a missing or wrong response into null, and rethrows other errors. */
@@ -110,7 +110,7 @@ export async function openVersion(
     const { cid, rows } = pages[index]!;
     const bytes = rows === 0 ? new Uint8Array(0) : await ask.page(table, version, index);
     if (sameBytes(blobCid(bytes), cid)) return bytes;
-    throw wrongAnswer(`a page ${index} that is not that of version ${version}`);
+    throw wrongAnswer(`a page ${index} that does not belong to version ${version}`);
   };
   return { version, root: cidView(root), pages, find: pageFinder(pages), page };
 }

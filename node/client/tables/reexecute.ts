@@ -70,10 +70,10 @@ export async function reexecuteTransition(
     outcome.kind === 'failed' ? outcome : { ...outcome, refusals, refused, messages, rounds },
   );
   return endText(end) === claimed
-    ? holds('the whole transition was run again on this machine, with the same end', true)
+    ? holds('the whole transition was run again on this computer, with the same outcome', true)
     : fails(
         'AUDIT_REEXECUTION',
-        `run again, it gives ${endText(end)}; the receipt says ${claimed}`,
+        `running it again gives ${endText(end)}, but the receipt says ${claimed}`,
       );
 }
 

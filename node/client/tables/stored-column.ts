@@ -120,7 +120,7 @@ function checkStrings(column: SourceColumn): void {
     localDate ||
     /^[-+(\p{Sc}\s]*\d[\d.,'\s+-]*[)%\p{Sc}]*$/u.test(text?.text ?? '')
   )
-    warnAbout(column, text, 'so all of it stays text');
+    warnAbout(column, text, 'so the whole column is stored as strings');
 }
 
 /** Y and N, T and F, and PostgreSQL's t or f may be booleans. Other letters are likely to be codes. */
@@ -141,7 +141,7 @@ async function checkLetters(column: SourceColumn): Promise<void> {
       booleanLetter,
       `which may be a boolean or a code: ${advice}; ${textAdvice(column)}`,
     );
-  warnAbout(column, booleanLetter, `which stays text; ${advice}`);
+  warnAbout(column, booleanLetter, `which is stored as a string; ${advice}`);
 }
 
 /** Whether a column of plain digits exceeds the range of a row's numbers. Warns if it does. */
@@ -150,7 +150,7 @@ async function hasLongIds(column: SourceColumn): Promise<boolean> {
   if (column.type !== 'integer' || column.given.type || formatted || !(long ?? veryLong))
     return false;
   const found = await column.find((cell) => Math.abs(Number(cell)) > Number.MAX_SAFE_INTEGER);
-  warnAbout(column, found, 'which is beyond 2^53, so all of it stays text');
+  warnAbout(column, found, 'which is beyond 2^53, so the whole column is stored as strings');
   return found !== undefined;
 }
 
@@ -186,7 +186,7 @@ function numberConverter(column: SourceColumn): CellConverter {
       refuseAny(
         column,
         column.example(cell, line),
-        `but the numbers of a row are within ±(2^53 - 1): ${textAdvice(column)}`,
+        `but numbers in a row must be within ±(2^53 - 1): ${textAdvice(column)}`,
       );
     if (given.type !== 'real' && !keepsDigits(plain))
       refuseAny(

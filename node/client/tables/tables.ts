@@ -246,7 +246,7 @@ export async function openSession(options: TablesOptions): Promise<TableSession>
   const [genesis, status] = await Promise.all([node.genesis({ signal }), node.status({ signal })]);
   const rules = rulesOf(status, genesis);
   if (!featuresOf(rules).tables)
-    throw new TableError('TABLES_UNSUPPORTED', `the network has rules of version ${rules}`);
+    throw new TableError('TABLES_UNSUPPORTED', `the network runs protocol version ${rules}`);
   const trust = options.trust ?? anyTerms(parseTrust(await node.trust({ signal })));
   let executor: Promise<FiledExecutor> | undefined;
   return {
@@ -276,7 +276,7 @@ async function settingsOf(
   before: StoredSettings,
 ): Promise<StoredSettings> {
   if (Array.isArray(writers) && writers.length > writerCountMax)
-    throw new TableError('TABLE_MALFORMED', `a table has at most ${writerCountMax} writers`);
+    throw new TableError('TABLE_MALFORMED', `a table can have at most ${writerCountMax} writers`);
   for (const writer of writers === 'anybody' ? [] : (writers ?? []))
     await checkRecipient(writer, 'account', { node, signal, own: account });
   const cid: Cid | null | undefined = program && (await node.putBlob(program, { signal }));
@@ -299,11 +299,11 @@ async function createTable(
 ): Promise<TableView> {
   const { node, signal, network, account } = session;
   if (!/^\w[\w.-]{0,71}$/.test(name) || /^[0-9a-f]{64}$/i.test(name))
-    throw new TableError('TABLE_NAME', `${quoted(name)} cannot be the name of a table`);
+    throw new TableError('TABLE_NAME', `${quoted(name)} is not a valid table name`);
   const open = typeof rows === 'function' ? rows : () => rows;
   const { rows: total, bytes } = await checkRows(open);
   if (bytes > tableBytesMax)
-    throw new TableError('TABLE_TOO_LARGE', `a table has at most ${tableBytesMax} bytes`);
+    throw new TableError('TABLE_TOO_LARGE', `a table can have at most ${tableBytesMax} bytes`);
   const defaultDenominator = defaultAdversary((await node.status({ signal })).seats);
   const adversary =
     requested.adversary ??
@@ -324,7 +324,9 @@ async function createTable(
       throw new TableError('TABLE_BATCH', 'the rows changed while they were read');
   } catch (cause) {
     if (signal.aborted || !(cause instanceof ProtocolError)) throw cause;
-    const message = `the table ${name} was created, and its load stopped after ${done} of ${total} rows with ${cause.code}: ${cause.message}`;
+    const message =
+      `the table ${name} was created, but loading stopped after ${done} of ${total} rows with ` +
+      `${cause.code}: ${cause.message}`;
     throw new TableError('TABLE_LOAD_FAILED', message, {}, { cause });
   }
   return liveTable(session, table);

@@ -60,7 +60,10 @@ export async function compareDisks(options: DiskQuestion): Promise<FolderDisks> 
     } else {
       const reason =
         now === undefined ? 'its disk is not mounted' : 'another disk is mounted there';
-      blocked.set(mount, `${reason}; if that is to stay, --accept-disks writes its files again`);
+      blocked.set(
+        mount,
+        `${reason}; if this is permanent, use --accept-disks to write its files again`,
+      );
     }
   }
   const after = JSON.stringify([...noted]);

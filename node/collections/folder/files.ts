@@ -229,7 +229,7 @@ async function emptyFoldersAt(path: string): Promise<string[]> {
       if (entry.isDirectory()) folders.push(inner);
       else
         throw skipped(
-          `a folder of this name is in its way, with ${relative(path, inner)} in it; rename one of them`,
+          `a folder with the same name exists and contains ${relative(path, inner)}; rename the file or the folder`,
         );
     }
   return folders.reverse();

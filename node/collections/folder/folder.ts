@@ -193,7 +193,9 @@ async function syncWhole(
     noteFailure(
       start,
       path,
-      skipped('another file has this name in another Unicode spelling; rename one of them'),
+      skipped(
+        'another file has the same name in a different Unicode normalization; rename one of them',
+      ),
     );
 
   const wereThere = [...places].filter(([path]) => synced.has(path));

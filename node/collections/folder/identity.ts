@@ -105,7 +105,7 @@ async function otherFolder(
     const isSamePlace = [root, await realpath(root).catch(() => root)].includes(claim);
     if (!isSamePlace) return claim;
     // A folder that was deleted and is now empty gets its files back.
-    return found.size === 0 ? null : 'a folder that was there earlier';
+    return found.size === 0 ? null : 'an earlier folder at the same path';
   }
   if (hasNamesake) return 'another folder';
   const key = await peer.publicKey();

@@ -202,7 +202,7 @@ export async function checkLaws(
       (await tryStatements(work, pool, options));
   } catch (error) {
     if (!(error instanceof Unrunnable)) throw error;
-    tally.notTried.push(`the rest: this machine cannot run it (${error.message})`);
+    tally.notTried.push(`the remaining checks: this computer cannot run them (${error.message})`);
   }
   const unfinished = tally.cut || tally.unrun >= unrunMax || tally.tried.associative === 0;
   if (broken !== null) options.broke?.();

@@ -57,7 +57,9 @@ export async function tryEncodings(
     return { statement, left: decoded, right: plain };
   }
   if (failed > 0)
-    tally.notTried.push(`${failed} encodings that failed: a seat maps such an item without noise`);
+    tally.notTried.push(
+      `${failed} encodings that failed: a validator maps such an item without noise`,
+    );
   return null;
 }
 

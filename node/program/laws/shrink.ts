@@ -215,6 +215,6 @@ function untried({ program }: SandboxedProgram, items: Items): string[] {
   if (items.count === 0) list.push('items of a real input: none was given (--input FILE)');
   if (!program.exports.sample) list.push('values of anw_sample: the program does not export it');
   if (program.exports.generates) list.push('other parameters (--params JSON)');
-  list.push('other engines and machines; whether the results are correct');
+  list.push('other engines and computers; whether the results are correct');
   return list;
 }

@@ -99,7 +99,8 @@ export function reportLines(
       if (fails || nothing) return [...lines, `no law is refuted, ${seeded}`];
       return [
         ...lines,
-        `An error in more than ${missedShare(tried.associative)} of such triples would have been found with a probability of 99.9 %.`,
+        `An error in more than ${missedShare(tried.associative)} of such triples would have been ` +
+          'found with a probability of 99.9%.',
         `no counterexample found${oneSided > 0 || warning !== null ? ' except the warning above' : ''}, ${seeded}`,
       ];
   }
@@ -122,9 +123,9 @@ function lawLine(
   const failed = `${failedItems} of ${taken} items failed`;
   if (failedItems > 0 && law === 'order')
     return lineWith('none', `${failed}, in each order; no values were compared`);
-  const others = failedItems === taken ? 'no values' : 'only values of items before them';
+  const others = failedItems === taken ? 'no values' : 'only the values of earlier items';
   if (failedItems > 0 && law === 'replay')
-    return lineWith('none', `${failed}, alike each time; ${others} were compared`);
+    return lineWith('none', `${failed}, in the same way each time; ${others} were compared`);
   return lineWith(combinesNothing(report) && combinedLaws.includes(law) ? 'none' : 'ok');
 }
 
@@ -184,16 +185,16 @@ function hasFailure({ leftValue, rightValue }: Example): boolean {
 function warningRemedy(warning: Example): string {
   const unrefuted = 'The given items do not produce these values, so nothing is refuted.';
   return hasFailure(warning)
-    ? `${unrefuted} A job whose subtasks produce them may have no result: its seats combine in ` +
-        'different orders, and only some of them fail. If such values can occur, let anw_map reject ' +
-        'the items, or let combine wrap or widen.'
+    ? `${unrefuted} A job whose subtasks produce them may have no result: validators combine ` +
+        'values in different orders, and only some of them fail. If such values can occur, let ' +
+        'anw_map reject the items, or let combine wrap or widen.'
     : `${unrefuted} If your data can reach them: ${numberRemedies.large}`;
 }
 
 const numberRemedies = {
   large:
-    'Whole numbers above 2^53 are rounded, and then their sums depend on the order. Compute with ' +
-    'BigInt, and return String(it).',
+    'Whole numbers above 2^53 are rounded, and then their sums depend on the order. Compute ' +
+    'with BigInt, and return the value as a string.',
   fractions:
     'Fractions are rounded, so their sums depend on the order. Add whole numbers, such as cents, and ' +
     'divide in render.',

@@ -50,7 +50,8 @@ export function findHeader(
       );
     else if (layout.dataFrom > 1)
       notes.push(
-        `line ${line} is the header row, and the data begins in line ${lines[layout.dataFrom]}; --header-line names another`,
+        `line ${line} is the header row, and the data begins in line ${lines[layout.dataFrom]}; ` +
+          'to choose another, use --header-line',
       );
   }
   if (

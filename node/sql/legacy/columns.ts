@@ -115,7 +115,7 @@ export class Columns {
     const { place, text } = this.doubtful;
     throw new SqlError(
       'SQL_CELL',
-      `${place} has "${text}", and another file has decimal commas: if all have, add --decimal comma`,
+      `${place} has "${text}", and another file has decimal commas: if all files use them, add --decimal comma`,
     );
   }
 
@@ -167,7 +167,7 @@ export function checkColumn(column: ColumnTally, use: ColumnUse): string | null 
           'so it is text, and is compared and ordered as text; for numbers, add --type',
         );
   if (use === 'arithmetic' || (use === 'order' && isMostlyNumbers))
-    return refuse(text, `which the query takes for numbers: ${remedy}`);
+    return refuse(text, `which the query uses as numbers: ${remedy}`);
   return isMostlyNumbers ? describe(text, 'so all of it is read as text') : null;
 }
 

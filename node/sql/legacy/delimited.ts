@@ -80,7 +80,8 @@ class RowScanner {
       );
     else if (headerLine === null && layout.dataFrom > 1)
       options.note(
-        `line ${line} is the header row, and the data begins in line ${layout.lines[layout.dataFrom]}; --header-line names another`,
+        `line ${line} is the header row, and the data begins in line ` +
+          `${layout.lines[layout.dataFrom]}; to choose another, use --header-line`,
       );
   }
 

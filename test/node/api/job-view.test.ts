@@ -299,7 +299,7 @@ describe('jobs that no final block has ordered', () => {
     const view = await see(wish, now);
     expect(view).toMatchObject({ state: 'pending', reason: { code: 'NETWORK_NO_QUORUM' } });
     expect(view!.awaits).toBe(
-      'Awaits a quorum: 2 seats were heard lately, 3 are needed, missing seats 1, 3; it goes on by itself once enough are back.',
+      'Awaits a quorum: 2 validators were recently active, 3 are needed, missing seats 1, 3; it resumes automatically once enough are back.',
     );
     // No stall is reported if there is a quorum, or soon after the last block or the node's start.
     for (const other of [{ heard: [0, 1, 2] }, { startedAt: now - 5_000 }])

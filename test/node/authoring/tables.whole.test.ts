@@ -263,7 +263,7 @@ test('job, machine and table programs cannot be used in place of one another', a
   expect(() => tableProgram(counter!)).toThrow('put "table": true into its program.json');
   expect(() => tableProgram(job!)).toThrow('of a job, not of a table');
   writeFileSync(resolvePath('mine/source/program.ts'), 'export function map() {}');
-  expect((await anwansi('program build mine')).err).toContain('a table exports a step');
+  expect((await anwansi('program build mine')).err).toContain('a table must export a step');
 });
 
 test('the step in the manual accepts a signed order once and refuses forged ones', async () => {

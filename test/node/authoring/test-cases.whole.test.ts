@@ -140,7 +140,7 @@ describe('program test', () => {
     const { exitCode, out, err } = await run('test', 'halves', '--seed', '1');
     expect(exitCode).toBe(4);
     expect(out.split('\n')).toEqual([
-      'FAIL  aimless: tests/aimless.expected is missing: it has the expected result',
+      'FAIL  aimless: tests/aimless.expected is missing: create it with the expected result',
       'FAIL  empty: tests/empty.input is empty: there is nothing to compute',
       'ok    good: 1 item: only one possible order',
       'FAIL  inputless: tests/inputless.input is missing: the program needs an input',

@@ -100,7 +100,9 @@ test('a peer that was offline keeps its new writes, and does not revive forgotte
   await owner.remove('gone');
   expect(await forget(owner)).toBe(1);
   expect(await removalsIn(owner)).toBe(0);
-  expect(await hand(apart, owner)).toMatchObject([{ reason: expect.stringMatching(/forgotten/) }]);
+  expect(await hand(apart, owner)).toMatchObject([
+    { reason: expect.stringMatching(/removed this entry/) },
+  ]);
   await hand(apart, fresh);
   await settle([owner, apart, fresh]);
   for (const one of [owner, apart, fresh])
@@ -331,7 +333,7 @@ test('only the owner can forget, revoke or set a quota, and invalid arguments ar
     await expect(call()).rejects.toMatchObject(code('ENTRY_INVALID'));
   await expect(forget(owner, { cut: 1 })).rejects.toMatchObject(code('NOT_FORGOTTEN'));
   for (const n of [1, 2]) await owner.put('k', n).then(() => forget(owner));
-  await expect(forget(owner, { cut: 1 })).rejects.toThrow('up to cut 2 already');
+  await expect(forget(owner, { cut: 1 })).rejects.toThrow('already forgotten up to cut 2');
 });
 
 test('only one store may forget, until another one takes over', async () => {

@@ -238,7 +238,7 @@ test(
     await converged(owner!, old!);
     expect(await refusal()).toBeUndefined();
     await forget(owner!);
-    await expect.poll(refusal, patience).toMatch(/needs an update/);
+    await expect.poll(refusal, patience).toMatch(/update any peer/);
     await old!.put('later', 2);
     await expect.poll(() => valuesIn(owner!), patience).toEqual({ later: 2 });
     await revoke(owner!, await oldPeer.publicKey());

@@ -169,8 +169,8 @@ test('a client requests rewriter 2 only if needed, and reports a network that la
     programBytes: deep.bytes.length,
   });
   expect(() => rewriterFields(deep, 3)).toThrow(
-    /257 deep.*needs a network with rules 4.*has rules 3/,
+    /257 deep.*needs protocol version 4.*runs version 3/,
   );
   expect(machineProgram(small)).toBe(small.bytes);
-  expect(() => machineProgram(deep)).toThrow(/a machine cannot/);
+  expect(() => machineProgram(deep)).toThrow(/not as a machine/);
 });

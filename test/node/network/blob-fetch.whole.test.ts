@@ -282,7 +282,7 @@ describe('fetching a blob', () => {
     const error = await t.take(cid, { ms: 250 }).catch((thrown) => thrown);
     expect(error.detail).toMatchObject({
       code: 'NETWORK_BLOB_UNAVAILABLE',
-      reasons: ['a has not got it'],
+      reasons: ['a does not have it'],
     });
     const later = t.take(cid);
     await a.store.put(bytes);

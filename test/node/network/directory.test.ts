@@ -114,10 +114,10 @@ test('rejects records that contain code, have invalid times or are not signed by
     [signed(named('1', '$run')), 'names'],
     [signed({ places: ['javascript:alert(1)'] }), 'a place'],
     [signed({ expiresMs: startMs + recordLifeMsMax + 1 }), 'a day'],
-    [signed({ seenMs: startMs + 60_001 }), 'ahead'],
-    [signed({}, thief), 'not signed'],
-    [signed({}, owner, sha256(utf8('elsewhere'))), 'not signed'],
-    [{ ...signed(), record: signed({ replicas: [address] }).record }, 'not signed'],
+    [signed({ seenMs: startMs + 60_001 }), 'in the future'],
+    [signed({}, thief), 'signature is not valid'],
+    [signed({}, owner, sha256(utf8('elsewhere'))), 'signature is not valid'],
+    [{ ...signed(), record: signed({ replicas: [address] }).record }, 'signature is not valid'],
   ] as const)
     expect(await node!.publish(one)).toContain(why);
   expect(await node!.publish(signed())).toBe(1);
@@ -142,7 +142,7 @@ test('the latest record wins, blocks earlier ones even after it expires, and is 
   expect(await nodes[0]!.find(address)).toEqual(brief);
   seen.nowMs += recordLifeMsMax;
   expect(await nodes[0]!.find(address)).toBeNull();
-  expect(await nodes[2]!.publish(lasting)).toContain('a day ago');
+  expect(await nodes[2]!.publish(lasting)).toContain('a day old');
 });
 
 test('a flood of records causes a bounded number of checks and stored records', async () => {

@@ -137,7 +137,7 @@ test('explains in one sentence why a peer is incompatible', () => {
   const other = networkNames(sha256(utf8('another network'))).protocol('sync');
   expect(strangerReason(['/x', other])).toMatch(/^it belongs to another network: .*[0-9a-f]{16}$/);
   expect(strangerReason([other.replace('/1/', '/2/')])).toBe(
-    'it speaks version 2 of the protocol, this node version 1',
+    'it speaks version 2 of the protocol, but this node speaks version 1',
   );
   expect(strangerReason(['/ipfs/id/1.0.0'])).toBe(
     'it is not an Anwansi node: it speaks none of our protocols',
@@ -185,7 +185,7 @@ describe('peers advertised by strangers', () => {
     const early = dials.length;
     expect(redial.wanted()[0]).toMatchObject({
       id: name(0),
-      reason: 'nobody listens there (connection refused)',
+      reason: 'nothing is listening there (connection refused)',
     });
     // Each new peer replaces one that could not be reached.
     for (let place = 1_000; place < 1_010; place++) redial.found(name(place), [address]);

@@ -320,7 +320,7 @@ describe('finding peers', () => {
     expect(a.unreachable()).toEqual([
       {
         address: `${free}/p2p/${late.self}`,
-        reason: 'nobody listens there (connection refused)',
+        reason: 'nothing is listening there (connection refused)',
       },
     ]);
     await late.start(quiet);
@@ -343,7 +343,7 @@ describe('finding peers', () => {
       const reasons = a.unreachable().map(({ reason }) => reason);
       return (
         reasons.some((reason) => reason.startsWith('it belongs to another network')) &&
-        reasons.includes('another peer answers there')
+        reasons.includes('a different peer is at that address')
       );
     });
     await eventually('it is gone', () => foreign.peers().length === 0);

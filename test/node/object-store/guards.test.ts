@@ -198,7 +198,11 @@ describe('a store', () => {
     ['stays busy', refuses(503, 'SlowDown'), /UNREACHABLE .* in 3 attempts: .*503, SlowDown/],
     ['has no such key', refuses(404, 'NoSuchKey'), /MISSING .*no such object/],
     ['wants keys', refuses(403, 'AccessDenied'), /DENIED .*requires credentials/],
-    ['sends other bytes', (_, response) => response.end('SECOND\n'), /CHANGED .*7 bytes from 6/],
+    [
+      'sends other bytes',
+      (_, response) => response.end('SECOND\n'),
+      /CHANGED .*7 bytes at offset 6/,
+    ],
     ['has a shorter object', (_, response) => response.end('first\nse'), /CHANGED .*shorter/],
     [
       'is in another region',

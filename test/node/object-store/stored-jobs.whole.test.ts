@@ -177,7 +177,7 @@ describe.skipIf(lacksS3)('with a real store', () => {
   test.each([
     [
       'changed',
-      /not the item of the job/,
+      /do not match the job's item/,
       (path: string) => writeFileSync(path, 'x'.repeat(9_999)),
     ],
     ['missing', /no such object/, (path: string) => rmSync(path)],
@@ -251,7 +251,7 @@ describe.skipIf(lacksS3)('with a real store', () => {
 
 describe('seats that may not read the store', () => {
   test.each([
-    ['have none', null, /no \[\[stores\]\] has a prefix/],
+    ['have none', null, /no \[\[stores\]\] prefix matches/],
     ['allow other accounts', { submitters: ['ab'.repeat(32)] }, /not among the submitters/],
     ['allow fewer bytes', { bytes_per_job: 100 }, /bytes_per_job is 100/],
   ])('because they %s send it no request, and report why', async (_, settings, cause) => {

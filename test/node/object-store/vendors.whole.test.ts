@@ -88,7 +88,7 @@ test('a listing that breaks off anywhere is never taken as complete', async () =
   for (let end = 0; end < whole.length; end++) {
     mock.misbehave = (_, response) => response.end(whole.slice(0, end));
     await expect(store.list('s3://lake/', signal)).rejects.toThrow(
-      /broke off|did not send an S3 listing/,
+      /was interrupted|did not send an S3 listing/,
     );
   }
   const answers = [whole.slice(0, 70), whole];

@@ -105,10 +105,10 @@ describe('failure messages', () => {
 
   test('say which lines failed, in which source, and whether the search was cut short', () => {
     const one = { first: 7, last: 7, of: 'input', text: bytes('a'), least: true } as const;
-    expect(linesText(one)).toBe('; so does line 7 of the input: "a"');
-    expect(linesText({ ...one, of: 'item' })).toBe('; so does line 7 of that item: "a"');
+    expect(linesText(one)).toBe('; it also fails on line 7 of the input: "a"');
+    expect(linesText({ ...one, of: 'item' })).toBe('; it also fails on line 7 of that item: "a"');
     expect(linesText({ ...one, first: 3 })).toBe(
-      '; so do lines 3 to 7 of the input, the last of them: "a"',
+      '; it also fails on lines 3 to 7 of the input, the last of them: "a"',
     );
     expect(linesText({ ...one, first: 3, least: false })).toMatch(/lines 3 to 7 .* search ended$/);
     expect(linesText(null)).toBe('');
@@ -177,7 +177,7 @@ describe('the commands', () => {
   const scans = write('scans.wasm', scan);
   const ask = (...words: string[]) =>
     runWords([quote, programBench, programCheck], words, { directory: place.directory });
-  const says = `; so does line ${culprit} of the input: "Z\\u001b[31m"`;
+  const says = `; it also fails on line ${culprit} of the input: "Z\\u001b[31m"`;
 
   test.each([
     ['quote', ['quote']],
@@ -209,7 +209,7 @@ describe('the commands', () => {
     remove();
     expect(exitCode).toBe(4);
     expect(out).toMatch(
-      /^FAIL {2}a: items 0 to 1 failed: trap .*; item 1 fails by itself; so does line 60007 /m,
+      /^FAIL {2}a: items 0 to 1 failed: trap .*; item 1 fails by itself; it also fails on line 60007 /m,
     );
     expect(out).toMatch(/^ok {4}b: /m);
   });
@@ -228,7 +228,7 @@ describe('the commands', () => {
     expect(told.out).toMatch(
       /^fails +item 1, bytes 8 to 15 of the input, "a\\naaaaaZ", failed here/,
     );
-    expect(told.out).not.toContain('so does');
+    expect(told.out).not.toContain('also fails');
   });
 
   test('only an out-of-bounds access gets the hint about the stack size', async () => {

@@ -84,7 +84,7 @@ describe('failure prediction', () => {
     expect(chosen.item).toBe(2n ** 36n);
     expect(foreseenFailures(dear, chosen)).toEqual([]);
     expect(measureWarnings(dear, chosen)).toEqual([
-      'item 1 takes more than the 8.58G units of fuel within which it is measured; ' +
+      'item 1 needs more than the 8.58G units of fuel allowed for measuring it; ' +
         'the job gives it 68.7G',
     ]);
   });
@@ -129,7 +129,10 @@ describe('laws that could not be tested', () => {
   const none = { commutative: 0, associative: 0, canonical: 0, identity: 0, order: 0, replay: 0 };
   const values = { items: 3, made: 0, samples: 0, folds: 0, doubled: 0 };
   const report = { bounds: quickBounds, tried: none, failedAlike: 0, pool: values };
-  const check = { blob: {}, notTried: ['the rest: this machine cannot run it (killed: no)'] };
+  const check = {
+    blob: {},
+    notTried: ['the remaining checks: this computer cannot run them (killed: no)'],
+  };
   const job = { program: './my.wasm', input: ['/a file'], params: undefined };
   const told = (changes: object, word: object = {}): readonly string[] =>
     untestedLines(
@@ -139,7 +142,7 @@ describe('laws that could not be tested', () => {
 
   test.each([
     ['time', told({}, { timedOutMs: 3_000 }), 'ends after 3 seconds'],
-    ['machine', told({}, { check: { ...check, blob: null } }), 'this machine cannot run it'],
+    ['machine', told({}, { check: { ...check, blob: null } }), 'this computer cannot run them'],
     ['items', told({ pool: { ...values, items: 0 } }), 'no item that was tried gave a value'],
     [
       'combine',

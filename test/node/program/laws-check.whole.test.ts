@@ -213,7 +213,7 @@ describe('the command', () => {
     const { report, blob, notTried } = await checkLaws({ ...ground, executor }, noItems, options);
     for (const cleanUp of cleanUps) await cleanUp();
     expect(report).toMatchObject({ verdict: 'untested', example: null });
-    expect(notTried.join()).toContain('this machine cannot run it (timeout');
+    expect(notTried.join()).toContain('this computer cannot run them (timeout');
     expect(blob).toBeNull();
   });
 

@@ -249,7 +249,7 @@ describe('what a file leaves open is refused until an option settles it', () => 
     [
       `${many('{"x":"0"}')}{"x":"1,200.50"}`,
       'sum(cast(x as real))',
-      /cut short/,
+      /would truncate/,
       { types: { x: 'decimal' } },
       '1200.5',
     ],

@@ -125,8 +125,8 @@ describe('mistakes', () => {
   });
 
   test.each<[string, Scenario]>([
-    ['function setup', {} as Scenario],
-    ['no fault los', { setup() {}, faults: { los: 1 } as never }],
+    ['setup function', {} as Scenario],
+    ['unknown fault los', { setup() {}, faults: { los: 1 } as never }],
     ['from 0 to 1', { setup() {}, faults: { loss: 20 } }],
     ['durationMs', { setup() {}, durationMs: Number.POSITIVE_INFINITY }],
     ['snapshot', { setup() {}, from: '{}' }],
@@ -135,7 +135,7 @@ describe('mistakes', () => {
     ['taken', { setup: (world) => void [world.host('a'), world.host('a')] }],
     ['taken', { setup: (world) => void world.host('clock') }],
     ['loadMachine', { setup: (world) => void world.machine('m', 'counter' as never) }],
-    ['after the set-up', { setup: (world) => void world.host('a', () => world.host('b')) }],
+    ['during setup', { setup: (world) => void world.host('a', () => world.host('b')) }],
     ['has not started', { setup: (world) => world.host('a').on('x', () => {}) }],
     [
       'the message',

@@ -147,7 +147,7 @@ describe('a snapshot', () => {
 test('reports a failing setup message, and a program that is not a machine', async () => {
   const setup = (world: SimulatedWorld) =>
     world.machine('a', probe).prepare('do', { throws: true });
-  await expect(simulate({ setup })).rejects.toThrow('do of a failed in the set-up: STEP_REFUSED');
+  await expect(simulate({ setup })).rejects.toThrow('do of a failed during setup: STEP_REFUSED');
   await expect(loadMachine(join(packageRoot, 'programs/sensor-mean'))).rejects.toThrow(
     'not the program of a machine',
   );

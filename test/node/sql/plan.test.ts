@@ -32,9 +32,9 @@ test('the files of a query are found as its tables, at any depth', () => {
 test.for([
   ['select n\nfrom t wher n > 1', 'SQL_SYNTAX', 'line 2, column 13'],
   ['select * from data/a.csv', 'SQL_SYNTAX', 'in single quotes'],
-  ['selct 1', 'SQL_SYNTAX', 'a query begins with SELECT or WITH (line 1, column 1 '],
-  ['-- all\nshow t', 'SQL_SYNTAX', 'a query begins with SELECT or WITH (line 2, column 1 '],
-  ['/* a */ with a as (select 1) selct 1', 'SQL_SYNTAX', 'a query is one SELECT'],
+  ['selct 1', 'SQL_SYNTAX', 'a query must begin with SELECT or WITH (line 1, column 1 '],
+  ['-- all\nshow t', 'SQL_SYNTAX', 'a query must begin with SELECT or WITH (line 2, column 1 '],
+  ['/* a */ with a as (select 1) selct 1', 'SQL_SYNTAX', 'a query must be one SELECT'],
   ['select n from t union select w from u order by x.w', 'SQL_UNKNOWN_NAME', 'no table x'],
   ['select n from t union select w from u order by z', 'SQL_UNKNOWN_NAME', 'no column z'],
   [' -- nothing', 'SQL_SYNTAX', 'empty'],
@@ -59,7 +59,7 @@ test.for([
   ['select g from t, u', 'SQL_UNKNOWN_NAME', 'several tables'],
   ['select x.n from t', 'SQL_UNKNOWN_NAME', 'no table x'],
   ['select n from t order by 2', 'SQL_UNKNOWN_NAME', 'from 1 to 1'],
-  ['with a as (select * from a) select 1', 'SQL_UNKNOWN_NAME', 'defined by itself'],
+  ['with a as (select * from a) select 1', 'SQL_UNKNOWN_NAME', 'refers to itself'],
   [`select ${'('.repeat(15_000)}1${')'.repeat(15_000)}`, 'SQL_TOO_LARGE', 'levels deep'],
   [`select '${'x'.repeat(20_000)}' from t`, 'SQL_TOO_LARGE', 'shorten the query'],
   [

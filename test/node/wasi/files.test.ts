@@ -74,7 +74,7 @@ test('files are written with their folders, and existing files are replaced only
   expect(await writeFolder(folder, coded, false)).toBe(1);
   expect(await writeFolder(folder, coded, false)).toBe(1);
   expect([...fs.readFileSync(join(folder, 'a/b'))]).toEqual([0, 255]);
-  await expect(writeFolder(folder, listing('a/b'), false)).rejects.toThrow('is kept');
+  await expect(writeFolder(folder, listing('a/b'), false)).rejects.toThrow('was not overwritten');
   await writeFolder(folder, listing('a/b'), true);
   expect(fs.readFileSync(join(folder, 'a/b'), 'utf8')).toBe('new');
   await expect(checkFolder(join(folder, 'a/b'))).rejects.toThrow('is a file');

@@ -264,7 +264,7 @@ describe('what a verifier can check', async () => {
     const linked = async (name: string) =>
       commandProgram(windingGuest, programOrigin(ran)!, [{ name, bytes: utf8('x') }]);
     for (const name of ['dev/stdin', 'tmp', './dev/stdin', '/dev/stdin', 'a/../dev/stdin'])
-      await expect(linked(name), name).rejects.toThrow('no file of a command');
+      await expect(linked(name), name).rejects.toThrow('is reserved');
     await expect(linked('device/stdin')).resolves.toBeDefined();
   });
 

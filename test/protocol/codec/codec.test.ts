@@ -383,6 +383,6 @@ test('a string that starts with U+FEFF is rejected, except in a local record', (
     expect(() => strict.encode(marked)).toThrow('U+FEFF');
     const bytes = local.encode(marked);
     expect(local.decode(bytes)).toBe(marked);
-    expect(() => strict.decode(bytes)).toThrow('not the one way');
+    expect(() => strict.decode(bytes)).toThrow('not in canonical form');
   }
 });

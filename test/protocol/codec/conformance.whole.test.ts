@@ -152,7 +152,7 @@ describe.each(wireTypes)('$name', ({ name, codec, value }) => {
   });
 
   test('is rejected without parsing when over its size limit', () => {
-    expect(() => codec.decode(new Uint8Array(codec.bytesMax + 1))).toThrow('bytes where at most');
+    expect(() => codec.decode(new Uint8Array(codec.bytesMax + 1))).toThrow('bytes, but at most');
     expect(tryDecode(codec, new Uint8Array())).toBeNull();
   });
 });

@@ -237,8 +237,8 @@ describe('I5: a vote is emitted before any effect that contains it', () => {
 
   test('startup throws if the vote log is not ours or breaks a rule', () => {
     const boot = (...signed: Vote[]) => seatOf(rulesOf(0), { signed });
-    expect(() => boot(voteOf(1, 'skip', 1))).toThrow('our seat');
-    expect(() => boot({ ...voteOf(0, 'skip', 1), epoch: 1 })).toThrow('our seat');
+    expect(() => boot(voteOf(1, 'skip', 1))).toThrow('another seat');
+    expect(() => boot({ ...voteOf(0, 'skip', 1), epoch: 1 })).toThrow('another seat');
     expect(() => boot({ ...voteOf(0, 'skip', 1), signature: new Uint8Array(64) })).toThrow('key');
     expect(() => boot(voteOf(0, 'notar', 1, a), voteOf(0, 'notar', 1, b))).toThrow('I1');
     expect(() => boot(voteOf(0, 'skip', 1), voteOf(0, 'final', 1, a))).toThrow('I2');

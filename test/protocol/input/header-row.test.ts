@@ -171,7 +171,7 @@ describe('rows', () => {
     expect(items[0]!.length).toBeGreaterThan(itemBytesTarget - 1_000);
     const counted = items.reduce((sum, item) => sum + linesOfFile(utf8(item), rows), 0);
     expect([firstLine, counted]).toEqual([3, 4_400]);
-    expect(notes).toEqual(saying('line 1 ("Report") stands above', 'line 4403 ("Total, , 2200")'));
+    expect(notes).toEqual(saying('line 1 ("Report") appears above', 'line 4403 ("Total, , 2200")'));
     const passed = read({ kind: 'table' }, file).notes;
     expect(passed).toEqual(saying('only the first of 3 items has line 2', 'gets it as data'));
   });
@@ -197,7 +197,9 @@ describe('rows', () => {
     });
     expect(read(form, 'a;2,5', { headerLine: 0 }).items).toEqual(['site\tgröße in m\na\t2.5\n']);
     expect(() => read(form, 'site,size / a,1')).toThrow('"größe in m": no column has this name');
-    expect(read(rows, file).notes).toEqual(saying('"1.234,50", which the program gets as that'));
+    expect(read(rows, file).notes).toEqual(
+      saying('"1.234,50", which the program gets as a string'),
+    );
   });
 
   test.each(['a,b / 1,2 / 3 / 4,5', 'a,b / 1,2 / 3,4,5 / 6,7', 'a,b / x,2 / Source: us,'])(
@@ -211,7 +213,7 @@ describe('rows', () => {
     const form = { ...rows, columns: { amount: 'number' } } as const;
     expect(read(form, 'site,day,amount / ,(d),(EUR) / a,1,soon / b,2,5 / c,3,7')).toMatchObject({
       items: ['site\tday\tamount\na\t1\tsoon\nb\t2\t5\nc\t3\t7\n'],
-      notes: saying('line 2 (", (d), (EUR)") stands above', 'the first in line 3: "soon"'),
+      notes: saying('line 2 (", (d), (EUR)") appears above', 'the first in line 3: "soon"'),
     });
   });
 

@@ -40,7 +40,7 @@ describe('an import', () => {
       ['env', 'abort', 'function'],
       /^it imports the function env\.abort; AssemblyScript .*--use abort=/,
     ],
-    [['env', 'seed', 'function'], /function env\.seed; chance /],
+    [['env', 'seed', 'function'], /function env\.seed; random numbers /],
     [['env', 'console.log', 'function'], /env\.console\.log; .* no terminal/],
     [['env', 'Date.now', 'function'], /env\.Date\.now; .* no clock/],
     [['m', 'of any name', 'memory'], /m\.of\\u\{20\}any\\u\{20\}name; .*its own memory/],
@@ -52,7 +52,7 @@ describe('an import', () => {
     [['wasi_unstable', 'proc_exit', 'function'], /wasi_unstable\.proc_exit; .*WASI/],
     [['wbg', '__wbindgen_throw', 'function'], /wbg\.__wbindgen_throw; wasm-bindgen/],
     [['./app_bg.js', 'f', 'function'], /\.\/app_bg\.js\.f; wasm-bindgen/],
-    [['env', 'sqrt', 'function'], /the function env\.sqrt; .*by the ABI and nothing else/],
+    [['env', 'sqrt', 'function'], /the function env\.sqrt; .*cannot have imports/],
     [['env', '__indirect_function_table', 'table'], /the table env\.__indirect_function_table; /],
     [['GOT.mem', 'x', 'global'], /the global GOT\.mem\.x; /],
   ])('%j is named along with its fix', (one, said) => {
@@ -67,7 +67,7 @@ describe('an import', () => {
     expect(reasonOf(importing(a, b, b))).toMatch(
       /^it imports the function env\.abort and 2 more; /,
     );
-    expect(reasonOf(importing(b, a))).toMatch(/env\.seed and 1 more; chance/);
+    expect(reasonOf(importing(b, a))).toMatch(/env\.seed and 1 more; random numbers/);
     expect(reasonOf(importing(a))).not.toContain('more;');
   });
 

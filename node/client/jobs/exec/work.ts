@@ -108,10 +108,9 @@ export async function linkedWork(
   if (convertsFiles) checkNamesDiffer(named, option('each'));
   const work = await withOutputs(program, request, context);
   const runs = {
-    lines:
-      'once per item of about 1 MiB of whole lines, and sees no other, as under `parallel --pipe`',
-    whole: 'once per file, and sees no other',
-    each: 'once per file, and sees no other',
+    lines: 'once per item of about 1 MiB of whole lines, in isolation, as under `parallel --pipe`',
+    whole: 'once per file, in isolation',
+    each: 'once per file, in isolation',
     none: `once, with an empty standard input, because no ${option('input')} is given`,
   };
   emit({ kind: 'note', text: `${name} runs ${runs[cut]}` });
@@ -186,7 +185,9 @@ export function settingOf(
   const needsInput = cut !== undefined || header || decompress;
   if (hasInput ? each.length > 0 && input.length > 0 : needsInput)
     throw invalidOptions(
-      hasInput ? `${inputOption} and ${eachOption} exclude each other` : 'the command has no input',
+      hasInput
+        ? `${inputOption} and ${eachOption} cannot be used together`
+        : 'the command has no input',
       `Give ${inputOption} PATH to run it on parts of files, or ${eachOption} PATH to run it on each file.`,
     );
   if (isEach && header)
@@ -202,13 +203,13 @@ export function settingOf(
   const { combine = isEach && out !== undefined ? 'files' : 'concat' } = request;
   if (extension !== '' && !(isEach && combine === 'files'))
     throw invalidOptions(
-      `${option('extension')} names the files of ${eachOption}`,
+      `${option('extension')} can only be used with ${eachOption}`,
       `Add ${eachOption} PATH ${option('out')} FOLDER.`,
     );
   if (!/^(\.?\w[\w.+-]{0,31})?$/.test(extension))
     throw invalidOptions(
       `${option('extension')} ${extension} is not a valid extension`,
-      'Write it like html.',
+      'Use an extension such as html.',
     );
   return {
     name,
@@ -264,13 +265,13 @@ export async function sideFiles(
   const hiding = found.find(({ name }) => hidesDevice(name));
   if (hiding !== undefined && optionName === 'file')
     throw invalidOptions(
-      `${option('file')} ${hiding.path}: the command has a /dev and a /tmp of its own`,
+      `${option('file')} ${hiding.path}: /dev and /tmp are reserved in the sandbox`,
       'Rename it.',
     );
   const checkSize = (bytes: number): void => {
     if (bytes <= largeProgramBytesMax) return;
     throw tooLarge(
-      `the files of ${option(optionName)} have ${bytes} bytes; a program may have ${largeProgramBytesMax}`,
+      `the files of ${option(optionName)} have ${bytes} bytes; the limit for a program is ${largeProgramBytesMax}`,
     );
   };
   checkSize(found.reduce((sum, file) => sum + (file.bytes ?? 0), 0));
@@ -294,7 +295,7 @@ function checkNamesDiffer(files: readonly InputFile[], option: string): void {
     if (paths.has(name))
       throw invalidOptions(
         `${option}: ${paths.get(name)} and ${path} are both called ${name}`,
-        'Name the folder above them, or put a pattern in quotes.',
+        'Pass their parent folder, or a pattern in quotes.',
       );
     paths.set(name, path);
   }

@@ -46,14 +46,14 @@ export async function programWork(
   const { host, option } = context;
   if (each.length > 0 && input.length > 0)
     throw invalidOptions(
-      `${option('input')} and ${option('each')} exclude each other`,
+      `${option('input')} and ${option('each')} cannot be used together`,
       'Give one of them.',
     );
   const hasFiles = input.length + each.length + request.data.length > 0;
   if (table !== undefined && hasFiles)
     throw invalidOptions(
-      `${option('table')} is the whole input`,
-      'Give no files or data set beside it.',
+      `${option('table')} cannot be combined with other inputs`,
+      'Remove the input files or the data set.',
     );
   const program =
     typeof request.program === 'string'
@@ -70,7 +70,8 @@ export async function programWork(
   if (each.length > 0 && !isWhole)
     throw invalidOptions(
       `${option('each')}: ${program.name} does not take whole files`,
-      `Use ${option('input')}. For ${option('each')}, a program has a \`map\` alone, or "input": {"kind":"files"}.`,
+      `Use ${option('input')}. For ${option('each')}, a program must define only \`map\`, or ` +
+        'declare "input": {"kind":"files"}.',
     );
   if (!hasFiles && table === undefined) return { ...work, input: null };
   if (program.exports.generates)
@@ -87,7 +88,7 @@ async function pagesOf(
 ): Promise<Pick<JobWork, 'input' | 'tables'>> {
   if (isTableForm(programForm(bytes)))
     throw invalidOptions(
-      `${name} reads columns, and a table has lines of [key,value]`,
+      `${name} reads columns, but a table provides [key,value] lines`,
       'Use anwansi sql, or a program that reads lines.',
     );
   const { versions, proof } = await openInputTables([table], context);

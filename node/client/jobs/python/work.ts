@@ -94,7 +94,7 @@ async function readScript(script: JobFile, { host }: EngineContext): Promise<Sid
     invalidOptions(reason, 'Give one .py file as the script.');
   if (typeof script === 'string' && script.includes('\n'))
     throw invalidOptions(
-      'the script is a string, which means a path',
+      'a script that is passed as a string is treated as a path',
       'Pass source code as bytes: new TextEncoder().encode(source).',
     );
   const [file] = await openFiles([script], 'script.py', host.findLinkedFiles).catch(

@@ -55,7 +55,7 @@ export async function sql<Row = QueryRow>(
     const { tables, since } = options;
     if (options.engine === undefined && globalThis.process?.getBuiltinModule === undefined)
       throw invalidOptions(
-        'engine is needed outside Node',
+        'the engine option is required outside Node',
         'Pass what sqlEngine() returns in Node.',
       );
     const reading = pickReadOptions(options, (name, expected) => {

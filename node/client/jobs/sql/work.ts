@@ -68,7 +68,7 @@ function explain({ code, isPaid, said }: JobFault): Explanation {
   const why =
     trapOf(said) ??
     (isTooLarge
-      ? 'its rows or groups together take more than 16 MiB, or more fuel than a job may give'
+      ? 'its rows or groups exceed 16 MiB in total, or need more fuel than a job allows'
       : null);
   return why === null
     ? {}

@@ -135,7 +135,7 @@ test('an output file that does not fit on disk is not left partly written', () =
   const words = ['-c', 'ulimit -f 1; exec "$@"', 'sh', process.execPath, '--input-type=module'];
   const { NODE_COMPILE_CACHE: _, ...env } = process.env;
   const said = execFileSync('sh', [...words, '-e', code], { cwd: directory, env }).toString();
-  expect(said.match(/(new|large) cannot be written: it would be longer/g)).toHaveLength(2);
+  expect(said.match(/(new|large) cannot be written: it would exceed/g)).toHaveLength(2);
   expect(readFileSync(at('new'))).toHaveLength(10);
   expect(existsSync(at('large'))).toBe(false);
 });

@@ -70,7 +70,7 @@ describe('the output of a check', () => {
     expect(exitCode).toBe(8);
     expect(lines.filter((line) => /^ok/.test(line))).toEqual([]);
     expect(lines).toContain(
-      'none  replay: 1 of 1 items failed, alike each time; no values were compared (1 tried)',
+      'none  replay: 1 of 1 items failed, in the same way each time; no values were compared (1 tried)',
     );
     expect(lines.some((line) => line.includes('Provide what the program needs'))).toBe(false);
   });
@@ -114,7 +114,7 @@ describe('a check in which some items fail', () => {
       'none  order: 1 of 3 items failed, in each order; no values were compared (2 tried)',
     );
     expect(some).toContain(
-      'none  replay: 1 of 3 items failed, alike each time; only values of items before them were compared (3 tried)',
+      'none  replay: 1 of 3 items failed, in the same way each time; only the values of earlier items were compared (3 tried)',
     );
     const all = await lines(sound);
     expect(all.filter((line) => /^ok {4}(order|replay): /.test(line))).toHaveLength(2);

@@ -92,6 +92,6 @@ test('an address record that is forged, swapped or expired is not trusted', asyn
   };
   expect(await find()).toMatchObject({ resource: { key: alice.publicKey } });
   expect(await find(alice, alice, Date.now() - 600_001)).toBeNull();
-  await expect(find(alice, bob)).rejects.toThrow('not signed');
-  await expect(find(bob)).rejects.toThrow('no record of this address');
+  await expect(find(alice, bob)).rejects.toThrow('signature is not valid');
+  await expect(find(bob)).rejects.toThrow('no record for this address');
 });
