@@ -266,7 +266,7 @@ test('a value is either stored exactly as written or refused', async () => {
     '0.12345678901234567891',
   ])
     expect((await run('collection put v k', value)).err).toContain('would be rounded');
-  expect((await run('collection put v k', '[{"a":1,"a":2}]')).err).toContain('twice');
+  expect((await run('collection put v k', '[{"a":1,"a":2}]')).err).toContain('duplicate field');
   expect((await run('collection put v k', '1.50e2')).exitCode).toBe(0);
   expect((await run('collection put v k', '[x] done')).err).toContain(`'"[x] text"'`);
   expect((await run('collection get v --params {}')).err).toContain('needs --program');
