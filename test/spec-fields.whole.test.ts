@@ -228,8 +228,7 @@ test('the state keys of machines and their value size limits match the spec', ()
     'address, key': [[digest, 'é'], digest, utf8('é')],
     'H(`link`, maker, tag)': [[digest, 'é'], hash('link', digest, 'é')],
   };
-  const pages = machinePage + readFileSync(`${folder}four.md`, 'utf8');
-  const rows = [...pages.matchAll(/^\| `(\w+)(\/?)` ?([^|]*?) ?\| .* \| ([\d,]+) \|$/gm)];
+  const rows = [...machinePage.matchAll(/^\| `(\w+)(\/?)` ?([^|]*?) ?\| .* \| ([\d,]+) \|$/gm)];
   expect(rows.map(([, word]) => word).sort()).toEqual([...Object.keys(named), 'counters'].sort());
   for (const [, word, slash, name, most] of rows) {
     const [asked, ...parts] = names[name!]!;

@@ -5,37 +5,25 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { seriesLetters, specLines } from './support/spec/lines.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-/** The letter that prefixes the line names of each page. */
+/** The letters of the lines that each page may define. */
 const letters: Readonly<Record<string, string>> = {
-  codec: 'E',
-  crypto: 'K',
-  merkle: 'M',
-  sampling: 'S',
-  algebra: 'N',
-  execution: 'X',
-  job: 'J',
-  account: 'Q',
-  consensus: 'C',
-  aggregation: 'A',
-  hidden: 'H',
-  ledger: 'L',
-  epochs: 'G',
-  machine: 'U',
-  four: 'F',
-  table: 'Z',
-  receipt: 'V',
-  replica: 'R',
-  collectors: 'D',
-  network: 'W',
-  storage: 'B',
-  outputs: 'O',
-  stages: 'I',
-  sync: 'Y',
-  laws: 'T',
-  replication: 'P',
+  ...seriesLetters,
+  account: 'QFU',
+  epochs: 'GF',
+  execution: 'XF',
+  job: 'JF',
+  lanes: 'HAF',
+  ledger: 'LF',
+  legacy: 'AFJLNQRSUV',
+  machine: 'UF',
+  receipt: 'VF',
+  sampling: 'SF',
+  upgrades: 'F',
+  weights: 'F',
 };
 
 type Texts = ReadonlyMap<string, string>;
@@ -47,7 +35,7 @@ function differences(pages: Texts, code: Texts): string[] {
   for (const [page, text] of pages) {
     if (!(page in letters)) faults.push(`page ${page} has no letter`);
     for (const [, line = ''] of text.matchAll(/^- \*\*([A-Z]\d+)\*\*/gm)) {
-      if (line[0] !== letters[page]) faults.push(`${page} defines ${line}, a line of another page`);
+      if (!letters[page]?.includes(line[0]!)) faults.push(`${page} defines ${line}, a line of another page`);
       if (defined.has(line)) faults.push(`${line} is defined twice`);
       defined.set(line, page);
     }
@@ -93,6 +81,12 @@ test('every spec line is marked in the code, and every mark refers to a spec lin
     ),
   );
   expect(differences(pages, code)).toEqual([]);
+});
+
+test('a series has its lines from all pages, and an unknown series is an error', () => {
+  expect(specLines('four')).toEqual(expect.arrayContaining(['F1', 'F6', 'F24']));
+  expect(specLines('ledger')).not.toContain('F24');
+  expect(() => specLines('poetry')).toThrow('poetry');
 });
 
 test('the core is within the budget that spec/README.md states', () => {
