@@ -35,7 +35,8 @@ function differences(pages: Texts, code: Texts): string[] {
   for (const [page, text] of pages) {
     if (!(page in letters)) faults.push(`page ${page} has no letter`);
     for (const [, line = ''] of text.matchAll(/^- \*\*([A-Z]\d+)\*\*/gm)) {
-      if (!letters[page]?.includes(line[0]!)) faults.push(`${page} defines ${line}, a line of another page`);
+      if (!letters[page]?.includes(line[0]!))
+        faults.push(`${page} defines ${line}, a line of another page`);
       if (defined.has(line)) faults.push(`${line} is defined twice`);
       defined.set(line, page);
     }

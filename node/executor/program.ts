@@ -108,7 +108,7 @@ export function mapItem(
 
 /**
  * Encodes an item, maps it and decodes the value, each in its own instance and under one shared limit.
- * @see spec/protocol/four.md F54
+ * @see spec/protocol/execution.md F54
  */
 export function mapEncoded(
   program: OpenedProgram,
@@ -140,7 +140,7 @@ export function mapEncoded(
 /**
  * Maps an item as a seat does for a program that encodes its items. Nothing that depends on the seed
  * may affect a claim: not the fuel used, and not whether or how the encoding fails.
- * @see spec/protocol/four.md F55
+ * @see spec/protocol/execution.md F55
  */
 export function mapWithNoise(
   program: OpenedProgram,

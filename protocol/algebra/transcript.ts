@@ -66,7 +66,7 @@ export type Opening = ShapeOf<typeof openingShape>;
 /**
  * Opens the picked item, or the lowest failing one if the picked one is above it, because the seat did
  * not commit to the items above it. Rehashes about 64 leaves of each tree, never the whole tree.
- * @see spec/protocol/algebra.md N19, N20
+ * @see spec/protocol/legacy.md N19, N20
  */
 export function openItem(
   { works, workTree }: LaneTranscript,
@@ -108,7 +108,7 @@ export type SubtaskSize = {
  * value of this shape. It proves that the seat committed to the item, not that the result is right.
  *
  * @param sizes - All subtasks of the lane in ascending order, derived from the job, never from the seat.
- * @see spec/protocol/algebra.md N21 to N25
+ * @see spec/protocol/legacy.md N21 to N25
  */
 export function verifyOpening(
   workRoot: Uint8Array,

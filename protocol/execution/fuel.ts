@@ -64,7 +64,7 @@ const unpaidFactor = 8n;
 
 /**
  * The fuel that a seat allows for unpaid combines, given the amount of fuel that is paid.
- * @see spec/protocol/four.md F45
+ * @see spec/protocol/job.md F45
  */
 export function unpaidFuelMax(paid: bigint): bigint {
   mark('F45');

@@ -29,7 +29,7 @@ export function paysCombines({ version }: Pick<Job, 'version'>): boolean {
 /**
  * The fuel limits of a job's folds. When `fuelCombine` is paid in full it is set tightly, so it is not
  * a suitable limit for the larger values in a fold.
- * @see spec/protocol/four.md F17
+ * @see spec/protocol/job.md F17
  */
 export function foldFuelOf(job: Pick<Job, 'version' | 'fuelCombine' | 'fuelFold'>): FoldFuel {
   if (!paysCombines(job)) return { combine: job.fuelCombine, fold: job.fuelFold };
@@ -50,7 +50,7 @@ export function foldCountMax(subtasks: number, seats: number): number {
 
 /**
  * The maximum fuel that one seat can be paid for if it is in every lane, averaged over the items.
- * @see spec/protocol/four.md F16
+ * @see spec/protocol/job.md F16
  */
 export function escrowFuel(job: FuelTerms, seats: number): bigint {
   if (job.version !== paidJobVersion) return job.fuelItem;

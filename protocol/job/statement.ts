@@ -160,7 +160,7 @@ export function messageHash(signed: SignedStatement): Digest {
 
 /**
  * The commitment that a reveal must open.
- * @see spec/protocol/job.md J18
+ * @see spec/protocol/legacy.md J18
  */
 export function commitDigest(opened: Omit<Reveal, 'value'>): Digest {
   mark('J18');
@@ -178,7 +178,7 @@ export function commitDigest(opened: Omit<Reveal, 'value'>): Digest {
 
 /**
  * The name of a claim: a hash that reveals nothing about the claim unless the claim can be guessed.
- * @see spec/protocol/hidden.md H1
+ * @see spec/protocol/lanes.md H1
  */
 export function claimName(job: Uint8Array, lane: number, claim: LaneClaim): Digest {
   mark('H1');
@@ -187,7 +187,7 @@ export function claimName(job: Uint8Array, lane: number, claim: LaneClaim): Dige
 
 /**
  * A proof that only a seat that knows the claim can compute. It is different for every seat.
- * @see spec/protocol/hidden.md H2
+ * @see spec/protocol/lanes.md H2
  */
 export function claimProof(subject: ClaimSubject, claim: LaneClaim): Digest {
   mark('H2');
@@ -200,7 +200,7 @@ export type ClaimSubject = Pick<Name, 'drawId' | 'job' | 'lane' | 'seat'>;
 
 /**
  * The commitment that a `name` statement must open. The salt prevents others from testing guesses.
- * @see spec/protocol/hidden.md H3
+ * @see spec/protocol/lanes.md H3
  */
 export function nameCommit(opened: Omit<Name, 'wave'>): Digest {
   mark('H3');

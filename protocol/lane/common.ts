@@ -78,7 +78,7 @@ export type CommonLaneRules = {
   readonly paid?: PaidFuel;
 };
 
-/** The skipped views of each draw that a lane had. @see spec/protocol/four.md F13 */
+/** The skipped views of each draw that a lane had. @see spec/protocol/sampling.md F13 */
 export function drawnViews(
   { waves }: { readonly waves: readonly { readonly skippedViews: number }[] },
   { hasOneOrder }: Pick<CommonLaneRules, 'hasOneOrder'>,
@@ -143,7 +143,7 @@ export function laneFuelMax(rules: CommonLaneRules): bigint {
 
 /**
  * The fuel that one execution is paid for, given the accepted claim, or null if none was accepted.
- * @see spec/protocol/aggregation.md A39, A40; four.md F15
+ * @see spec/protocol/lanes.md A39, A40; job.md F15
  */
 export function claimFuel(claim: LaneClaim | null, rules: CommonLaneRules): bigint {
   if (claim !== null) {

@@ -18,7 +18,7 @@
  * `phases.ts` draws waves and handles the end of each block. A lane is a pure function of the ordered
  * statements, so replicas and auditors compute the same state.
  *
- * The rules are in spec/protocol/hidden.md.
+ * The rules are in spec/protocol/lanes.md.
  */
 
 import { assert } from '../assert.ts';

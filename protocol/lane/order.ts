@@ -27,7 +27,7 @@ export type OrderedAt = { readonly height: number; readonly timeMs: number };
 
 /**
  * Orders one statement. Its job, lane and signature have been checked by the caller.
- * @see spec/protocol/hidden.md H5 to H11
+ * @see spec/protocol/lanes.md H5 to H11
  */
 export function orderStatement(
   lane: LaneState,

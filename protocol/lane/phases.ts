@@ -17,7 +17,7 @@ const leadersMin = 3;
 /**
  * Draws the next wave of a hidden lane.
  * @param timeMs - Chain time of the block that draws it.
- * @see spec/protocol/hidden.md H21, H23, H24
+ * @see spec/protocol/lanes.md H21, H23, H24
  */
 export function drawWave(
   lane: LaneState,
@@ -110,7 +110,7 @@ export type BlockEnd = {
 
 /**
  * Advances a hidden lane at the end of a block.
- * @see spec/protocol/hidden.md H14 to H20
+ * @see spec/protocol/lanes.md H14 to H20
  */
 export function endBlock(lane: LaneState, rules: LaneRules, block: BlockEnd): LaneState {
   if (lane.outcome !== 'open' || lane.waves.length === 0) return lane;

@@ -15,7 +15,7 @@ type Counts = (slot: Slot) => boolean;
  *
  * Once every seat has been drawn, a seat can have several slots and positions prove nothing. In that
  * case more than K distinct seats are enough.
- * @see spec/protocol/hidden.md H12, H13
+ * @see spec/protocol/lanes.md H12, H13
  */
 export function isEnough(lane: LaneState, rules: LaneRules, counts: Counts): boolean {
   if (lane.waves.some(({ reopened }) => reopened)) {
@@ -45,7 +45,7 @@ const gave =
 
 /**
  * Selects the slots whose proof matches a published claim. Only these are votes.
- * @see spec/protocol/hidden.md H4
+ * @see spec/protocol/lanes.md H4
  */
 export function votesFor(lane: LaneState, rules: LaneRules, place: number): Counts {
   mark('H4');
@@ -93,7 +93,7 @@ const mayGive =
  * The votes that the leading claim could have, and the number of other slots. These determine the size
  * of the next wave. A ripe name whose claim was never published counts only half, since its proofs may
  * be fabricated.
- * @see spec/protocol/hidden.md H22
+ * @see spec/protocol/lanes.md H22
  */
 export function standing(
   lane: LaneState,

@@ -32,7 +32,7 @@ export const jobFaultCode = 'JOB_FAULT';
 
 /**
  * Does work that a block cannot refuse. Returns false if the work hit a bug and was rolled back.
- * @see spec/protocol/four.md F24
+ * @see spec/protocol/ledger.md F24
  */
 export function survives(cursor: StateCursor, work: () => void): boolean {
   const attempt = (): null => {

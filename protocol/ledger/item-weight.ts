@@ -62,7 +62,7 @@ export function lackOfBlockRoom(cursor: StateCursor, item: ItemOf<'transaction'>
 
 /**
  * Orders an item if the block has room for it. Returns null, or the code of a refusal.
- * @see spec/protocol/four.md F22
+ * @see spec/protocol/weights.md F22
  */
 export function withinWeight(
   cursor: StateCursor,

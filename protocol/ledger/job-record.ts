@@ -215,7 +215,7 @@ export function closedParts({
   };
 }
 
-/** The rules of one lane of a drawn job. @see spec/protocol/hidden.md H26 */
+/** The rules of one lane of a drawn job. @see spec/protocol/lanes.md H26 */
 export function rulesOfLane(
   id: Uint8Array,
   record: JobRecord,

@@ -69,7 +69,7 @@ export function endTasks(
 /**
  * Applies ended tasks in order, as long as the block's weight stays within `limit`.
  * @param least - This many tasks are applied regardless of the limit.
- * @see spec/protocol/four.md F31
+ * @see spec/protocol/machine.md F31
  */
 function applyFinished(ledger: MachineLedger, limit: number, least: number): void {
   const ids = ledger.finished().get() ?? [];

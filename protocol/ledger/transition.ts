@@ -22,7 +22,7 @@
  * The folders are layers, from low to high: `epochs/` and `tasks/`, `jobs/`, `machines/` and `tables/`,
  * `accounts/`, and `legacy/` for what only rules 1 to 3 run.
  *
- * The rules are in spec/protocol/ledger.md and four.md.
+ * The rules are in spec/protocol/ledger.md and weights.md.
  */
 
 import { code, mark } from '../assert.ts';

@@ -35,7 +35,7 @@ const actionWeights: { readonly [K in Action['kind']]?: number } = {
   table: 1_200,
 };
 
-/** The weight of a transaction, which is known before it runs. @see spec/protocol/four.md F21 */
+/** The weight of a transaction, which is known before it runs. @see spec/protocol/weights.md F21 */
 export function transactionWeight({ actions }: Pick<Transaction, 'actions'>): number {
   mark('F21');
   return actions.reduce(
@@ -61,7 +61,7 @@ export const signatureWeight = 70;
 /**
  * The weight of beginning a task. Each of its seats will commit and name. If blocks began more tasks
  * than they can order statements for, all of those tasks would be late.
- * @see spec/protocol/four.md F47
+ * @see spec/protocol/weights.md F47
  */
 export function taskWeight(plan: Pick<JobPlan, 'lanes' | 'seats' | 'perLane'>): number {
   mark('F47');

@@ -67,7 +67,7 @@ export type SharedTurn = TurnInput & { readonly hints: readonly string[] };
 /** A call to the program of one turn, which is identified by its index in the lane. */
 export type SharedRequest = StepRequest & { readonly turn: number };
 
-/** @see spec/protocol/four.md F34 */
+/** @see spec/protocol/machine.md F34 */
 export function* runSharedLane(
   turns: readonly SharedTurn[],
 ): Generator<SharedRequest, readonly TurnOutcome[], StepReply> {

@@ -36,7 +36,7 @@ export function messagesWeight(messages: readonly Message[]): number {
   return sum(messages, messageWeight);
 }
 
-/** @see spec/protocol/four.md F20 */
+/** @see spec/protocol/weights.md F20 */
 export function updateWeight({ writes, uses, sends, revokes }: Update): number {
   mark('F20');
   const written = sum(writes, ({ value }) => 20 + valueWeight(value));
@@ -44,7 +44,7 @@ export function updateWeight({ writes, uses, sends, revokes }: Update): number {
 }
 
 /**
- * The fee for the weight of a batch's update, in addition to its steps. @see spec/protocol/four.md F46
+ * The fee for the weight of a batch's update, in addition to its steps. @see spec/protocol/machine.md F46
  */
 export function updateFee(update: Update, price: bigint): bigint {
   mark('F46');

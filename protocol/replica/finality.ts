@@ -63,7 +63,7 @@ export function finalizeReady(state: ReplicaState): boolean {
 
 /**
  * Trusts only a certified header, because any leader can sign a header with any version. @see
- * spec/protocol/four.md F43
+ * spec/protocol/upgrades.md F43
  */
 function noteUnknownRules(state: ReplicaState, { id }: CertifiedBlock): void {
   const version = (state.tree.get(id) ?? state.orphans.get(id))?.header.version;

@@ -38,7 +38,7 @@ export function hearReady({ readiness }: ReplicaState, ready: Ready): void {
     readiness.heard.set(ready.seat, ready);
 }
 
-/** @see spec/protocol/four.md F40 */
+/** @see spec/protocol/upgrades.md F40 */
 export function sayReady(state: ReplicaState): void {
   const { readiness, readyFor: version, now } = state;
   const { keys, ledger, repeatMs } = state.rules;
@@ -58,7 +58,7 @@ export function sayReady(state: ReplicaState): void {
 /**
  * The switch certificate that a leader puts first in its block. After f + 1 views without a block, the
  * epoch begins under the old rules, because some seats have signed for software that they do not run.
- * @see spec/protocol/four.md F42
+ * @see spec/protocol/upgrades.md F42
  */
 export function offeredSwitch(
   { readiness, rules: { ledger }, finalRef }: ReplicaState,

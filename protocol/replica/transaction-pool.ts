@@ -128,7 +128,7 @@ export function actionFault(
 // that waits for it.
 const tried = new WeakMap<SignedTransaction, { on: Digest; rules: LedgerRules; trial: Trial }>();
 
-/** @see spec/protocol/account.md Q19 */
+/** @see spec/protocol/legacy.md Q19 */
 export function tryTransaction(
   chain: ChainState,
   signed: SignedTransaction,

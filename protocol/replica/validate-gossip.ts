@@ -126,7 +126,7 @@ export function judgeGossip(topic: Topic, bytes: Uint8Array, rules: GossipRules)
 
 /**
  * Ignores, instead of rejecting, a message that later rules allow: the sender may know of a switch. @see
- * spec/protocol/four.md F44
+ * spec/protocol/upgrades.md F44
  */
 function judgeLeniently(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verdict {
   const verdict = judgeMessage(topic, bytes, rules);
@@ -178,7 +178,7 @@ function judgePresence(presence: Presence, { epoch, seats, suite, network }: Gos
   return isSigned ? accept : reject('PRESENCE_SIGNATURE');
 }
 
-/** @see spec/protocol/four.md F41 */
+/** @see spec/protocol/upgrades.md F41 */
 function judgeReady(ready: Ready, { readiness, suite, network }: GossipRules): Verdict {
   if (readiness?.epoch !== ready.epoch) return otherEpoch();
   const key = readiness.seats[ready.seat]?.publicKey;

@@ -49,7 +49,7 @@ export function cutLane(
 
 /**
  * The order that all waves of a lane follow: the permutation from the lane's cut, wrapping around.
- * @see spec/protocol/four.md F12
+ * @see spec/protocol/lanes.md F12
  */
 export function laneOrder(
   permutation: readonly number[],

@@ -29,7 +29,7 @@ export type AdversaryDenominator = 0 | 20 | 10 | 5;
 /**
  * Seats assumed adversarial: `K = ceil(seats / denominator)`, or f.
  * @throws {@link SamplingError} `SAMPLING_ADVERSARY_TOO_LARGE` if K would exceed f.
- * @see spec/protocol/sampling.md S6, S7, S8
+ * @see spec/protocol/sampling.md S6, S8; legacy.md S7
  */
 export function adversarialSeats(seats: number, denominator: AdversaryDenominator): number {
   assert(Number.isSafeInteger(seats) && seats >= 1, 'a draw is among seats');
@@ -285,7 +285,7 @@ export function skippedViews(points: {
  * previous wave, or those since that wave's commits closed. Without the second count, the leader who
  * closes the wave could hide views that lapsed earlier.
  * @param points - Block b + 1, the parent of block b, and block c of the previous wave.
- * @see spec/protocol/sampling.md S14
+ * @see spec/protocol/legacy.md S14
  */
 export function skippedWaveViews(points: {
   readonly next: ChainPoint;

@@ -81,7 +81,7 @@ export const largeLimits: InstrumentLimits = {
   nesting: 1_024,
 };
 
-/** @see spec/protocol/four.md F50 */
+/** @see spec/protocol/execution.md F50 */
 export function limitsOfRewriter(rewriter: number): InstrumentLimits {
   if (rewriter !== largeRewriterVersion) return protocolLimits;
   mark('F50');

@@ -1,4 +1,4 @@
-"""The audit of a receipt and of a state proof, after receipt.md, job.md and four.md.
+"""The audit of a receipt and of a state proof, after receipt.md, job.md and upgrades.md.
 
 Each check gives a sentence, or raises Refused (it failed) or Untold (it cannot be told).
 """

@@ -1,4 +1,4 @@
-"""The replay of a lane that hides its claims, after hidden.md."""
+"""The replay of a lane that hides its claims, after lanes.md."""
 from types import SimpleNamespace
 
 from .lanes import Lane

@@ -1,5 +1,5 @@
 """Who is drawn, how many must agree, and the replay of a lane, after sampling.md, algebra.md and
-aggregation.md."""
+legacy.md."""
 from fractions import Fraction
 from math import perm, prod
 from types import SimpleNamespace

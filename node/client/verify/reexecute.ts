@@ -46,7 +46,7 @@ export async function reexecute(
 
 /**
  * The reader uses different noise, and an encoding may stay within a limit only for some seeds.
- * @see spec/protocol/four.md F56
+ * @see spec/protocol/execution.md F56
  */
 function isUndecided(claimed: SubtaskResult, own: SubtaskResult, program: Uint8Array): boolean {
   const isAtLimit = (one: SubtaskResult): boolean =>

@@ -15,7 +15,7 @@ const triedCountMax = 100_000;
 /**
  * Tries the job's items and the generated items in turn, smallest first, each time with a new seed. A
  * failed encoding does not break the law, because a seat then maps the item unencoded.
- * @see spec/protocol/four.md F57
+ * @see spec/protocol/execution.md F57
  */
 export async function tryEncodings(
   work: CheckWork,

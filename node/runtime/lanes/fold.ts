@@ -34,7 +34,7 @@ type LaneFold = {
  *
  * The fold ends before the first subtask that has no value. If the job pays for the fold, it always runs
  * up to that point, so that its fuel does not depend on how many values a seat buffers.
- * @see spec/protocol/four.md F18, F45
+ * @see spec/protocol/job.md F18, F45
  */
 export function laneFold(
   programPath: string,

@@ -20,7 +20,7 @@ type ProgramParts = {
  * Returns the program's path. A sandbox runs anything that some rewriter admits, so the job's own terms
  * are checked here.
  * @throws Abstention
- * @see spec/protocol/four.md F51
+ * @see spec/protocol/execution.md F51
  */
 export async function bringProgram(
   { program, programBytes, rewriter }: Pick<Job, 'program' | 'programBytes' | 'rewriter'>,

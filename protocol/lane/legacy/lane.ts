@@ -11,7 +11,7 @@
  * draw and decides which claim is acceptable. If none is, `phases.ts` draws another *wave* of seats.
  * `order.ts` applies statements as blocks order them, or returns why a statement is refused.
  *
- * The rules are in spec/protocol/aggregation.md.
+ * The rules are in spec/protocol/legacy.md.
  */
 
 import { assert } from '../../assert.ts';

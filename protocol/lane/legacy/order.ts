@@ -27,7 +27,7 @@ export type LegacyOrdered =
 
 /**
  * Orders one statement at a height. Its job, lane and signature have been checked by the caller.
- * @see spec/protocol/aggregation.md A1 to A22
+ * @see spec/protocol/legacy.md A1 to A22
  */
 export function orderLegacyStatement(
   lane: LegacyLane,
@@ -176,7 +176,7 @@ export type ItemPick = { readonly subtask: number; readonly item: number };
 
 /**
  * Distinct items of the lane, chosen by a beacon that was unknown when the seat committed.
- * @see spec/protocol/aggregation.md A23
+ * @see spec/protocol/legacy.md A23
  */
 export function pickedItems(
   beacon: Uint8Array,

@@ -23,7 +23,7 @@ import { acceptableClaims, leadingClaim } from './votes.ts';
 /**
  * The earliest chain times at which the phases of a wave can end. They are fixed when the job is
  * drawn.
- * @see spec/protocol/aggregation.md A35
+ * @see spec/protocol/legacy.md A35
  */
 export function waveTimes(
   rules: CommonLaneRules,
@@ -40,7 +40,7 @@ export function waveTimes(
 
 /**
  * Draws the next wave of a lane.
- * @see spec/protocol/aggregation.md A36 to A38
+ * @see spec/protocol/legacy.md A36 to A38
  */
 export function drawLegacyWave(
   lane: LegacyLane,
@@ -114,7 +114,7 @@ export type LegacyBlockEnd = {
 
 /**
  * Advances a lane at the end of a block: checks for acceptance, then for voiding, then its phases.
- * @see spec/protocol/aggregation.md A26 to A34
+ * @see spec/protocol/legacy.md A26 to A34
  */
 export function endLegacyBlock(
   lane: LegacyLane,

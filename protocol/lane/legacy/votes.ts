@@ -18,7 +18,7 @@ export function isReopened(lane: {
  * This is a pure function of a set, so it holds under any scheduling, delay or suppression (theorem
  * 3). Only prefixes that end in a vote need to be checked: any other seat can only increase `needed`.
  * @returns Indexes into the lane's list of claims, in ascending order.
- * @see spec/protocol/aggregation.md A24, A25
+ * @see spec/protocol/legacy.md A24, A25
  */
 export function acceptableClaims(lane: LegacyLane, rules: CommonLaneRules): readonly number[] {
   if (lane.claims.length === 0) return [];

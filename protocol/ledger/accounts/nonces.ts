@@ -10,7 +10,7 @@ export const secondOf = (timeMs: number): number => Math.floor(timeMs / 1_000);
 const forgottenCountMax = 256;
 const nonceWeight = 30;
 
-/** Removes a limited number of expired nonces per block. @see spec/protocol/four.md F23 */
+/** Removes a limited number of expired nonces per block. @see spec/protocol/weights.md F23 */
 export function forgetNonces(cursor: StateCursor, { parent, timeMs }: BlockContext): void {
   mark('F23');
   let room = forgottenCountMax;

@@ -39,7 +39,7 @@ export function followLoad(cursor: StateCursor, { timeMs, parent }: BlockContext
   if (after !== before) excessOf(cursor).set(after === 0 ? null : after);
 }
 
-/** The current minimum price. @see spec/protocol/four.md F26 */
+/** The current minimum price. @see spec/protocol/account.md F26 */
 export function presentPrice(cursor: StateCursor, rules: LedgerRules): bigint {
   const byJobs = leastPrice(rules, cursor.open().length);
   if (!rules.features.weights) return byJobs;
@@ -56,7 +56,7 @@ export function priceCount(transaction: Pick<Transaction, 'actions'>): bigint {
 
 /**
  * The tokens that a transaction pays, or the code of its refusal.
- * @see spec/protocol/account.md Q10; four.md F27, F28
+ * @see spec/protocol/legacy.md Q10; account.md F27, F28
  */
 export function costOfTransaction(
   cursor: StateCursor,

@@ -131,7 +131,7 @@ export const applyTransaction: TransactionStep = (...all) =>
 
 /**
  * Orders a transaction. A transaction with `priceMax` pays and is ordered even if an action fails.
- * @see spec/protocol/account.md Q5, Q13; four.md F29
+ * @see spec/protocol/legacy.md Q5; account.md Q13, F29
  */
 export function orderTransaction(
   cursor: StateCursor,

@@ -24,7 +24,7 @@ export function admissions(cursor: StateCursor) {
   return cursor.place(admissionsCodec, utf8('admissions'));
 }
 
-/** @see spec/protocol/four.md F10 */
+/** @see spec/protocol/epochs.md F10 */
 export function admitSeat(
   cursor: StateCursor,
   owner: Uint8Array,
@@ -65,7 +65,7 @@ export function admittedKeys(cursor: StateCursor): {
 
 /**
  * Consumes a newcomer's admission. Returns null, or a refusal code if it has not been admitted.
- * @see spec/protocol/four.md F11
+ * @see spec/protocol/epochs.md F11
  */
 export function takeAdmission(cursor: StateCursor, key: Uint8Array): string | null {
   const { keys, needed } = admittedKeys(cursor);

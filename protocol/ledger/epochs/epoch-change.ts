@@ -166,7 +166,7 @@ const graceEpochCount = 2;
 /**
  * Whether an epoch is unreliable evidence of which seats are silent. A third of the seats can make the
  * views of all other seats time out.
- * @see spec/protocol/four.md F7
+ * @see spec/protocol/epochs.md F7
  */
 function excusesSilence(cursor: StateCursor, epoch: Epoch, { parent }: BlockContext): boolean {
   mark('F7');

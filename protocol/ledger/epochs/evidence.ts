@@ -100,7 +100,7 @@ const readers: { readonly [K in Accusation['about']]: ReadEvidence } = {
   },
 };
 
-/** Whether two statements conflict, so that a seat may sign only one. @see spec/protocol/four.md F8 */
+/** Whether two statements conflict, so that a seat may sign only one. @see spec/protocol/epochs.md F8 */
 export function contradicts(a: Statement, b: Statement, record: JobRecord | null): boolean {
   const isOneSlot =
     a.seat === b.seat &&

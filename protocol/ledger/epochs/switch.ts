@@ -24,7 +24,7 @@ export function isUpgrade(from: number, to: number): boolean {
 /**
  * The rules of a block whose first item is a certificate, or the code of its refusal.
  * @param rules - The rules that the block would have without the certificate.
- * @see spec/protocol/four.md F1 to F3
+ * @see spec/protocol/upgrades.md F1 to F3
  */
 export function switchedRules(
   parent: ChainState,

@@ -122,7 +122,7 @@ function drawFurther(
 
 type WaveOrder = Pick<WaveDraw, 'order' | 'skippedViews'>;
 
-/** The order of a lane's first wave. @see spec/protocol/four.md F12 */
+/** The order of a lane's first wave. @see spec/protocol/lanes.md F12 */
 function firstOrder(record: JobRecord, lane: number, { network }: LedgerRules): WaveOrder {
   const { seats, perLane, offset, lanesMax } = record.plan!;
   const draw = { network, height: record.includedHeight, wave: 0, beacon: record.beacon!, seats };

@@ -83,7 +83,7 @@ export function drawLegacyJobs(cursor: StateCursor, block: BlockContext, rules: 
 
 /**
  * Draws the next wave of every lane whose wave closed in the parent block.
- * @see spec/protocol/ledger.md L20
+ * @see spec/protocol/legacy.md L20
  */
 export function drawLegacyWaves(
   cursor: StateCursor,

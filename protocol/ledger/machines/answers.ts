@@ -55,7 +55,7 @@ function sendOrDrop(ledger: MachineLedger, answer: number, value: CarriedValue):
   if (!survives(ledger.cursor, () => sendHeld(ledger, answer, value))) dropBatch(ledger, answer);
 }
 
-/** Sends the due answers of `random` and `clock`. @see spec/protocol/four.md F39 */
+/** Sends the due answers of `random` and `clock`. @see spec/protocol/machine.md F39 */
 export function sendAnswers(ledger: MachineLedger, block: BlockContext): void {
   mark('F39');
   const { cursor, timeMs } = ledger;

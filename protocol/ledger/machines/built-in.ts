@@ -226,7 +226,7 @@ const tombstonePrices = 16n;
 /**
  * Deletes a machine permanently. The ledger cannot list the machine's entries, so the caller names
  * them, in as many calls as needed. Returns the value and the tokens for the answer.
- * @see spec/protocol/four.md F37
+ * @see spec/protocol/machine.md F37
  */
 function deleteMachine(
   ledger: MachineLedger,

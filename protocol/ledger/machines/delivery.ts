@@ -251,7 +251,7 @@ export function giveBack(
 
 /**
  * Identifies the program at which a message failed, and who passed on the capability that it used.
- * @see spec/protocol/four.md F38
+ * @see spec/protocol/machine.md F38
  */
 function blameOf(ledger: MachineLedger, { upgrade }: Batch, { to, links }: Capability) {
   mark('F38');

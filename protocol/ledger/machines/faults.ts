@@ -17,7 +17,7 @@ export function dropBatch(ledger: MachineLedger, number: number): void {
  * Suspends a machine and fails one of its batches, which the caller removes from the inbox. The other
  * batches fail when the next turn begins. Suspending alone would not be enough, because an upgrade
  * runs even on a suspended machine.
- * @see spec/protocol/four.md F24
+ * @see spec/protocol/ledger.md F24
  */
 export function failAtFault(ledger: MachineLedger, address: Uint8Array, number: number): void {
   const lastFailure = failureOf(jobFaultCode);

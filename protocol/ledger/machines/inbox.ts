@@ -56,7 +56,7 @@ const urgentPlaceCount = 64;
 
 /**
  * Whether a paged inbox accepts a batch. No sender gets more slots than remain free for others.
- * @see spec/protocol/four.md F30
+ * @see spec/protocol/machine.md F30
  */
 export function hasPlaceFor(
   store: MachineStore,

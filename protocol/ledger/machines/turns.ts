@@ -14,7 +14,7 @@
  *
  * `store.ts` defines the state, and `payment.ts` pays the seats. `built-in.ts` has the machines that
  * need no turns, with `compute.ts` and `answers.ts` for the calls that they answer later. The rules are
- * in spec/protocol/machine.md and four.md.
+ * in spec/protocol/machine.md.
  */
 import { mark } from '../../assert.ts';
 import { hex } from '../../bytes.ts';
@@ -90,7 +90,7 @@ export type PlannedTurn = {
  * Chooses the batches for a machine that was taken from the queue, and fails those that may not run.
  * Returns null if no batch is left.
  * @param limit - The block weight at which no further batch is considered.
- * @see spec/protocol/four.md F32
+ * @see spec/protocol/machine.md F32
  */
 export function planTurn(
   ledger: MachineLedger,
@@ -148,7 +148,7 @@ export function planTurn(
   };
 }
 
-/** Whether a turn can join the turns of a lane. @see spec/protocol/four.md F33 */
+/** Whether a turn can join the turns of a lane. @see spec/protocol/machine.md F33 */
 export function canJoin(lane: readonly PlannedTurn[], next: PlannedTurn): boolean {
   if (next.group === null || next.group !== lane[0]!.group || lane.length >= laneTurnCountMax)
     return false;
@@ -265,7 +265,7 @@ export function readLane(
  * Applies the end of a lane.
  * @param reason - Why its job ended.
  * @returns The tokens that its batches pay.
- * @see spec/protocol/four.md F35, F36
+ * @see spec/protocol/machine.md F35, F36
  */
 export function applyLane(
   ledger: MachineLedger,

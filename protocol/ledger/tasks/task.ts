@@ -91,7 +91,7 @@ export function turnLossExponent(
  * The loss of each of the two jobs of a computation, as an exponent. An adversary can choose when to
  * request a computation, so from rules 4 the loss is the share of one height, counted from the
  * genesis.
- * @see spec/protocol/machine.md U26; four.md F14
+ * @see spec/protocol/machine.md U26, F14
  */
 export function computeLossExponent(
   { lossExponent }: Pick<Job, 'lossExponent'>,

@@ -125,7 +125,7 @@ function voters({ seats }: Pick<AuditedLane, 'seats'>): readonly number[] {
  * The bound of a hidden lane with later waves. By withholding commits, adversarial seats can choose the
  * beacons of those waves from as many candidates as time allows. Only the first draw is out of their
  * control.
- * @see spec/protocol/receipt.md V81
+ * @see spec/protocol/legacy.md V81
  */
 function firstWaveBound(
   lane: AuditedLane,

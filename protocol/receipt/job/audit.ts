@@ -352,7 +352,7 @@ function checkProgram(
   return holds(`${program.length} bytes, the ones that the job names`, program);
 }
 
-/** @see spec/protocol/four.md F52 */
+/** @see spec/protocol/receipt.md F52 */
 function checkSupplied(
   job: Job,
   { program, supplied, standsFor }: AuditOptions,

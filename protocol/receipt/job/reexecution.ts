@@ -142,7 +142,7 @@ export function checkReexecution(
 /**
  * If all subtasks of a lane were executed, their fuel must equal the claimed fuel, except for the fuel
  * of a paid fold. Otherwise it must not exceed the claimed fuel.
- * @see spec/protocol/four.md F19
+ * @see spec/protocol/job.md F19
  */
 function fuelFits(
   lane: ReexecutionTask['lane'],

@@ -40,7 +40,9 @@ export function specLines(series: string): string[] {
   const letter = seriesLetters[series];
   if (letter === undefined) throw new Error(`The specification has no series named ${series}`);
   return readdirSync(folder)
-    .flatMap((page) => [...readFileSync(new URL(page, folder), 'utf8').matchAll(/^- \*\*([A-Z]\d+)\*\*/gm)])
+    .flatMap((page) => [
+      ...readFileSync(new URL(page, folder), 'utf8').matchAll(/^- \*\*([A-Z]\d+)\*\*/gm),
+    ])
     .map(([, line]) => line!)
     .filter((line) => line.startsWith(letter));
 }
