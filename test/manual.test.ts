@@ -31,7 +31,15 @@ describe('flags in the manual', async () => {
   const surface = new Set((await commandsOf(root)).map(([name]) => name));
   const commandFlags = [...surface].filter((name) => name.startsWith('flag '));
   const anyCommand = new Set(commandFlags.map((name) => name.split(' ').at(-1)!));
-  const globalFlags = ['--json', '--quiet', '--verbose', '--no-color', '--help', '--version'];
+  const globalFlags = [
+    '--json',
+    '--quiet',
+    '--verbose',
+    '--no-color',
+    '--help',
+    '--help-all',
+    '--version',
+  ];
   /** Flags of other tools that the manual mentions outside their command lines. */
   const foreignFlags = ['--fuzz', '--git-dir', '--global', '--userns'];
   const foreignTools =
@@ -120,7 +128,7 @@ describe('defaults in the help', () => {
   test.each([run, sql, exec, dev, genesisNew, quote])(
     'the help of $name states the default rules',
     async (command) => {
-      const { out } = await runWords([command], [...command.name.split(' '), '--help']);
+      const { out } = await runWords([command], [...command.name.split(' '), '--help-all']);
       const stated = /--rules <N> [^<]*?default: (\d+)/i.exec(out.replace(/\s+/g, ' '));
       expect(Number(stated?.[1])).toBe(defaultRules);
     },

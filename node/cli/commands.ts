@@ -35,7 +35,7 @@ const firstWords: readonly FirstWord[] = [
   },
   {
     word: 'data',
-    summary: 'Name data sets for jobs; store files on a node, and fetch them.',
+    summary: 'Register data sets, and upload or download files.',
     load: async () => [
       ...(await import('./data/data-set-commands.ts')).dataSetCommands,
       ...(await import('./data/put-get.ts')).blobCommands,
@@ -43,7 +43,7 @@ const firstWords: readonly FirstWord[] = [
   },
   {
     word: 'account',
-    summary: 'Make keys of accounts, show their tokens and bonds, and send tokens.',
+    summary: 'Create account keys, show balances, and send tokens.',
     load: async () => (await import('./account/account.ts')).accountCommands,
   },
   {
@@ -94,6 +94,10 @@ const firstWords: readonly FirstWord[] = [
   { word: 'quote', load: async () => [(await import('./job/quote.ts')).quote] },
   { word: 'explain', load: async () => [(await import('./help/explain.ts')).explain] },
   { word: 'spec', load: async () => [(await import('./help/spec.ts')).spec] },
+  {
+    word: 'completion',
+    load: async () => [(await import('./help/completion.ts')).completion(allCommands)],
+  },
   { word: 'demo', load: async () => [(await import('./job/demo.ts')).demo] },
   { word: 'dev', load: async () => [(await import('./network/dev.ts')).dev] },
   {
@@ -133,12 +137,12 @@ const firstWords: readonly FirstWord[] = [
   },
   {
     word: 'fleet',
-    summary: 'Set up and watch the machines that work for a seat.',
+    summary: 'Set up and monitor the worker computers of a validator.',
     load: async () => (await import('./fleet/fleet.ts')).fleetCommands,
   },
   {
     word: 'worker',
-    summary: 'Work for a seat, as a machine of its fleet.',
+    summary: 'Run a worker for a validator’s fleet.',
     load: async () => [(await import('./fleet/fleet.ts')).workerStart],
   },
 ];

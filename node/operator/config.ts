@@ -244,7 +244,15 @@ const leaves: ReadonlyMap<string, Leaf> = new Map(
 export const settings: readonly Setting[] = [...leaves.values()].map(({ setting }) => setting);
 
 /** Environment variables that are not settings. */
-const otherVariables = ['ANWANSI_DATA_DIR', 'ANWANSI_DEBUG', 'ANWANSI_LONG', 'ANWANSI_TOKEN_FILE'];
+const otherVariables = [
+  'ANWANSI_API',
+  'ANWANSI_KEY_FILE',
+  'ANWANSI_TRUST',
+  'ANWANSI_DATA_DIR',
+  'ANWANSI_DEBUG',
+  'ANWANSI_LONG',
+  'ANWANSI_TOKEN_FILE',
+];
 
 /** Resolves all settings. @throws OperatorError `CONFIG_…` */
 export async function settleConfig(sources: ConfigSources): Promise<ResolvedConfig> {

@@ -10,4 +10,6 @@ import { failOnItemFaults } from './ledger/item-faults.ts';
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) });
 installSha256(sha256);
 installMemo(undefined);
+// The commands that tests start must not use the developer's own node, key or trust file.
+for (const name of ['API', 'KEY_FILE', 'TRUST']) delete process.env[`ANWANSI_${name}`];
 failOnItemFaults();

@@ -60,6 +60,7 @@ export const accountShow = defineCommand({
     key: { kind: 'text', optional: true, describe: `Public key: ${keyForms}. Default: your own.` },
   },
   options: { ...nodeOptions, keyFile },
+  ignoresSaved: ({ key }) => (key === undefined ? [] : ['keyFile']),
   run: (context, values) =>
     askNode(values, context, async (client) => {
       if (values.key !== undefined && values.keyFile !== undefined)

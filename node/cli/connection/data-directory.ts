@@ -1,5 +1,7 @@
 /** Decides which data directory a command uses. */
+
 import type { Context } from '../frame/command.ts';
+import type { SavedName } from '../frame/saved-options.ts';
 
 export const dataDirOption = {
   kind: 'path',
@@ -18,3 +20,6 @@ export function dataDirectory(
   const named = environment.ANWANSI_DATA_DIR?.trim() ?? '';
   return named === '' ? null : resolvePath(named);
 }
+
+/** A command that acts on the node of a data directory ignores the saved node and key. */
+export const ownNodeOptions = (): readonly SavedName[] => ['api', 'keyFile'];

@@ -8,6 +8,7 @@ import {
 import type { Context } from './context.ts';
 import { usageError } from './error.ts';
 import type { NamedFile } from './files.ts';
+import { type SavedName, type SavedOption, savedOptions } from './saved-options.ts';
 
 export type { Context };
 
@@ -108,6 +109,8 @@ export type CommandSpec<A extends Arguments, O extends Options> = {
   readonly options?: O;
   /** Flags of other commands that users may try here by mistake, each mapped to a hint. */
   readonly misnamed?: Readonly<Record<string, string>>;
+  /** The options that must not be filled in from the user's saved settings. */
+  readonly ignoresSaved?: (values: Values<A, O>) => readonly SavedName[];
   /**
    * For a command that runs until it is stopped: how many milliseconds `run` has to shut down after
    * its signal fires. If it returns in time, its result is used as if it had not been interrupted.
@@ -190,13 +193,36 @@ export function defineCommand<const A extends Arguments, const O extends Options
         ...optionSpecs.map(([name, option]) => ({ name, what: flagOf(name), ...option })),
       ];
       invoke({
-        run: async (context) =>
-          spec.run(context, (await settleFiles(specs, values, context)) as Values<A, O>),
+        run: async (context) => {
+          const ignored = spec.ignoresSaved?.(values as Values<A, O>) ?? [];
+          const saved = await savedOptions(spec.options ?? {}, values, ignored, context);
+          for (const { name, value } of saved) values[name] = value;
+          return explainingSaved(saved, context, async () =>
+            spec.run(context, (await settleFiles(specs, values, context)) as Values<A, O>),
+          );
+        },
         stopMsMax: spec.stopMsMax ?? null,
       });
     });
   };
   return { name: spec.name, summary: spec.summary, register };
+}
+
+/** Shows the saved options with -v, and before an error, which may be about a flag that nobody typed. */
+async function explainingSaved<T>(
+  saved: readonly SavedOption[],
+  { output }: Context,
+  run: () => Promise<T>,
+): Promise<T> {
+  if (saved.length === 0) return run();
+  const text = saved
+    .map(({ name, value, origin }) => `${flagOf(name)} ${value} (from ${origin})`)
+    .join(', ');
+  output.detail(`using ${text}`);
+  return run().catch((error: unknown) => {
+    output.note(`this command used ${text}`);
+    throw error;
+  });
 }
 
 /** Declares a group of commands, such as `job`. Register it before its subcommands. */
@@ -252,7 +278,7 @@ async function settleFiles(
     if (kind === 'target' && value === '-') {
       if (spec.orOutput !== true)
         throw usageError(
-          `${what} - names no file, and standard output carries something else`,
+          `${what} - cannot be used, because standard output is needed for the result`,
           `Name a file: ${what} FILE.`,
         );
       settled[name] = undefined;

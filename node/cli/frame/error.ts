@@ -7,7 +7,7 @@ export { type ExitCode, exitCodes };
 /** The meaning of each exit code, as shown in the help and the documentation. */
 export const exitCodeMeanings: readonly (readonly [ExitCode, string])[] = [
   [0, 'done, verified'],
-  [1, 'a fault of this machine, or a bug'],
+  [1, 'a problem on this computer, or a bug'],
   [2, 'usage or configuration'],
   [3, 'not found'],
   [4, 'refuted: a receipt, proof, law or checksum is invalid'],

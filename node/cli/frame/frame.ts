@@ -7,7 +7,7 @@
  * 1. `runProcess` describes the process to `runCommandLine`, which needs no real one, so that tests
  *    can run commands in their own process.
  * 2. `commander` parses the arguments and selects the command. Files that it names are opened or
- *    copied by `files.ts`.
+ *    copied by `files.ts`. `saved-options.ts` fills in what the user has set once.
  * 3. The command runs with its *context* (`context.ts`): output, abort signal, environment, paths.
  * 4. It writes its result to standard output, and notes, progress and errors to standard error
  *    (`output.ts`). With `--json` the result is one JSON document.
@@ -30,8 +30,9 @@ import { removeTemporaryFolders } from '../../temporary.ts';
 import { nearestWord } from '../../text.ts';
 import type { Command, Context, FoundCommand } from './command.ts';
 import { asCalled, commandName } from './command-name.ts';
-import { CliError, type ExitCode, exitCodeMeanings, exitCodes, usageError } from './error.ts';
+import { CliError, type ExitCode, exitCodes, usageError } from './error.ts';
 import { exitCodeOf, hintOf, ofSystem, stackOf } from './error-to-exit-code.ts';
+import { configureHelp, helpAllFlag } from './help.ts';
 import { type OutputFrame, openOutput, type TextStream } from './output.ts';
 
 /** Signals that end a command, and EPIPE for closed output. */
@@ -81,8 +82,12 @@ export async function runCommandLine(
 ): Promise<number> {
   const { environment } = surroundings;
   let found: FoundCommand | null = null;
+  // What follows `--` belongs to the user's command.
+  const helpAllAt = words
+    .slice(0, words.includes('--') ? words.indexOf('--') : undefined)
+    .indexOf(helpAllFlag);
   const commander = build(
-    program,
+    { ...program, showsAllHelp: helpAllAt >= 0 },
     surroundings,
     (path) => resolvePath(surroundings, path),
     (one) => {
@@ -90,7 +95,10 @@ export async function runCommandLine(
     },
   );
   try {
-    commander.parse(withHelpOption(words, commander), { from: 'user' });
+    commander.parse(
+      withHelpOption(helpAllAt < 0 ? words : words.with(helpAllAt, '--help'), commander),
+      { from: 'user' },
+    );
   } catch (error) {
     return afterParsing(error, words, commander, surroundings);
   }
@@ -224,7 +232,7 @@ function report(output: OutputFrame, thrown: unknown, verbose: boolean): number 
 }
 
 function build(
-  { version, summary, commands }: CommandLine,
+  { version, summary, commands, showsAllHelp }: CommandLine & { readonly showsAllHelp: boolean },
   { stdout, stderr, calledAs = 'anwansi' }: ProcessInterface,
   resolvePath: (path: string) => string,
   invoke: (found: FoundCommand) => void,
@@ -242,8 +250,7 @@ function build(
       (_, n) => n + 1,
       0,
     )
-    .option('--no-color', 'No colours (as with NO_COLOR=1).')
-    .configureHelp({ showGlobalOptions: true })
+    .option('--no-color', 'Turn off colors, like NO_COLOR=1.')
     .exitOverride()
     .showSuggestionAfterError()
     .configureOutput({
@@ -255,10 +262,7 @@ function build(
       getOutHasColors: () => false,
       getErrHasColors: () => false,
     });
-  const meanings = exitCodeMeanings.map(
-    ([code, meaning]) => `  ${String(code).padEnd(4)}${meaning}`,
-  );
-  commander.addHelpText('after', `\nExit codes:\n${meanings.join('\n')}`);
+  configureHelp(commander, showsAllHelp);
   for (const command of commands) command.register(commander, resolvePath, invoke);
   return commander;
 }

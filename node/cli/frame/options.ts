@@ -30,7 +30,7 @@ export function parseLoss(text: string): number {
   for (let exponent = lossExponentMin; loss !== null && exponent <= lossExponentMax; exponent++)
     if (compare(loss, ratio(1n, 10n ** BigInt(exponent))) === 0) return exponent;
   throw usageError(
-    `--loss ${text} is not a loss that can be asked for`,
+    `--loss ${text} is not a supported error probability`,
     `Expected a power of ten from 1e-${lossExponentMax} to 1e-${lossExponentMin}, such as 1e-9.`,
   );
 }
@@ -42,8 +42,8 @@ export function parseAdversary(text: string): AdversaryDenominator {
   for (const denominator of [20, 10, 5] as const)
     if (share !== null && compare(share, ratio(1n, BigInt(denominator))) === 0) return denominator;
   throw usageError(
-    `--adversary ${text} is not a share that can be assumed`,
-    'Expected 0.05, 0.1, 0.2, or max for as many as consensus bears.',
+    `--adversary ${text} is not a supported share of dishonest validators`,
+    'Expected 0.05, 0.1, 0.2, or max for as many as consensus tolerates.',
   );
 }
 

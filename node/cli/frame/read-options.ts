@@ -20,7 +20,7 @@ export const readOptions = {
   decimal: {
     kind: 'text',
     placeholder: 'SIGN',
-    describe: 'The decimal sign. Default: detected for each column.',
+    describe: 'The decimal separator. Default: detected for each column.',
     choices: ['point', 'comma'],
   },
   dateFormat: {
@@ -37,22 +37,23 @@ export const readOptions = {
   delimiter: {
     kind: 'text',
     placeholder: 'TEXT',
-    describe: 'What separates cells, or `tab`. Default: detected.',
+    describe: 'The column separator, or `tab`. Default: detected.',
   },
   quote: {
     kind: 'text',
     placeholder: 'CHAR',
-    describe: 'What encloses a cell, or `none`. Default: a double quote.',
+    describe: 'The quote character, or `none`. Default: a double quote.',
   },
   escape: {
     kind: 'text',
     placeholder: 'CHAR',
-    describe: 'What precedes a quote inside a cell. Default: detected.',
+    describe: 'The character that escapes a quote inside a cell. Default: detected.',
   },
   comment: {
     kind: 'text',
     placeholder: 'PREFIX',
-    describe: 'Skip lines that begin with it, or `none`. Default: comments with # are detected.',
+    describe:
+      'The prefix of comment lines to skip, or `none`. Default: comments with # are detected.',
   },
   sheet: {
     kind: 'text',

@@ -24,7 +24,7 @@ export async function checkTarget(file: string): Promise<void> {
 export async function checkReceiptFolder(folder: string): Promise<void> {
   await access(folder, constants.W_OK | constants.X_OK).catch((cause: Error) => {
     const message = `the receipt of the job cannot be written to ${folder}: ${systemReason(cause)}`;
-    const hint = 'Choose another place: --receipt FILE.';
+    const hint = 'Choose another path with --receipt FILE.';
     throw new CliError(
       { code: 'OUTPUT_UNWRITABLE', message, hint, exitCode: exitCodes.usage },
       { cause },
@@ -63,8 +63,8 @@ export async function writeNew(file: string, bytes: Uint8Array): Promise<void> {
 function existing(file: string): CliError {
   return new CliError({
     code: 'OUTPUT_EXISTS',
-    message: `${file} is there already, and is left as it is`,
-    hint: 'Name another file, or replace it with --force if nobody needs it any more.',
+    message: `${file} already exists, and was not changed`,
+    hint: 'Choose another name or remove the file. Commands that have --force can replace it.',
     exitCode: exitCodes.usage,
   });
 }

@@ -222,6 +222,7 @@ const send = defineCommand({
     mayAsk: { kind: 'flag', describe: 'Run read-only calls locally, like `machine ask`.' },
     trust,
   },
+  ignoresSaved: ({ mayAsk }) => (mayAsk ? [] : ['trust']),
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
       if (values.trust !== undefined && !values.mayAsk)
@@ -276,6 +277,7 @@ const get = defineCommand({
   examples: [['anwansi machine get counter count --proof count.proof', 'For `anwansi verify`.']],
   arguments: { name, key: { kind: 'text', describe: 'Key of the entry.' } },
   options: { ...accountOptions, trust, proof },
+  ignoresSaved: ({ proof }) => (proof === undefined ? ['trust'] : []),
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
       const { key, proof } = values;

@@ -22,7 +22,7 @@ import {
   openClient,
   shortened,
 } from '../connection/connect.ts';
-import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
+import { dataDirectory, dataDirOption, ownNodeOptions } from '../connection/data-directory.ts';
 import { epochLines, ownState } from '../connection/print-seats.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
@@ -272,6 +272,7 @@ export const nodeDoctor = defineCommand({
       max: 65_535,
     },
   },
+  ignoresSaved: ownNodeOptions,
   run: async (context, values) => {
     const { output, environment } = context;
     const { diagnose } = await import('../../operator/doctor.ts');

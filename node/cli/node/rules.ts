@@ -11,7 +11,7 @@ import { readKey } from '../../operator/keys.ts';
 import { settledApi } from '../../operator/local-settings.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 import { nodeOptions, openClient, toldError } from '../connection/connect.ts';
-import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
+import { dataDirectory, dataDirOption, ownNodeOptions } from '../connection/data-directory.ts';
 import { turnText } from '../connection/print-seats.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -38,6 +38,7 @@ export const nodeRules = defineCommand({
     ...nodeOptions,
     dataDir: dataDirOption,
   },
+  ignoresSaved: ownNodeOptions,
   run: async (context, values) => {
     const { output, signal, environment } = context;
     const directory = dataDirectory(context, values.dataDir);

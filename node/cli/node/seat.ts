@@ -19,7 +19,7 @@ import { bareDigits } from '../../saved-text.ts';
 import { shellWord } from '../../text.ts';
 import { accountKey, keysIn, parseTokens } from '../account/keys.ts';
 import { askNode, nodeOptions, shortened } from '../connection/connect.ts';
-import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
+import { dataDirectory, dataDirOption, ownNodeOptions } from '../connection/data-directory.ts';
 import { admissionOf, returnText, turnText } from '../connection/print-seats.ts';
 import { catalogued, costText, orderActions } from '../connection/transaction.ts';
 import { type Context, defineCommand, type OptionValues } from '../frame/command.ts';
@@ -182,6 +182,7 @@ export const nodeOffer = defineCommand({
       describe: `Output file (default: ${defaultOfferFile}).`,
     },
   },
+  ignoresSaved: ownNodeOptions,
   run: async (context, values) => {
     const { owner: named, out = context.resolvePath(defaultOfferFile) } = values;
     if (named === undefined)
@@ -223,6 +224,7 @@ export const nodeJoin = defineCommand({
     },
     seat: seatOption('with --replace-keys, the only one that the account owns'),
   },
+  ignoresSaved: ownNodeOptions,
   run: async (context, values) => {
     const { bond, seat, replaceKeys: replaces } = values;
     if (replaces && bond !== undefined)
@@ -292,6 +294,7 @@ export const nodeAdmit = defineCommand({
     key: { kind: 'text', describe: 'Public key of the newcomer’s seat, or its validator.json.' },
   },
   options: seatOptions,
+  ignoresSaved: ownNodeOptions,
   run: (context, values) =>
     withSeats(values, context, async (session) => {
       const { epoch, owner } = session;
@@ -341,6 +344,7 @@ export const nodeAccuse = defineCommand({
       describe: 'Key of any account, which gets the reward. Default: the key of this node’s seat.',
     },
   },
+  ignoresSaved: ownNodeOptions,
   run: (context, values) =>
     withSeats(values, context, async (session) => {
       await accuseSigners(values.file, session);
@@ -361,6 +365,7 @@ export const nodeLeave = defineCommand({
     ],
   ],
   options: { ...seatOptions, seat: defaultSeat },
+  ignoresSaved: ownNodeOptions,
   run: (context, values) =>
     withSeats(values, context, async (session) => {
       const { key } = await meantSeat(values.seat, session);
@@ -397,6 +402,7 @@ export const nodeRekey = defineCommand({
     offer: offerOption,
     seat: seatOption('the only one that the account owns'),
   },
+  ignoresSaved: ownNodeOptions,
   run: (context, values) =>
     withSeats(values, context, (session) => replaceKeys(session, values.seat)),
 });
@@ -433,6 +439,7 @@ export const nodeEntrust = defineCommand({
     seat: defaultSeat,
     to: { kind: 'text', placeholder: 'KEY', describe: 'Public key of the new owner.' },
   },
+  ignoresSaved: ownNodeOptions,
   run: (context, values) =>
     withSeats(values, context, async (session) => {
       if (values.to === undefined) throw usageError('missing --to', 'Add --to KEY, a public key.');

@@ -41,6 +41,7 @@ export const stateGet = defineCommand({
       describe: 'Trust file for verifying the proof (default: fetched from the node).',
     },
   },
+  ignoresSaved: ({ proof }) => (proof === undefined ? ['trust'] : []),
   run: (context, values) =>
     askNode(values, context, async (client) => {
       const key = parseKey(values.key);

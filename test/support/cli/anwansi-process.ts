@@ -66,7 +66,12 @@ export function startAnwansi(words: readonly string[], options: StartOptions): S
   const startedAt = Date.now();
   const child = spawn(command!, rest, {
     cwd: directory,
-    env: { ...inherited, TMPDIR: place.temporary, ...environment },
+    env: {
+      ...inherited,
+      TMPDIR: place.temporary,
+      XDG_CONFIG_HOME: place.temporary,
+      ...environment,
+    },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   const out: Uint8Array[] = [];

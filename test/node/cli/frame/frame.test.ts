@@ -188,8 +188,9 @@ describe('a command line', () => {
   test('shows help with examples and exit codes, and its version', async () => {
     const help = await run(['--help']);
     expect(help.exitCode).toBe(0);
+    const all = await run(['--help-all']);
     for (const [code, meaning] of exitCodeMeanings)
-      expect(help.out).toContain(`\n  ${String(code).padEnd(3)} ${meaning}\n`);
+      expect(all.out).toContain(`\n  ${String(code).padEnd(3)} ${meaning}\n`);
     expect(exitCodeMeanings.map(([code]) => code)).toEqual(Object.values(exitCodes));
     const one = await run(['echo', '--help']);
     expect(one.out).toContain('anwansi echo a.txt\n      An example of it.');

@@ -147,6 +147,6 @@ test('`run --seats` is rejected with a hint to use --nodes', async () => {
   }
   const { err } = await runWords([command], ['run', 'primes', '--seets', '9']);
   expect(err).toContain("unknown option '--seets'");
-  const help = await runWords([command], ['run', '--help']);
+  const help = await runWords([command], ['run', '--help-all']);
   expect(help.out).not.toContain('--seats');
 });

@@ -1,0 +1,74 @@
+/** Lays out the help: everyday commands and options first, and everything with `--help-all`. */
+import { type Command as CommanderCommand, Help, Option } from 'commander';
+import { exitCodeMeanings } from './error.ts';
+
+export const helpAllFlag = '--help-all';
+
+const everydayCommands: Readonly<Record<string, readonly string[]>> = {
+  'Run a job': ['sql', 'python', 'exec', 'run'],
+  'Check results': ['verify', 'job'],
+  'Manage data and programs': ['table', 'data', 'program'],
+  'Run a network': ['dev', 'node', 'genesis', 'account'],
+};
+
+/** With the five options that all commands share, the short help has at most 20. */
+const ownOptionCountMax = 15;
+const sharedOptions = ['json', 'quiet', 'verbose'];
+/** Left out of the short help of a command that has too many options. */
+const advancedOptions = new Set(
+  `adversary budget comment data-dir date-format decimal decompress detach env escape expect-workers fault
+  faulty fee-max fuel fuel-combine fuel-fold fuel-render header-line memory name nodes null ok-status quote
+  raw-strings rounds rules seed since spare subtasks token-file unchecked upload`.split(/\s+/),
+);
+
+/** Call before commands are added, because they copy the configuration. */
+export function configureHelp(program: CommanderCommand, showsAll: boolean): void {
+  if (showsAll) {
+    const meanings = exitCodeMeanings.map(
+      ([code, meaning]) => `  ${String(code).padEnd(4)}${meaning}`,
+    );
+    program
+      .configureHelp({ showGlobalOptions: true })
+      .addHelpText('after', `\nExit codes:\n${meanings.join('\n')}`);
+    return;
+  }
+  const full = new Help();
+  program.configureHelp({
+    showGlobalOptions: true,
+    visibleOptions: (command) => {
+      const own = command.options.filter(({ hidden }) => !hidden);
+      return own.length <= ownOptionCountMax
+        ? own
+        : own.filter((option) => !advancedOptions.has(option.name()));
+    },
+    visibleGlobalOptions: () => [
+      ...program.options.filter((option) => sharedOptions.includes(option.name())),
+      new Option('-h, --help', 'Show this help.'),
+      new Option(helpAllFlag, 'Show all options.'),
+    ],
+    formatHelp: (command, helper) =>
+      command === program ? firstPage(program, helper) : full.formatHelp(command, helper),
+  });
+}
+
+function firstPage(program: CommanderCommand, helper: Help): string {
+  const summaries = new Map(program.commands.map((command) => [command.name(), command.summary()]));
+  const everyday = Object.values(everydayCommands).flat();
+  const width = Math.max(...everyday.map(({ length }) => length));
+  const groups = Object.entries(everydayCommands).flatMap(([title, names]) => {
+    const lines = names
+      .filter((name) => summaries.has(name))
+      .map((name) => helper.formatItem(name, width, summaries.get(name)!, helper));
+    return lines.length === 0 ? [] : [`${title}:\n${lines.join('\n')}`];
+  });
+  const others = [...summaries.keys()].filter((name) => !everyday.includes(name));
+  return [
+    `Usage: anwansi [options] [command]\n\n${program.description()}`,
+    `Example:
+  anwansi sql "select city, sum(total) from 'sales.csv' group by 1" --receipt sales.receipt
+  anwansi verify sales.receipt --trust dev --input sales.csv`,
+    ...groups,
+    `Other commands:\n${helper.boxWrap(others.join(', '), (helper.helpWidth ?? 80) - 2).replace(/^/gm, '  ')}`,
+    `For a command's options: anwansi help COMMAND\nFor all commands, global options and exit codes: anwansi ${helpAllFlag}\n`,
+  ].join('\n\n');
+}
