@@ -100,7 +100,7 @@ describe.runIf(hasWasiC())('exec', { timeout: 300_000 }, () => {
     expect((await command('data update days')).exitCode).toBe(0);
     const { out, err } = await command(line);
     expect(`${Buffer.from(out)}` === `${header}${rows}1,new\n`, err).toBe(true);
-    expect(err).toContain('2 of 4 items are run');
+    expect(err).toContain('Ran 2 of 4 items');
     const verify = 'verify r --trust dev --program tool.wasm --input days';
     expect((await command(verify)).exitCode).toBe(0);
     expect((await command(`${verify}/1.csv`)).exitCode).not.toBe(0);
@@ -117,7 +117,7 @@ describe.runIf(hasWasiC())('exec', { timeout: 300_000 }, () => {
     const line = 'exec cat.wasm --data src --cut each --out copies --since old --nodes 4';
     expect((await command(`${line} --decompress`)).err).toContain('SINCE_OTHER_JOB');
     const { exitCode, err } = await command(line);
-    expect([exitCode, err]).toEqual([0, expect.stringContaining('1 of 2 items are run')]);
+    expect([exitCode, err]).toEqual([0, expect.stringContaining('Ran 1 of 2 items')]);
   });
 
   test('a command that writes nothing replaces no file, unless an extension is given', async () => {

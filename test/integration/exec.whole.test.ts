@@ -61,7 +61,9 @@ test('writes output files to a folder, and verify reproduces them', {
 }, async () => {
   const files = { 'in/a b.txt': 'one\r\n', 'in/d/empty': '', 'in/d/bin': Uint8Array.of(0, 255) };
   put({ ...files, 'other.wasm': Buffer.concat([catGuest, Uint8Array.of(0, 1, 0)]) });
-  const ended = await run('exec --each in cat.wasm --out out --receipt r --nodes 4 --json -- -x');
+  const ended = await run(
+    'exec --each in cat.wasm --out out --receipt r --nodes 4 --json -v -- -x',
+  );
   expect(documentOf(ended).data.result, ended.err).toMatchObject({ files: 3, file: at('out') });
   expect(ended.err.match(/once per/g)).toHaveLength(1);
   const verified = await run('verify r --trust dev --program cat.wasm --input in --out again');

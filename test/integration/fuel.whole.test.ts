@@ -51,7 +51,7 @@ test(
   'the quoted fuel matches the receipt and the payment',
   async () => {
     const quoted = (await here(['quote', ...alike, '--seats', '4', '--json'])).document.data;
-    const { document, err } = await run(...alike);
+    const { document, err } = await run(...alike, '-v');
     expect(document.success, err).toBe(true);
     const { fuel, work } = document.data;
     expect(BigInt(fuel.mapFuel)).toBe(BigInt(quoted.job.fuel) + BigInt(quoted.job.combines));

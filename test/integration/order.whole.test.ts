@@ -48,7 +48,7 @@ function run(...rest: string[]) {
 test('an order-dependent job settles and verifies if each item is its own subtask', {
   timeout: fetchTimeoutMs,
 }, async () => {
-  const { exitCode, err } = await run('--unchecked', '--out', 'result');
+  const { exitCode, err } = await run('--unchecked', '--out', 'result', '-v');
   expect(exitCode, err).toBe(0);
   expect(err).toContain('laws not checked (--unchecked)');
   expect(err).not.toContain('dissenting');

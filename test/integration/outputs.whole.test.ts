@@ -272,7 +272,9 @@ describe('on a persistent network', { timeout }, () => {
         'OBJECT_MISSING',
       );
       write('lake/out/z', 'small');
-      expect((await run(line, environment)).err).toContain('1 of the files already existed');
+      expect((await run(`${line} -v`, environment)).err).toContain(
+        '1 of the files already existed',
+      );
       expect(differ(at('in'), join(folder, 'lake/out'))).toBe('');
       const proof = 'verify stored --next second --trust dev --output s3://lake/out/';
       expect((await run(proof, environment)).out).toContain('VERIFIED chain of 2 jobs');

@@ -123,7 +123,7 @@ test('warns about a mean that is added up, but not about a sum of floats', async
   const total =
     'import csv, sys\nv = [int(r["Cost Repair"]) / 7 + 0.1 for r in csv.DictReader(sys.stdin)]\nprint(sum(v)';
   const options = '--input birdstrikes.csv --header --combine sum';
-  const mean = await runSource(`${total} / len(v))`, options);
+  const mean = await runSource(`${total} / len(v))`, `${options} -v`);
   expect(mean.err).toMatch(/job.py runs once per item.*warning .*added up.*--cut whole/s);
   expect(await runSource(`${total})`, options)).toMatchObject({
     exitCode: 0,

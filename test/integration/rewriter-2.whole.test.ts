@@ -82,7 +82,7 @@ test(
     const exec = 'exec big.wasm --input in.txt --nodes 4 --receipt r';
     expect(run(`${exec} --rules 3`)).toEqual(ended(2, /needs protocol version 4.*runs version 3/));
     expect(run(`${exec} --rules 4`)).toEqual(
-      ended(0, /verified on this machine.*--program \S+r\.wasm\n[\s\S]*one\ntwo\n/),
+      ended(0, /Receipt verified.*--program \S+r\.wasm\n[\s\S]*one\ntwo\n/),
     );
     expect(statSync(at('r')).size).toBeLessThan(100_000);
 

@@ -425,6 +425,27 @@ describe('a query in stages', { timeout: 180_000 }, () => {
         ? fieldsOf(value[0], path)
         : Object.entries(value).flatMap(([name, one]) => fieldsOf(one, `${path}.${name}`));
 
+  test('prints only progress and three lines, like a single job, unless -v is given', async () => {
+    const linesOf = async (...words: string[]) => {
+      const { err } = await anwansi(['sql', ...words]);
+      return err
+        .trimEnd()
+        .split('\n')
+        .filter((line) => !/^(submitted|reading|running)(, .* items?.*)?$/.test(line));
+    };
+    const summary = [
+      expect.stringMatching(/omputed independently by .* development network/),
+      expect.stringMatching(/^Cost: [\d,]+ tokens?\.$/),
+      expect.stringMatching(/^Receipt verified .* anwansi verify \S+\.receipt --trust dev$/),
+    ];
+    const single = `select count(*) from '${put('one.csv', 'a\n1\n')}'`;
+    expect(await linesOf(single)).toEqual(summary);
+    expect(await linesOf(query)).toEqual(summary);
+    expect(await linesOf(single, '-v')).toEqual(
+      expect.arrayContaining([...summary, expect.stringMatching(/^lane 0: /)]),
+    );
+  });
+
   test('has the JSON fields of a single job, and costs about what --explain says', async () => {
     const single = await anwansi([
       'sql',
@@ -439,6 +460,7 @@ describe('a query in stages', { timeout: 180_000 }, () => {
       '2',
       '--spare',
       '0',
+      '-v',
     ]);
     const { rows, stages, fuel } = document.data;
     expect(rows).toEqual([[20_000]]);

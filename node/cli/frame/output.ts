@@ -46,6 +46,8 @@ export type Output = {
   readonly rename: (path: string, name: string) => void;
   /** Whether the result is one JSON document. */
   readonly json: boolean;
+  /** Whether `-v` is set. */
+  readonly verbose: boolean;
   /** Whether a result was already printed. */
   readonly answered: () => boolean;
 };
@@ -105,6 +107,7 @@ export function openOutput(options: OutputOptions): OutputFrame {
   };
   return {
     json,
+    verbose: verbosity > 0,
     style,
     rename: (path, name) => void names.set(path, name),
     typed: (command) => asCalled(command, calledAs),
@@ -245,6 +248,8 @@ export type ProgressView = {
   readonly guess: string | null;
   /** What the job is waiting for, from which seats, and until when; null if it is not waiting. */
   readonly awaited: string | null;
+  /** Whether a terminal shows the view on a single line. */
+  readonly isBrief?: boolean;
 };
 
 /** An active display. */
@@ -273,6 +278,8 @@ export function startProgress(stream: TextStream | null, terminal: boolean): Pro
 /** The display's lines, none longer than `width` columns. */
 export function renderProgress(view: ProgressView, width: number): readonly string[] {
   const { state, elapsedMs, lanes, subtasks, items, work, bound, guess, awaited } = view;
+  if (view.isBrief)
+    return [cut(`${progressLine(view)} (${Math.floor(elapsedMs / 1_000)} s)`, width)];
   const lines = [[`${state}  ${(elapsedMs / 1_000).toFixed(1)} s`, ...leftTexts(work)].join(', ')];
   if (lanes.length > 0) {
     const accepted = lanes.filter((lane) => lane.accepted).length;

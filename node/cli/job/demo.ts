@@ -18,6 +18,7 @@ import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import type { JobConnection } from './embedded-network.ts';
 import { flagOf } from './job-options.ts';
+import { developmentCaveat } from './print-summary.ts';
 
 const specFolder = fileURLToPath(new URL('../../../spec/', import.meta.url));
 /** The number of primes below twenty million is well known. */
@@ -53,13 +54,13 @@ export const demo = defineCommand({
       adversary: '1/5',
       fee: defaultFee,
     } as const;
-    output.note(`\n${rainQuery}`);
+    output.detail(`${rainQuery}`);
     const job = { ...common, ...(await rainJob()), isLawful: true };
     const rain = readSqlResult(
       (await runAndVerify(job, join(folder, 'rain.receipt'), connection, context)).result,
     );
     expect('the rain of each year', rain.rows.map((row) => row[1]).join(), rainKnown);
-    output.note(`\nprimes below ${primesBelow}`);
+    output.detail(`primes below ${primesBelow}`);
     const primes = await runAndVerify(
       {
         ...common,
@@ -72,7 +73,7 @@ export const demo = defineCommand({
       context,
     );
     expect('the count of primes', primes.text, primesKnown);
-    output.note('\nwords of the specification');
+    output.detail('words of the specification');
     const counted = await runAndVerify(
       {
         ...common,
@@ -93,6 +94,7 @@ export const demo = defineCommand({
       `words of the specification: ${total}, ${Object.keys(found).length} different`,
       'all three receipts verified offline',
     ];
+    output.note(developmentCaveat);
     output.result({ primes: primes.text, words: total }, shown.join('\n'));
   },
 });

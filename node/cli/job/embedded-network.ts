@@ -58,11 +58,9 @@ export async function startNetwork(
   const network = await starting;
   const last = Array.from({ length: faulty }, (_, place) => seats - faulty + place);
   if (fault !== null && faulty > 0)
-    output.note(`network of ${seats} validators, ${fault}: seats ${last.join(', ')}`);
+    output.detail(`network of ${seats} validators, ${fault}: seats ${last.join(', ')}`);
   else
-    output.note(
-      `network of ${seats} validators in this process, keys public: for trying things out`,
-    );
+    output.detail(`network of ${seats} validators in this process, with public development keys`);
   if (faulty > faultyMax(seats)) output.warn('beyond the assumption: the result may be wrong');
   return network;
 }

@@ -92,7 +92,7 @@ export function engineContext(values: JobValues, emit: Emit, context: Context): 
 
 async function seatsOf({ url, status }: Client, { output, signal }: Context): Promise<number> {
   const { network, seats } = await status({ signal });
-  output.note(`node ${url}, network ${shortened(network)} of ${seats} validators`);
+  output.detail(`node ${url}, network ${shortened(network)} of ${seats} validators`);
   return seats;
 }
 

@@ -18,9 +18,17 @@ import { trustWord } from '../verify/choose-trust.ts';
 import { everyJob, findJob } from './find-job.ts';
 import { flagOf } from './job-options.ts';
 import type { FailureWords } from './print-fuel.ts';
-import { badEnd, guessText, jobLines, leaving, programText, progressView } from './print-job.ts';
+import {
+  badEnd,
+  guessText,
+  jobLines,
+  jobProgress,
+  leaving,
+  programText,
+  progressView,
+} from './print-job.ts';
 import { writeFiles } from './print-outputs.ts';
-import { tellCertainty } from './print-question.ts';
+import { tellCertainty } from './print-summary.ts';
 import { auditRemote, checkVerified, receiptBill, receiptFailure, resultOf } from './remote-job.ts';
 import { saveProgram, verifyLine } from './saved-program.ts';
 
@@ -186,7 +194,7 @@ async function watch(
   { output }: Context,
 ): Promise<number> {
   const startedAt = Date.now();
-  const progress = output.progress();
+  const progress = jobProgress(output);
   let last: JobView | null = null;
   try {
     for await (const event of events) {
@@ -207,7 +215,7 @@ async function watch(
     output.result(last, jobLines(last, url).join('\n'));
     throw badEnd(id, state, reason?.code ?? 'NOT_INCLUDED');
   }
-  output.note(`get it, audited here: anwansi job result ${id} --api ${url}`);
+  output.note(`Get and verify the result: anwansi job result ${id} --api ${url}`);
   output.result(last, jobLines(last, url).join('\n'));
   return state === 'settled' ? exitCodes.done : exitCodes.jobFailed;
 }
@@ -307,7 +315,7 @@ export const jobReceipt = defineCommand({
       checkVerified(audited, out);
       tellCertainty(audit, output);
       const again = verifyLine(out, trustWord(trust, values.trust), files);
-      output.note(`check it offline: ${again}`);
+      output.note(`Verify it offline: ${again}`);
       const document = {
         job: id,
         verdict: 'verified',

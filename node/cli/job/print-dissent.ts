@@ -25,7 +25,7 @@ export async function tellDissent(
   const share = job.adversary === 'max' ? '' : ` --adversary ${1 / Number(job.adversary.slice(2))}`;
   const quote = `anwansi quote --seats ${seats} --loss 1e-${job.lossExponent}${share}`;
   const skipped = skippedViews === 0 ? '' : ' (for a draw without skipped views)';
-  output.note(
+  output.detail(
     `the bound assumes at most ${adversarial} of ${seats} seats lying, with ${perLane} seats a lane; ` +
       `recompute it${skipped}: ${quote}`,
   );
@@ -37,7 +37,7 @@ export async function tellDissent(
     .catch(() => null);
   if (view?.programs[0] === undefined) return null;
   const [{ all }, { program: _, ...program }] = [view, view.programs[0]];
-  output.note(
+  output.detail(
     `dissent so far, as this node reports it (not verified, and not part of the bound): ${rateText(program)} for this program` +
       (all.answers === program.answers ? '' : `, ${rateText(all)} for all`),
   );

@@ -16,11 +16,11 @@ import { toldError } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
-import { executionWork, readingPrinter } from '../frame/print-work.ts';
+import { executionWork, readingPrinter, shortWorkMs } from '../frame/print-work.ts';
 import type { JobConnection } from './embedded-network.ts';
 import { foreseenDocument, measureWarnings, type NamedJob, refusedJob } from './print-forecast.ts';
 import { limitsText } from './print-fuel.ts';
-import { acceptedShare, type JobTerms, leaving, progressView } from './print-job.ts';
+import { acceptedShare, type JobTerms, jobProgress, leaving, progressView } from './print-job.ts';
 import {
   passedLine,
   refutedHint,
@@ -48,6 +48,7 @@ export function jobPrinter(named: NamedJob, context: Context): JobPrinter {
   const emit: Emit = (event) => {
     switch (event.kind) {
       case 'note':
+        return event.isRoutine ? output.detail(event.text) : output.note(event.text);
       case 'warning':
       case 'detail':
         return output[event.kind === 'warning' ? 'warn' : event.kind](event.text);
@@ -143,8 +144,11 @@ function stepPrinter(connection: JobConnection, context: Context): StepPrinter {
         const { job, elapsedMs } = sighting;
         const share = connection.executed?.(prepared.id).share ?? null;
         const view = progressView(sighting, jobTerms(prepared), share);
-        progress ??= output.progress();
-        if (job?.state !== 'running') return progress.show(view);
+        progress ??= jobProgress(output);
+        if (job?.state !== 'running') {
+          if (output.verbose || elapsedMs >= shortWorkMs) progress.show(view);
+          return;
+        }
         const drawnMs = (followed!.drawnMs ??= elapsedMs);
         const { items, inputBytes } = prepared;
         const done = { share: share ?? acceptedShare(job), isSteady: share !== null };
@@ -181,7 +185,7 @@ function printPrepared(
   output.detail(limitsText(job, gateway.genesis, gateway.seats));
   if (job.tier === 'none')
     output.warn('nothing is checked (--loss none): one validator runs each share of the job');
-  reading?.split('\n').forEach(output.note);
+  reading?.split('\n').forEach(output.detail);
   for (const note of notes) output.warn(note);
 }
 

@@ -9,7 +9,7 @@ import { formatFuel } from '../../program/fuel.ts';
 import { plainText } from '../../text.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
-import type { ProgressView } from '../frame/output.ts';
+import type { Output, Progress, ProgressView } from '../frame/output.ts';
 
 /** The requested size and assurance of a job. Each field is null if it is unknown. */
 export type JobTerms = {
@@ -47,6 +47,28 @@ export function progressView(
     guess: null,
     awaited: awaitedText(job),
   };
+}
+
+/** Starts the progress display of a job: a single line, or the state of each lane with `-v`. */
+export function jobProgress(output: Output): Progress {
+  const progress = output.progress();
+  if (output.verbose) return progress;
+  const show = ({ state, elapsedMs, work }: ProgressView): void => {
+    const isWaiting = state === 'submitted' || state === 'ordered';
+    if (!isWaiting && state !== 'running') return;
+    progress.show({
+      state: isWaiting ? 'submitted' : state,
+      elapsedMs,
+      work,
+      isBrief: true,
+      lanes: [],
+      subtasks: { done: 0, total: 0 },
+      bound: null,
+      guess: null,
+      awaited: null,
+    });
+  };
+  return { ...progress, show };
 }
 
 /** The share of a job's lanes that have their result. */

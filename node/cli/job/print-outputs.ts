@@ -28,12 +28,16 @@ export async function writeFiles(
     job?.url == null
       ? 'Its network ended with this command: run the job again.'
       : `To go on: anwansi job result ${hex(job.audit.jobId!)} --out ${shellWord(out)} --api ${job.url}`;
-  if (!isHeld && job?.url != null)
-    output.note(`fetching ${files.length} files from the seats. ${again}`);
+  if (!isHeld && job?.url != null) {
+    output.detail(`fetching ${files.length} files from the validators. ${again}`);
+    context.onExit(() => {
+      if (signal.aborted) output.note(again);
+    });
+  }
   const shown = shownCount('writing', files.length, output);
   const emit: Emit = (event) => {
     if (event.kind === 'writing') shown.done(event.files);
-    if (event.kind === 'note') output.note(event.text);
+    if (event.kind === 'note') output.detail(event.text);
     if (event.kind === 'warning') output.warn(event.text);
     if (event.kind === 'node-away') toldAway(job!.node.url, context)();
   };

@@ -22,7 +22,7 @@ import {
   measuredDocument,
   unrenderableJob,
 } from './print-fuel.ts';
-import { tellCertainty } from './print-question.ts';
+import { costLine, receiptLine, tellCertainty } from './print-summary.ts';
 
 /** A job that ended with a receipt. */
 export type FinishedJob = Omit<EndedJob, 'audited'> &
@@ -45,6 +45,8 @@ type RunFiles = {
   /** The command that verifies the receipt. */
   readonly verifying: string;
   readonly receiptFile: string;
+  /** What limits the worth of the validators' signatures, if anything does. */
+  readonly caveat: string | null;
   /** Why the receipt could not be saved, and how to get it; null if it was saved. */
   readonly unkept: CliError | null;
   readonly outFile: string | null;
@@ -60,15 +62,14 @@ type RunFiles = {
  */
 export async function tellRun(
   job: FinishedJob,
-  { networkMs, verifying, receiptFile, unkept, outFile, named, present }: RunFiles,
+  { networkMs, verifying, receiptFile, caveat, unkept, outFile, named, present }: RunFiles,
   context: Context,
 ): Promise<number> {
   const { output } = context;
   const { conclusion, audit, prepared } = job;
   const { job: terms } = prepared.signed;
-  const printLane = job.staged === undefined ? output.note : output.detail;
   for (const finding of conclusion.findings.filter(({ check }) => check === 'lane'))
-    printLane(`lane ${finding.lane}: ${finding.because}`);
+    output.detail(`lane ${finding.lane}: ${finding.because}`);
   if (conclusion.verdict !== 'verified') {
     const deciding = conclusion.findings.find(({ code }) => code === conclusion.code);
     throw new CliError({
@@ -81,18 +82,22 @@ export async function tellRun(
       exitCode: conclusion.verdict === 'refuted' ? exitCodes.refuted : exitCodes.inconclusive,
     });
   }
-  tellCertainty(audit, output);
+  printOutvoted(job, context);
+  tellCertainty(audit, output, caveat);
   const dissent = await dissentOf(job, context);
   const bill = totalBill(job);
-  if (bill !== null) output.note(billText(bill));
-  if (partsOf(job).some((part) => part.prepared.renewals > 0))
-    output.note('not counted: what earlier submissions of the job cost, if a block included them');
+  if (bill !== null) {
+    const wasResubmitted = partsOf(job).some((part) => part.prepared.renewals > 0);
+    output.detail(billText(bill));
+    output.note(
+      costLine(bill, wasResubmitted ? ', not counting earlier submissions of this job' : ''),
+    );
+  }
   if (unkept === null)
     output.note(
       terms.tier === 'none'
-        ? `receipt ${receiptFile}; it proves who ran the job, not that the result is right`
-        : `receipt ${receiptFile}, verified on this machine; ` +
-            `verify it again, offline: ${verifying}`,
+        ? `Receipt saved to ${receiptFile}. It proves who ran the job, but not that the result is correct.`
+        : receiptLine(verifying),
     );
   const data = (result: Uint8Array | null, file: string | null = null) => ({
     ...runDocument(job, networkMs, unkept === null ? receiptFile : null, file, result),
@@ -120,6 +125,14 @@ export async function tellRun(
   for (const { message } of others) output.warn(message);
   if (first !== undefined) throw first;
   return exitCodes.done;
+}
+
+function printOutvoted(job: FinishedJob, { output }: Context): void {
+  const outvoted = workDocument(partsOf(job), null).seats.filter(
+    ({ verdict }) => verdict === 'dissenting' || verdict === 'equivocating',
+  );
+  for (const seat of new Set(outvoted.map((one) => one.seat)))
+    output.note(`Validator ${seat} gave a conflicting answer and was outvoted.`);
 }
 
 /** Prints and returns the disagreement that the node reports; null for a job without assurance. */

@@ -10,7 +10,7 @@ import type { Output, Progress } from '../frame/output.ts';
 import { executionWork } from '../frame/print-work.ts';
 import type { JobConnection } from './embedded-network.ts';
 import { foreseenDocument, unpaidLine } from './print-forecast.ts';
-import { acceptedShare } from './print-job.ts';
+import { acceptedShare, jobProgress } from './print-job.ts';
 
 export type StagePrinter = {
   readonly print: (event: Extract<PipelineEvent, { readonly kind: 'stage' }>) => void;
@@ -26,7 +26,7 @@ type RunningJob = {
   readonly share: number;
 };
 
-/** Prints one line for each job, and one display for all jobs that are running. */
+/** Shows one display for all jobs that are running and, with `-v`, a line for each job. */
 export function stagePrinter(
   { executed, url }: JobConnection,
   { output, signal, onExit }: Context,
@@ -55,8 +55,8 @@ export function stagePrinter(
       guess: null,
       awaited: null,
     };
-    progress ??= output.progress();
-    progress.show({ ...nothing, state: 'running stages', elapsedMs, work });
+    progress ??= jobProgress(output);
+    progress.show({ ...nothing, state: 'running', elapsedMs, work });
   };
   onExit(() => {
     if (startedAt !== null && url !== null && signal.aborted)
@@ -70,7 +70,7 @@ export function stagePrinter(
         const { id, items, inputBytes } = step.prepared;
         startedAt ??= performance.now();
         jobs.set(number, { id, items, inputBytes, share: 0 });
-        output.note(oneLine(`stage: ${label} (job ${hex(id.subarray(0, 4))})`));
+        output.detail(oneLine(`stage: ${label} (job ${hex(id.subarray(0, 4))})`));
       } else if (step.kind === 'seen' && step.sighting.job !== null) {
         const { id } = step.prepared;
         const share = executed?.(id).share ?? acceptedShare(step.sighting.job);

@@ -57,7 +57,7 @@ export async function remoteConnection(
     jobName: values.name,
   });
   const keys = await ownKeys(gateway.genesis, values.keyFile, context);
-  const note = values.detach ? () => undefined : context.output.note;
+  const note = values.detach ? () => undefined : context.output.detail;
   const trust = await chosenTrust(client, values.trust, context, note);
   const executor = await createExecutor({ readable: [scratch], children: 1 });
   context.onExit(() => executor.close());

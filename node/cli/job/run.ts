@@ -30,7 +30,7 @@ export function runOn(
         'Your own program, with a higher accepted loss.',
       ],
       [
-        `anwansi run primes --params '{"from":0,"to":1000000}' --faulty 2 --fault wrong-result`,
+        `anwansi run primes --params '{"from":0,"to":1000000}' --faulty 2 --fault wrong-result -v`,
         'See two faulty validators outvoted and named.',
       ],
       [

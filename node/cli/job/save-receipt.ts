@@ -22,7 +22,6 @@ import type { NamedJob } from './print-forecast.ts';
 import { billOf, unrenderableJob } from './print-fuel.ts';
 import { attachLine, badEnd } from './print-job.ts';
 import { writeFiles } from './print-outputs.ts';
-import { tellCertainty } from './print-question.ts';
 import {
   dissentOf,
   type FinishedJob,
@@ -32,6 +31,7 @@ import {
   tellRun,
 } from './print-run.ts';
 import { stoppedStages } from './print-stages.ts';
+import { costLine, receiptLine, tellCertainty, trustCaveat } from './print-summary.ts';
 import { saveProgram, verifyLine } from './saved-program.ts';
 
 /** What a command has run, and where. */
@@ -138,9 +138,10 @@ async function printEnded(
   const saved = { ...audited, receipt: files.receipt };
   const job = finishedJob({ ...ended, audited: saved }, connection, plan.explain && explanation);
   const outFile = values.out ?? null;
+  const caveat = trustCaveat(connection.trust, values.trust);
   return tellRun(
     job,
-    { networkMs, verifying, receiptFile, unkept, outFile, named, present },
+    { networkMs, verifying, receiptFile, caveat, unkept, outFile, named, present },
     context,
   );
 }
@@ -203,18 +204,17 @@ async function printBundle(
     throw unrenderableJob(bundle.fold, null, bundle.foldReason, bundle.explanation);
   const file = plan.since!.next;
   await saveProgram(file, bundle.files);
-  tellCertainty(audit, output);
+  tellCertainty(audit, output, trustCaveat(connection.trust, values.trust));
   const spent = { mapFuel: 0n, total: 0n };
   for (const { audited } of jobs) {
     const bill = billOf(audited!.audit, connection.gateway.genesis)!;
     spent.mapFuel += bill.mapFuel;
     spent.total += bill.total;
   }
-  output.note(
-    `fuel: one execution of the items that were run used ${formatFuel(spent.mapFuel)} units; paid: ${spent.total} tokens`,
-  );
+  output.detail(`fuel: one execution of the new items used ${formatFuel(spent.mapFuel)} units`);
+  output.note(`Ran ${counts.itemsRun} of ${counts.items} items. ${costLine(spent)}`);
   const verify = verifyLine(file, trustWord(connection.trust, values.trust), bundle.files);
-  output.note(`receipts ${file}, verified on this machine; verify them again, offline: ${verify}`);
+  output.note(receiptLine(verify));
   const { shown, fields } = (await present?.(result, null)) ?? { shown: result };
   const out = values.out ?? null;
   if (out !== null) await writeTarget(out, shown);

@@ -60,10 +60,12 @@ export async function runLocalQuery(
   const session = await localSession(engine, context);
   const query = { ...opened, tables: await localTables(opened, session) };
   const run = (await privateJob(query)) ?? stagedPlan(query);
-  run.reading.split('\n').forEach(output.note);
+  run.reading.split('\n').forEach(output.detail);
   run.notes.forEach(output.warn);
   const { result } = await runLocally(run, query, session);
-  output.note('computed on this machine only: not verified, and there is no receipt');
+  output.note(
+    'Computed on this computer only. The result is not verified, and there is no receipt.',
+  );
   return print(result);
 }
 

@@ -28,7 +28,12 @@ export type PipelineEvent =
       readonly step: JobStep;
     }
   /** A remark for the user. A `detail` is only of interest for debugging. */
-  | { readonly kind: 'note' | 'warning' | 'detail'; readonly text: string }
+  | {
+      readonly kind: 'note' | 'warning' | 'detail';
+      readonly text: string;
+      /** Marks a note about a normal run, which commands print only with `-v`. */
+      readonly isRoutine?: boolean;
+    }
   | { readonly kind: 'laws-skipped' }
   /** The program breaks a law; its counterexample is being shrunk. */
   | { readonly kind: 'law-broken' }

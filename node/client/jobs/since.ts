@@ -98,10 +98,11 @@ export async function runSince(
   const segments = kept.map((at) => known[at]!);
   const parts = fresh.map((part) => part.map(({ index }) => index));
   const itemsRun = parts.flat().length;
-  if (items.reading !== null) emit({ kind: 'note', text: items.reading });
+  if (items.reading !== null) emit({ kind: 'note', isRoutine: true, text: items.reading });
   for (const text of items.notes) emit({ kind: 'warning', text });
   emit({
     kind: 'note',
+    isRoutine: true,
     text: `${earlier === null ? `there is no ${files.earlier} yet; ` : ''}${itemsRun} of ${items.all.length} items are run, in ${parts.length} ${parts.length === 1 ? 'job' : 'jobs'}; ${kept.length} earlier ${kept.length === 1 ? 'receipt counts' : 'receipts count'} again`,
   });
   await items.complete(parts.flat());

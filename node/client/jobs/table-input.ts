@@ -25,7 +25,7 @@ export async function openInputTables(
     const version = await provedVersion(session, address, requested);
     if (version.pages.every(({ rows }) => rows === 0))
       throw new TableError('INPUT_EMPTY', `${versionText(version)} has no rows`);
-    emit({ kind: 'note', text: `${versionText(version)}, root ${version.root}` });
+    emit({ kind: 'note', isRoutine: true, text: `${versionText(version)}, root ${version.root}` });
     versions.push(version);
   }
   return { versions, proof: saveVersions(versions) };

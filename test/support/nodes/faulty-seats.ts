@@ -23,7 +23,7 @@ export type Fault = keyof typeof expected;
 
 /** Counts primes on a network of seven seats, the last `faulty` of which have the fault. */
 export function startFaulty(place: Place, fault: Fault, faulty: number): Started {
-  const words = ['run', 'primes', '--params', '{"from":0,"to":1000000}', '--json'];
+  const words = ['run', 'primes', '--params', '{"from":0,"to":1000000}', '--json', '-v'];
   const flags = ['--nodes', '7', '--faulty', String(faulty), '--fault', fault];
   return startAnwansi([...words, ...flags], { place });
 }
@@ -46,6 +46,8 @@ export function expectNamed(ended: Ended, fault: Fault): void {
   for (const { lane, seat, verdict } of faulty) {
     expect(verdict, ended.err).toMatch(expected[fault]);
     expect(ended.err).toMatch(new RegExp(`lane ${lane}: seats.* ${verdict}[ \\d]* ${seat}\\b`));
+    if (verdict === 'dissenting')
+      expect(ended.err).toContain(`Validator ${seat} gave a conflicting`);
   }
   const { lanes } = auditReceipt(readFileSync(data.receipt.file), devTrust, {
     suite: nativeSuite,

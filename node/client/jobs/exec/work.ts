@@ -113,7 +113,7 @@ export async function linkedWork(
     each: 'once per file, in isolation',
     none: `once, with an empty standard input, because no ${option('input')} is given`,
   };
-  emit({ kind: 'note', text: `${name} runs ${runs[cut]}` });
+  emit({ kind: 'note', isRoutine: true, text: `${name} runs ${runs[cut]}` });
   // The files of a data set may be in a remote store.
   const problems = data === undefined ? await command.checkInput?.(files) : undefined;
   for (const text of problems ?? []) emit({ kind: 'warning', text });

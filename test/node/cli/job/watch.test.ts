@@ -58,7 +58,7 @@ const events = () => server.asked.filter((one) => one.endsWith('/events')).lengt
 test("prints the job's current state before any event arrives", async () => {
   node(job(7), []);
   const plain = await watch();
-  expect(plain.err).toMatch(/^running/);
+  expect(plain.err).toMatch(/^running\n/);
   const { out, document } = await watch('--json');
   expect(toldIn(out)).toEqual([{ kind: 'seen', job: job(7) }]);
   expect(document.success).toBe(false);
@@ -138,5 +138,5 @@ test('progress shows how much of the job the provisional result covers', async (
   const coverage = { lanes: 1, lanesAll: 2, items: 3, itemsAll: 6 };
   const guess: JobView = { ...job(8), provisional: { bound: '1', coverage, lanes: [] } };
   node(job(7), [['seen', guess]]);
-  expect((await watch()).err).toContain('provisional guess for 1 of 2 lanes, 3 of 6 items');
+  expect((await watch('-v')).err).toContain('provisional guess for 1 of 2 lanes, 3 of 6 items');
 });

@@ -85,7 +85,7 @@ test('a dissent count leaves the error bound unchanged, and warns only if it is 
   const told = async (dissents: number | null) => {
     const [notes, warnings]: [string[], string[]] = [[], []];
     const output = {
-      note: (text: string) => void notes.push(text),
+      detail: (text: string) => void notes.push(text),
       warn: (text: string) => void warnings.push(text),
     } as unknown as Context['output'];
     const dissent = async () => {

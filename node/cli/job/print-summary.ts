@@ -1,0 +1,48 @@
+/** Words the summary of a job: how sure its result is, what it cost, and where its receipt is. */
+import { assuranceSentence } from '../../../protocol/receipt/job/assurance.ts';
+import type { Audit } from '../../../protocol/receipt/job/audit.ts';
+import { isDevGenesis, type Trust } from '../../../protocol/receipt/trust/trust.ts';
+import { jobConfidence, validatorWarnings } from '../../client/verify/confidence.ts';
+import type { Output } from '../frame/output.ts';
+
+type SignedAssurance = Pick<Audit, 'assurance' | 'signers' | 'segments'>;
+
+export const developmentCaveat =
+  'This is a development network, so its receipts prove nothing to others.';
+
+/**
+ * Why the validators' signatures may be worth less than they seem; null if there is no such reason.
+ * @param name - The value of `--trust`.
+ */
+export function trustCaveat(trust: Trust, name: string | undefined): string | null {
+  if (trust.kind === 'dev' || isDevGenesis(trust)) return developmentCaveat;
+  return name === undefined
+    ? "This relies on the node's own trust file; pass yours with --trust."
+    : null;
+}
+
+/** Prints how sure the result is on one line, followed by any warnings about the signers. */
+export function tellCertainty(
+  audit: SignedAssurance,
+  output: Output,
+  caveat: string | null = null,
+): void {
+  const { assurance, segments = [audit] } = audit;
+  if (assurance === null) return;
+  output.note(`${jobConfidence(assurance)}${caveat === null ? '' : ` ${caveat}`}`);
+  validatorWarnings(segments.flatMap((part) => part.signers ?? [])).forEach(output.note);
+  output.detail(assuranceSentence(assurance));
+}
+
+export function costLine(
+  { total, isExact = true }: { readonly total: bigint; readonly isExact?: boolean },
+  remark = '',
+): string {
+  const tokens = `${total.toLocaleString('en')} ${total === 1n ? 'token' : 'tokens'}`;
+  return `Cost: ${isExact ? '' : 'at most '}${tokens}${remark}.`;
+}
+
+/** @param command - The command that verifies the receipt, which includes its path. */
+export function receiptLine(command: string): string {
+  return `Receipt verified and saved. To check it offline: ${command}`;
+}
