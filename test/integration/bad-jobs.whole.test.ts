@@ -218,7 +218,7 @@ test(
       expect(document.data).toMatchObject({ job: null, state: 'refused', result: null });
       expect(failure).toMatchObject({ class: expect.any(String), said: expect.any(String) });
       named.add(failure.what);
-      expect(document.errors[0].hint).toMatch(/^Nothing was submitted, and nothing is paid\.$/m);
+      expect(document.errors[0].hint).toMatch(/^Nothing was submitted or paid\.$/m);
       expect(document.errors[0].hint).toContain('--unchecked');
     }
     expect([...named].sort()).toEqual(['combine', 'item', 'render']);

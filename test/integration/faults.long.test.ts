@@ -18,7 +18,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
       const wish = ['--faulty', '3', '--fault', 'wrong-result'];
       const ended = await anwansi([...words, ...wish], { place });
       const { data, warnings, success } = documentOf(ended);
-      expect(warnings).toContain('beyond the assumption: the result may be wrong');
+      expect(warnings).toContain('too many validators are faulty, so the result may be wrong');
       expect([0, 8, 9], ended.err).toContain(ended.exitCode);
       expect(ended.exitCode === 0).toBe(success);
       if (data.result?.text === '78498') return;

@@ -49,7 +49,7 @@ describe('three faulty validators of seven', () => {
       expect(ended.err).toContain(
         '4 validators were recently active, 5 are needed, missing seats 4, 5, 6',
       );
-      const warning = 'beyond the assumption: the result may be wrong';
+      const warning = 'too many validators are faulty, so the result may be wrong';
       expect(documentOf(ended).warnings).toEqual([warning]);
       const [warned, submitted] = [`warning ${warning}\n`, 'submitted'].map((words) =>
         ended.err.indexOf(words),
@@ -57,9 +57,11 @@ describe('three faulty validators of seven', () => {
       expect(warned, ended.err).toBeGreaterThanOrEqual(0);
       expect(submitted, 'warned before anything else').toBeGreaterThan(warned!);
       expect(ended.err).toContain('network of 7 validators, silent: seats 4, 5, 6\n');
-      expect(errors[0].hint).toContain('ended with it, and so did the job');
+      expect(errors[0].hint).toContain('has stopped, so the job cannot resume');
       expect(errors[0].hint).toContain('--faulty 2');
-      expect(errors[0].hint, 'nothing of it is left').not.toMatch(/goes on|continues|resumes/);
+      expect(errors[0].hint, 'nothing of it is left').not.toMatch(
+        /keeps running|continues|resumes/,
+      );
       expect(stall.to - stall.from).toBeLessThan(40_000);
     },
     fetchTimeoutMs,

@@ -202,7 +202,7 @@ test(
     expect(exitCode).toBe(8);
     const [error] = document.errors;
     expect(error.message).toContain('too-deep in item 0');
-    expect(error.hint).toContain('No option changes that limit');
+    expect(error.hint).toContain('The call depth limit is fixed');
     expect(document.data.failure).toMatchObject({ class: 'too-deep', item: 0 });
   },
   fetchTimeoutMs,

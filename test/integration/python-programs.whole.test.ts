@@ -176,7 +176,7 @@ describe('in the sandbox', { timeout }, () => {
     const [line] = untestedLines(status, { program: 'x.py', input: [], params: undefined });
     expect([status.report.verdict, line]).toEqual([
       'untested',
-      expect.stringMatching(/^not tested.*no item/),
+      expect.stringMatching(/^not tested.*no sampled item/),
     ]);
     // This combine fails for all values.
     expect(await asTest('1')).toMatchObject({

@@ -66,7 +66,7 @@ function runSource(source: string | Uint8Array, options = '') {
 
 describe('failures', () => {
   test.each([
-    ['while True: pass', /used up .* fuel.*--fuel.*it loops/s],
+    ['while True: pass', /used up .* fuel.*--fuel.*infinite loop/s],
     ['rows = []\nwhile True: rows.append([0] * 999)', /line 2.*\nMemoryError\n.*256 MiB/s],
     ['def f(): f()\nf()', /\nRecursionError/],
     ['import helpers', /named 'helpers'\n.*--with PATH/s],
@@ -77,7 +77,7 @@ describe('failures', () => {
   ])('%j is refused before payment', async (source, message) => {
     const { exitCode, err } = await runSource(source);
     expect(err).toMatch(message);
-    expect(err).toContain('nothing is paid');
+    expect(err).toContain('Nothing was submitted or paid');
     expect(exitCode).toBe(8);
   });
 

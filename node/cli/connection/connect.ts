@@ -51,7 +51,7 @@ export async function openClient(
   const client = createClient({ url: api, token, retries });
   const { protocol, hostname } = new URL(client.url);
   if (token !== undefined && protocol === 'http:' && !isThisMachine(hostname))
-    context.output.warn(`the token goes to ${hostname} unencrypted: use https, or a tunnel`);
+    context.output.warn(`the token is sent to ${hostname} unencrypted; use HTTPS or a tunnel`);
   return client;
 }
 
@@ -93,11 +93,11 @@ export async function toldError(error: unknown): Promise<unknown> {
   const entry = codeEntry(code);
   const more = entry === undefined ? '' : `\nMore: anwansi explain ${code}`;
   const ofToken =
-    status === 401 ? 'Name the file of its token: --token-file FILE, or ANWANSI_TOKEN_FILE.' : null;
+    status === 401 ? 'Pass the API token with --token-file FILE, or set ANWANSI_TOKEN_FILE.' : null;
   return new CliError(
     {
       code,
-      message: `the node refuses: ${error.message}`,
+      message: `the node refused the request: ${error.message}`,
       hint: `${ofToken ?? entry?.remedy ?? remedy}${more}`,
       exitCode: status === 401 ? exitCodes.keys : (entry?.exitCode ?? byStatus(status)),
     },
@@ -152,7 +152,7 @@ export function agoText(timeMs: number, now = Date.now()): string {
 
 /** Returns a callback that reports that the node is unavailable and that the command is waiting. */
 export function toldAway(url: string, { output }: Context): () => void {
-  return () => output.note(`the node at ${url} does not answer: waiting for it`);
+  return () => output.note(`the node at ${url} is not responding; waiting for it`);
 }
 
 /** A retry policy that tells the user why a submission waits. */

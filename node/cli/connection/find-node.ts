@@ -46,8 +46,8 @@ export async function findNode(
   let found = await ask(needsNode ? slowProbeMs : probeMs);
   if (found.kind === 'silent' && !needsNode)
     output.note(
-      `something listens at ${url} and has not answered in ${probeMs} ms: ` +
-        `waiting for it, at most ${slowProbeMs / 1_000} s (--api embedded does without)`,
+      `the server at ${url} has not responded in ${probeMs} ms; ` +
+        `waiting up to ${slowProbeMs / 1_000} s (use --api embedded to run without a node)`,
     );
   while (found.kind === 'silent' && performance.now() < until) {
     await wait(pauseMs, signal);
@@ -57,7 +57,7 @@ export async function findNode(
     case 'node':
       return openClient({ ...values, api: url }, context);
     case 'other':
-      output.note(`${found.reason}; it is not asked`);
+      output.note(`${found.reason}; ignoring this server`);
       return null;
     case 'none':
       output.detail(`no node at ${url}: ${found.reason}`);
@@ -94,7 +94,7 @@ async function probe({ url, token, answerMs, signal }: Probe): Promise<Probed> {
     const reason = late.aborted ? 'no answer in time' : (error as Error).message;
     // A node that requires a token may be the intended one.
     if (error instanceof ApiError && !isTransient(error))
-      return { kind: 'other', reason: `the node at ${url} refuses: ${reason}` };
+      return { kind: 'other', reason: `the node at ${url} refused the request: ${reason}` };
     const isMute = error instanceof ClientError && muteCodes.includes(error.code);
     if (!late.aborted && !isMute && !isTransient(error)) return { kind: 'other', reason };
     const { hostname: host, port } = new URL(url);
@@ -108,11 +108,11 @@ const muteCodes: readonly string[] = ['CLIENT_TIMEOUT', 'CLIENT_UNREACHABLE', 'C
 function silent(url: string, ms: number, reason: string): CliError {
   return new CliError({
     code: 'NODE_SILENT',
-    message: `something listens at ${url} and gave no answer in ${ms / 1_000} s (the last: ${reason})`,
+    message: `the server at ${url} did not respond within ${ms / 1_000} s (last error: ${reason})`,
     hint:
-      'Nothing was submitted, and nothing is computed elsewhere unasked.\n' +
-      `If it is your node, wait until it has less to do, or ask it all the same: --api ${url}.\n` +
-      'Without it, on a network inside this command: --api embedded.\n' +
+      'Nothing was submitted.\n' +
+      `If it is your node, try again when it is less busy, or select it with --api ${url}.\n` +
+      'To use a temporary network instead, pass --api embedded.\n' +
       'More: anwansi explain NODE_SILENT',
     exitCode: exitCodes.network,
   });

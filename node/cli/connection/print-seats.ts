@@ -28,15 +28,15 @@ export function turnText({ epoch, time }: Turn, now = Date.now()): string {
 export function returnText({ returns }: BondView): string | null {
   if (returns === null) return null;
   if (returns.epoch !== null) return `back ${turnText(returns)}`;
-  return 'back two epochs after the seat ends, which waits for another one to join';
+  return 'back two epochs after the seat ends; another seat must join first';
 }
 
 /** Formats a bond: `1000 for seat 2f…, which has left: back with epoch 14, …`. */
 export function bondText(bond: BondView): string {
   const states = {
-    joining: ', which joins',
+    joining: ', which is joining',
     staked: '',
-    leaving: ', which leaves',
+    leaving: ', which is leaving',
     held: ', which has left',
   };
   const back = returnText(bond) ?? 'at stake until it leaves';
@@ -68,7 +68,7 @@ export function epochLines(view: EpochView): readonly string[] {
     `epoch     ${number}, the next one begins ${end}`,
     ...readinessTexts(view).map((line) => `ready     ${line}`),
     `this node ${text}`,
-    `stake     the cheapest ${stake.seats} seats, one more than may be faulty, have ${tokens}`,
+    `stake     any ${stake.seats} seats (enough to forge a result) have at least ${tokens}`,
     ...admissionLines(view),
     '',
     table([['seat', 'key', 'owner', 'bond', 'changes'], ...rows]),
@@ -89,7 +89,7 @@ function admissionLines(view: EpochView): readonly string[] {
   const { needed, keys } = view.admissions;
   const listed = keys.toSorted((a, b) => b.seats - a.seats).slice(0, listedCountMax);
   return [
-    `newcomers join once ${needed} seats have admitted them, by \`anwansi node admit KEY\``,
+    `newcomers join once ${needed} seats have admitted them with \`anwansi node admit KEY\``,
     ...listed.map(({ key, seats }) => `          ${key} is admitted by ${seats}`),
   ];
 }
@@ -106,12 +106,12 @@ export function ownState(view: EpochView): {
   if (mine === undefined && admission?.missing)
     return {
       state: 'unseated',
-      text: `observes: its key is ${admission.text}. Ask their owners for: anwansi node admit ${own}`,
+      text: `observes: its key is ${admission.text}. Ask the other operators to run: anwansi node admit ${own}`,
     };
   if (mine === undefined)
     return {
       state: 'unseated',
-      text: 'observes: its key has no seat. Ask for one: anwansi node join',
+      text: 'observes: its key has no seat. To request one, run: anwansi node join',
     };
   const { seat, joins, leaves } = mine;
   if (seat === null && joins !== null)

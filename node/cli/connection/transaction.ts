@@ -49,8 +49,8 @@ export async function orderActions(
     if (BigInt(tokens) >= needed) throw error;
     throw catalogued(
       error.code,
-      `account ${key} has ${tokens} tokens and needs ${needed}, of which the transaction costs ${price}`,
-      `Any account can send it some: anwansi account send --to ${key} --tokens ${needed - BigInt(tokens) + spareTokens(price)} --key-file FILE\nThen run this command again.${otherwise && `\n${otherwise}`}`,
+      `account ${key} has ${tokens} tokens and needs ${needed}, including a transaction fee of ${price}`,
+      `Send it tokens from another account: anwansi account send --to ${key} --tokens ${needed - BigInt(tokens) + spareTokens(price)} --key-file FILE\nThen run this command again.${otherwise && `\n${otherwise}`}`,
     );
   }
 }

@@ -7,11 +7,11 @@ import { table } from '../frame/output.ts';
 
 export const explain = defineCommand({
   name: 'explain',
-  summary: 'Explain an error or status code: its meaning, its cause, what to do.',
+  summary: 'Explain an error or status code, and how to fix the problem.',
   examples: [
-    ['anwansi explain STORE_LOCKED', 'One code.'],
-    ['anwansi explain out-of-fuel', 'The reason why an item failed, as printed in a receipt.'],
-    ['anwansi explain', 'All codes, a line each.'],
+    ['anwansi explain STORE_LOCKED', 'Explain one code.'],
+    ['anwansi explain out-of-fuel', 'Explain a failure reason from a receipt.'],
+    ['anwansi explain', 'List all codes.'],
   ],
   arguments: {
     code: { kind: 'text', optional: true, describe: 'A code from a message.' },
@@ -55,7 +55,7 @@ export function explainEntry({ code, meaning, cause, remedy, exitCode }: CodeEnt
     `  what   ${meaning}`,
     `  why    ${cause}`,
     `  remedy ${remedy}`,
-    exitCode === null ? '  exit   none: a node’s judgement of a peer' : `  exit   ${exitCode}`,
+    exitCode === null ? '  exit   none (this code does not end a command)' : `  exit   ${exitCode}`,
   ].join('\n');
 }
 

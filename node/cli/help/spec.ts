@@ -20,12 +20,12 @@ export const spec = defineCommand({
   name: 'spec',
   summary: 'Print a page of the specification, such as the one on consistency.',
   examples: [
-    ['anwansi spec consistency', 'One page: definition, what holds, comparison, limits.'],
-    ['anwansi spec D6.2', 'The same by its number.'],
-    ['anwansi spec', 'All pages, a line each.'],
+    ['anwansi spec consistency', 'Show the consistency guarantees and their limits.'],
+    ['anwansi spec D6.2', 'Find a page by its number.'],
+    ['anwansi spec', 'List all pages.'],
   ],
   arguments: {
-    word: { kind: 'text', optional: true, describe: 'What the page is about, or its number.' },
+    word: { kind: 'text', optional: true, describe: 'The topic or number of a page.' },
   },
   run: async ({ output }, { word }) => {
     const pages = readPages();

@@ -31,12 +31,12 @@ export function checkSince({ data, since, upload, detach }: JobValues): void {
   if (data.length === 0 && (since !== undefined || upload))
     throw usageError(
       `${upload ? '--upload' : '--since'} needs --data`,
-      'Make the files a data set: anwansi data add NAME PATH',
+      'Create a data set first: anwansi data add NAME PATH',
     );
   if (since !== undefined && detach)
     throw usageError(
-      '--since and --detach exclude each other',
-      'The jobs are submitted one by one.',
+      '--since and --detach cannot be used together',
+      'Remove --detach: the command must keep running to submit each job.',
     );
 }
 
@@ -48,7 +48,10 @@ export function checkFaults({ nodes = defaultSeatCount, faulty = 0, fault }: Job
   if (faulty > 0 && fault === undefined)
     throw usageError('--faulty needs --fault', `Add --fault ${faultNames.join('|')}.`);
   if (faulty >= nodes)
-    throw usageError(`--faulty ${faulty} leaves no honest validator of ${nodes}`, 'Use fewer.');
+    throw usageError(
+      `--faulty ${faulty} leaves no honest validator among ${nodes}`,
+      'Lower --faulty, or raise --nodes.',
+    );
   if (fault === 'equivocate' && faulty > faultyMax(nodes))
     throw usageError(
       `${faulty} of ${nodes} equivocating validators can break consensus itself`,
@@ -69,7 +72,7 @@ export async function tryCreating(file: string): Promise<void> {
     if (error instanceof CliError && error.code === 'OUTPUT_EXISTS') return;
     const { cause } = error as Error;
     if (!isMissing(cause)) throw error;
-    throw unwritable(file, 'the system lets no file be made there', cause as Error);
+    throw unwritable(file, 'the file system does not allow new files there', cause as Error);
   }
   await rm(file, { force: true });
 }

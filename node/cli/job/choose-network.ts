@@ -19,8 +19,8 @@ export async function chosenNode(
   const remote = api !== undefined && api !== 'embedded';
   if (remote && own.length > 0)
     throw usageError(
-      `${own.join(', ')} and --api ${api} exclude each other`,
-      'The first is for an embedded network, the second for an existing one.',
+      `${own.join(', ')} and --api ${api} cannot be used together`,
+      `Remove ${own.join(', ')} to use that node, or pass --api embedded for a temporary network.`,
     );
   if (remote) return openClient(values, context);
   // These options need a node.
@@ -35,8 +35,8 @@ export async function chosenNode(
   if (client !== null) return client;
   if (needsNode)
     throw usageError(
-      `${nodeOnlyFlags.join(', ')}: not possible with an embedded network, which ends with this command`,
-      `Give a node with --api URL; none was found at ${defaultApi}, or an embedded network was chosen.`,
+      `${nodeOnlyFlags.join(', ')} cannot be used with an embedded network, which ends with this command`,
+      `Choose a running node with --api URL, or start one at ${defaultApi} with \`anwansi dev\`.`,
     );
   return null;
 }

@@ -34,7 +34,7 @@ const rainKnown = '1226,828,1233,1139';
 export const demo = defineCommand({
   name: 'demo',
   summary: 'Run a query over weather data, count primes and words, and verify the receipts.',
-  examples: [['anwansi demo', 'Seven validators in one process; takes half a minute.']],
+  examples: [['anwansi demo', 'Start seven validators on this computer and run three jobs.']],
   run: async (context) => {
     const { embeddedConnection, startNetwork } = await import('./embedded-network.ts');
     const { formatResult } = await import('../../sql/format.ts');

@@ -61,7 +61,8 @@ export async function startNetwork(
     output.detail(`network of ${seats} validators, ${fault}: seats ${last.join(', ')}`);
   else
     output.detail(`network of ${seats} validators in this process, with public development keys`);
-  if (faulty > faultyMax(seats)) output.warn('beyond the assumption: the result may be wrong');
+  if (faulty > faultyMax(seats))
+    output.warn('too many validators are faulty, so the result may be wrong');
   return network;
 }
 

@@ -16,18 +16,18 @@ export const execOptions = {
     kind: 'inputs',
     placeholder: 'PATH',
     describe:
-      'The same, one whole file at a time. In arguments, {} is its path, {.} that less its extension.',
+      'Run once per file. In arguments, {} is the path, and {.} is the path without its extension.',
   },
   combine: {
     kind: 'text',
     placeholder: 'HOW',
-    describe: 'How outputs become one result. Default: files with --each and --out, else concat.',
+    describe: 'How to combine the outputs. Default: files with --each and --out, else concat.',
     choices: combiners,
   },
   cut: {
     kind: 'text',
     placeholder: 'RULE',
-    describe: `Parts of --input or --data: about ${itemBytesTarget / 2 ** 20} MiB of lines (default), whole files, or each as with --each.`,
+    describe: `How to split the input: about ${itemBytesTarget / 2 ** 20} MiB of lines (default), whole files, or each as with --each.`,
     choices: ['lines', 'whole', 'each'],
   },
   header: {
@@ -43,13 +43,13 @@ export const execOptions = {
   file: {
     kind: 'sources',
     placeholder: 'PATH',
-    describe: 'Files or folders that the command finds in its own folder, by their base names.',
+    describe: 'Extra files or folders to put in the working directory of each run.',
   },
-  env: { kind: 'texts', placeholder: 'NAME=VALUE', describe: 'Variables of the command.' },
+  env: { kind: 'texts', placeholder: 'NAME=VALUE', describe: 'Environment variables to set.' },
   memory: {
     kind: 'text',
     placeholder: 'SIZE',
-    describe: `Most memory that the command may take, ${memoryMiBRange.min}M to ${memoryMiBRange.max}M.`,
+    describe: `Memory limit of the command, ${memoryMiBRange.min}M to ${memoryMiBRange.max}M.`,
     default: `${memoryMiBRange.max}M`,
   },
   okStatus: {
@@ -61,12 +61,13 @@ export const execOptions = {
   ...jobOptions,
   subtasks: {
     ...jobOptions.subtasks,
-    describe: `Number of subtasks. Default: one per item, at most ${defaultSubtaskCount}; ${growingSubtasks} for outputs; more if needed or cheaper.`,
+    describe: `Number of subtasks. Default: one per item, at most ${defaultSubtaskCount} (${growingSubtasks} if the outputs are kept); more if needed or cheaper.`,
   },
   out: {
     ...jobOptions.out,
     orStore: true,
     placeholder: 'PATH',
-    describe: 'File for the result; a folder or s3://PREFIX for files. Default: standard output.',
+    describe:
+      'File for the result, or a folder or s3://PREFIX for output files. Default: standard output.',
   },
 } as const;

@@ -79,7 +79,10 @@ function memoryOf(text: string): number {
   const { min, max } = memoryMiBRange;
   const size = Number(/^(\d{1,4})(?:M|MB|MiB)$/i.exec(text)?.[1]);
   if (size >= min && size <= max) return size;
-  throw usageError(`--memory ${text} is not possible`, `Expected ${min}M to ${max}M.`);
+  throw usageError(
+    `--memory ${text} is not a valid memory limit`,
+    `Use a size from ${min}M to ${max}M.`,
+  );
 }
 
 function statusesOf(text: string): number[] {
@@ -87,6 +90,6 @@ function statusesOf(text: string): number[] {
   if (statuses.every((status) => status < 256)) return statuses;
   throw usageError(
     `--ok-status ${text} is not a list of statuses`,
-    'Write it like 0,1; at most 255.',
+    'Separate numbers from 0 to 255 with commas, as in 0,1.',
   );
 }

@@ -27,7 +27,12 @@ export function execOn(networks: JobNetworks): Command {
     ],
     arguments: {
       module: { kind: 'text', describe: 'A .wasm file for WASI preview 1.' },
-      args: { kind: 'text', describe: 'Its arguments, after --.', optional: true, many: true },
+      args: {
+        kind: 'text',
+        describe: 'Arguments for the command. Put them after --.',
+        optional: true,
+        many: true,
+      },
     },
     options: execOptions,
     misnamed: { '--params': 'Put the arguments of the command after --.' },

@@ -41,14 +41,13 @@ export async function findJob(client: Client, text: string, signal: AbortSignal)
   if (!isDigits) throw usageError(`${text} is neither a job id nor the name of a job`, idHint);
   throw new CliError({
     code: 'JOB_NOT_FOUND',
-    message: `the node knows no job that begins with ${prefix}`,
-    hint: 'List what it knows: `anwansi job list`. A whole id is asked for as it is.',
+    message: `the node has no job whose id begins with ${prefix}`,
+    hint: 'Check `anwansi job list`, or pass the full id.',
     exitCode: exitCodes.notFound,
   });
 }
 
-const idHint =
-  'Give its 64 hexadecimal digits, the first few, or its name; `anwansi job list` shows both.';
+const idHint = 'Pass a job id, its first few digits, or a job name. See `anwansi job list`.';
 
 /** The jobs of a node, newest first. */
 export function everyJob(

@@ -146,7 +146,7 @@ async function connectEmbedded(
   if (!featuresOf(rules ?? defaultRules).tiers && tier === 'none')
     throw usageError(
       '--loss none needs --rules 2 or later',
-      'Leave out --rules 1, or choose a loss.',
+      'Leave out --rules 1, or set --loss to an error probability such as 1e-9.',
     );
   // Imported late, because only an embedded network needs the code of a node.
   const { embeddedConnection } = await import('./embedded-network.ts');

@@ -20,16 +20,17 @@ export const jobOptions = {
   data: {
     kind: 'repeated',
     placeholder: 'NAME',
-    describe: 'A data set as the input; see `anwansi data add`.',
+    describe: 'Use a data set as the input; see `anwansi data add`.',
   },
   since: {
     kind: 'path',
     placeholder: 'RECEIPTS',
-    describe: 'With --data, run only what the receipts in this file lack, and add to them.',
+    describe:
+      'With --data, reuse the receipts in this file, run the remaining data, and update the file.',
   },
   upload: {
     kind: 'flag',
-    describe: 'With --data, upload the items, for seats that may not read their store.',
+    describe: 'With --data, upload the data instead of having validators read it from its store.',
   },
   subtasks: {
     kind: 'integer',
@@ -41,26 +42,27 @@ export const jobOptions = {
   loss: {
     kind: 'text',
     placeholder: 'P',
-    describe: 'Accepted probability of a wrong result, 1e-1 to 1e-15; `none` checks nothing.',
+    describe: 'Maximum error probability, 1e-1 to 1e-15; `none` turns checking off.',
     default: defaultLoss,
   },
   adversary: {
     kind: 'text',
     placeholder: 'SHARE',
-    describe: 'Share of seats assumed to collude: 0.05, 0.1, 0.2, max.',
+    describe: 'Share of validators assumed to collude: 0.05, 0.1, 0.2 or max.',
   },
   spare: {
     kind: 'integer',
     placeholder: 'N',
     describe:
-      'Seats of a lane that may be silent without a further draw; those that work are paid. Default: none; under rules 2 and 3, one where a lane has no more than K seats.',
+      'Extra paid validators per part, in case some do not respond. Default: 0 (up to 1 in protocol versions 2 and 3).',
     min: 0,
     max: spareCountMax,
   },
   expectWorkers: {
     kind: 'integer',
     placeholder: 'N',
-    describe: 'Cores in the fleet of each seat: more subtasks, and deadlines N times shorter.',
+    describe:
+      'Worker cores to expect per validator. Creates more subtasks and divides deadlines by N.',
     min: 1,
     max: 65_536,
   },
@@ -68,18 +70,18 @@ export const jobOptions = {
   feeMax: {
     kind: 'integer',
     placeholder: 'N',
-    describe: `Most tokens to offer for a million units of fuel. Default: ${defaultFeeFactor} times the minimum fee.`,
+    describe: `Maximum fee, in tokens per million units of fuel. Default: ${defaultFeeFactor} times the minimum fee.`,
     min: 1,
     max: 2 ** 40,
   },
   unchecked: {
     kind: 'flag',
-    describe: 'Submit without the checks of the laws and the cut, even if test items fail.',
+    describe: 'Skip the preflight checks, and submit the job even if a trial run fails.',
   },
   nodes: {
     kind: 'integer',
     placeholder: 'N',
-    describe: `Validators of an embedded network. Default: ${defaultSeatCount}.`,
+    describe: `Number of validators in an embedded network. Default: ${defaultSeatCount}.`,
     min: 4,
     max: 31,
   },
@@ -93,7 +95,7 @@ export const jobOptions = {
   fault: {
     kind: 'text',
     placeholder: 'KIND',
-    describe: 'Fault of these validators.',
+    describe: 'How the faulty validators misbehave.',
     choices: faultNames,
   },
   seed: {
@@ -104,7 +106,7 @@ export const jobOptions = {
   rules: {
     kind: 'integer',
     placeholder: 'N',
-    describe: `Version of the rules of an embedded network. Default: ${defaultRules}.`,
+    describe: `Protocol version of an embedded network. Default: ${defaultRules}.`,
     min: 1,
     max: latestRules(),
   },
@@ -117,13 +119,13 @@ export const jobOptions = {
   keyFile: {
     kind: 'source',
     placeholder: 'FILE',
-    describe: 'Key of the paying account, with a node. Default on development networks: dev0.',
+    describe: 'Key of the account that pays for the job. Default on development networks: dev0.',
   },
   trust: {
     kind: 'text',
     placeholder: 'FILE|dev',
     orSource: true,
-    describe: 'Trust file, with a node. Default: that of the node.',
+    describe: 'Trust file for verifying the receipt. Default: fetched from the node.',
   },
   name: {
     kind: 'text',

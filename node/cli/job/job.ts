@@ -34,17 +34,17 @@ import { saveProgram, verifyLine } from './saved-program.ts';
 
 export const jobList = defineCommand({
   name: 'job list',
-  summary: 'List the jobs that a node knows, newest first.',
+  summary: 'List the jobs on a node, newest first.',
   examples: [
-    ['anwansi job list', 'On the node of this machine.'],
-    ['anwansi job list --state running --limit 5', 'The latest five running jobs.'],
+    ['anwansi job list', 'List the jobs on your local node.'],
+    ['anwansi job list --state running --limit 5', 'List the five newest running jobs.'],
   ],
   options: {
     ...nodeOptions,
     state: {
       kind: 'text',
       placeholder: 'STATE',
-      describe: 'Only jobs in this state.',
+      describe: 'List only jobs in this state.',
       choices: ['pending', 'cancelled', ...jobStates],
     },
     limit: {
@@ -66,8 +66,8 @@ export const jobList = defineCommand({
         if (more) break;
         jobs.push(job);
       }
-      if (more) output.note(`the latest ${jobs.length}; more with --limit`);
-      if (jobs.length === 0) output.note('no jobs; submit one: anwansi run --help');
+      if (more) output.note(`Showing the newest ${jobs.length}. Raise --limit to see more.`);
+      if (jobs.length === 0) output.note('No jobs found. To submit one, see: anwansi run --help');
       output.result({ jobs, more }, jobTable(jobs));
       return undefined;
     }),
@@ -96,12 +96,12 @@ function jobTable(jobs: readonly JobView[]): string {
 /** The argument that identifies a job. */
 const jobArgument = {
   kind: 'text',
-  describe: 'Id of the job, its first digits, or its name if no other job has it.',
+  describe: 'A job id, its first few digits, or a unique job name.',
 } as const;
 
 export const jobShow = defineCommand({
   name: 'job show',
-  summary: 'Show the state of a job, and what it waits for.',
+  summary: 'Show the state of a job, and what it is waiting for.',
   examples: [['anwansi job show 1a2b3c4d', 'The first digits of the id are enough.']],
   arguments: { job: jobArgument },
   options: nodeOptions,
@@ -120,7 +120,9 @@ export const jobShow = defineCommand({
 async function failureOf(client: Client, id: string, { signal, output }: Context) {
   return receiptFailure(client, id, signal).catch((error: unknown) => {
     signal.throwIfAborted();
-    output.detail(`its receipt does not tell why: ${(error as Error).message}`);
+    output.detail(
+      `could not read the cause of the failure from the receipt: ${(error as Error).message}`,
+    );
     return null;
   });
 }
@@ -131,13 +133,10 @@ function failureLines({ message, hint }: FailureWords): readonly string[] {
 
 export const jobWatch = defineCommand({
   name: 'job watch',
-  summary: 'Follow a job until it has ended.',
+  summary: 'Follow a job until it ends.',
   examples: [
-    [
-      'anwansi job watch 1a2b3c4d',
-      'Ctrl+C stops watching, not the job, and prints how to watch it again.',
-    ],
-    ['anwansi job watch 1a2b3c4d --json', 'One JSON value per line, for scripts.'],
+    ['anwansi job watch 1a2b3c4d', 'Press Ctrl+C to stop watching. The job keeps running.'],
+    ['anwansi job watch 1a2b3c4d --json', 'Print one JSON value per line, for scripts.'],
   ],
   arguments: { job: jobArgument },
   options: nodeOptions,
@@ -222,7 +221,7 @@ async function watch(
 
 export const jobResult = defineCommand({
   name: 'job result',
-  summary: 'Get the result of a job; its receipt is verified on this machine.',
+  summary: 'Get the result of a job, and verify its receipt on this computer.',
   examples: [
     ['anwansi job result 1a2b3c4d', 'Print the result to standard output.'],
     [
@@ -231,7 +230,7 @@ export const jobResult = defineCommand({
     ],
     [
       'anwansi job result 1a2b3c4d --out html/',
-      'Fetch the files of the job that the folder lacks.',
+      'Download the output files that are not yet in the folder.',
     ],
   ],
   arguments: { job: jobArgument },
@@ -242,13 +241,14 @@ export const jobResult = defineCommand({
       orOutput: true,
       orStore: true,
       placeholder: 'PATH',
-      describe: 'File for the result; a folder or s3://PREFIX for files. Default: standard output.',
+      describe:
+        'File for the result, or a folder or s3://PREFIX for output files. Default: standard output.',
     },
     trust: {
       kind: 'text',
       placeholder: 'FILE|dev',
       orSource: true,
-      describe: 'Trust file for the audit (default: that of the node).',
+      describe: 'Trust file for verifying the receipt. Default: fetched from the node.',
     },
   },
   run: (context, values) =>
@@ -281,7 +281,7 @@ export const jobReceipt = defineCommand({
   name: 'job receipt',
   summary: 'Save the receipt of a job, which anyone can verify offline.',
   examples: [
-    ['anwansi job receipt 1a2b3c4d --out job.receipt', 'It is verified before it is written.'],
+    ['anwansi job receipt 1a2b3c4d --out job.receipt', 'Download and verify the receipt.'],
   ],
   arguments: { job: jobArgument },
   options: {
@@ -295,7 +295,7 @@ export const jobReceipt = defineCommand({
       kind: 'text',
       placeholder: 'FILE|dev',
       orSource: true,
-      describe: 'Trust file for the audit (default: that of the node).',
+      describe: 'Trust file for verifying the receipt. Default: fetched from the node.',
     },
   },
   run: (context, values) =>
@@ -328,10 +328,8 @@ export const jobReceipt = defineCommand({
 
 export const jobCancel = defineCommand({
   name: 'job cancel',
-  summary: 'Withdraw a job that no block has ordered yet.',
-  examples: [
-    ['anwansi job cancel 1a2b3c4d', 'Once a job is ordered, it can no longer be cancelled.'],
-  ],
+  summary: 'Cancel a job that is not yet in a block.',
+  examples: [['anwansi job cancel 1a2b3c4d', 'Cancel a pending job.']],
   arguments: { job: jobArgument },
   options: nodeOptions,
   run: (context, values) =>
@@ -339,7 +337,7 @@ export const jobCancel = defineCommand({
       const { output, signal } = context;
       const job = await findJob(client, values.job, signal);
       await client.cancel(job, { signal });
-      output.note('nodes that have already received it may still order it before its deadline');
+      output.note('The job may still run if other nodes have already received it.');
       output.result({ job, state: 'cancelled' }, `cancelled ${job}`);
       return undefined;
     }),

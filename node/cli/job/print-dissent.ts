@@ -26,7 +26,7 @@ export async function tellDissent(
   const quote = `anwansi quote --seats ${seats} --loss 1e-${job.lossExponent}${share}`;
   const skipped = skippedViews === 0 ? '' : ' (for a draw without skipped views)';
   output.detail(
-    `the bound assumes at most ${adversarial} of ${seats} seats lying, with ${perLane} seats a lane; ` +
+    `the bound assumes at most ${adversarial} of ${seats} seats are dishonest, with ${perLane} seats per lane; ` +
       `recompute it${skipped}: ${quote}`,
   );
   const view = await node
@@ -38,13 +38,13 @@ export async function tellDissent(
   if (view?.programs[0] === undefined) return null;
   const [{ all }, { program: _, ...program }] = [view, view.programs[0]];
   output.detail(
-    `dissent so far, as this node reports it (not verified, and not part of the bound): ${rateText(program)} for this program` +
-      (all.answers === program.answers ? '' : `, ${rateText(all)} for all`),
+    `disagreement reported by this node (not verified, and not part of the bound): ${rateText(program)} for this program` +
+      (all.answers === program.answers ? '' : `, ${rateText(all)} for all programs`),
   );
   if (Math.max(program.low, all.low) > adversarial / seats)
     output.warn(
-      `seats dissent more often than ${adversarial} liars among ${seats} would: more may be faulty than the ` +
-        'bound assumes, or a program depends on the order of its items. See `anwansi node status`',
+      `validators disagree more often than ${adversarial} dishonest ones out of ${seats} could explain. Either more are faulty ` +
+        'than assumed, or a program depends on the order of its input. See `anwansi node status`',
     );
   return { program, all };
 }

@@ -184,14 +184,18 @@ function printPrepared(
   output.detail(`job ${hex(id)}: ${items} items`);
   output.detail(limitsText(job, gateway.genesis, gateway.seats));
   if (job.tier === 'none')
-    output.warn('nothing is checked (--loss none): one validator runs each share of the job');
+    output.warn(
+      'nothing is checked (--loss none): each part of the job runs on only one validator',
+    );
   reading?.split('\n').forEach(output.detail);
   for (const note of notes) output.warn(note);
 }
 
 function printDoubts({ cutFault, measured, signed }: PreparedJob, output: Output): void {
   if (cutFault != null)
-    output.warn(`${cutFault}. This input is one item, but a larger one is cut. ${cutRemedy}`);
+    output.warn(
+      `${cutFault}. This input fits in one item, but a larger input would be split. ${cutRemedy}`,
+    );
   for (const line of measureWarnings(measured, limitsOf(signed.job))) output.warn(line);
 }
 
@@ -199,9 +203,9 @@ function renewalText({ reason, before, prepared }: Renewal): string {
   const job = `job ${hex(before.id)}`;
   const lost =
     reason === 'NOT_INCLUDED'
-      ? `no block took ${job} in its time, and none can any more`
-      : `seats were late to fetch what ${job} needs, and gave it up`;
-  return `${lost}: it is submitted again as ${hex(prepared.id)}`;
+      ? `${job} expired before a block included it`
+      : `validators could not download the data of ${job} in time`;
+  return `${lost}, so it was submitted again as ${hex(prepared.id)}`;
 }
 
 /** The error for a stalled embedded network. It stops with the command, so the job cannot resume. */
@@ -212,8 +216,8 @@ function stalledHere(error: ClientError, seats: number): CliError {
       code: error.code,
       message: error.message,
       hint:
-        'The network was embedded in this command and ended with it, and so did the job. ' +
-        `Run it again with at most ${most} of ${seats} validators that misbehave: --faulty ${most}.\n` +
+        'The embedded network has stopped, so the job cannot resume. ' +
+        `Run it again with at most ${most} of the ${seats} validators faulty: --faulty ${most}.\n` +
         `More: anwansi explain ${error.code}`,
       exitCode: exitCodes.network,
     },
@@ -246,7 +250,7 @@ function lostSightOf(
   }
   if (code !== 'NOT_INCLUDED') return error;
   printState(output, id, 'expired');
-  const message = `job ${hex(id)} is expired: ${error.message}`;
+  const message = `job ${hex(id)} expired: ${error.message}`;
   const hint = `${codeEntry(code)!.remedy}\nMore: anwansi explain ${code}`;
   return new CliError({ code, message, hint, exitCode: exitCodes.jobExpired }, { cause: error });
 }

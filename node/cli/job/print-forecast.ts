@@ -63,11 +63,11 @@ export function refusedJob(
           failure.what === 'item' ? failure.place?.bytes : 0,
           false,
         );
-  const lines = [unpaidLine, ...hints, 'To submit it all the same: --unchecked.'];
+  const lines = [unpaidLine, ...hints, 'To submit it anyway, add --unchecked.'];
   return failureError({ code, message: error.message, lines, isPaid: false }, explanation, error);
 }
 
-export const unpaidLine = 'Nothing was submitted, and nothing is paid.';
+export const unpaidLine = 'Nothing was submitted or paid.';
 
 /** The description of a failure for any program, with lines of advice. */
 type GeneralFailure = {
@@ -90,7 +90,7 @@ export function failureError(
     ...(instead?.hint === undefined ? [] : [instead.hint]),
     ...(exitStatus === undefined
       ? []
-      : [`If that status is not a failure: --ok-status 0,${exitStatus}.`]),
+      : [`If that status is not a failure, add --ok-status 0,${exitStatus}.`]),
     `More: anwansi explain ${code}`,
   ].join('\n');
   return new CliError({ code, message, hint, exitCode: exitCodes.jobFailed }, { cause });
@@ -98,9 +98,9 @@ export function failureError(
 
 /** Suggests a command for inspecting a failure. */
 export function closerLine(failure: PredictedFailure, job: NamedJob): string {
-  if (failure.what === 'item') return `Look closer: ${itemCommand(failure.item, job)}`;
+  if (failure.what === 'item') return `To investigate: ${itemCommand(failure.item, job)}`;
   const command = failure.what === 'combine' ? 'check' : 'bench';
-  return `Look closer: anwansi program ${command} ${jobWords(job)}`;
+  return `To investigate: anwansi program ${command} ${jobWords(job)}`;
 }
 
 /** Returns the command that runs a single item of a job. */
@@ -130,23 +130,23 @@ export function failureHints(
     case 'combine':
       return [
         failure.class === 'out-of-fuel'
-          ? 'Look at the combine: it loops, or its values grow with each item.'
-          : 'Look at the combine: it has to give a value for any two values.',
+          ? 'Check combine for an infinite loop, or for values that grow with each item.'
+          : 'Check combine: it must return a value for any two values.',
         ...classHints(failure, 'combine'),
       ];
     case 'render':
       return [
-        'Look at anw_render: it has to show the value of any items, also of a part of them.',
+        'Check anw_render: it must handle the combined value of any subset of the items.',
         ...classHints(failure, 'render'),
       ];
   }
 }
 
 function parametersText(tried: number, { bundled, name }: Pick<Program, 'bundled' | 'name'>) {
-  const all = tried === 1 ? 'The only item that was tried' : `Every item that was tried (${tried})`;
+  const all = tried === 1 ? 'The only sampled item' : `All ${tried} sampled items`;
   return bundled
-    ? `${all} failed: are the parameters right? ${programsPage} tells what ${name} takes.`
-    : `${all} failed: are parameters (--params) and input what the program takes?`;
+    ? `${all} failed. Check the parameters: ${programsPage} describes what ${name} expects.`
+    : `${all} failed. Check that --params and the input are what the program expects.`;
 }
 
 function classHints(
@@ -158,7 +158,7 @@ function classHints(
   const trapped = trapHint(said);
   if (trapped !== null) return [trapped];
   if (failure === 'too-deep')
-    return ['No option lets calls go deeper: recurse less, or loop over a stack of your own.'];
+    return ['The call depth limit is fixed. Replace deep recursion with a loop.'];
   return failure === 'out-of-fuel'
     ? [raiseText(name, limit, leastCallFuel(argumentBytes), isAuthor)]
     : [];
@@ -175,16 +175,16 @@ export function raiseText(
   isAuthor = true,
 ): string {
   const most = fuelMaxima[name];
-  if (limit >= most && !isAuthor) return 'That is the most that a job may give.';
+  if (limit >= most && !isAuthor) return 'That limit cannot be raised.';
   if (limit >= most)
-    return 'That is the most that a job may give: let the program do less at once. `anwansi program bench PROGRAM` measures it.';
+    return 'That limit cannot be raised. Make the program do less per call, and measure it with `anwansi program bench PROGRAM`.';
   const more = `${fuelFlags[name]} ${formatFuel(raisedLimit(name, limit, needed))}`;
   if (limit < needed)
     return (
-      `It needs ${needed} units at the least, if only to begin: give it more, as ${more}, ` +
-      `or leave ${fuelFlags[name]} out: then it is measured.`
+      `The program needs at least ${needed} units. Raise the limit with ${more}, ` +
+      `or leave out ${fuelFlags[name]} to have it chosen automatically.`
     );
-  return `If it is meant to take that long, give it more: ${more}. If not, it loops.`;
+  return `Raise the limit with ${more}, or check the program for an infinite loop.`;
 }
 
 /**
@@ -198,7 +198,9 @@ export function measureWarnings(measured: Measured, limits: FuelLimits): readonl
       foreseenSentence(failure, ': the job will fail'),
     ),
     ...openEnds(measured, limits),
-    ...(unrun === null ? [] : [`this machine could not run it: ${unrun.class}, ${unrun.reason}`]),
+    ...(unrun === null
+      ? []
+      : [`this computer could not run the program: ${unrun.class}, ${unrun.reason}`]),
   ];
 }
 

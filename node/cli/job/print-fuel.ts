@@ -56,7 +56,7 @@ import {
 /** A failure with its remedy. */
 export type FailureWords = { readonly message: string; readonly hint: string };
 
-const agreed = 'Enough validators agree on it: the program is at fault, not the network.';
+const agreed = 'The validators agree on this failure, so the program is at fault, not the network.';
 
 /** The error for a job that failed because of its program. */
 export function failedJob(
@@ -108,15 +108,15 @@ export function failureWords(
       };
     case 'too-deep':
       return {
-        message: `${sentence}: its calls go deeper than any program’s may`,
-        hint: `No option changes that limit: recurse less deeply, or loop over a stack of your own.${closer}`,
+        message: `${sentence}: it exceeded the maximum call depth`,
+        hint: `The call depth limit is fixed. Replace deep recursion with a loop.${closer}`,
       };
     case 'combine-failed':
       return {
         message: sentence,
         hint:
           `${agreed}${closer}\n` +
-          `Why it failed depends on the seat. ${failedCombineText(job, failure.subtask === null)}`,
+          `The cause can differ between validators. ${failedCombineText(job, failure.subtask === null)}`,
       };
     default:
       return {
@@ -132,8 +132,8 @@ function closerText(failure: JobFailure, job: Job, named: NamedJob | null): stri
   const item = failure.subtask === null ? null : failure.item;
   const command =
     item === null ? `anwansi program check ${jobWords(shown)}` : itemCommand(item, shown);
-  const theirs = named === null ? ', with what was submitted in place of the capitals' : '';
-  return `Look closer, without a network${theirs}: ${command}`;
+  const theirs = named === null ? ' (fill in the uppercase placeholders)' : '';
+  return `To investigate locally${theirs}: ${command}`;
 }
 
 /** Describes a job whose original command line is unknown, using placeholders. */
@@ -155,14 +155,14 @@ const paramsLengthMax = 200;
 export function unrenderableWords(fold: FoldOutcome, job: Job | null): FailureWords {
   const outcome = fold.kind === 'unrenderable' ? `${fold.class} in the ${fold.step}` : fold.kind;
   const start = 'the job is settled, but its program cannot fold or render the result';
-  const same = 'It is the same for every auditor: fix the program, or let its result be smaller.';
+  const same = 'This fails on every computer. Fix the program, or make its result smaller.';
   if (fold.kind !== 'unrenderable')
     return {
       message: `${start}: ${fold.kind === 'not-run' ? fold.because : 'no reason is known'}`,
       hint: same,
     };
   if (fold.class !== 'out-of-fuel' || job === null)
-    return { message: `${start}: ${outcome} of the lanes' values`, hint: same };
+    return { message: `${start}: ${outcome} of the partial results`, hint: same };
   const { combine } = foldFuelOf(job);
   // The remaining fuel of the fold may have been less than the limit of a combine.
   const name = fold.step === 'fold' && fold.limit === combine ? 'combine' : fold.step;
@@ -180,7 +180,7 @@ function failedCombineText(job: Job, inFold: boolean): string {
   const text = combineText(limitsOf(job), false);
   const most = Math.min(itemCount(job), subtaskCountMax);
   if (!paysCombines(job) || job.subtasks === most) return text;
-  return `${text}\nEach combine within a subtask is paid at that limit; --subtasks ${most} leaves the fewest of them.`;
+  return `${text}\nEach combine within a subtask is paid at that limit; --subtasks ${most} minimizes their number.`;
 }
 
 /**
@@ -194,13 +194,11 @@ function combineText({ combine, fold }: FuelLimits, inFold: boolean): string {
   ];
   const now = { combine, fold };
   const options = names.map((name) => `${fuelFlags[name]} (now ${formatFuel(now[name])})`);
-  const raised =
-    `Where fuel ran out: if it is meant to take that long, ` +
-    `${options.join(' and ')} ${names.length === 1 ? 'raises' : 'raise'} the limit. If not, it loops.`;
+  const raised = `If the program ran out of fuel, raise ${options.join(' and ')}, or check it for an infinite loop.`;
   if (combine < fuelMaxima.combine) return raised;
   const most =
-    `A combine had ${formatFuel(combine)} units of fuel, the most that a job may give: ` +
-    `if it used them up, it loops, or its values grow with each item.`;
+    `Each combine had the maximum of ${formatFuel(combine)} units of fuel. ` +
+    'If that ran out, check for an infinite loop, or for values that grow with each item.';
   return names.length === 0 ? most : `${most}\n${raised}`;
 }
 
@@ -220,7 +218,7 @@ function measuredText(measured: Measured | null): string {
   if (costliest.class !== null) return '';
   const count = measured.items.length;
   const used = formatFuel(costliest.fuel);
-  return `; of ${count} measured before, item ${costliest.index} used the most, ${used}`;
+  return `; in a sample of ${count}, item ${costliest.index} used the most (${used})`;
 }
 
 /** The bill for a job's accepted lanes: the fuel of one execution of all items, and the tokens paid. */
@@ -277,7 +275,7 @@ function lanePrice({ seats }: LaneReport, fuel: bigint, { fee }: JobRecord): big
 /** Formats a bill as one line. */
 export function billText({ mapFuel, paidFuel, paid, entryFee, total, isExact }: Bill): string {
   const what = paidFuel === undefined ? 'all items' : 'all items and folds';
-  const more = (paidFuel ?? mapFuel) > mapFuel ? `, and is paid for ${formatFuel(paidFuel!)}` : '';
+  const more = (paidFuel ?? mapFuel) > mapFuel ? `, billed as ${formatFuel(paidFuel!)}` : '';
   const used = `fuel: one execution of ${what} used ${formatFuel(mapFuel)} units${more}`;
   if (entryFee === 0n) return `${used}; paid: ${paid} tokens for all executions`;
   const tokens = `${isExact ? '' : 'at most '}${total} ${total === 1n ? 'token' : 'tokens'}`;
@@ -295,7 +293,7 @@ export function escrowOf(job: Job, genesis: Genesis, seats = genesis.seats.lengt
 
 /** Formats a job's limits as one line. */
 export function limitsText(job: Job, genesis: Genesis, seats: number): string {
-  const held = `${escrowOf(job, genesis, seats)} tokens are held until it has ended`;
+  const held = `${escrowOf(job, genesis, seats)} tokens are held until the job ends`;
   return `limits: ${limitWords(limitsOf(job))}; ${held}`;
 }
 
@@ -306,8 +304,8 @@ export function rangeText(least: bigint, most: bigint): string {
 
 /** Fuel limits as text, with units. */
 export function limitWords({ item, combine, fold, render }: FuelLimits): string {
-  const each = `an item ${formatFuel(item)}, a combine ${formatFuel(combine)}`;
-  return `${each}, a fold ${formatFuel(fold)}, the rendering ${formatFuel(render)} units of fuel`;
+  const each = `${formatFuel(item)} units of fuel per item, ${formatFuel(combine)} per combine`;
+  return `${each}, ${formatFuel(fold)} per fold, ${formatFuel(render)} for rendering`;
 }
 
 /** Formats measurements for JSON output. The minimum and maximum cover only successful items. */
@@ -399,7 +397,7 @@ export function failureLines(
     labelled(
       '',
       isAlone
-        ? 'A job that has this item fails at it.'
+        ? 'Any job that includes this item will fail.'
         : '`anwansi run` would not submit this job.',
     ),
   ];
@@ -409,7 +407,9 @@ export function failureLines(
 export function estimateWarnings({ measured, limits }: Estimate): readonly string[] {
   const { unrun } = measured;
   const here =
-    unrun === null ? [] : [`this machine could not run it: ${unrun.class}, ${unrun.reason}`];
+    unrun === null
+      ? []
+      : [`this computer could not run the program: ${unrun.class}, ${unrun.reason}`];
   return [...openEnds(measured, limits), ...here];
 }
 
@@ -426,7 +426,7 @@ export function jobLines(estimate: Estimate): readonly string[] {
     line('items', `${items.count}${sizes}`),
     ...(least === null || most === null
       ? []
-      : [line('an item', `${rangeText(least, most)} ${units}, by ${document.items} of them`)]),
+      : [line('an item', `${rangeText(least, most)} ${units}, in a sample of ${document.items}`)]),
     ...(fuel === null
       ? []
       : [line('all items', `about ${formatFuel(fuel)} ${units} in one execution`)]),

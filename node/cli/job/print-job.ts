@@ -107,7 +107,9 @@ export function leaving(url: string | null, { output, signal, onExit }: Context)
     const attach = attachLine(job, url);
     if (output.json && (signal.aborted || !output.answered()))
       output.result({ job, state: 'detached', attach }, '');
-    output.warn(`detached: the job goes on, if the node has it. Follow it again: ${attach}`);
+    output.warn(
+      `detached: the job keeps running if the node received it. To follow it again: ${attach}`,
+    );
   });
   return {
     following: (id: string): void => {

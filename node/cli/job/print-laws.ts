@@ -4,7 +4,7 @@ import { type LawStatus, shrinkMsMax } from '../../program/laws/cache.ts';
 import { combinesNothing } from '../../program/laws/text.ts';
 import { jobWords, type NamedJob } from './print-forecast.ts';
 
-export const shrinkingLine = `a law is broken; making the example small, at most ${shrinkMsMax / 1_000} s and what runs then`;
+export const shrinkingLine = `a law is broken; shrinking the counterexample for about ${shrinkMsMax / 1_000} s`;
 
 /** The line for a check that found no counterexample. */
 export function passedLine({ report, check }: LawStatus, elapsedMs: number): string {
@@ -15,8 +15,8 @@ export function passedLine({ report, check }: LawStatus, elapsedMs: number): str
 /** What to do about a program that breaks a law. */
 export function refutedHint(code: string, job: NamedJob): string {
   return (
-    `A job of it could come to no result, or to one of its cut and order alone. More values: anwansi program check ${jobWords(job)}\n` +
-    `To submit it all the same: --unchecked.\nMore: anwansi explain ${code}`
+    `The job could fail, or its result could depend on how the input is split and ordered. For details, run: anwansi program check ${jobWords(job)}\n` +
+    `To submit it anyway, add --unchecked.\nMore: anwansi explain ${code}`
   );
 }
 
@@ -29,8 +29,8 @@ export function untestedLines(status: LawStatus, job: NamedJob): readonly string
   return [
     'not tested: whether the order in which values are combined changes the result ' +
       `(${untestedWhy(status)}).`,
-    'The job is submitted all the same. Should order matter, its result is that of this cut and ' +
-      'its order alone: validators try other orders only within subtasks of several items. ' +
+    'The job is submitted anyway. If the order matters, the result holds only for this split of the ' +
+      'input, and validators may not notice. ' +
       `To test it with more time and fuel: anwansi program check ${jobWords(job)}`,
   ];
 }
@@ -38,14 +38,15 @@ export function untestedLines(status: LawStatus, job: NamedJob): readonly string
 function untestedWhy({ report, check, timedOutMs }: LawStatus): string {
   const { bounds, pool } = report;
   const each = formatFuel(bounds.callFuel);
-  if (timedOutMs !== null) return `the look before a job ends after ${timedOutMs / 1_000} seconds`;
+  if (timedOutMs !== null)
+    return `the preflight check timed out after ${timedOutMs / 1_000} seconds`;
   const unrun = check?.blob === null ? check.notTried.at(-1) : undefined;
   if (unrun !== undefined) return unrun;
   if (Object.values(pool).every((count) => count === 0))
-    return `no item that was tried gave a value within ${each} units of fuel`;
+    return `no sampled item produced a value within ${each} units of fuel`;
   if (combinesNothing(report)) return 'no two values that were tried could be combined';
   return (
-    `the look before a job grants a combine ${each} units of fuel, all of them together ` +
-    `${formatFuel(bounds.fuel)}, and that was not enough`
+    `the preflight check allows ${each} units of fuel per combine and ` +
+    `${formatFuel(bounds.fuel)} in total, which was not enough`
   );
 }

@@ -26,8 +26,8 @@ export async function writeFiles(
   const isHeld = files.every(({ bytes }) => bytes !== null);
   const again =
     job?.url == null
-      ? 'Its network ended with this command: run the job again.'
-      : `To go on: anwansi job result ${hex(job.audit.jobId!)} --out ${shellWord(out)} --api ${job.url}`;
+      ? 'The embedded network has stopped. Run the job again.'
+      : `To resume: anwansi job result ${hex(job.audit.jobId!)} --out ${shellWord(out)} --api ${job.url}`;
   if (!isHeld && job?.url != null) {
     output.detail(`fetching ${files.length} files from the validators. ${again}`);
     context.onExit(() => {
@@ -47,7 +47,9 @@ export async function writeFiles(
     if (!(error instanceof JobError)) throw error;
     const { code, message, detail } = error;
     if (code === 'OUTPUT_UNWRITABLE' && isHeld) throw error;
-    const remedy = detail.isDropped ? 'Run their inputs again, with --subtasks 65536.' : again;
+    const remedy = detail.isDropped
+      ? 'Run the job again on the inputs of the missing files, with --subtasks 65536.'
+      : again;
     const hint = code === 'OUTPUTS_MISSING' ? `${remedy}\nMore: anwansi explain ${code}` : again;
     throw new JobError({ code, message, hint }, { cause: error });
   } finally {

@@ -77,7 +77,7 @@ export async function tellRun(
       message: `the receipt of the job does not verify: ${deciding?.because ?? conclusion.verdict}`,
       hint:
         unkept === null
-          ? `It is saved in ${receiptFile}. See: ${verifying}`
+          ? `The receipt was saved. For details, run: ${verifying}`
           : `${unkept.message}\n${unkept.detail.hint}`,
       exitCode: conclusion.verdict === 'refuted' ? exitCodes.refuted : exitCodes.inconclusive,
     });

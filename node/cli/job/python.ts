@@ -25,7 +25,12 @@ export function pythonOn(networks: JobNetworks): Command {
     ],
     arguments: {
       script: { kind: 'text', describe: 'A .py file. Readers of the receipt see its source.' },
-      args: { kind: 'text', describe: 'Its arguments, after --.', optional: true, many: true },
+      args: {
+        kind: 'text',
+        describe: 'Arguments for the script. Put them after --.',
+        optional: true,
+        many: true,
+      },
     },
     options: {
       input: {

@@ -52,26 +52,26 @@ type PricedQuote = Quote & { readonly price: JobPrice | null };
 
 export const quote = defineCommand({
   name: 'quote',
-  summary: 'Estimate the cost of a job: number of executions, error bound, fuel.',
+  summary: 'Estimate the cost and the error probability of a job.',
   examples: [
     [
       'anwansi quote',
-      `Networks of several sizes, with an error probability of at most ${defaultLoss}.`,
+      `Compare networks of several sizes, with an error probability of at most ${defaultLoss}.`,
     ],
     [
       'anwansi quote --seats 64 --loss 1e-6 --adversary 0.1',
-      'One network, with another error bound and adversary.',
+      'Show one network size, with your own error probability and share of colluders.',
     ],
     [
       'anwansi quote wordcount --input README.md --seats 7',
-      'Fuel and price of a job, measured on this machine; nothing is paid.',
+      'Estimate the price of a job on this computer, for free.',
     ],
   ],
   arguments: {
     program: {
       kind: 'text',
       optional: true,
-      describe: `${programArgument} A few of its items are executed here.`,
+      describe: `${programArgument} It runs locally on a sample of the input.`,
     },
   },
   options: {
@@ -80,27 +80,27 @@ export const quote = defineCommand({
     seats: {
       kind: 'integer',
       placeholder: 'N',
-      describe: `Seats of the network, ${seatCountMin} to ${seatCountMax}.`,
+      describe: `Number of validators, ${seatCountMin} to ${seatCountMax}.`,
       min: seatCountMin,
       max: seatCountMax,
     },
     loss: {
       kind: 'text',
       placeholder: 'P',
-      describe: 'Accepted probability of a wrong result, 1e-1 to 1e-15.',
+      describe: 'Maximum error probability, 1e-1 to 1e-15.',
       default: defaultLoss,
     },
     adversary: {
       kind: 'text',
       placeholder: 'SHARE',
       describe:
-        'Assumed share of adversarial seats: 0.05, 0.1, 0.2, max ' +
+        'Share of validators assumed to collude: 0.05, 0.1, 0.2 or max ' +
         `(default: ${formatAdversary(defaultAdversary(seatCountMax))} if the network tolerates it, else max).`,
     },
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe: `Version of the rules by which the job is priced (default: ${defaultRules}).`,
+      describe: `Protocol version to use for pricing (default: ${defaultRules}).`,
       min: 1,
       max: 255,
     },
@@ -145,7 +145,10 @@ async function estimateOf(
 ): Promise<FoundEstimate | null> {
   const { program, input, params, rules = defaultRules } = values;
   if (!isKnownVersion(rules))
-    throw usageError(`there are no rules ${rules}`, `Expected ${rulesVersions.join(', ')}.`);
+    throw usageError(
+      `there is no protocol version ${rules}`,
+      `Expected ${rulesVersions.join(', ')}.`,
+    );
   const requested = fuelLimitsOf(values);
   if (program === undefined) {
     const given = jobOnly.filter((name) => [values[name] ?? []].flat().length > 0);
@@ -207,7 +210,8 @@ function headingOf(estimate: Estimate | null): string[] {
 function row({ seats, adversary, plan, price }: PricedQuote): string[] {
   const start = [String(seats), formatAdversary(adversary)];
   const prices = price === null ? [] : [String(price.price ?? '-'), String(price.escrow)];
-  if (plan === null) return [...start, '-', '-', '-', 'refused: more liars than consensus bears'];
+  if (plan === null)
+    return [...start, '-', '-', '-', 'refused: more liars than consensus tolerates'];
   const { adversarial, perLane, lanesMax } = plan;
   const drawn = [String(adversarial), String(perLane), String(lanesMax)];
   return [...start, ...drawn, ...prices, boundText(plan)];
@@ -235,18 +239,18 @@ function faulty({ seats }: DrawPlan): number {
 
 function legend(asked: string, estimate: Estimate | null): readonly string[] {
   const prices = [
-    `price      what the seats are paid together, about: ${defaultFee} token for ${formatFuel(fuelUnit)} units of fuel of each execution`,
-    `entry      besides, a job pays an entry fee: ${entryFeeOf(estimate?.items.count ?? 0, defaultFee, defaultFee)} at that price, none under rules 1`,
-    'held       what the account has to cover until the job has ended; what is not paid comes back',
+    `price      estimated total paid to validators, at ${defaultFee} token per ${formatFuel(fuelUnit)} units of fuel in each execution`,
+    `entry      a job also pays an entry fee: ${entryFeeOf(estimate?.items.count ?? 0, defaultFee, defaultFee)} at that price, none in protocol version 1`,
+    'held       the deposit held until the job ends; the unused part is refunded',
   ];
   return [
-    `asked      a wrong result for at most ${asked} of all jobs`,
-    'liars      seats assumed to tell all the same wrong result',
-    'executions of each subtask when nobody dissents: the seats of a lane',
-    'lanes      parts of the network that can share a job out between them',
+    `asked      an error probability of at most ${asked} per job`,
+    'liars      validators (seats) assumed to collude on the same wrong result',
+    'executions how many validators run each part of the job, if they all agree',
+    'lanes      groups of validators that can run different parts of a job in parallel',
     ...(estimate === null ? [] : prices),
-    'No view is skipped and no seat is silent here; a receipt states the bound of its own draw.',
-    'Under rules 2 and 3, `run` also draws and pays a spare seat where executions are not more than liars.',
+    'These figures assume that every validator responds. A receipt states the actual error probability.',
+    'In protocol versions 2 and 3, `run` also pays a spare validator unless executions exceed liars.',
   ];
 }
 

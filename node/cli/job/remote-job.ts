@@ -147,8 +147,8 @@ export function checkVerified({ conclusion }: AuditedReceipt, file: string | nul
     message: `the receipt of the job does not verify: ${deciding?.because ?? verdict}`,
     hint:
       file === null
-        ? 'See all findings: `anwansi job receipt JOB --out FILE` keeps it, `anwansi verify FILE --trust TRUST.json` tells them.'
-        : `Kept in ${file}. See all findings: anwansi verify ${file} --trust TRUST.json`,
+        ? 'For details, save the receipt with `anwansi job receipt JOB --out FILE`, then run `anwansi verify FILE --trust TRUST.json`.'
+        : `The receipt was saved. For details, run: anwansi verify ${file} --trust TRUST.json`,
     exitCode: verdict === 'refuted' ? exitCodes.refuted : exitCodes.inconclusive,
   });
 }

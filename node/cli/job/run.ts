@@ -21,21 +21,21 @@ export function runOn(
       ['anwansi run wordcount --input - < book.txt', 'Count the words of standard input.'],
       [
         'anwansi run wordcount --data logs --since logs.receipts',
-        'Only what is new in a data set.',
+        'Process only the new files of a data set.',
       ],
-      ['anwansi run totals.py --input sales/', 'A Python file that defines map and combine.'],
-      ['anwansi run ./render --each docs/ --out html/', 'Your own program, from files to files.'],
+      ['anwansi run totals.py --input sales/', 'Run a Python file that defines map and combine.'],
+      ['anwansi run ./render --each docs/ --out html/', 'Convert files with your own program.'],
       [
         'anwansi run my.wasm --input data.csv --loss 1e-6',
-        'Your own program, with a higher accepted loss.',
+        'Run your own program, and accept a higher error probability.',
       ],
       [
         `anwansi run primes --params '{"from":0,"to":1000000}' --faulty 2 --fault wrong-result -v`,
-        'See two faulty validators outvoted and named.',
+        'Watch the network outvote two faulty validators.',
       ],
       [
         'anwansi run wordcount --input book.txt --api http://127.0.0.1:26922 --detach',
-        'Through a running node; `anwansi job watch` follows the job.',
+        'Submit to a running node, then follow the job with `anwansi job watch`.',
       ],
     ],
     arguments: {
@@ -45,12 +45,12 @@ export function runOn(
       input: {
         kind: 'inputs',
         placeholder: 'PATH',
-        describe: 'Input files, folders or patterns; the program defines their items.',
+        describe: 'Input files, folders or patterns; the program decides how to split them.',
       },
       each: {
         kind: 'inputs',
         placeholder: 'PATH',
-        describe: 'The same, for a program that takes one whole file at a time.',
+        describe: 'Like --input, for a program that takes one whole file at a time.',
       },
       params: {
         kind: 'text',
@@ -61,14 +61,14 @@ export function runOn(
         kind: 'text',
         placeholder: 'TABLE[@VERSION]',
         describe:
-          'A table of the network as the input: each page, lines of [key,value], is an item.',
+          'Use a table on the network as the input. The program reads one [key,value] per line.',
       },
       ...jobOptions,
       out: {
         ...jobOptions.out,
         orStore: true,
         describe:
-          'File for the result; a folder or s3://PREFIX for files. Default: standard output.',
+          'File for the result, or a folder or s3://PREFIX for output files. Default: standard output.',
       },
     },
     misnamed: {

@@ -96,13 +96,14 @@ async function printDetached(
 ): Promise<number> {
   const { output } = context;
   if (plan.outputs !== undefined)
-    output.note('--out is not written now: use anwansi job result JOB --out');
+    output.note('When the job ends, download its files with: anwansi job result JOB --out FOLDER');
   const tables = await saveTables(plan, receiptFileOf(plan, id, values, context));
-  if (tables !== null) output.note(`its input is proved by: verify --table ${tables}`);
+  if (tables !== null)
+    output.note(`To check the input tables, verify the receipt with --table ${tables}`);
   const job = hex(id);
   const attach = attachLine(job, connection.url!);
-  output.note(`the job continues in the background; follow it: ${attach}`);
-  output.note('if no block includes it before its deadline, it is not resubmitted: run it again');
+  output.note(`The job continues in the background. To follow it: ${attach}`);
+  output.note('A detached job is not resubmitted automatically. If it expires, run it again.');
   output.result({ job, state: 'pending', attach }, job);
   return exitCodes.done;
 }
@@ -130,8 +131,8 @@ async function printEnded(
     ended.staged !== undefined
       ? 'No node has the receipt of all stages: run the query again for a receipt.'
       : url === null
-        ? 'Its network ended with this command: run the job again for a receipt.'
-        : `The node has it: anwansi job receipt ${hex(id)} --out FILE --api ${url}`;
+        ? 'The embedded network has stopped. Run the job again to get a receipt.'
+        : `Download the receipt from the node: anwansi job receipt ${hex(id)} --out FILE --api ${url}`;
   const unkept = await failureOf(saving, again);
   const verify = verifyLine(receiptFile, trustWord(connection.trust, values.trust), files);
   const verifying = tables === null ? verify : `${verify} --table ${tables}`;
@@ -184,7 +185,7 @@ async function printStopped(
     if (unsaved === null) {
       file = path;
       const verify = verifyLine(path, trustWord(connection.trust, values.trust), { receipt });
-      output.note(`receipt ${path}, of the stage that failed; verify it offline: ${verify}`);
+      output.note(`Saved the receipt of the stage that failed. To check it offline: ${verify}`);
     } else output.warn(unsaved.message);
   }
   throw stoppedStages(error, output, {

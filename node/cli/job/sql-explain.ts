@@ -115,8 +115,8 @@ function costLines({
     `estimated cost: ${formatFuel(fuel)} units of fuel, about ${tokens} ${tokens === 1n ? 'token' : 'tokens'} on ${seats} validators at the default fee`,
     `estimated data moved: ${sizeText(uploadedBytes)} uploaded, ${sizeText(downloadedBytes)} downloaded`,
     samples.length === 0
-      ? 'measured by running the query on this machine'
-      : `scaled up from a sample that ran on this machine (${samples.join(', ')}); the full run may need more stages and partitions, and joins may cost more`,
+      ? 'measured by running the query on this computer'
+      : `scaled up from a sample that ran on this computer (${samples.join(', ')}); the full run may need more stages and partitions, and joins may cost more`,
   ];
 }
 

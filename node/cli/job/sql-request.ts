@@ -61,7 +61,7 @@ async function readQuery(values: SqlValues, context: Context): Promise<string> {
   const { query: name, table } = values;
   if (name === standardInput && table.some((pair) => pair.endsWith(`=${standardInput}`)))
     throw usageError(
-      '--file and --table both name standard input, which can be read once',
+      '--file and --table both name standard input, which can be read only once',
       'Put one of them into a file.',
     );
   const path = name === standardInput ? name : context.resolvePath(name);

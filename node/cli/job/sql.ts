@@ -14,7 +14,7 @@ export function sqlOn(networks: JobNetworks) {
     examples: [
       [
         `anwansi sql "select origin, count(*), avg(delay) from 'flights.parquet' group by 1"`,
-        'CSV, JSON, Parquet and Excel files; also compressed ones, folders and patterns.',
+        'Query CSV, JSON, Parquet or Excel files. Compressed files, folders and patterns work too.',
       ],
       [
         `anwansi sql "select c.name, sum(s.total) from 'sales/*.csv' s join 'cities.csv' c using (zip) group by 1"`,
@@ -22,31 +22,32 @@ export function sqlOn(networks: JobNetworks) {
       ],
       [
         'anwansi sql "select count(*) from t" --table t=- < big.csv',
-        'A table from standard input.',
+        'Read a table from standard input.',
       ],
       [
         `anwansi sql "select max(x) from 'a.csv'" --explain`,
         'Show the plan and an estimate of the cost, and submit nothing.',
       ],
       [`anwansi sql "describe 'a.csv'"`, 'Show the columns of a file and their types.'],
-      ['anwansi sql --file report.sql --local', 'Try a query on this machine first.'],
+      ['anwansi sql --file report.sql --local', 'Try a query on this computer first.'],
     ],
     arguments: {
       query: {
         kind: 'text',
-        describe: 'One SELECT, whose FROM names files; or DESCRIBE and a file.',
+        describe:
+          'A SELECT statement with file names in FROM, or DESCRIBE followed by a file name.',
       },
     },
     options: {
       file: {
         kind: 'flag',
         precedesArgument: true,
-        describe: 'Read the query from the file that the argument names; `-` is standard input.',
+        describe: 'Treat the argument as a file that contains the query; `-` is standard input.',
       },
       ...outputOptions,
       local: {
         kind: 'flag',
-        describe: 'Run on this machine, without a network, payment or receipt.',
+        describe: 'Run on this computer, without a network, payment or receipt.',
       },
       explain: {
         kind: 'flag',
@@ -56,12 +57,12 @@ export function sqlOn(networks: JobNetworks) {
         kind: 'repeated',
         placeholder: 'NAME=PATH',
         describe:
-          'The file, folder or pattern of a table; `-` is standard input. TABLE or TABLE@VERSION alone is a table of the network.',
+          'Name a file, folder or pattern as a table; `-` is standard input. For a table on the network, pass TABLE[@VERSION].',
       },
       ...readOptions,
       ...options,
-      data: { ...options.data, describe: 'A data set, as the table of that name.' },
-      unchecked: { ...unchecked, describe: 'Submit the job even if test items fail.' },
+      data: { ...options.data, describe: 'Use a data set as a table with the same name.' },
+      unchecked: { ...unchecked, describe: 'Submit the job even if a trial run fails.' },
     },
     misnamed: {
       '--input': "Name the file in the query, as in FROM 'sales.csv', or use --table NAME=PATH.",

@@ -106,8 +106,8 @@ describe('failure prediction', () => {
     expect(told.detail.exitCode).toBe(8);
     for (const part of [
       'Nothing was submitted',
-      'Every item that was tried (2) failed',
-      'programs/README.md tells what mean takes',
+      'All 2 sampled items failed',
+      'programs/README.md describes what mean expects',
       `anwansi program bench mean --item 2 --input '/a file' --params '{"colum":1}'`,
       '--unchecked',
       'More: anwansi explain ITEM_FAILED',
@@ -119,7 +119,7 @@ describe('failure prediction', () => {
       job,
       { name: 'mean', bundled: true } as never,
     ) as { detail: { hint: string } };
-    expect(other.detail.hint).not.toContain('parameters');
+    expect(other.detail.hint).not.toMatch(/parameters|sampled item/);
     const stranger = new Error('another one');
     expect(refusedJob(stranger, job, {} as never)).toBe(stranger);
   });
@@ -141,16 +141,16 @@ describe('laws that could not be tested', () => {
     );
 
   test.each([
-    ['time', told({}, { timedOutMs: 3_000 }), 'ends after 3 seconds'],
+    ['time', told({}, { timedOutMs: 3_000 }), 'timed out after 3 seconds'],
     ['machine', told({}, { check: { ...check, blob: null } }), 'this computer cannot run them'],
-    ['items', told({ pool: { ...values, items: 0 } }), 'no item that was tried gave a value'],
+    ['items', told({ pool: { ...values, items: 0 } }), 'no sampled item produced a value'],
     [
       'combine',
       told({ failedAlike: 4, tried: { ...none, associative: 4 } }),
       'no two values that were tried could be combined',
     ],
-    ['fuel', told({ tried: { ...none, associative: 9 } }), '268M units of fuel, all of them'],
-    ['memory', told({}, { check: null }), '268M units of fuel, all of them'],
+    ['fuel', told({ tried: { ...none, associative: 9 } }), '268M units of fuel per combine'],
+    ['memory', told({}, { check: null }), '268M units of fuel per combine'],
   ])('for lack of %s are reported as untested, with advice', (_, lines, why) => {
     expect(lines).toHaveLength(2);
     expect(lines[0]).toMatch(/^not tested: whether the order in which values are combined /);
@@ -313,7 +313,7 @@ describe('the commands', () => {
     packProgram(bare, { abi: 1, name: 'fixture', version: '1', cut: fixed });
   const failing = [
     ['an item', eight({ anw_map: op.unreachable }), 'ITEM_FAILED', 'bytes 0 to 7 of the input'],
-    ['a combine', eight({ anw_combine: op.unreachable }), 'COMBINE_FAILED', 'Look at the combine'],
+    ['a combine', eight({ anw_combine: op.unreachable }), 'COMBINE_FAILED', 'Check combine'],
   ] as const;
 
   const asking = [
@@ -364,7 +364,7 @@ describe('the commands', () => {
     ] as const) {
       const told = await ask('quote', name, '--params', parameters, '--input', 'text');
       expect(told.exitCode, name).toBe(8);
-      expect(told.out).toContain(`programs/README.md tells what ${name} takes`);
+      expect(told.out).toContain(`programs/README.md describes what ${name} expects`);
       expect(told.out).toMatch(/^4 .* - /m);
     }
   });
@@ -391,7 +391,7 @@ describe('the commands', () => {
       ...['program', 'check', name, '--input', 'rising', '--seed', '1', '--runs', '100'],
     );
     expect([4, 8]).toContain(told.exitCode);
-    expect(told.out).toMatch(/Combine fails in one order|Look at the combine/);
+    expect(told.out).toMatch(/Combine fails in one order|Check combine/);
     expect(told.out).not.toContain('Treat both sides alike');
   });
 });

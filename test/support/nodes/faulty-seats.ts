@@ -62,5 +62,5 @@ export function expectNamed(ended: Ended, fault: Fault): void {
     expect(new Set(agreed.map(({ seat }) => seat)).size).toBeGreaterThanOrEqual(3);
   }
   expect(ended.err).toContain(`network of 7 validators, ${fault}: seats 5, 6\n`);
-  expect(ended.err).not.toContain('beyond the assumption');
+  expect(ended.err).not.toContain('too many validators are faulty');
 }

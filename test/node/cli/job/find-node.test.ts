@@ -80,7 +80,7 @@ describe('looking for a node at the default address', () => {
     });
     const found = await looked(server.url);
     expect(found.document.data.url).toBe(server.url);
-    expect(found.err).toContain(`something listens at ${server.url} and has not answered in 60 ms`);
+    expect(found.err).toContain(`the server at ${server.url} has not responded in 60 ms`);
     expect(found.err).toContain('--api embedded');
     const busy = await scripted();
     const refusal = { ...{ type: 'about:blank', title: 'Busy.', detail: '', remedy: 'Wait.' } };
@@ -105,7 +105,7 @@ describe('looking for a node at the default address', () => {
       expect(exitCode).toBe(6);
       const [error] = document.errors;
       expect(error).toMatchObject({ code: 'NODE_SILENT', retryable: true });
-      expect(error.message).toContain(`something listens at ${url} and gave no answer in 0.9 s`);
+      expect(error.message).toContain(`the server at ${url} did not respond within 0.9 s`);
       expect(error.hint).toContain(`--api ${url}`);
       expect(error.hint).toContain('--api embedded');
     }
@@ -131,7 +131,7 @@ describe('looking for a node at the default address', () => {
     locked.on('GET /v1/status', says(refused, 401));
     const { document, err } = await looked(locked.url);
     expect(document.data.url).toBeNull();
-    expect(err).toContain('refuses: a token is wanted; it is not asked');
+    expect(err).toContain('refused the request: a token is wanted; ignoring this server');
   });
 });
 

@@ -32,13 +32,13 @@ describe('failure messages', () => {
     const told = failureWords(failure, job, measured([70_000n, 90_000n]));
     expect(told.message).toBe(
       'the job failed: out-of-fuel in item 7 of the job, counted from 0, in subtask 2: it used up its limit of 1.04M units ' +
-        'of fuel; of 2 measured before, item 1 used the most, 90k',
+        'of fuel; in a sample of 2, item 1 used the most (90k)',
     );
     expect(told.hint).toContain('--fuel 16.7M');
     expect(failureWords(failure, { ...job, fuelItem: fuelCallMax }, null).hint).toContain(
-      'the most that a job may give',
+      'cannot be raised',
     );
-    expect(failureWords({ ...failure, class: 'too-deep' }, job, null).hint).toContain('recurse');
+    expect(failureWords({ ...failure, class: 'too-deep' }, job, null).hint).toContain('recursion');
     const combined = { class: 'combine-failed', subtask: null, lane: 0 } as const;
     expect(failureWords(combined, job, null).hint).toMatch(/--fuel-combine.*--fuel-fold/);
     expect(failureWords({ ...failure, class: 'trap' }, job, null).hint).not.toContain('--fuel');
@@ -53,19 +53,19 @@ describe('failure messages', () => {
     const closer = (terms: Job, as: typeof named | null, what: object = { class: 'trap' }) =>
       failureWords({ ...failure, ...what }, terms, null, as)
         .hint.split('\n')
-        .find((line) => line.startsWith('Look closer'));
+        .find((line) => line.startsWith('To investigate'));
     const options = `--input '/a file' --params '{"a":1}'`;
     for (const kind of ['trap', 'bad-value', 'out-of-fuel', 'too-deep'])
       expect(closer(job, named, { class: kind })).toBe(
-        `Look closer, without a network: anwansi program bench 'my prog' --item 7 ${options}`,
+        `To investigate locally: anwansi program bench 'my prog' --item 7 ${options}`,
       );
     const combined = { class: 'combine-failed', item: null };
     expect(closer(job, named, combined)).toBe(
-      `Look closer, without a network: anwansi program check 'my prog' ${options}`,
+      `To investigate locally: anwansi program check 'my prog' ${options}`,
     );
     // If only the job record is known, its parameters are shown, provided that they are safe to print.
     const mine = closer(job, null)!;
-    expect(mine).toContain('with what was submitted in place of the capitals: ');
+    expect(mine).toContain('(fill in the uppercase placeholders): ');
     expect(mine).toContain(`bench PROGRAM --item 7 --input INPUT --params '{"top":3}'`);
     const made = { ...job, input: { kind: 'generated', items: 20 }, parameters: bytes('') } as Job;
     expect(closer(made, null)).toMatch(/bench PROGRAM --item 7$/);
@@ -81,12 +81,12 @@ describe('failure messages', () => {
     const most = { ...job, fuelCombine: fuelCallMax };
     const hint = (failed: typeof inSubtask | typeof inLane, terms: Job) =>
       failureWords(failed, terms, null).hint;
-    expect(hint(inSubtask, job)).toContain('--fuel-combine (now 17.1G) raises');
+    expect(hint(inSubtask, job)).toContain('raise --fuel-combine (now 17.1G),');
     expect(hint(inSubtask, job)).not.toContain('--fuel-fold');
-    expect(hint(inSubtask, most)).toContain('68.7G units of fuel, the most that a job may give');
+    expect(hint(inSubtask, most)).toContain('the maximum of 68.7G units of fuel');
     expect(hint(inSubtask, most)).not.toContain('--fuel');
     expect(hint(inLane, most)).not.toContain('--fuel-combine');
-    expect(hint(inLane, most)).toContain('--fuel-fold (now 274G) raises');
+    expect(hint(inLane, most)).toContain('raise --fuel-fold (now 274G),');
     expect(hint(inLane, { ...most, fuelFold: fuelFoldMax })).not.toContain('--fuel');
     const spent = { kind: 'unrenderable', class: 'out-of-fuel', step: 'fold' } as const;
     const told = (limit: bigint, terms = job) => unrenderableWords({ ...spent, limit }, terms);

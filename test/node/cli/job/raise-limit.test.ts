@@ -28,13 +28,15 @@ test('a raised limit exceeds the old one and covers the need, up to the maximum'
 
 test('the hint states the minimum cost of a call only if the limit is below it', () => {
   expect(raiseText('item', 10n)).toBe(
-    'It needs 16384 units at the least, if only to begin: give it more, as --fuel 262k, ' +
-      'or leave --fuel out: then it is measured.',
+    'The program needs at least 16384 units. Raise the limit with --fuel 262k, ' +
+      'or leave out --fuel to have it chosen automatically.',
   );
   expect(raiseText('render', 10n)).toContain('--fuel-render 262k');
   expect(raiseText('item', 10n, 1_000_000n)).toContain('--fuel 16M');
-  expect(raiseText('item', 100_000n)).toContain('--fuel 1.6M. If not, it loops');
-  expect(raiseText('item', fuelMaxima.item)).toContain('the most that a job may give');
+  expect(raiseText('item', 100_000n)).toContain(
+    '--fuel 1.6M, or check the program for an infinite loop',
+  );
+  expect(raiseText('item', fuelMaxima.item)).toContain('cannot be raised');
 });
 
 const failed = (
@@ -49,10 +51,8 @@ const hints = (one: PredictedFailure): string =>
 
 test('the hint questions parameters and input only for traps and bad values', () => {
   for (const failure of ['trap', 'bad-value'] as const)
-    expect(hints(failed(failure))).toContain(
-      'Every item that was tried (2) failed: are parameters',
-    );
+    expect(hints(failed(failure))).toContain('All 2 sampled items failed. Check that --params');
   for (const failure of ['out-of-fuel', 'too-deep'] as const)
-    expect(hints(failed(failure))).not.toContain('are parameters');
+    expect(hints(failed(failure))).not.toContain('--params');
   expect(hints(failed('out-of-fuel'))).toContain('--fuel 262k');
 });

@@ -69,7 +69,7 @@ test('on Ctrl+C, prints the command to resume, both as text and in the JSON', as
   const plain = await watch();
   expect([plain.exitCode, plain.out]).toEqual([130, '']);
   expect(plain.err).toContain(
-    `the job goes on, if the node has it. Follow it again: ${attach()}\n`,
+    `the job keeps running if the node received it. To follow it again: ${attach()}\n`,
   );
   const { exitCode, document } = await watch('--json');
   expect(exitCode).toBe(130);
@@ -82,7 +82,7 @@ test('prints the command to resume if the node is lost, but not if the job is un
   server.on(`GET /v1/jobs/${digest}/events`, says({ no: 'stream' }));
   const lost = await watch('--json');
   expect(lost.exitCode).toBe(6);
-  expect(lost.err).toContain(`Follow it again: ${attach()}\n`);
+  expect(lost.err).toContain(`To follow it again: ${attach()}\n`);
   expect(lost.document.data).toEqual({ job: digest, state: 'detached', attach: attach() });
   server.on(`GET /v1/jobs/${digest}`, (_, response: ServerResponse) => {
     response.writeHead(404, { 'content-type': 'application/problem+json' });
@@ -131,7 +131,7 @@ test('an unknown job exits with code 3 and no command to resume', async () => {
   server.on(`GET /v1/jobs/${digest}`, says(problem, 404, 'application/problem+json'));
   const { exitCode, err } = await watch();
   expect(exitCode).toBe(3);
-  expect(err).not.toContain('Follow it again');
+  expect(err).not.toContain('To follow it again');
 });
 
 test('progress shows how much of the job the provisional result covers', async () => {

@@ -38,7 +38,7 @@ test('--item reproduces a failure that sampling missed, and passes a good item',
   expect(alone.out).toMatch(
     /^fails +item 7, bytes 56 to 63 of the input, "traps\.\.\.", failed here: trap \(anw_map trapped/,
   );
-  expect(alone.out).toContain('A job that has this item fails at it.');
+  expect(alone.out).toContain('Any job that includes this item will fail.');
   // `run` would not have sampled this item, and the output makes no claim about the other items.
   expect(alone.out).not.toContain('parameters');
   expect(alone.out).not.toContain('would not submit');

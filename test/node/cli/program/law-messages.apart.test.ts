@@ -210,12 +210,10 @@ describe('a counterexample', () => {
       );
     };
     await expect(passed('first')).rejects.toMatchObject({ code: expect.stringMatching(/^LAW_/) });
-    expect(notes).toEqual([
-      'a law is broken; making the example small, at most 3 s and what runs then',
-    ]);
+    expect(notes).toEqual(['a law is broken; shrinking the counterexample for about 3 s']);
     // A correct program may be left untested only if a busy machine runs out of time.
-    const [untested = 'ends after 3 seconds'] = await passed('sum');
-    expect(untested).toContain('ends after 3 seconds');
+    const [untested = 'timed out after 3 seconds'] = await passed('sum');
+    expect(untested).toContain('timed out after 3 seconds');
     expect(notes).toHaveLength(1);
   });
 });
@@ -268,7 +266,7 @@ test('the warning for an untested program explains the effect of order and promi
   const report = { bounds: quickBounds, tried, failedAlike: 0, pool };
   const job = { program: 'x', input: [], params: undefined };
   const lines = untestedLines({ report, check: null, timedOutMs: 3_000 } as never, job).join(' ');
-  expect(lines).toContain('that of this cut and its order alone');
+  expect(lines).toContain('holds only for this split of the input');
   expect(lines).not.toContain('no result');
   expect(unlookedLine).toMatch(/^laws not checked \(--unchecked\)/);
   expect(unlookedLine).not.toContain('\n');

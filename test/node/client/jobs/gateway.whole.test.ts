@@ -338,7 +338,8 @@ describe('commands', () => {
     const paid = await runWords(commands, [...line, ...full], world());
     expect([paid.exitCode, paid.out], paid.err).toEqual([2, '168']);
     expect(paid.err).toContain('warning /dev/full cannot be written: no space');
-    const again = /The node has it: anwansi (job receipt [0-9a-f]{64} --out) FILE --api/;
+    const again =
+      /Download the receipt from the node: anwansi (job receipt [0-9a-f]{64} --out) FILE --api/;
     const [, get = ''] = again.exec(paid.err) ?? [];
     expect((await words(`${get} again.receipt`)).exitCode, paid.err).toBe(0);
   });

@@ -103,7 +103,7 @@ test('a dissent count leaves the error bound unchanged, and warns only if it is 
   };
   const [none, clean, some, many] = await Promise.all([null, 0, 100, 200].map(told));
   expect(none!.notes).toEqual([
-    expect.stringMatching(/5 seats a lane.*quote --seats 64 --loss 1e-6 --adversary 0.1$/),
+    expect.stringMatching(/5 seats per lane.*quote --seats 64 --loss 1e-6 --adversary 0.1$/),
   ]);
   for (const one of [clean, some, many]) expect(one!.notes[0]).toBe(none!.notes[0]);
   expect(clean!.notes[1]).toContain('0 of 1000 answers');
