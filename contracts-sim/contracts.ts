@@ -63,7 +63,10 @@ export type Stake = {
   readonly reward: (bond: bigint) => bigint;
 };
 
-/** An omitted member falls back to the contract that the genesis names. */
+/**
+ * The contracts that a ledger calls to price and settle jobs.
+ * An omitted member falls back to the contract that the genesis names.
+ */
 export type Contracts = Partial<Prices & Stake> & {
   readonly name: string;
   /** Tokens to hold while a job is open: enough for every item, run by every seat at its limit. */

@@ -1,4 +1,4 @@
-/** The public API of the protocol core, `anwansi`; to audit receipts, `anwansi/verify` is enough. */
+/** Entry point of `anwansi`: the protocol core. To audit receipts, you need only `anwansi/verify`. */
 
 export type { Contracts, JobEnd, JobTerms, Settlement } from '../contracts-sim/contracts.ts';
 export { offerSeat } from './account/seat.ts';

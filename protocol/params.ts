@@ -3,6 +3,7 @@ import { assert } from './assert.ts';
 
 /** Name and version of the wire protocol. Increase the version whenever an encoding changes. */
 export const protocolName = 'anwansi/1';
+/** The initial version number of jobs and of the genesis. Later rules also accept higher versions. */
 export const protocolVersion = 1;
 /** Versions of the rewriter and of the cost table by which programs are metered. */
 export const rewriterVersion = 1;

@@ -24,6 +24,7 @@ export const dissentSchema = z
     programs: z.array(z.object({ program: z.string(), ...rateFields })),
   })
   .openapi('Dissent', { description: 'A count of the past. It is not part of any error bound.' });
+/** How often validators disagreed with accepted results, as reported by a node. */
 export type DissentView = z.infer<typeof dissentSchema>;
 
 /** The 97.5 % quantile of the normal distribution. */

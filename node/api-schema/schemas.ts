@@ -60,6 +60,7 @@ export const findingSchema = z
     remedy: z.string(),
   })
   .openapi('Finding');
+/** A problem that a node's health check found. */
 export type Finding = z.infer<typeof findingSchema>;
 
 export const headSchema = z
@@ -121,6 +122,7 @@ export const statusSchema = z
     readOnly: z.boolean().optional(),
   })
   .openapi('Status');
+/** The status of a node and its network. */
 export type Status = z.infer<typeof statusSchema>;
 
 /** The epoch in which a change takes effect, and its estimated start; each is null while unknown. */
@@ -144,6 +146,7 @@ export const epochSeatSchema = z
     leaves: turnSchema,
   })
   .openapi('EpochSeat');
+/** A seat that votes in this epoch or will vote in a later one. */
 export type EpochSeat = z.infer<typeof epochSeatSchema>;
 
 /** Which seats are ready to start the next epoch with new rules, as far as this node knows. */
@@ -188,11 +191,13 @@ export const epochSchema = z
     at: z.number().int(),
   })
   .openapi('Epoch');
+/** An epoch and its seats, as reported by a node. */
 export type EpochView = z.infer<typeof epochSchema>;
 
 export const healthSchema = z
   .object({ state: z.enum(['ready', 'syncing', 'unready']), findings: z.array(findingSchema) })
   .openapi('Health');
+/** Whether a node is ready, and the problems that it has found. */
 export type Health = z.infer<typeof healthSchema>;
 
 export const peerSchema = z
@@ -205,6 +210,7 @@ export const peerSchema = z
     score: z.number(),
   })
   .openapi('Peer');
+/** A peer of a node. */
 export type Peer = z.infer<typeof peerSchema>;
 
 /** How many peers have confirmed an address record. */
@@ -282,17 +288,20 @@ export const jobSchema = z
     at: z.number().int(),
   })
   .openapi('Job');
+/** The status of a job, as reported by a node. It is not verified. */
 export type JobView = z.infer<typeof jobSchema>;
 
 export const acceptedJobSchema = z
   .object({ id: digestText, state: z.enum(jobViewStates), known: z.boolean() })
   .openapi('AcceptedJob');
+/** A node's response to the submission of a job. */
 export type AcceptedJob = z.infer<typeof acceptedJobSchema>;
 
 /** An event in a job's stream; its SSE id is the height of the final block at that time. */
 export const jobEventSchema = z
   .object({ kind: z.enum(['seen', 'ended']), job: jobSchema })
   .openapi('JobEvent');
+/** An update in the event stream of a job. */
 export type JobEvent = z.infer<typeof jobEventSchema>;
 
 /** A transaction as the node knows it, as of the last final block. */
@@ -312,6 +321,7 @@ export const transactionSchema = z
     latest: timeText,
   })
   .openapi('Transaction');
+/** The status of a transaction, as reported by a node. */
 export type TransactionView = z.infer<typeof transactionSchema>;
 
 export const bondSchema = z
@@ -343,9 +353,11 @@ export const accountSchema = z
     at: z.number().int(),
   })
   .openapi('Account');
+/** An account, as reported by a node. */
 export type AccountView = z.infer<typeof accountSchema>;
 
 export const blobSchema = z.object({ cid: z.string(), bytes: z.number().int() }).openapi('Blob');
+/** The content id and size of a stored blob. */
 export type BlobView = z.infer<typeof blobSchema>;
 
 export const outputsSchema = z.object({ kept: z.boolean() }).openapi('Outputs');
@@ -369,6 +381,7 @@ export const headerSchema = z
     version: z.number().int().optional(),
   })
   .openapi('Header');
+/** A block header, as reported by a node. */
 export type HeaderView = z.infer<typeof headerSchema>;
 
 export const blockSchema = z
@@ -387,6 +400,7 @@ export const blockSchema = z
     ),
   })
   .openapi('Block');
+/** A block, as reported by a node. */
 export type BlockView = z.infer<typeof blockSchema>;
 
 export const stateEntrySchema = z
@@ -398,6 +412,7 @@ export const stateEntrySchema = z
     stateRoot: digestText,
   })
   .openapi('StateEntry');
+/** An entry of the ledger state, as reported by a node. */
 export type StateEntry = z.infer<typeof stateEntrySchema>;
 
 /** The outcome of one draw of the node's seat, and the reason. */
@@ -466,11 +481,13 @@ export const entrySchema = z
     bytes: z.string(),
   })
   .meta({ id: 'Entry' });
+/** A stored entry of a machine or an account, as reported by a node. */
 export type EntryView = z.infer<typeof entrySchema>;
 
 export const holderSchema = z
   .object({ holder: digestText, key: z.string(), capabilities: z.array(capabilitySchema) })
   .meta({ id: 'Holder' });
+/** The capabilities that a holder stores under one key. */
 export type HolderView = z.infer<typeof holderSchema>;
 
 export const machineSchema = z
@@ -493,6 +510,7 @@ export const machineSchema = z
     lastFailure: z.object({ code: z.string(), detail: z.string() }).nullable(),
   })
   .meta({ id: 'Machine' });
+/** A machine, as reported by a node. */
 export type MachineView = z.infer<typeof machineSchema>;
 
 export const waitingSchema = z
@@ -505,6 +523,7 @@ export const waitingSchema = z
     running: z.boolean(),
   })
   .meta({ id: 'WaitingBatch' });
+/** A message that is waiting in an inbox. */
 export type WaitingView = z.infer<typeof waitingSchema>;
 
 export const machineTurnSchema = z
@@ -516,4 +535,5 @@ export const machineTurnSchema = z
     endedHeight: z.number().int().nullable(),
   })
   .meta({ id: 'Turn' });
+/** One turn of a machine, as reported by a node. */
 export type TurnView = z.infer<typeof machineTurnSchema>;

@@ -7,6 +7,7 @@ import { withTimeout } from '../async.ts';
 import type { CallOutcome, Executor } from '../interfaces.ts';
 import type { WorkerAnswer, WorkerTask } from './worker.ts';
 
+/** The settings for running a program in a web worker. */
 export type PageSandbox = {
   /**
    * `worker.ts` with its imports as one classic script. The page includes it as a string; its
@@ -19,7 +20,7 @@ export type PageSandbox = {
   readonly startWorker?: (workerSource: string) => PageWorker;
 };
 
-/** The part of the worker API that we use; its types only come with the DOM types. */
+/** The part of the Web Worker API that is needed, declared without the DOM types. */
 export type PageWorker = {
   onmessage: ((event: { readonly data: unknown }) => void) | null;
   onmessageerror: (() => void) | null;

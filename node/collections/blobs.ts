@@ -101,7 +101,10 @@ export async function* piecesNamed(
   }
 }
 
-/** @throws CollectionError COLLECTION_BLOB_MISSING, COLLECTION_ENTRY_INVALID */
+/**
+ * Reads a blob from a collection, one chunk at a time.
+ * @throws CollectionError COLLECTION_BLOB_MISSING, COLLECTION_ENTRY_INVALID
+ */
 export function streamBlob(
   { replicator }: Collection,
   id: string,
@@ -125,6 +128,7 @@ export function streamBlob(
 }
 
 /**
+ * Reads a whole blob from a collection.
  * Returns null while a piece is missing. @throws CollectionError COLLECTION_ENTRY_INVALID if too long
  */
 export async function getBlob(

@@ -14,6 +14,7 @@ type PageGlobals = {
 };
 type KeyRanges = { bound(from: unknown, to: unknown): never };
 
+/** Creates a store that keeps a peer's data in the browser's IndexedDB. */
 export function browserStore(name: string): PeerStore {
   const { navigator, IDBKeyRange: ranges } = globalThis as PageGlobals;
   const locks = navigator?.locks;

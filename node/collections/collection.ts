@@ -13,7 +13,10 @@ import { validPublicKey } from '../../protocol/crypto/signature.ts';
 import type { ChangeListener, CollectionStatus, Replicator } from './replicator.ts';
 import { refuseVersions } from './versions.ts';
 
-/** A write resolves once it is in this peer's store. Methods reject with {@link CollectionError}. */
+/**
+ * A replicated map from keys to values.
+ * A write resolves once it is in this peer's store. Methods reject with {@link CollectionError}.
+ */
 export type Collection<I = unknown, V = I> = {
   readonly id: string;
   readonly definition: Definition;

@@ -15,6 +15,7 @@ const silentTicksMax = 120;
 
 const redialMs = { min: 250, max: 5_000 };
 
+/** A connection to another peer. */
 export type PeerConnection = {
   readonly close: () => void;
   /** Resolves when the connection has ended permanently. */

@@ -14,7 +14,10 @@ import { readBase, readCuts, type Sequencer } from './cuts.ts';
  */
 const itemBytes = 16_384;
 
-/** `input` and `items` are in the format that the built-in `compute` machine expects. */
+/**
+ * The job input for one cut of a collection.
+ * `input` and `items` are in the format that the built-in `compute` machine expects.
+ */
 export type NamedCut = {
   readonly collection: string;
   readonly cut: number;
@@ -22,6 +25,7 @@ export type NamedCut = {
   readonly items: number;
 };
 
+/** The options of {@link cutInput}. */
 export type CutInputOptions = {
   /** Default: the latest. */
   readonly cut?: number | undefined;

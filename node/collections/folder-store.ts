@@ -29,7 +29,10 @@ const damagedStore = (folder: string, cause?: unknown): CollectionError =>
     { cause },
   );
 
-/** @param keyFile - Created if it is missing. */
+/**
+ * Creates a store that keeps a peer's data in a folder on disk.
+ * @param keyFile - Created if it is missing.
+ */
 export function folderStore(
   folder: string,
   keyFile: string = join(folder, 'keys', 'author.key'),

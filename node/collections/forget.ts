@@ -42,6 +42,7 @@ export type AmendmentContext = {
   readonly held: readonly ListedEntry[];
 };
 
+/** The options of {@link forget}. */
 export type ForgetOptions = {
   /** The cut up to which history is forgotten. Default: a new cut of all local entries. */
   readonly cut?: number | undefined;

@@ -1,4 +1,4 @@
-/** Entry point of `anwansi/replicate/gossip`, which exchanges entries with one random server per round. */
+/** Entry point of `anwansi/replicate/gossip`: exchanges entries with one random server per round. */
 import { CollectionError } from '../../protocol/collections/error.ts';
 import { wait } from '../async.ts';
 import type { PeerConnection } from './connections.ts';
@@ -14,6 +14,7 @@ const exchangeRoundsMax = 60;
 /** An exchange ends after an idle round or, on a slow link, after this many times its dial time. */
 const quietDialsMin = 4;
 
+/** The options of {@link gossip}. */
 export type GossipOptions = {
   /** Default: 1,000. */
   readonly roundMs?: number | undefined;
@@ -22,6 +23,7 @@ export type GossipOptions = {
 };
 
 /**
+ * Exchanges entries with one random server in each round.
  * Runs until it is closed, even if the peer is closed first. An unreachable server costs one round.
  * @throws CollectionError COLLECTION_DEFINITION if `roundMs` is out of range
  */

@@ -17,6 +17,7 @@ import { refuseVersions } from './versions.ts';
 
 export { applyPatch, diffValues, type PatchStep } from '../../protocol/collections/patch.ts';
 
+/** An entry in the history of a key, as returned by {@link keyLog}. */
 export type LoggedEntry<V = unknown> = NamedEntry & {
   /** Undefined for a removal, and for anything that is not a valid value of the algebra. */
   readonly written: V | undefined;

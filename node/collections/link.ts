@@ -8,6 +8,7 @@ import {
 } from '../../protocol/collections/message.ts';
 import { writeUint32, zeroDigest } from '../../protocol/crypto/hash.ts';
 
+/** A two-way byte stream over which peers replicate. */
 export type ByteDuplex = {
   readonly readable: ReadableStream<Uint8Array>;
   readonly writable: WritableStream<Uint8Array>;

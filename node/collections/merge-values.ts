@@ -10,6 +10,7 @@ export type MergeConflict = {
   readonly kept: unknown;
   readonly other: unknown;
 };
+/** The value and the conflicts that result from a three-way merge. */
 export type Merged<T> = { readonly value: T; readonly conflicts: readonly MergeConflict[] };
 
 type Elements = readonly unknown[];

@@ -104,6 +104,7 @@ export async function readDocument<T>(
 }
 
 /**
+ * Edits the document under a key.
  * Replaces the merged versions, or the JSON that `put` wrote. `change` is called again if another
  * version arrives in the meantime.
  * @throws CollectionError COLLECTION_ENTRY_INVALID if `change` returns a value that is not JSON;

@@ -102,7 +102,7 @@ function usageOf(held: readonly ListedEntry[]): Map<string, number> {
   return usage;
 }
 
-/** Reads every entry. */
+/** Returns the owner's settings and each key's usage. This reads every entry of the collection. */
 export async function readCharter({ replicator }: Collection): Promise<CharterSummary> {
   await swept(replicator);
   return replicator.transact(function* (scope) {

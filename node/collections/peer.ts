@@ -44,6 +44,7 @@ import { memoryStore, type PeerStore, randomBytes } from './store.ts';
 import { followCharter } from './sweep.ts';
 import type { Dialer } from './transports.ts';
 
+/** The options of {@link openPeer}. */
 export type PeerOptions = {
   /** Default: an in-memory store. Closing the peer closes the store. */
   readonly store?: PeerStore;
@@ -62,6 +63,7 @@ export type PeerOptions = {
 /** Together with the name and the algebra, these terms determine the collection's id. */
 export type CollectionTerms = Partial<Pick<Definition, 'writers' | 'order' | 'salt'>>;
 
+/** A peer in this process, with its collections and connections. */
 export type LocalPeer = {
   readonly publicKey: () => Promise<string>;
   /** Opens or creates a collection. It replicates with every peer that has the same collection open. */
@@ -95,6 +97,7 @@ export type LocalPeer = {
   readonly close: () => Promise<void>;
 };
 
+/** Opens a peer, which stores collections and replicates them with the peers that you connect. */
 export function openPeer(options: PeerOptions = {}): LocalPeer {
   checkNodeVersion('anwansi/replicate');
   const { store = memoryStore() } = options;

@@ -69,6 +69,7 @@ export type Proved = {
   readonly final: true;
 };
 
+/** The options of {@link provedResults}. */
 export type ProvedOptions = Pick<RunOptions, 'executor' | 'signal'> & {
   readonly trust: Trust;
   /**
@@ -227,6 +228,7 @@ async function audited(
   };
 }
 
+/** An algebra that runs a job's program, and can render a merged value as a result. */
 export type ProgramAlgebra = Algebra<string | Uint8Array, Uint8Array> & {
   render(value: Uint8Array): Uint8Array;
 };

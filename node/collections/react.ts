@@ -33,6 +33,7 @@ export {
 } from '../../protocol/collections/rules.ts';
 export { makeCut, readCuts, type Sequencer } from './cuts.ts';
 
+/** Writes facts to a collection, and reads what rules derive from them. */
 export type Reactor = {
   /** Writes a fact as an entry, for all peers. Facts that rules produce never leave this process. */
   readonly emit: (kind: string, body: unknown) => Promise<void>;
@@ -49,7 +50,10 @@ export type Reactor = {
   readonly certain: () => Promise<readonly Fact[]>;
 };
 
-/** @param collection - Must use the `latest` algebra. Its `[kind, body]` values are the facts. */
+/**
+ * Creates a reactor, which runs rules over the facts in a collection.
+ * @param collection - Must use the `latest` algebra. Its `[kind, body]` values are the facts.
+ */
 export function reactor(
   collection: Collection,
   all: readonly NamedRule[],

@@ -6,6 +6,7 @@ import type { Collection } from './collection.ts';
 import { type LocalPeer, openPeer } from './peer.ts';
 import { randomBytes } from './store.ts';
 
+/** The replicated state that {@link repred} returns. */
 export type Repred<I, S, C> = {
   readonly state: S;
   /** Resolves when the stored updates are merged. */
@@ -18,6 +19,7 @@ export type Repred<I, S, C> = {
 };
 
 /**
+ * Creates a replicated reduce: every update from every peer is merged into `state` exactly once.
  * @param merge - Mutates the state and returns the change. Each peer may call it in a different order.
  */
 export function repred<I, U, S, C>(

@@ -51,6 +51,7 @@ export type NeighbourStatus = {
   readonly refusal: EntryRefusal | null;
 };
 
+/** The size and replication status of a collection on this peer. */
 export type CollectionStatus = {
   readonly root: string;
   /** Includes removals and the pieces of blobs. */

@@ -38,6 +38,7 @@ export function nodeStreams(
   };
 }
 
+/** The options of {@link servePeer}. */
 export type PeerServerOptions = {
   /** Default: 127.0.0.1. A token is required for any non-loopback address, and when using a proxy. */
   readonly host?: string | undefined;
@@ -51,6 +52,7 @@ export type PeerServerOptions = {
   readonly origins?: readonly string[] | undefined;
 };
 
+/** A running server that other peers can connect to. */
 export type PeerServer = { readonly url: string; readonly close: () => Promise<void> };
 
 /**

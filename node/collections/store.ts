@@ -22,7 +22,10 @@ export type Records = {
 };
 export type RecordsById = (collection: Uint8Array) => Records;
 
-/** Several tabs or processes can share one store, and then act as one author. */
+/**
+ * The storage of a peer.
+ * Several tabs or processes can share one store, and then act as one author.
+ */
 export type PeerStore = {
   /** The seed of the store's key, and a string that differs between the store and its copies. */
   readonly identity: () => Promise<{ readonly seed: Uint8Array; readonly location: string }>;

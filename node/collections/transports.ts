@@ -11,7 +11,10 @@ const connectMsMax = 10_000;
 const unreadBytesMax = 64 * 1024 * 1024;
 const unsentBytesMax = 1024 * 1024;
 
-/** @throws CollectionError COLLECTION_UNREACHABLE if `url` is not a WebSocket URL */
+/**
+ * Creates a dialer that connects to a peer over WebSocket.
+ * @throws CollectionError COLLECTION_UNREACHABLE if `url` is not a WebSocket URL
+ */
 export function webSocket(url: string | URL): Dialer {
   // The query may hold a token.
   const shown = String(url).split('?')[0];
@@ -69,6 +72,7 @@ export type Libp2pByteStream = AsyncIterable<{ subarray(): Uint8Array }> & {
   abort(error: Error): void;
 };
 
+/** Wraps a libp2p stream so that peers can replicate over it. */
 export function libp2pStream(stream: Libp2pByteStream): ByteDuplex {
   return {
     readable: readableOf(stream, () => stream.abort(new Error('the peer closed the connection'))),

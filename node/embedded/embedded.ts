@@ -33,7 +33,7 @@ export type EmbeddedNetwork = {
 
 /**
  * Starts validators with publicly known keys, connected over loopback.
- * @throws RangeError; NODE_TOO_OLD; ExecutorError if this machine cannot run the sandbox
+ * @throws RangeError; NODE_TOO_OLD; ExecutorError if this computer cannot run the sandbox
  */
 export async function startNetwork({
   seats = defaultSeatCount,

@@ -42,6 +42,7 @@ function buildText(folder: string): string {
 
 // Errors of preparing, submitting and following a job.
 
+/** The `detail` field of a {@link ClientError}. Its fields depend on `code`. */
 export type ClientErrorDetail = Readonly<
   | { code: 'PROGRAM_NOT_FOUND'; program: string; reason: string; meant: string | null }
   | { code: 'PROGRAM_AMBIGUOUS'; program: string; bundled: string }

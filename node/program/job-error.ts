@@ -25,6 +25,7 @@ export type JobErrorDetail = {
   readonly isDropped?: boolean;
 };
 
+/** An error in preparing or running a job. */
 export class JobError extends ProtocolError<JobErrorDetail> {
   constructor(
     { message, ...detail }: JobErrorDetail & { readonly message: string },

@@ -236,5 +236,8 @@ export type Delivery = {
   readonly context?: unknown;
 };
 
-/** Returns the answer, as JSON. If it throws, the sender gets `failed`. */
+/**
+ * Handles a message that reaches an endpoint.
+ * Returns the answer, as JSON. If it throws, the sender gets `failed`.
+ */
 export type Adapter = (delivery: Delivery, signal: AbortSignal) => unknown;

@@ -11,6 +11,7 @@ export type PythonErrorDetail = Readonly<{
   message: string;
 }>;
 
+/** An error in preparing or running a Python script. */
 export class PythonError extends ProtocolError<PythonErrorDetail> {
   constructor(detail: PythonErrorDetail) {
     super(detail, detail.message);

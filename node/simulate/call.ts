@@ -1,5 +1,6 @@
 /** The messages between simulated hosts and the ledger's machines and tables. */
 
+/** A message that a simulated host receives. */
 export type HostMessage = {
   readonly from: string;
   readonly method: string;
@@ -8,6 +9,7 @@ export type HostMessage = {
   readonly reply?: string;
 };
 
+/** The response of a simulated machine to a message. */
 export type MachineAnswer = {
   /** The code and detail if the message failed. */
   readonly failure: string | null;

@@ -1,6 +1,7 @@
 /** The error for a scenario that cannot be simulated. */
 import { ProtocolError } from '../../protocol/errors.ts';
 
+/** The error for a scenario that is invalid, does not end, or is not deterministic. */
 export class SimulationError extends ProtocolError {
   constructor(code: `SIMULATION_${'ENDLESS' | 'INVALID' | 'UNREPEATABLE'}`, message: string) {
     super({ code }, message);

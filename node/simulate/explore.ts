@@ -17,6 +17,7 @@ import { timedLine } from './network.ts';
 import type { TraceStep } from './schedule.ts';
 import { runScenario, type Scenario, type SimulatedRun } from './world.ts';
 
+/** A failing run after unnecessary steps have been removed. */
 export type ShrunkRun = SimulatedRun & {
   /** Whether every step is needed for the violation. False if shrinking reached its limit. */
   readonly isMinimal: boolean;
@@ -37,6 +38,7 @@ export async function simulate(
 }
 
 /**
+ * Runs a scenario with many seeds.
  * Returns the first failing run, shrunk, or null if no run violates an invariant.
  * @param options - `seeds` is a count or a list of seeds; `shrinkRuns` limits the runs for shrinking.
  */

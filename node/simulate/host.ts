@@ -6,6 +6,7 @@ import { demand, demandWhole } from './error.ts';
 import type { Reach, SimulatedLinks } from './network.ts';
 import { type SimulatedCollection, SimulatedReplica } from './replica.ts';
 
+/** A simulated computer, which sends messages and can crash. */
 export type SimulatedHost = {
   readonly name: string;
   readonly isUp: boolean;

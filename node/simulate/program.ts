@@ -14,6 +14,7 @@ import { refuseTableProgram, tableProgram } from '../program/kind.ts';
 import type { Program } from '../program/program.ts';
 import { demand } from './error.ts';
 
+/** The program of a machine or a table, loaded for the simulator. */
 export type SimulatedProgram = {
   /** Its content id. */
   readonly id: string;
@@ -21,6 +22,7 @@ export type SimulatedProgram = {
   readonly call: (request: StepRequest) => StepReply;
 };
 
+/** A job's program, loaded for the simulator. */
 export type SimulatedJobProgram = {
   /** Its content id. */
   readonly id: string;

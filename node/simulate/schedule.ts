@@ -13,6 +13,7 @@ const defaultFaults = {
   crashes: 0.05,
   failedTurns: 0.1,
 };
+/** Fault rates that disable all faults. */
 export const noFaults: FaultRates = {
   loss: 0,
   duplicates: 0,

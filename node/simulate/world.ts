@@ -9,6 +9,7 @@ import { SimulatedLinks } from './network.ts';
 import type { SimulatedJobProgram, SimulatedProgram } from './program.ts';
 import { type FaultRates, type GivenTrace, Schedule, type TraceStep, tickMs } from './schedule.ts';
 
+/** The setup of a simulation, and the faults to inject. */
 export type Scenario = {
   /** Called again for each run. All of the scenario's state must be created in it. */
   readonly setup: (world: SimulatedWorld) => void;
@@ -20,6 +21,7 @@ export type Scenario = {
   readonly from?: string;
 };
 
+/** A machine in a simulation. */
 export type SimulatedMachine = {
   /** Sends a message before the run, without faults. Skipped if the machine comes from a snapshot. */
   prepare(method: string, value?: unknown): void;
@@ -36,6 +38,7 @@ export type SimulatedTable = {
   rows<T>(): { key: string; value: T }[];
 };
 
+/** The environment in which a scenario creates its hosts, machines and invariants. */
 export type SimulatedWorld = {
   readonly nowMs: number;
   /** `start` runs at the beginning, and after each crash. */
@@ -63,6 +66,7 @@ export type SimulatedWorld = {
   snapshot(): string;
 };
 
+/** The result of running a scenario once. */
 export type SimulatedRun = {
   readonly seed: number;
   readonly violation: {

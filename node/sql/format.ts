@@ -23,7 +23,10 @@ export function tableOf(result: Uint8Array): SqlResult | null {
   }
 }
 
-/** Every line ends with a line feed. */
+/**
+ * Formats a query result as text.
+ * Every line ends with a line feed.
+ */
 export function formatResult(
   result: SqlResult,
   format: ResultFormat,

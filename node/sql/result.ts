@@ -6,6 +6,7 @@ import { utf8Text } from '../text.ts';
 /** Integers are `bigint`, reals are `number`. In the JSON, a real has a point or an exponent. */
 export type SqlValue = null | bigint | number | string;
 
+/** The column names and rows of a query result. */
 export type SqlResult = {
   readonly columns: readonly string[];
   readonly rows: readonly (readonly SqlValue[])[];

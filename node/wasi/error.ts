@@ -6,6 +6,7 @@ export type CommandErrorDetail = Readonly<{
   reason: string;
 }>;
 
+/** The error for a module that cannot be run as a WASI command. */
 export class CommandError extends ProtocolError<CommandErrorDetail> {
   constructor(detail: CommandErrorDetail) {
     super(detail, `the module cannot be run as a command: ${detail.reason}`);

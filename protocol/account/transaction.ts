@@ -71,7 +71,7 @@ const actionShape = union({
   table: struct({ change: tableChangeShape }),
 });
 
-/** One thing that a transaction does. */
+/** One operation of a transaction. */
 export type Action = ShapeOf<typeof actionShape>;
 export type ActionOf<K extends Action['kind']> = Extract<Action, { kind: K }>;
 
@@ -109,6 +109,7 @@ export const signedTransactionShape = struct({
 /** A transaction with its account's signature over {@link transactionMessage}. */
 export type SignedTransaction = ShapeOf<typeof signedTransactionShape>;
 
+/** The canonical encoding of a signed transaction. */
 export const signedTransactionCodec: Codec<SignedTransaction> = codec(
   'signed transaction',
   ledgerValueBytesMax + 128,

@@ -5,7 +5,10 @@ import type { EntryValue, NamedEntry } from './entry.ts';
 import { CollectionError } from './error.ts';
 import { exactJson } from './json.ts';
 
-/** Values are JSON, or a single Uint8Array. Neither `map` nor `merge` may modify its arguments. */
+/**
+ * Defines how the entries under a key are merged into one value.
+ * Values are JSON, or a single Uint8Array. Neither `map` nor `merge` may modify its arguments.
+ */
 export type Algebra<I, V> = {
   /** Part of the collection's id, so peers with different algebras have different collections. */
   readonly name: string;
@@ -25,14 +28,18 @@ export type Guess<V> = { readonly value: V; readonly authors: number; readonly f
 
 const same = <T>(value: T): T => value;
 
+/** The algebra in which the latest write wins. */
 export const latest = { name: 'latest', map: same, merge: <T>(_a: T, b: T): T => b };
+/** Like {@link latest}, but a removal wins over concurrent writes. */
 export const removeWins = { ...latest, name: 'removeWins', removeWins: true };
+/** The algebra that keeps all concurrent writes in an array. */
 export const siblings = {
   name: 'siblings',
   map: <T>(value: T): T[] => [value],
   merge: <T>(a: T[], b: T[]): T[] => [...a, ...b],
   accepts: Array.isArray,
 };
+/** The algebra that collects distinct values in an array. */
 export const union = {
   ...siblings,
   name: 'union',
@@ -43,12 +50,14 @@ export const union = {
   merge: <T>(a: T[], b: T[]): T[] =>
     [...new Set([...a, ...b].map(canonicalJson))].sort().map((one) => parseJson(one) as T),
 };
+/** The algebra that adds numbers. */
 export const sum: Algebra<number, number> = {
   name: 'sum',
   map: same,
   merge: (a, b) => a + b,
   accepts: Number.isFinite,
 };
+/** The algebra that keeps the largest number. */
 export const max: Algebra<number, number> = {
   ...sum,
   name: 'max',

@@ -2,6 +2,7 @@
 import { type Algebra, canonicalJson, guessOf, packValue } from './algebras.ts';
 import { entryName, type NamedEntry, replaces, withEntry } from './entry.ts';
 
+/** The causal relation between two entries of the same key. */
 export type CausalOrder = 'same' | 'before' | 'after' | 'concurrent';
 
 /** Compares two entries of the same key. An entry's vector clock is `seen` plus its own stamp. */
@@ -10,6 +11,7 @@ export function compareEntries(a: NamedEntry, b: NamedEntry): CausalOrder {
   return replaces(b, a) ? 'before' : replaces(a, b) ? 'after' : 'concurrent';
 }
 
+/** A law that {@link checkUpdates} tests. */
 export type UpdateLaw = 'idempotent' | 'commutative' | 'associative';
 
 /**

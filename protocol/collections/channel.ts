@@ -1,6 +1,7 @@
 /** Exactly-once, in-order delivery over a channel that loses, duplicates and reorders packets. */
 import { mark } from '../assert.ts';
 
+/** The data that one end of a channel sends to the other. */
 export type ChannelPacket<T> = {
   /** The number of messages that the packet's sender has delivered, as an acknowledgment. */
   readonly delivered: number;
@@ -21,13 +22,16 @@ export type ChannelEnd<T> = {
 
 const packetCountMax = 64;
 
+/** The initial state of each end of a channel that delivers messages exactly once, in order. */
 export const newChannel: ChannelEnd<never> = { delivered: 0, acknowledged: 0, pending: [] };
 
+/** Queues messages for sending, and returns the new channel state. */
 export function channelSend<T>(end: ChannelEnd<T>, ...messages: readonly T[]): ChannelEnd<T> {
   return { ...end, pending: [...end.pending, ...messages] };
 }
 
 /**
+ * Builds the next packet for the other end of a channel.
  * Send this packet repeatedly while messages are pending, and after receiving a packet with messages.
  */
 export function channelPacket<T>(end: ChannelEnd<T>): ChannelPacket<T> {
@@ -35,6 +39,7 @@ export function channelPacket<T>(end: ChannelEnd<T>): ChannelPacket<T> {
   return { delivered: end.delivered, first: end.acknowledged, messages };
 }
 
+/** Processes a packet. Returns the new channel state and the messages to deliver, in order. */
 export function channelReceive<T>(
   { delivered, acknowledged, pending }: ChannelEnd<T>,
   packet: ChannelPacket<T>,

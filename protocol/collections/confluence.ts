@@ -27,6 +27,7 @@ const firingCountMax = 100_000;
 /** Maximum number of example facts. The check tries their subsets. */
 export const exampleCountMax = 20;
 
+/** Whether the outcome of rules depends on their firing order, with an example if it does. */
 export type Confluence = { readonly firings: number } & (
   | { readonly verdict: 'any order' | 'never fired' | 'undecided' }
   | {
@@ -36,6 +37,7 @@ export type Confluence = { readonly firings: number } & (
     }
 );
 
+/** The result of checking one rule, or all rules together. */
 export type RuleCheck = Confluence & {
   readonly rule: string;
   /** Whether no later entry can change the rule's output, in which case it needs no cut. */
@@ -44,6 +46,7 @@ export type RuleCheck = Confluence & {
   readonly commutative: boolean | null;
 };
 
+/** The result of {@link reportRules}. */
 export type RulesReport = {
   /** One check for each rule alone, followed by one for all rules together. */
   readonly checks: readonly RuleCheck[];
@@ -55,7 +58,10 @@ export type RulesReport = {
 /** A third element marks a fact that was consumed, but remains visible to the rules that read it. */
 type StateFact = readonly [kind: string, body: unknown, isTaken?: true];
 
-/** @throws CollectionError RULES_INVALID if a rule throws */
+/**
+ * Checks on the examples whether firing order matters, for each rule and for all rules together.
+ * @throws CollectionError RULES_INVALID if a rule throws
+ */
 export function reportRules(
   all: readonly NamedRule[],
   examples: readonly StatedFact[],
@@ -99,6 +105,7 @@ export function reportRules(
 }
 
 /**
+ * Checks whether the outcome of rules depends on their firing order.
  * Tries every firing order on every subset of the examples, smallest first.
  * @throws any error that a rule throws
  */

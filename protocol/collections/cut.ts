@@ -24,6 +24,7 @@ export const baseCodec = codec(
   2 ** 25,
 );
 
+/** A cut: one batch of entries in the sequence of batches on which all peers agree. */
 export type CollectionCut = {
   /** Starts at 1. */
   readonly number: number;

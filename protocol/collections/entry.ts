@@ -53,6 +53,7 @@ export const definitionShape = struct({
   order: nullable(text(160)),
   salt: markedText(64),
 });
+/** The name, algebra and terms that identify a collection. */
 export type Definition = ShapeOf<typeof definitionShape>;
 const definitionCodec = codec('definition', 16_384, definitionShape);
 

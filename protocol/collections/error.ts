@@ -38,6 +38,7 @@ export type CollectionCode =
   | 'RULES_ENDLESS'
   | 'RULES_INVALID';
 
+/** An error in an operation on a collection. */
 export class CollectionError extends ProtocolError<{ readonly code: CollectionCode }> {
   constructor(code: CollectionCode, message: string, options?: ErrorOptions) {
     super({ code }, message, options);

@@ -4,6 +4,7 @@ import { canonicalJson, valueDepthMax } from './algebras.ts';
 import { CollectionError } from './error.ts';
 import { exactJson } from './json.ts';
 
+/** One operation of a JSON patch. */
 export type PatchStep =
   | { readonly op: 'test' | 'add' | 'replace'; readonly path: string; readonly value: unknown }
   | { readonly op: 'remove'; readonly path: string };

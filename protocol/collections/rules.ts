@@ -8,10 +8,15 @@ import { CollectionError } from './error.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: JSON, whose type the author of a rule declares
 type FactBody = any;
+/** A fact in the form in which you write it: its kind and its body. */
 export type StatedFact = readonly [kind: string, body: unknown];
+/** A value that rules can match by its kind. */
 export type Fact = { readonly name: string; readonly kind: string; readonly body: FactBody };
 
-/** A rule's functions must be pure. If one throws, the facts do not match. */
+/**
+ * A rule that matches facts and produces new ones.
+ * A rule's functions must be pure. If one throws, the facts do not match.
+ */
 export type ReactionRule = {
   /** Kinds of the facts that a firing consumes. */
   readonly takes?: readonly string[];
@@ -24,6 +29,7 @@ export type ReactionRule = {
   readonly where?: (...bodies: FactBody[]) => boolean;
   readonly gives: (...bodies: FactBody[]) => readonly StatedFact[];
 };
+/** A rule with its name, as returned by `rules`. */
 export type NamedRule = ReactionRule & {
   readonly name: string;
   readonly takes: readonly string[];
@@ -173,6 +179,7 @@ export function* picks<T>(
       if (!taken.includes(one)) yield* picks(pools, [...taken, one]);
 }
 
+/** The result of running rules over facts. */
 export type Reaction = {
   /** The facts that no rule has consumed. */
   readonly facts: readonly Fact[];

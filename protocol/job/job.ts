@@ -108,6 +108,7 @@ export const jobShape = extended(jobFields, {
 /** A job, as its submitter signs it. */
 export type Job = ShapeOf<typeof jobShape>;
 
+/** The canonical encoding of a job. */
 export const jobCodec: Codec<Job> = codec('job', parameterBytesMax + 1_024, jobShape);
 
 export const signedJobShape = struct({ job: jobShape, signature: fixedBytes(signatureBytes) });
@@ -115,6 +116,7 @@ export const signedJobShape = struct({ job: jobShape, signature: fixedBytes(sign
 /** A job with its submitter's signature over {@link jobCodec}'s bytes. */
 export type SignedJob = ShapeOf<typeof signedJobShape>;
 
+/** The canonical encoding of a signed job. */
 export const signedJobCodec: Codec<SignedJob> = codec(
   'signed job',
   parameterBytesMax + 1_152,

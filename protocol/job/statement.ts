@@ -53,6 +53,7 @@ export const laneClaimShape = struct({
   /** Fuel of the lane's items, as defined in spec/protocol/job.md. */
   mapFuel: bigUint(fuelMax),
 });
+/** A seat's claim about the outcome of its lane. */
 export type LaneClaim = ShapeOf<typeof laneClaimShape>;
 export const laneClaimCodec: Codec<LaneClaim> = codec('lane claim', 128, laneClaimShape);
 
@@ -105,6 +106,7 @@ const statementShape = union({
   publish: publishShape,
 });
 
+/** A message that a seat signs about its work on a job, such as a commit or a reveal. */
 export type Statement = ShapeOf<typeof statementShape>;
 export type StatementKind = Statement['kind'];
 export const statementKinds = ['commit', 'abstain', 'reveal', 'open', 'name', 'publish'] as const;
@@ -134,6 +136,7 @@ export const signedStatementShape: Shape<SignedStatement> = struct({
 
 const statementCodec: Codec<Statement> = codec('statement', gossipBytesMax - 128, statementShape);
 
+/** The canonical encoding of a signed statement. */
 export const signedStatementCodec: Codec<SignedStatement> = codec(
   'signed statement',
   gossipBytesMax,

@@ -18,8 +18,9 @@ const itemShape = union({
   switch: switchShape,
 });
 
-/** One thing that a block orders. */
+/** One entry in the body of a block. */
 export type BlockItem = ShapeOf<typeof itemShape>;
+/** The canonical encoding of a block item. */
 export const blockItemCodec: Codec<BlockItem> = codec('block item', gossipBytesMax + 64, itemShape);
 
 // Cached by identity, since all readers of a body receive the same array.

@@ -48,6 +48,7 @@ const parametersShape = struct({
   openingWindowMs: durationMs,
 });
 
+/** The parameters of a network, as set in its genesis. */
 export type NetworkParameters = ShapeOf<typeof parametersShape>;
 
 /** Parameters of the development network. */
@@ -177,6 +178,7 @@ const genesisShape: Shape<GenesisFields> = {
 
 /** The first state of a network. Its digest is the network's id. */
 export type Genesis = ShapeOf<typeof genesisShape>;
+/** The canonical encoding of a genesis. */
 export const genesisCodec: Codec<Genesis> = codec('genesis', 1024 * 1024, genesisShape);
 
 /**

@@ -42,7 +42,9 @@ export const headerShape = extended(headerFields, {
   version: uint(255, 4),
 });
 
+/** The header of a block. */
 export type Header = ShapeOf<typeof headerShape>;
+/** The canonical encoding of a block header. */
 export const headerCodec: Codec<Header> = codec('header', 1_024, headerShape);
 
 /**

@@ -50,6 +50,7 @@ import { type NetworkParameters, tokensMax } from './genesis.ts';
 
 /** The state of a job. The last four are final. */
 export const jobStates = ['ordered', 'running', 'settled', 'failed', 'expired', 'voided'] as const;
+/** The status of a job on the ledger. */
 export type JobState = (typeof jobStates)[number];
 
 const planShape = struct({
@@ -154,6 +155,7 @@ export function featuresOfJob(record: Pick<JobRecord, 'rules' | 'tier'>): RulesF
   return featuresOf(record.rules ?? (record.tier === undefined ? 1 : 2));
 }
 
+/** The canonical encoding of a job record. */
 export const recordCodec: Codec<JobRecord> = codec(
   'job record',
   4 * 1024 * 1024,

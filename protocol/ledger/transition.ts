@@ -58,6 +58,7 @@ export type BlockSeal = {
 /** What a block produces besides its state. */
 type BlockOutput = { readonly ended: readonly EndedJob[]; readonly events: readonly LedgerEvent[] };
 
+/** The result of {@link applyBlock}: the new chain state, or the code of the rejection. */
 export type Applied =
   | ({ readonly ok: true; readonly chain: ChainState } & BlockOutput)
   | { readonly ok: false; readonly code: string };

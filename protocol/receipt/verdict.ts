@@ -24,7 +24,10 @@ export type Check =
   | 'same-program'
   | 'same-output';
 
-/** `skipped`: not checked. `unknown`: cannot be decided from the available data. */
+/**
+ * The outcome of one check.
+ * `skipped`: not checked. `unknown`: cannot be decided from the available data.
+ */
 export type FindingStatus = 'ok' | 'failed' | 'skipped' | 'unknown';
 
 /** One line of an audit. */
@@ -39,6 +42,7 @@ export type Finding = {
   readonly because: string;
 };
 
+/** The overall outcome of an audit. */
 export type AuditVerdict = 'verified' | 'refuted' | 'cannot-tell';
 
 /** The outcome of a check. Without a value, the checks that depend on it are skipped. */

@@ -48,6 +48,7 @@ export type Kept = {
   readonly beacons: ReadonlyMap<number, Uint8Array>;
 };
 
+/** The persisted data of a replica that starts for the first time. */
 export const nothingKept: Kept = {
   final: null,
   finalCertificate: null,

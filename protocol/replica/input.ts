@@ -21,7 +21,10 @@ export type LaneOutcome =
     }
   | { readonly kind: 'local'; readonly class: AbstainClass };
 
-/** `now` is the host's clock in milliseconds since 1970. It never decides what replicas agree on. */
+/**
+ * An event that a host passes to a replica.
+ * `now` is the host's clock in milliseconds since 1970. It never decides what replicas agree on.
+ */
 export type Input =
   | { readonly kind: 'tick'; readonly now: number }
   /** The CPU time that the host has recently spent on the steps of one block. */

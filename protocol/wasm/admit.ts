@@ -22,6 +22,7 @@ import { type ModuleExport, type ModuleOutline, moduleMagic, readModule } from '
 /** The host function that admission needs: the engine's module validation. */
 export type ProgramValidation = { readonly validate: (bytes: Uint8Array) => boolean };
 
+/** The result of {@link admitProgram}: the program's properties, or why it was rejected. */
 export type Admission =
   | {
       readonly kind: 'ok';

@@ -30,6 +30,7 @@ import { limit, moduleMagic } from './sections.ts';
 import { emitGrow } from './snippets.ts';
 import { Writer } from './writer.ts';
 
+/** The result of {@link instrument}: the rewritten module, or why it was rejected. */
 export type Instrumented =
   | { readonly kind: 'ok'; readonly bytes: Uint8Array }
   | {
@@ -40,6 +41,7 @@ export type Instrumented =
       readonly reason: string;
     };
 
+/** The options of {@link instrument}. */
 export type InstrumentOptions = {
   /** Limits for the module. Defaults to the limits for programs. */
   readonly limits?: Partial<InstrumentLimits>;

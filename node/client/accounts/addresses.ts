@@ -21,6 +21,7 @@ import { type Asking, transportOf } from '../http/transport.ts';
 
 type Metadata = Readonly<Record<string, string>>;
 
+/** The options of {@link publishAddress}. */
 export type AddressOptions = Asking & {
   readonly keys: Signer;
   /** Part of the address, so that one key can have several addresses. */

@@ -32,6 +32,7 @@ const descriptions = {
   unknown: 'not a valid public key',
 } as const;
 
+/** What a value turned out to be when the public key of an account was expected. */
 export type IdentifierKind = keyof typeof descriptions;
 
 /** An identifier of another kind was given for an account. `detail.kind` says what it is. */

@@ -33,6 +33,7 @@ const renewalCountMax = 10;
 const rebidMs = 3_000;
 const lateCode = 'TRANSACTION_NOT_INCLUDED_IN_TIME';
 
+/** The request for {@link transact}. */
 export type TransactionRequest = BidTerms & {
   readonly node: Client;
   /** Stops waiting. A transaction that was submitted may still be ordered. */

@@ -2,6 +2,7 @@
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { ClientError } from '../../program/error.ts';
 
+/** The `detail` field of an {@link ApiError}. */
 export type ApiErrorDetail = {
   /** The server's stable error code. */
   readonly code: string;

@@ -128,6 +128,7 @@ export {
 /** With `ifLacking`, the client first asks whether the node has the bytes, unless they are small. */
 type Putting = Asking & { readonly ifLacking?: boolean };
 
+/** The options of {@link createClient}. */
 export type ClientOptions = TransportOptions;
 
 /**

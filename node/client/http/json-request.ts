@@ -24,6 +24,7 @@ const jsonType = 'application/json';
 /** A page of a list. `next` is the cursor of the next page, or null on the last page. */
 export type Page<T> = { readonly data: readonly T[]; readonly next: string | null };
 
+/** The options for requesting one page of a list. */
 export type PageOptions = Asking & {
   readonly cursor?: string | undefined;
   /** Maximum number of entries. The node may return fewer. */
@@ -181,6 +182,7 @@ const eventLengthMax = 4 * 1024 * 1024;
 /** Maximum number of events from one chunk that are buffered for the reader. */
 const waitingCountMax = 65_536;
 
+/** The options for following a stream of events. */
 export type EventOptions = Asking & {
   /** Height of the last event that was already received. */
   readonly lastEventId?: string | undefined;

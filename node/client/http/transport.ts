@@ -18,7 +18,7 @@ import { ApiError, isTransient } from './error.ts';
 /** The runtime's `fetch`. Tests and web pages may supply their own. */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
-/** Lets a caller give up; the promise then rejects with the signal's reason. */
+/** The option for canceling a request. The promise then rejects with the signal's reason. */
 export type Asking = { readonly signal?: AbortSignal | undefined };
 
 /** `repeating` is called when a request is resent. The earlier attempt may have reached the node. */

@@ -64,7 +64,7 @@ export type RunEvent =
 export type RunProgress = Exclude<RunEvent, { readonly kind: 'ended' }>;
 
 /**
- * How a job ended. `verdict` is that of the audit of its receipt on this machine, or `none` if it has no
+ * How a job ended. `verdict` is that of the audit of its receipt on this computer, or `none` if it has no
  * receipt. Either `result` is set, or `reason` is an error code: a verified receipt can also prove that
  * a job failed. Keep the receipt: anyone can verify the result with it, offline.
  */
@@ -90,7 +90,7 @@ export type JobOutcome = { readonly state: JobState } & (
 );
 
 /**
- * Runs a job through a node and verifies its result on this machine. If you leave the loop over the
+ * Runs a job through a node and verifies its result on this computer. If you leave the loop over the
  * events, a job that was submitted continues.
  * @throws ClientError, ApiError, InputError with a code; RangeError for an invalid `loss` or
  * `adversary`; the signal's reason

@@ -51,6 +51,7 @@ export type CallOptions = JobSettings &
     readonly unchecked?: boolean | undefined;
   };
 
+/** A progress update from a running job. */
 export type JobUpdate =
   | RunProgress
   /** The node has the job. If you abort now, it continues, and `anwansi job result` gets its result. */
@@ -64,6 +65,7 @@ export type JobUpdate =
   | { readonly kind: 'reading'; readonly bytes: number; readonly total: number | null }
   | { readonly kind: 'writing'; readonly files: number; readonly total: number };
 
+/** The fields that the results of `run`, `sql`, `exec` and `python` share. */
 export type VerifiedResult = {
   readonly verdict: 'verified';
   /** The ids of the jobs that were paid for: one, or with `since` or stages any number. */

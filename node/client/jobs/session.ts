@@ -36,6 +36,7 @@ export type JobSettings = {
   readonly name?: string | undefined;
 };
 
+/** The options of `runJob` and `runSql`. */
 export type RunOptions = {
   readonly node: Client;
   /** Executes a few items and renders the result (default: in this thread). You close it. */

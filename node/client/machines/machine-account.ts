@@ -35,6 +35,7 @@ export type GiveOptions = {
 };
 
 /**
+ * An account that creates machines and sends them messages.
  * Capabilities are referred to by name. Each name is an entry of the account, written in JSON as
  * `{"$capability": NAME}`. The node's responses are not verified. Functions reject with {@link
  * MachineError}, or as `transact` does.

@@ -20,7 +20,10 @@ import { type AccountRequest, openSession } from './session.ts';
 
 export type { AskOptions, GiveOptions, MachineAccount, SendOptions };
 
-/** @throws MachineError MACHINES_UNSUPPORTED */
+/**
+ * Opens an account for creating machines and sending them messages.
+ * @throws MachineError MACHINES_UNSUPPORTED
+ */
 export async function openAccount(request: AccountRequest): Promise<MachineAccount> {
   const session = await openSession(request);
   const { address, outbox, entry, accept, update } = session;

@@ -58,6 +58,7 @@ export type TicketKeeper = {
   readonly set: (name: string, ticket: BatchTicket) => unknown;
 };
 
+/** The options for applying a batch to a table. */
 export type TransitionOptions = {
   /** A message for every existing row. It is delivered before the other messages. */
   readonly each?: unknown;
@@ -75,6 +76,7 @@ export type TransitionOptions = {
   readonly onProgress?: ((progress: ApplyProgress) => void) | undefined;
 };
 
+/** A progress update while a batch is applied to a table. */
 export type ApplyProgress =
   | TransitionProgress
   | { readonly stage: 'resuming'; readonly tag: string }

@@ -32,6 +32,7 @@ const concurrentCount = 8;
 /** Rows are looked up for this many edits, because each can take many pages. */
 const explainedEditCountMax = 8;
 
+/** The options for auditing the history of a table. */
 export type TableAuditOptions = {
   /** The last version that you accept as it is. Required without `saved`. */
   readonly since?: number | undefined;
@@ -46,6 +47,7 @@ export type TableAuditOptions = {
   readonly suite?: CryptoSuite;
 };
 
+/** The result of auditing the history of a table. */
 export type AuditedTable = {
   readonly report: CommonReport & TableHistoryFields;
   /** The first edits, each with the version that it made. `changed` is null if it is unavailable. */

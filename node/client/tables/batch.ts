@@ -11,12 +11,16 @@ import {
 } from '../../../protocol/table/row.ts';
 import { quoted, TableError } from './error.ts';
 
-/** Errors and refusals refer to `line`, which defaults to the message's 1-based position. */
+/**
+ * A message for one row of a table.
+ * Errors and refusals refer to `line`, which defaults to the message's 1-based position.
+ */
 export type TableMessage = {
   readonly key: string;
   readonly message: unknown;
   readonly line?: number;
 };
+/** The key and value of a table row. */
 export type TableRow<Value = unknown> = {
   readonly key: string;
   readonly value: Value;

@@ -18,6 +18,7 @@ import { provedHead, refusalsIn, type TableRefusal } from './read.ts';
 import { runLocally } from './reexecute.ts';
 import type { TableSession } from './session.ts';
 
+/** The options for trying a batch without changing the table. */
 export type DryRunOptions = Omit<TransitionOptions, 'budget' | 'tickets' | 'onProgress'>;
 
 /** The version that a batch would make if it were applied now. */

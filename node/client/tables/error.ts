@@ -20,6 +20,7 @@ export type TableErrorDetail = {
   readonly cost?: BatchCost | null;
 };
 
+/** An error in an operation on a table. */
 export class TableError extends ProtocolError<TableErrorDetail> {
   constructor(
     code: string,

@@ -58,7 +58,10 @@ export async function provedRecord(
   return { record: proved.record, receipt };
 }
 
-/** `line` is the 1-based line in the batch, or the number given with the message; null for `each`. */
+/**
+ * A message of a batch that was rejected.
+ * `line` is the 1-based line in the batch, or the number given with the message; null for `each`.
+ */
 export type TableRefusal = {
   readonly key: string;
   readonly line: number | null;

@@ -67,6 +67,7 @@ export { TableError };
  */
 const loadBatchBytes = 16 * 1024 * 1024;
 
+/** The options of {@link openTables}. */
 export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {
   /** Default: the node's trust file, relaxed to accept any loss and adversary that a table has. */
   readonly trust?: Trust | undefined;
@@ -74,6 +75,7 @@ export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {
   readonly executor?: (() => Promise<FiledExecutor>) | undefined;
 };
 
+/** The settings of a table, such as its program and its writers. */
 export type TableSettings = {
   /** An admitted program of rewriter 1; null for none. */
   readonly program?: Uint8Array | null | undefined;
@@ -81,6 +83,7 @@ export type TableSettings = {
   readonly writers?: readonly Uint8Array[] | 'anybody' | undefined;
 };
 
+/** The options for creating a table. */
 export type NewTable = TableSettings & {
   readonly lossExponent?: number | undefined;
   readonly adversary?: TableHead['adversary'] | undefined;
@@ -92,6 +95,7 @@ export type NewTable = TableSettings & {
 export type LoadedRows = { readonly done: number; readonly total: number };
 
 /**
+ * An account that creates, changes and reads tables.
  * A table is identified by NAME if this account owns it, by OWNER/NAME, or by its address. OWNER and the
  * address are hexadecimal. Functions reject with {@link TableError}, or as the HTTP client does.
  */
@@ -160,7 +164,10 @@ export type TableAccount = {
   readonly delete: (table: string) => Promise<void>;
 };
 
-/** @throws TableError TABLES_UNSUPPORTED */
+/**
+ * Opens an account for creating, changing and reading tables.
+ * @throws TableError TABLES_UNSUPPORTED
+ */
 export async function openTables(options: TablesOptions): Promise<TableAccount> {
   const session = await openSession(options);
   const { ask, account } = session;

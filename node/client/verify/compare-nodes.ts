@@ -22,6 +22,7 @@ const proofMsMax = stallMs / 2;
 /** Timeout for each request about a job. A node has to gather a receipt from its peers. */
 const jobMsMax = 180_000;
 
+/** The options of {@link compareNodes}. */
 export type CompareOptions = Pick<RunOptions, 'executor' | 'signal'> & {
   /** Your own trust file: none of the nodes is trusted. */
   readonly trust: Trust;
@@ -31,6 +32,7 @@ export type CompareOptions = Pick<RunOptions, 'executor' | 'signal'> & {
   readonly lagMs?: number;
 };
 
+/** The outcome of a comparison for one node. */
 export type NodeVerdict = {
   readonly url: string;
   /** `wrong`: a proof refutes the node's response. `unproved`: it returned nothing verifiable. */
@@ -40,6 +42,7 @@ export type NodeVerdict = {
   readonly height: number | null;
 };
 
+/** The result of {@link compareNodes}. */
 export type NodeComparison = {
   /** In the same order as the nodes passed in. */
   readonly nodes: readonly NodeVerdict[];
@@ -59,7 +62,10 @@ type ProvedBlock = {
   readonly timeMs: number;
 };
 
-/** One honest node is enough for the right answer, because proofs decide, not a majority. */
+/**
+ * Compares the responses of several nodes, and reports which nodes are wrong.
+ * One honest node is enough for the right answer, because proofs decide, not a majority.
+ */
 export async function compareNodes(
   nodes: readonly Client[],
   options: CompareOptions,

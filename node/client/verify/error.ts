@@ -8,6 +8,7 @@ export type VerifyErrorDetail = {
   readonly option: CopyRole | null;
 };
 
+/** The error for an option of `verify` that cannot be used with the file. */
 export class VerifyError extends ProtocolError<VerifyErrorDetail> {
   constructor(option: CopyRole | null, message: string) {
     super({ code: 'USAGE', option }, message);

@@ -8,6 +8,7 @@ import { isTableHistory } from '../../../protocol/receipt/table/history-proof.ts
 import { isTableProof } from '../../../protocol/receipt/table/proof.ts';
 import { envelopeKind } from '../../python/receipt/envelope.ts';
 
+/** The kinds of files that `verify` accepts. */
 export type FileKind =
   | 'receipt'
   | 'bundle'

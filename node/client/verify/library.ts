@@ -14,6 +14,7 @@ export type FileCopy = InputData | { readonly name: string; readonly data: Input
 
 type Bytes = Uint8Array | ArrayBuffer | Blob;
 
+/** The options of {@link verify}. */
 export type VerifyOptions = {
   /**
    * The network that you believe, and your policy: a trust file as text, bytes or JSON, what `parseTrust`

@@ -59,6 +59,7 @@ import {
 /** The algebra of a collection that holds a folder. */
 export const files = { ...latest, name: 'files' };
 
+/** An event that is reported while a folder is synced. */
 export type FolderEvent = {
   /** A removal is reported as `removed`, whether it was made locally or received from a peer. */
   readonly kind: 'stored' | 'written' | 'removed' | 'merged' | 'conflict' | 'skipped';
@@ -67,6 +68,7 @@ export type FolderEvent = {
   readonly detail?: string;
 };
 
+/** The options of {@link syncFolder}. */
 export type FolderOptions = {
   /** Used in the names of conflicting copies. Default: the host name. */
   readonly device?: string;

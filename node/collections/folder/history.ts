@@ -25,6 +25,7 @@ import {
   withExecutable,
 } from './versions.ts';
 
+/** One stored version of a file in a synced folder. */
 export type StoredVersion = Omit<FileVersion, 'lineage'> & {
   readonly storedMs: number;
   /**
@@ -32,7 +33,10 @@ export type StoredVersion = Omit<FileVersion, 'lineage'> & {
    */
   readonly isCurrent: boolean;
 };
-/** The versions are sorted newest first. */
+/**
+ * The stored versions of one file.
+ * The versions are sorted newest first.
+ */
 export type FileHistory = { readonly path: string; readonly versions: readonly StoredVersion[] };
 
 /** All current and former files of the collection, sorted by their NFC-normalized paths. */

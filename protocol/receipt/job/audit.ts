@@ -81,6 +81,7 @@ import {
   reexecutionPlan,
 } from './reexecution.ts';
 
+/** The options of {@link auditReceipt}. */
 export type AuditOptions = {
   /** Verifies signatures; use {@link portableSuite} if nothing faster is available. */
   readonly suite?: CryptoSuite;

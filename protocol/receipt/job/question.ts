@@ -32,6 +32,7 @@ export type ProgramIdentity = {
   readonly version: string;
 };
 
+/** The program, parameters and input of a job, compared with the reader's copies. */
 export type Question = {
   readonly program: ProgramIdentity & {
     /** How it compares with the reader's copy; null if the reader supplied none. */

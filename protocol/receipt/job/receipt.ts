@@ -44,6 +44,7 @@ export const receiptVersion = 1;
 
 /** Maximum bytes of a receipt, excluding its values and its program. */
 export const receiptProofBytesMax = 32 * 1024 * 1024;
+/** The maximum size of a receipt, in bytes. */
 export const receiptBytesMax = receiptValueBytesMax + programBytesMax + receiptProofBytesMax;
 /**
  * Maximum number of headers in a receipt: two or three for each wave of a lane, and a few others.

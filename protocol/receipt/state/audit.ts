@@ -40,6 +40,7 @@ import { parseStateProof, type StateProof } from './proof.ts';
 
 /** The checks of a state proof, in order. */
 export const stateChecks = ['proof', 'network', 'finality', 'history', 'state'] as const;
+/** The name of one check of a state proof. */
 export type StateCheck = (typeof stateChecks)[number];
 
 /** One line of an audit of a state proof. */
@@ -59,6 +60,7 @@ export type ProvedEntry = {
   readonly timeMs: number;
 };
 
+/** The result of {@link auditStateProof}. */
 export type StateAudit = {
   /** One for each check, in the order of {@link stateChecks}. */
   readonly findings: readonly StateFinding[];
@@ -73,6 +75,7 @@ export type StateAudit = {
   readonly signers: Signers | null;
 };
 
+/** The options of {@link auditStateProof}. */
 export type StateAuditOptions = {
   /** Verifies signatures; use {@link portableSuite} if nothing faster is available. */
   readonly suite?: CryptoSuite;

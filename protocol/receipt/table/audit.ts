@@ -78,6 +78,7 @@ export type ProvedOfTable = { readonly table: Uint8Array } & (
   | { readonly kind: 'transition'; readonly record: TransitionRecord }
 );
 
+/** The result of {@link auditTableProof}. */
 export type TableAudit = {
   readonly findings: readonly TableFinding[];
   readonly verdict: AuditVerdict;
@@ -89,7 +90,10 @@ export type TableAudit = {
   readonly proved: ProvedOfTable | null;
 };
 
-/** Returns an audit for any input, even a malformed one. @see spec/protocol/table.md Z50 to Z53 */
+/**
+ * Audits the bytes of a table proof.
+ * Returns an audit for any input, even a malformed one. @see spec/protocol/table.md Z50 to Z53
+ */
 export function auditTableProof(
   bytes: Uint8Array,
   trust: Trust | null,

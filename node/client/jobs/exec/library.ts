@@ -11,6 +11,7 @@ import {
 import type { JobFile } from '../open-files.ts';
 import type { InvocationRequest } from './work.ts';
 
+/** The options of {@link exec}. */
 export type ExecOptions = CallOptions & {
   readonly args?: readonly string[] | undefined;
   /** Environment variables. Validators and readers of the receipt see them. */
@@ -58,7 +59,7 @@ export const execOptionNames = [
 ] as const satisfies readonly (keyof ExecOptions)[];
 
 /**
- * Runs an unchanged WASI command on each item of an input, and verifies the result on this machine.
+ * Runs an unchanged WASI command on each item of an input, and verifies the result on this computer.
  * @param module - A module for WASI preview 1, or in Node its path.
  * @throws an AnwansiError, which has a `code`; the signal's reason
  */

@@ -4,6 +4,7 @@ import { type CallOptions, listOf, runVerified, type VerifiedResult } from '../l
 import type { JobFile } from '../open-files.ts';
 import { parametersOf } from '../session.ts';
 
+/** The options of {@link run}. */
 export type ProgramOptions = CallOptions & {
   /** Parameters of the program: a value, or JSON text. */
   readonly params?: string | object | undefined;
@@ -29,7 +30,7 @@ const optionNames = [
 ] as const satisfies readonly (keyof ProgramOptions)[];
 
 /**
- * Runs a program as a job, and verifies its result on this machine.
+ * Runs a program as a job, and verifies its result on this computer.
  * @param program - The module, or in Node the name of an example, a project's folder or a .wasm file.
  * @throws an AnwansiError, which has a `code`; the signal's reason
  */

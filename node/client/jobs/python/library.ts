@@ -3,13 +3,14 @@ import { type ExecOptions, execOptionNames, invocationOf } from '../exec/library
 import { listOf, runVerified, type VerifiedResult } from '../library.ts';
 import type { JobFile } from '../open-files.ts';
 
+/** The options of {@link python}. */
 export type PythonOptions = ExecOptions & {
   /** Modules, package folders and pure-Python wheels that the script imports. Content needs a name. */
   readonly with?: JobFile | readonly JobFile[] | undefined;
 };
 
 /**
- * Runs a Python script once for each item of an input, and verifies the result on this machine. It needs
+ * Runs a Python script once for each item of an input, and verifies the result on this computer. It needs
  * Node and the npm package `pyodide`.
  * @param script - The path of the script, or its content.
  * @throws an AnwansiError, which has a `code`; the signal's reason

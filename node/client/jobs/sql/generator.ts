@@ -8,6 +8,7 @@ import type { SqlResult } from '../../../sql/result.ts';
 import { type JobSettings, jobEvents, type RunEvent, type RunOptions } from '../generator.ts';
 import type { QueryPreference } from './arrange.ts';
 
+/** The query, input and settings for {@link runSql}. */
 export type SqlRequest = JobSettings &
   ReadOptions & {
     /** One SELECT statement, in SQLite's dialect. */
@@ -32,6 +33,7 @@ export async function sqlEngine(): Promise<Uint8Array> {
 }
 
 /**
+ * Runs a query through a node, and yields its progress and its result as events.
  * A query that fits one job runs as one, and the `notes` of `prepared` say what its receipt reveals. A
  * larger query runs in stages: each job has its events, and `ended` has the receipt of all of them.
  * @throws SqlError with a code; JobError if a stage fails; the errors of `runJob`

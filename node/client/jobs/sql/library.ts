@@ -6,6 +6,7 @@ import { readSqlResult, type SqlResult, type SqlValue } from '../../../sql/resul
 import { type CallOptions, listOf, runVerified, type VerifiedResult } from '../library.ts';
 import type { JobFile } from '../open-files.ts';
 
+/** The options of {@link sql}. */
 export type QueryOptions = CallOptions &
   ReadOptions & {
     /** The files of each table. Without it, names in the query are paths, as in `FROM 'a.csv'`. */
@@ -18,9 +19,13 @@ export type QueryOptions = CallOptions &
     readonly engine?: Uint8Array | undefined;
   };
 
-/** Integers are numbers; only those beyond 2^53 are `bigint`, which `JSON.stringify` writes as strings. */
+/**
+ * One row of a query result, keyed by column name.
+ * Integers are numbers; only those beyond 2^53 are `bigint`, which `JSON.stringify` writes as strings.
+ */
 export type QueryRow = Readonly<Record<string, SqlValue>>;
 
+/** The verified result of {@link sql}. */
 export type QueryResult<Row = QueryRow> = VerifiedResult & {
   /** The keys of a row, in order. A name that is repeated gets a suffix: `id`, `id_1`. */
   readonly columns: readonly string[];
@@ -38,7 +43,7 @@ const optionNames = [
 ] as const satisfies readonly (keyof QueryOptions)[];
 
 /**
- * Runs one SELECT statement, in SQLite's dialect, and verifies its result on this machine.
+ * Runs one SELECT statement, in SQLite's dialect, and verifies its result on this computer.
  * @typeParam Row - The type of a row. It is your claim, and is not checked.
  * @throws an AnwansiError, which has a `code`; the signal's reason
  */
