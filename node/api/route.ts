@@ -49,7 +49,9 @@ export type Route = {
 };
 
 /** Refusals that every route may answer with. */
-const commonProblems = [400, 401, 403, 405, 500, 504];
+export const commonProblems = [400, 401, 403, 405, 500, 504];
+/** Additional error statuses of every route that takes a body. */
+export const bodyProblems = [408, 413, 415];
 /** Default for the milliseconds until a response must start. */
 const answerMsMax = 30_000;
 
@@ -132,7 +134,8 @@ function checkContent({ headers }: Request, body: RouteDeclaration['body']): voi
   checkBody(headers, body.bytesMax);
 }
 
-function documentOf(declaration: RouteDeclaration): RouteConfig {
+/** The OpenAPI description of a route. */
+export function documentOf(declaration: RouteDeclaration): RouteConfig {
   const { method, path, summary, params, query, headers, body, answers, problems } = declaration;
   const responses: RouteConfig['responses'] = {};
   for (const [status, { description, content }] of Object.entries(answers))
@@ -140,7 +143,7 @@ function documentOf(declaration: RouteDeclaration): RouteConfig {
       description,
       ...(content === undefined ? {} : { content: contentOf(content) }),
     };
-  const own = body === undefined ? [] : [408, 413, 415];
+  const own = body === undefined ? [] : bodyProblems;
   for (const status of new Set([...commonProblems, ...own, ...problems]))
     responses[status] ??= {
       description: 'An error, with a suggested fix.',

@@ -339,7 +339,7 @@ function isAnnounceable(text: string): boolean {
 }
 
 /** The flag for a setting, such as `--api-port` for `api.port`. `network` settings omit the prefix. */
-function flagOf(key: string): string {
+export function flagOf(key: string): string {
   return `--${key.replace('network.', '').replace('peers', 'peer').replace(/[._]/g, '-')}`;
 }
 
