@@ -2,6 +2,7 @@
 // the history that it claims. Neither a bad peer nor a crash at any write can damage it.
 // Method: one chain with old, long and recent jobs. Receipts and proofs are compared byte for byte with
 // those of a full store, after downloads from faulty peers and after a cut at every write batch.
+
 import { mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -31,13 +32,14 @@ import { sha256, uint64 } from '../../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../../protocol/job/job.ts';
 import { stateKeys } from '../../../../protocol/ledger/state.ts';
 import { blobCid, listBlob } from '../../../../protocol/merkle/blob.ts';
+import { mapUpdate } from '../../../../protocol/merkle/map.ts';
 import { nextRestoreWait, restoreStart } from '../../../../protocol/replica/restore.ts';
 import type { ReplicaState } from '../../../../protocol/replica/state.ts';
 import { syncRequestCodec } from '../../../../protocol/replica/wire.ts';
 import { checkManifest } from '../../../../protocol/snapshot/manifest.ts';
 import { readBlockPiece } from '../../../../protocol/snapshot/recent-blocks.ts';
 import { manifestPartCodec, snapshotRequestCodec } from '../../../../protocol/snapshot/wire.ts';
-import { fakeKeys, hiddenWorld, smallProgram } from '../../../support/ledger/world.ts';
+import { hiddenWorld, smallProgram } from '../../../support/ledger/world.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 import { openMemoryStore } from '../../../support/storage/memory-store.ts';
@@ -51,12 +53,7 @@ import {
 
 reachEveryLine('sync', linesElsewhere('sync', [[10, 19]]));
 
-const others = Array.from({ length: 4_000 }, (_, at) => sha256(uint64(at)));
-const accounts = [fakeKeys(1).account(0).publicKey, ...others].map((key) => ({
-  key,
-  tokens: 10n ** 12n,
-}));
-const world = hiddenWorld(4, 1, { accounts });
+const world = hiddenWorld(4);
 const { rules, genesis } = world;
 const { signal } = new AbortController();
 
@@ -75,6 +72,10 @@ function order(
   expect(world.block([{ kind: 'job', signed }])).toEqual([]);
   return jobId(signed.job);
 }
+grow(1);
+// A few large entries make a state of several pieces. The next block's root includes them.
+const large = [1, 2, 3, 4].map((at) => ({ key: uint64(at), value: new Uint8Array(140_000) }));
+world.chains[1] = { ...world.tip, map: mapUpdate(world.tip.map, large) };
 grow(20);
 const oldJob = order();
 grow(250);
@@ -224,7 +225,7 @@ test('lying, silent, empty and vanished peers only delay a download', async () =
       rules,
       peerSource(networkOf(peers), { signal, timeoutMs, lied: (peer) => liars.push(peer) }),
     );
-  const { hashes } = await from({ ...faulty, honest: ask }, 1_000);
+  const { hashes } = await from({ ...faulty, honest: ask }, 3_000);
   expect([hashes.length, liars]).toEqual([51, ['liar']]);
   await expect(from(faulty, 50)).rejects.toMatchObject({ code: 'SNAPSHOT_UNAVAILABLE' });
 });
@@ -240,7 +241,7 @@ test('no byte of a manifest or of a block can be altered', async () => {
     /trust file/,
   );
   expect(checkManifest(bytes, rules, trust, genesis.timeMs - 3_600_000)).toMatch(/after now/);
-  const otherSeats = { ...world.chains[5]!.header, seatSetHash: others[0]! };
+  const otherSeats = { ...world.chains[5]!.header, seatSetHash: sha256(uint64(0)) };
   expect(checkSuccessor(bytes, rules, trust, otherSeats)).toMatch(/do not succeed/);
   const request = {
     kind: 'blocks',
