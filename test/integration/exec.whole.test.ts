@@ -113,7 +113,7 @@ test.each([
   ['exec cat.wasm --input cat.wasm cat.wasm --each cat.wasm', 'cannot be used together'],
   ['exec cat.wasm --each cat.wasm cat.wasm --out o', 'are both called cat.wasm'],
   ['exec cat.wasm --input cat.wasm --env A', '--env A has no value'],
-  ['exec cat.wasm --input cat.wasm --memory 1G', 'Expected 1M to 256M'],
+  ['exec cat.wasm --input cat.wasm --memory 1G', 'from 1M to 256M'],
   ['exec cat.wasm --input cat.wasm --ok-status 0,x', 'not a list of statuses'],
   ['run wordcount --each cat.wasm --nodes 4', 'does not take whole files'],
 ])('%s is refused', { timeout: msMax }, async (line, reason) => {

@@ -76,7 +76,7 @@ test('run rejects a program that skips a header row in every item of a large tab
   await command('program new sales --table');
   await command('program build sales');
   expect(await command('program test sales')).toMatchObject({ exitCode: 0 });
-  const { exitCode, out, err } = await command('run sales --input large.csv --nodes 4');
+  const { exitCode, out, err } = await command('run sales -v --input large.csv --nodes 4');
   expect([exitCode, JSON.parse(out)]).toEqual([0, { a: 110_000 }]);
   expect(err).toContain('the table has the columns id, note, site, amount');
   expect(err).not.toContain('warning');
