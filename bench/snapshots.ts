@@ -56,7 +56,8 @@ async function* growingChain(root: string, heights: readonly number[]): AsyncGen
     cursor.setRecent({ height, view, timeMs, proposer, hash: chain.hash });
     for (let at = 1_000 * height; at < Math.min(accountCount, 1_000 * (height + 1)); at++)
       cursor.setTokens(sha256(uint64(at)), BigInt(at + 1));
-    const [map, history] = [cursor.finish(), childHistory(chain)];
+    const map = cursor.finish();
+    const history = childHistory(chain);
     const header = {
       ...chain.header,
       height: height + 1,
@@ -162,7 +163,8 @@ async function diskRows(root: string): Promise<readonly Row[]> {
   const { rules } = world;
   const open = (name: string) =>
     openLevelStore({ directory: join(root, name), network: rules.network });
-  const [store, archive] = [await open('pruned'), await open('archive')];
+  const store = await open('pruned');
+  const archive = await open('archive');
   const network = { peers: () => [], request: () => Promise.reject() };
   const history = nodeHistory(
     { store, rules, network, adminLog: createAdminLog(store) },

@@ -48,7 +48,7 @@ function percent(part: number, round: (value: number) => number): string {
 }
 
 export function rateText({ answers, dissents, low, high }: DissentRate): string {
-  if (answers === 0) return 'no answers yet';
+  if (answers === 0) return 'no results compared yet';
   const interval = `${percent(low, Math.floor)} to ${percent(high, Math.ceil)} %`;
   return `${dissents} of ${answers} answers (95 % interval: ${interval})`;
 }

@@ -215,7 +215,7 @@ function quorum({ heard, quorum: needed, seats }: Status): Finding {
       state: 'warning',
       cause: `${heard.length} of ${seats} seats are online, with none to spare; missing ${names}`,
       consequence: 'The network will halt if one more validator goes offline.',
-      remedy: 'Ask the operators of the missing seats to bring them back.',
+      remedy: 'Check that the missing validators are running, or are being restored.',
     };
   return ok('quorum', `${heard.length} of ${seats} seats are online, ${needed} are needed`);
 }
@@ -466,7 +466,7 @@ async function networkOf(paths: OperatorPaths, status: Status | null): Promise<U
 function heldLock(pid: number | null, holder: string | null): Finding {
   const who = pid === null ? 'a process' : `process ${pid}`;
   if (holder === null)
-    return ok('key lock', `${who} signs with the key of this directory, and nobody else can`);
+    return ok('key lock', `${who} has locked the key of this directory, so no other can use it`);
   return {
     name: 'key lock',
     state: 'failed',

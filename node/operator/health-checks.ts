@@ -33,6 +33,7 @@ export async function findingsOf(parts: FindingParts): Promise<readonly Finding[
   return [
     ...stoppedFinding(parts),
     await diskFinding(parts),
+    ...restoreFinding(parts),
     ...keyFinding(parts),
     ...rulesFinding(parts),
     ...storeFinding(parts),
@@ -74,6 +75,13 @@ async function diskFinding({ directory }: FindingParts): Promise<Finding> {
   if (free < freeBytesLow)
     return { name, state: 'warning', cause, consequence: 'Blobs may not fit any more.', remedy };
   return { name, state: 'ok', cause, consequence: 'There is room.', remedy: 'Nothing to do.' };
+}
+
+function restoreFinding({ node }: FindingParts): readonly Finding[] {
+  if (!node.isRestoring) return [];
+  const { meaning, remedy } = codeEntry('NODE_RESTORING')!;
+  const consequence = 'Its own seat counts as missing until then.';
+  return [{ name: 'restore', state: 'warning', cause: meaning, consequence, remedy }];
 }
 
 /** A warning that another process may be using the key; empty if there is no sign of that. */

@@ -1,4 +1,5 @@
 /** Restores a validator whose database was lost, damaged or copied back from a backup. */
+
 import { existsSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { nextRestoreWait, type RestoreWait, restoreStart } from '../../protocol/replica/restore.ts';
@@ -7,6 +8,7 @@ import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { storeDirectoryOf } from '../runtime/resources.ts';
 import { StorageError } from '../storage/error.ts';
 import { openLevelStore } from '../storage/level.ts';
+import { readKept } from '../storage/recovery.ts';
 import type { Log } from './log.ts';
 import type { OperatorPaths } from './paths.ts';
 
@@ -14,7 +16,7 @@ const module = 'restore';
 
 /**
  * Marks the data directory, so that no start signs anything until the restore has finished, and sets
- * an existing database aside.
+ * an old database aside. An intact one without votes, as after an import, is kept.
  */
 export async function beginRestore(
   paths: OperatorPaths,
@@ -22,13 +24,12 @@ export async function beginRestore(
   log: Log,
 ): Promise<void> {
   const directory = storeDirectoryOf(paths.data);
-  const hasDatabase = existsSync(directory);
-  if (hasDatabase) await checkMovable(directory, network);
+  const isUnusable = existsSync(directory) && (await hasVotesOrDamage(directory, network));
   await writeWhole(
     paths.restoring,
     'This validator signs nothing until its restore has finished.\n',
   );
-  if (!hasDatabase) return;
+  if (!isUnusable) return;
   const movedTo = `${directory}.before-restore-${Date.now()}`;
   await rename(directory, movedTo).catch((cause: unknown) => {
     throw fileError(directory, cause);
@@ -40,13 +41,15 @@ export async function beginRestore(
 }
 
 /** @throws StorageError if the database is in use, or belongs to another network */
-async function checkMovable(directory: string, network: Uint8Array): Promise<void> {
+async function hasVotesOrDamage(directory: string, network: Uint8Array): Promise<boolean> {
   try {
-    await (await openLevelStore({ directory, network })).close();
+    const store = await openLevelStore({ directory, network });
+    await readKept(store, directory, null).finally(store.close);
+    return false;
   } catch (error) {
-    const isDamaged =
-      error instanceof StorageError && ['STORE_CORRUPT', 'STORE_FAILED'].includes(error.code);
-    if (!isDamaged) throw error;
+    const codes = ['STORE_OTHER_SEAT', 'STORE_CORRUPT', 'STORE_FAILED'];
+    if (error instanceof StorageError && codes.includes(error.code)) return true;
+    throw error;
   }
 }
 

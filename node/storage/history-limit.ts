@@ -115,7 +115,8 @@ type Remove = (rows: readonly StoredRow[]) => Promise<void>;
 
 /** The height after the last stored block that is older than a time. The history may have gaps. */
 async function firstHeightSince(store: Store, timeMs: number, top: number): Promise<number> {
-  let [low, high] = [1, top];
+  let low = 1;
+  let high = top;
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
     const [row] = await store.range('block', { from: uint64(middle), limit: 1 });

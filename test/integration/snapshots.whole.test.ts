@@ -178,6 +178,11 @@ test(
     await fleet.kill(2);
     await fleet.startWith(2, ['node', 'restore']);
     expect((await readdir(fleet.machines[2]!.directory)).join()).toContain('store.before-restore');
+    await fleet.kill(2);
+    await fleet.startWith(2, ['node', 'restore']);
+    expect(
+      (await readdir(fleet.machines[2]!.directory)).join().match(/before-restore/g),
+    ).toHaveLength(1);
     // An ordinary start must not cut the wait short.
     await fleet.kill(2);
     await fleet.start(2);

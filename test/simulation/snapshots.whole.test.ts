@@ -115,7 +115,8 @@ function scene(seed: number, machine = realMachine) {
 }
 
 test('nodes skip pruned history, and lost disks are restored, without a violation', async () => {
-  let [openJobs, changes] = [0, 0];
+  let openJobs = 0;
+  let changes = 0;
   for (let seed = 0; seed < 3; seed++) {
     const { world, laws, pick, work, prune, skip, catchesUp } = scene(seed);
     work(12_000);

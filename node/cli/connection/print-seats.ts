@@ -100,7 +100,7 @@ export function ownState(view: EpochView): {
   readonly text: string;
 } {
   const { seats, own } = view;
-  if (own === null) return { state: 'observer', text: 'observes, and runs without a key' };
+  if (own === null) return { state: 'observer', text: 'observes, and signs nothing' };
   const mine = seats.find(({ key }) => key === own);
   const admission = admissionOf(view, own);
   if (mine === undefined && admission?.missing)

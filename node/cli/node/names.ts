@@ -16,7 +16,7 @@ import { writeWhole } from '../../files.ts';
 import { plainText, quotedName } from '../../text.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
 import { catalogued } from '../connection/transaction.ts';
-import { defineCommand } from '../frame/command.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { readTrust } from '../verify/read-proof.ts';
 
@@ -37,12 +37,12 @@ export const nodeNames = defineCommand({
     ...nodeOptions,
   },
   run: async (context, values) => {
-    const { output, signal } = context;
+    const { output } = context;
     const trust = await readTrust(values.trust ?? null, context);
     if (trust?.kind !== 'checkpoint')
       throw usageError('names are kept in a trust file', 'Give yours with --trust FILE.');
     const declared = await askNode(values, context, (client) =>
-      verifiedNames(client, trust, signal),
+      verifiedNames(client, trust, context),
     );
     const before = trust.names ?? [];
     const chosen = chooseNames(reviewNames(declared, before), values.accept);
@@ -53,6 +53,7 @@ export const nodeNames = defineCommand({
       // Never write a file that has become too large to read.
       parseTrust(text);
       await writeWhole(context.resolvePath(values.trust!), text);
+      output.note(`updated ${values.trust}`);
     }
     for (const { name, reason } of chosen)
       if (reason === null) output.note(`accepted ${quotedName(name)}`);
@@ -67,7 +68,7 @@ export const nodeNames = defineCommand({
       output.note('this node knows no names; operators set network.validator_name');
     if (names.some(({ state }) => state !== 'accepted'))
       output.note(
-        'Anyone can declare any name. Confirm each key with its operator, then add --accept new, or --accept KEY for a suspect name.',
+        'Anyone can declare any name. Confirm each key with its operator, then add --accept KEY for each.',
       );
     return undefined;
   },
@@ -77,7 +78,7 @@ export const nodeNames = defineCommand({
 async function verifiedNames(
   client: Client,
   trust: Checkpoint,
-  signal: AbortSignal,
+  { signal, output }: Context,
 ): Promise<readonly AcceptedName[]> {
   const { auditStateProof } = await import('../../../protocol/receipt/state/audit.ts');
   const { declaredNames } = await import('../../client/http/names.ts');
@@ -91,7 +92,10 @@ async function verifiedNames(
   const views = new Map((await declaredNames(client, { signal })).map((one) => [one.key, one]));
   return validatorsOf({ history: audit.proof! }, trust).flatMap(({ key }) => {
     const view = views.get(key);
-    if (view === undefined) return [];
+    if (view === undefined) {
+      output.note(`this node has not received a name for the validator ${key}`);
+      return [];
+    }
     const { name, url, timeMs, signature } = view;
     const statement = { key: unhex(key)!, name, url, timeMs };
     if (

@@ -1,4 +1,5 @@
 /** The commands `node export` and `node import`, which move a snapshot through a file. */
+import { existsSync } from 'node:fs';
 import { open, rm } from 'node:fs/promises';
 import { hex } from '../../../protocol/bytes.ts';
 import { type LedgerRules, ledgerRules } from '../../../protocol/ledger/chain.ts';
@@ -27,6 +28,7 @@ export const nodeExport = defineCommand({
   examples: [['anwansi node export chain.snapshot', 'The node keeps running during the export.']],
   arguments: { file: { kind: 'path', describe: 'The file to create.' } },
   options: nodeOptions,
+  misnamed: { '--data-dir': 'The export reads from a running node. Give its address with --api.' },
   run: (context, values) =>
     askNode(values, context, async (client) => {
       const { signal } = context;
@@ -79,6 +81,10 @@ export const nodeImport = defineCommand({
       const manifest = await importSnapshot(file, store, rules, trust).finally(() => file.close());
       await adoptGenesis(paths, genesis);
       for (const sentence of signerSentences(manifest.signers)) context.output.warn(sentence);
+      if (existsSync(paths.seatKey))
+        context.output.warn(
+          'if this key has voted before and its database was lost, continue with `anwansi node restore`, not `node start`',
+        );
       printSnapshot(context, 'Imported', manifest);
       return undefined;
     } catch (error) {

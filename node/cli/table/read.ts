@@ -231,7 +231,10 @@ const list = defineCommand({
       const owner = values.all ? undefined : account.account;
       for await (const one of everyPage((page) => account.list(owner, { ...page, limit: 100 })))
         tables.push(one);
-      const lines = tables.map((one) => `${one.address}  ${one.name}  ${versionText(one)}`);
+      const lines = tables.map(
+        (one) =>
+          `${one.address}  ${one.name}  ${versionText(one)}${values.all ? `  owner ${one.owner}` : ''}`,
+      );
       printResult(context, { tables }, lines.length === 0 ? ['no tables'] : lines);
     }),
 });

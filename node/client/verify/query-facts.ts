@@ -10,7 +10,8 @@ export function queryRows(
   { engine, version, input, linked, query, statements, options }: SqlQuestion,
   tables: readonly SqlTable[] = [input, ...linked],
 ): readonly (Fact | Dependency)[] {
-  const reading = JSON.stringify(options ?? {});
+  // The planner sets `oneItem`, which does not change how a file is read.
+  const reading = JSON.stringify({ ...options, oneItem: undefined });
   return [
     { role: 'engine', description: `${engine}, an official Anwansi build`, status: 'released' },
     query === null ? statementsRow(statements) : queryRow(query),

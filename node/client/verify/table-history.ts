@@ -68,9 +68,11 @@ export function evidenceOfHistory(
   const name = oneLine(JSON.stringify(head.name));
   // A refuted report shows only the title, and anybody can use the same name for a table.
   const address = proved === null ? ` (${hex(table)})` : '';
+  const context =
+    proved === null ? `, owned by ${hex(head.owner)}, as of ${dateText(history.timeMs)}` : '';
   return {
     ...common,
-    title: `history of ${name}${address} from version ${since} to ${head.version}`,
+    title: `history of ${name}${address} from version ${since} to ${head.version}${context}`,
     bounds: [{ kind: 'state', terms }],
     question: [
       { name: 'table', text: `${name}, ${hex(table)}` },

@@ -83,7 +83,8 @@ test.each([
 });
 
 test('a leaf cannot be passed off as two halves', () => {
-  const [key, value] = [utf8('key'), utf8('value')];
+  const key = utf8('key');
+  const value = utf8('value');
   const map = mapUpdate(emptyMap, [{ key, value }]);
   const left = mapInnerHash(mapPath(key), sha256(value));
   expect(mapInnerHash(left, leafTag)).toEqual(mapRoot(map));

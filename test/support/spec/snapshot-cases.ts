@@ -16,7 +16,8 @@ export const snapshotTypes = [
     handovers: d.many(1, () => handover(d)),
   })),
   wireType(snapshotRequestCodec, (d) => {
-    const [height, hash] = [d.int(2 ** 48, 1), d.digest()];
+    const height = d.int(2 ** 48, 1);
+    const hash = d.digest();
     const requests: SnapshotRequest[] = [
       { kind: 'manifest', height, block: d.maybe(() => hash), offset: d.int(2 ** 32) },
       { kind: 'state', block: d.digest(), path: d.digest(), depth: d.int(256), hash },

@@ -157,7 +157,8 @@ const flipped = (bytes: Uint8Array, at: number) =>
 const notKept = { code: 'HISTORY_NOT_KEPT' };
 
 test('a store from a snapshot has the open jobs, issues their receipts, and serves snapshots', async () => {
-  const [first, second] = [openMemoryStore(), openMemoryStore()];
+  const first = openMemoryStore();
+  const second = openMemoryStore();
   await copySnapshot(ask, first, rules);
   const kept = await readKept(first, 'memory');
   const replayed = await readKept(await storeUpTo(snapshotHeight), 'memory');
