@@ -602,8 +602,12 @@ function unknownColumn(
   const shown = (name: string): string => (/^[a-z_]\w*$/i.test(name) ? name : quoted(name));
   const more = known.length > shownMax ? ` and ${known.length - shownMax} more` : '';
   const list = `; the columns are ${known.slice(0, shownMax).map(shown).join(', ')}${more}`;
-  const advice = nearest !== null ? `; did you mean ${shown(nearest)}?` : known.length ? list : '';
-  return errorAt('SQL_UNKNOWN_NAME', span, `there is no column ${shown(written)}${hint}${advice}`);
+  const advice = nearest !== null ? `; did you mean ${shown(nearest)}?` : hint + list;
+  return errorAt(
+    'SQL_UNKNOWN_NAME',
+    span,
+    `there is no column ${shown(written)}${known.length ? advice : hint}`,
+  );
 }
 
 function unknownTable(scope: NameScope, qualifier: string, span: Span): SqlError {

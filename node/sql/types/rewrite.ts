@@ -50,7 +50,6 @@ import { dayMicros, fieldsOf, intervalOperand } from './calendar.ts';
 import { comparable } from './compare.ts';
 import { microsOf } from './dates.ts';
 import { type QueryTyper, typeExpr, type ValueRow } from './expressions.ts';
-import { shadowedAliases } from './shadowed-aliases.ts';
 import {
   asCondition,
   asPlain,
@@ -64,6 +63,7 @@ import {
   type TypedExpr,
   typeError,
 } from './typed.ts';
+import { shadowedAliases, ungroupedColumn } from './ungrouped.ts';
 
 /** What a query demands of a column, and the strings that it tests the column for. */
 export type ColumnUsage = { readonly demands: Set<ColumnDemand>; readonly literals: Set<string> };
@@ -418,6 +418,12 @@ class TypeRewriter implements QueryTyper {
   }
 
   #coreEdits(core: OneSelect, types: readonly TypedExpr[]): readonly SqlEdit[] {
+    const ungrouped = core.type === 'SelectFrom' && ungroupedColumn(core, this.#names);
+    if (ungrouped)
+      this.warn(
+        ungrouped.span,
+        'a selected column is not in GROUP BY, so its value comes from an arbitrary row of each group; group by it too, or aggregate it',
+      );
     const outputs = this.#names.results.get(core)!;
     const own = this.#coreTypes(core);
     const target = (at: number): TypedExpr => types[at] ?? own[at]!;

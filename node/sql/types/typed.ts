@@ -187,6 +187,11 @@ export function numberOperand(value: TypedExpr, span: Span, context: TypeContext
     );
   if (value.kind === 'interval')
     typeError(span, 'an interval is used as a number: write epoch(…) for its seconds');
+  if (value.kind === 'text' && /^\p{L}/u.test(value.literal ?? ''))
+    context.warn(
+      span,
+      'a string is used as a number and counts as 0; put a column name in double quotes',
+    );
   context.demand(value, value.isCleaned ? 'cast' : 'arithmetic');
   return withTruth(value);
 }

@@ -112,6 +112,8 @@ test.each([
   ['1 / count(*)', '7 / 2', /integer division/],
   ['floor(n) / 2', 'n // 2', /integer division/],
   ['cast(x as int)', 'cast(round(x) as int)', /drops the fraction/],
+  ["avg('x')", 'avg("x")', /double quotes/],
+  ["median('x')", "n + '2'", /double quotes/],
   ['x % 2', 'n % 2', /mod\(/],
 ])('%s has a warning, and %s has none', (doubtful, clear, warning) => {
   expect(lowered(`select ${doubtful} from t`).warnings).toEqual([expect.stringMatching(warning)]);
@@ -133,4 +135,15 @@ test.each([
   expect(() => lowered(text)).toThrow(
     expect.objectContaining({ detail: expect.objectContaining({ code: 'SQL_TOO_LARGE' }) }),
   );
+});
+
+test.each([
+  ['g, n, sum(x) from t group by 1', 1],
+  ['g, n as m, sum(x) from t group by t.g, m', 0],
+  ['g, n, sum(x) from t group by all', 0],
+  ['g, n, max(x) from t group by g', 0],
+])('select %s has %i warnings about an ungrouped column', (query, count) => {
+  expect(
+    lowered(`select ${query}`).warnings.filter((one) => one.includes('GROUP BY')),
+  ).toHaveLength(count);
 });

@@ -1,8 +1,8 @@
-/** Finds the names in HAVING and ORDER BY that mean an alias although a column has the same name. */
-import type { AstNode, Expr, Select } from 'sqlite3-parser';
+/** Finds the columns of a grouped query that SQLite would read from an arbitrary row. */
+import type { AstNode, Expr, Select, SelectFrom } from 'sqlite3-parser';
 import { functionName, isAggregate } from '../allowed-functions.ts';
 import { positionOf, type SqlField, type SqlNames } from '../names.ts';
-import { childrenOf, findNode, folded, isCall } from '../syntax.ts';
+import { bare, childrenOf, findNode, folded, isCall } from '../syntax.ts';
 import { dialectFunctions } from './dialect-functions.ts';
 
 function isAggregateCall(node: AstNode): boolean {
@@ -32,15 +32,7 @@ export function shadowedAliases(select: Select, names: SqlNames): ReadonlyMap<As
           alias && findNode(expr!, isAggregateCall) ? [[folded(alias), expr!] as const] : [],
         ),
     );
-    const keys = (core.groupBy ?? []).map(
-      (key) => outputs[(positionOf(key) ?? 0) - 1]?.expr ?? names.aliases.get(key) ?? key,
-    );
-    const grouped = new Set<SqlField | undefined>();
-    for (const key of new Set(keys))
-      findNode(key, (node) => {
-        grouped.add(names.fields.get(node));
-        return false;
-      });
+    const grouped = groupedFields(core, names);
     const visit = (node: AstNode): void => {
       const field = names.fields.get(node);
       const aliased = node.type === 'Id' ? aggregates.get(folded(node.name)) : undefined;
@@ -51,4 +43,30 @@ export function shadowedAliases(select: Select, names: SqlNames): ReadonlyMap<As
     return false;
   });
   return found;
+}
+
+function groupedFields(core: SelectFrom, names: SqlNames): ReadonlySet<SqlField | undefined> {
+  const outputs = names.results.get(core)!;
+  const keys = (core.groupBy ?? []).map(
+    (key) => outputs[(positionOf(key) ?? 0) - 1]?.expr ?? names.aliases.get(key) ?? key,
+  );
+  const grouped = new Set<SqlField | undefined>();
+  for (const key of new Set(keys))
+    findNode(key, (node) => {
+      grouped.add(names.fields.get(node));
+      return false;
+    });
+  return grouped;
+}
+
+/** A selected column that is neither grouped nor aggregated. Next to min or max, its row is defined. */
+export function ungroupedColumn(core: SelectFrom, names: SqlNames): Expr | undefined {
+  const selected = names.results.get(core)!.flatMap(({ expr }) => expr ?? []);
+  const picksRow = (node: AstNode): boolean =>
+    isCall(node) && /^(min|max)$/.test(functionName(node));
+  if (!core.groupBy || selected.some((expr) => findNode(expr, picksRow))) return undefined;
+  const grouped = groupedFields(core, names);
+  return selected
+    .map(bare)
+    .find((expr) => names.fields.has(expr) && !grouped.has(names.fields.get(expr)));
 }
