@@ -61,7 +61,8 @@ function faultsOf(page: string): string[] {
       faults.push(`a figure without its command: ${block}`);
   for (const [source] of page.matchAll(/\([A-Z][^()*]*, \d{4}\)/g))
     faults.push(`a source without its title: ${source}`);
-  if (/\b(?:version|rules) 1\b/i.test(page)) faults.push('older rules belong in docs/operating/upgrading.md');
+  if (/\b(?:version|rules) 1\b/i.test(page))
+    faults.push('older rules belong in docs/operating/upgrading.md');
   if (/^# D16:/.test(page)) return faults;
   const found = [...page.matchAll(/^## (.*)$/gm)].map(([, heading]) => heading);
   if (found.join() !== headings.join()) faults.push(`headings: ${found.join(', ')}`);

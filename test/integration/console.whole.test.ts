@@ -358,7 +358,11 @@ describe('the page', () => {
 
   browse('lists jobs first, named by their query or command', async () => {
     const node = createClient({ url: listening[0]!.address });
-    await sql('select max(n)\n  from t', { node, tables: { t: Buffer.from('n\n1\n') } });
+    await sql('select max(n)\n  from t', {
+      node,
+      trust: 'dev',
+      tables: { t: Buffer.from('n\n1\n') },
+    });
     const page = await openPage();
     const first = page.locator('#columns section').first().locator('.job-name').first();
     expect(await first.innerText()).toBe('select max(n) from t');

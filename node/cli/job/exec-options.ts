@@ -27,7 +27,7 @@ export const execOptions = {
   cut: {
     kind: 'text',
     placeholder: 'RULE',
-    describe: `How to split the input: about ${itemBytesTarget / 2 ** 20} MiB of lines (default), whole files, or each as with --each.`,
+    describe: `How to split the input: about ${itemBytesTarget / 2 ** 20} MiB of lines (default), whole files, or files with their paths (each).`,
     choices: ['lines', 'whole', 'each'],
   },
   header: {

@@ -1,4 +1,5 @@
 /** Opens a session with a node from the options of the library, and converts its settings. */
+
 import { portableSuite } from '../../../protocol/crypto/signature.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import {
@@ -8,13 +9,14 @@ import {
 } from '../../../protocol/job/job.ts';
 import { lossExponentMax, lossExponentMin } from '../../../protocol/params.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { isDevGenesis, parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts';
+import { isDevGenesis, parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
 import { defaultLoss } from '../../defaults.ts';
 import { type FiledExecutor, threadExecutor } from '../../executor/thread.ts';
 import { ClientError } from '../../program/error.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import type { Client } from '../http/http.ts';
+import { type TrustOption, trustOf } from '../trust-option.ts';
 import { remoteGateway } from './gateway.ts';
 import type { JobSession } from './plan.ts';
 import type { JobOptions } from './prepare.ts';
@@ -44,7 +46,7 @@ export type RunOptions = {
   /** Keys of the account that pays (default: a public account of development networks). */
   readonly keys?: SeatKeys | undefined;
   /** What the receipt is audited against (default: the trust file of the node). */
-  readonly trust?: Trust | undefined;
+  readonly trust?: TrustOption | undefined;
   /** Stops waiting. A job that was submitted continues. */
   readonly signal?: AbortSignal | undefined;
 };
@@ -72,7 +74,7 @@ export async function openJobSession(
     executor,
     files,
     keys: keys ?? devAccount(0),
-    trust: trust ?? parseTrust(await node.trust({ signal })),
+    trust: trustOf(trust) ?? parseTrust(await node.trust({ signal })),
     suite: portableSuite,
   };
 }

@@ -33,6 +33,7 @@ import type { TransactionRequest } from '../accounts/transaction.ts';
 import { retryPolicyOf } from '../accounts/transaction.ts';
 import type { Page, PageOptions } from '../http/http.ts';
 import { rulesOf } from '../jobs/gateway.ts';
+import { type TrustOption, trustOf } from '../trust-option.ts';
 import {
   type AppliedBatch,
   type ApplyProgress,
@@ -70,7 +71,7 @@ const loadBatchBytes = 16 * 1024 * 1024;
 /** The options of {@link openTables}. */
 export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {
   /** Default: the node's trust file, relaxed to accept any loss and adversary that a table has. */
-  readonly trust?: Trust | undefined;
+  readonly trust?: TrustOption | undefined;
   /** Opens the sandbox in which samples run. Default: this thread. */
   readonly executor?: (() => Promise<FiledExecutor>) | undefined;
 };
@@ -254,7 +255,7 @@ export async function openSession(options: TablesOptions): Promise<TableSession>
   const rules = rulesOf(status, genesis);
   if (!featuresOf(rules).tables)
     throw new TableError('TABLES_UNSUPPORTED', `the network runs protocol version ${rules}`);
-  const trust = options.trust ?? anyTerms(parseTrust(await node.trust({ signal })));
+  const trust = trustOf(options.trust) ?? anyTerms(parseTrust(await node.trust({ signal })));
   let executor: Promise<FiledExecutor> | undefined;
   return {
     node,

@@ -1,9 +1,9 @@
 /** The function `verify` of `anwansi/client`: the verifier for programs, in Node and in web pages. */
+
 import { pythonTools } from '#python-tools';
-import { devTrust, parseTrust, type Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { type FiledExecutor, threadExecutor } from '../../executor/thread.ts';
 import { type InputData, type InputFile, memoryFile } from '../../program/input.ts';
-import { savedText } from '../../saved-text.ts';
+import { type TrustOption, trustOf } from '../trust-option.ts';
 import { VerifyError } from './error.ts';
 import type { CopyRole } from './kinds.ts';
 import type { InputSource, ReaderCopies } from './request.ts';
@@ -20,7 +20,7 @@ export type VerifyOptions = {
    * The network that you believe, and your policy: a trust file as text, bytes or JSON, what `parseTrust`
    * returns, or `'dev'` for any development network. Without it, nothing is verified.
    */
-  readonly trust?: string | Uint8Array | Trust | { readonly schema: string } | null | undefined;
+  readonly trust?: TrustOption | null | undefined;
   /** Your copy of the input, in the order of the job's files. For a query, one file for each table. */
   readonly input?: FileCopy | readonly FileCopy[] | undefined;
   /** Your copy of the built program, WASI command or Python source. */
@@ -84,14 +84,6 @@ export async function verify(file: Bytes, options: VerifyOptions = {}): Promise<
     host: { ...executorHost(async () => executor, signal), python: pythonTools },
   });
   return Object.defineProperty(report, 'toJSON', { value: () => reportDocument(report) });
-}
-
-function trustOf(trust: VerifyOptions['trust']): Trust | null {
-  if (trust === undefined || trust === null) return null;
-  if (trust === 'dev') return devTrust;
-  if (typeof trust === 'string') return parseTrust(trust);
-  if (trust instanceof Uint8Array) return parseTrust(savedText(trust) ?? '');
-  return 'kind' in Object(trust) ? (trust as Trust) : parseTrust(JSON.stringify(trust));
 }
 
 async function copiesOf(options: VerifyOptions, signal: AbortSignal): Promise<ReaderCopies> {

@@ -54,7 +54,10 @@ export async function stagedEvidence(
   const title = `query in ${counted(query.stages.length, 'stage')}, job ${hex(audit.jobId!)}`;
   const isSideRefuted = side.findings.some(({ status }) => status === 'failed');
   const extra = () =>
-    untold('AUDIT_OTHER_INPUT', `${pathsOf(unused)} does not match any table of the query`);
+    untold(
+      'AUDIT_OTHER_INPUT',
+      `no table of the query matches ${pathsOf(unused)}; give only the files that it reads`,
+    );
   return {
     fields: {
       ...fields,

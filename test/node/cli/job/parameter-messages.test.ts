@@ -57,7 +57,9 @@ test('an error about rejected parameters says where to find the expected ones', 
   };
   const theirs = await refusal('primes', true, '[]');
   expect(theirs.message).toMatch(/^--params: anw_count refused/);
-  expect(theirs.detail.hint).toContain('docs/reference/example-programs.md says what primes expects');
+  expect(theirs.detail.hint).toContain(
+    'docs/reference/example-programs.md says what primes expects',
+  );
   const own = await refusal('collatz', false, '');
   expect(own.message).toMatch(/^no --params was given: anw_count refused/);
   expect(own.detail.hint).toContain('ask the author of collatz what it expects');

@@ -184,7 +184,9 @@ describe('a script', () => {
       [put('verifier.mjs', verifierText()), ...words],
       { cwd: directory, encoding: 'utf8' },
     );
-    expect(stdout).toMatch(/official Anwansi build.*the same as late.py.*claimed: twice.whl.*\| 4.*bytecode/s);
+    expect(stdout).toMatch(
+      /official Anwansi build.*the same as late.py.*claimed: twice.whl.*\| 4.*bytecode/s,
+    );
     expect(status).toBe(0);
   });
 

@@ -1,0 +1,15 @@
+/** Reads the `trust` option, which every function of the library accepts in the same forms. */
+import { devTrust, parseTrust, type Trust } from '../../protocol/receipt/trust/trust.ts';
+import { savedText } from '../saved-text.ts';
+
+/** The content of a trust file as text, bytes or JSON; the result of `parseTrust`; or `'dev'`. */
+export type TrustOption = string | Uint8Array | Trust | { readonly schema: string };
+
+/** @throws TrustError */
+export function trustOf(trust: TrustOption | null | undefined): Trust | null {
+  if (trust === undefined || trust === null) return null;
+  if (trust === 'dev') return devTrust;
+  if (typeof trust === 'string') return parseTrust(trust);
+  if (trust instanceof Uint8Array) return parseTrust(savedText(trust) ?? '');
+  return 'kind' in Object(trust) ? (trust as Trust) : parseTrust(JSON.stringify(trust));
+}
