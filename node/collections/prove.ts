@@ -32,6 +32,7 @@ import {
   type RunOptions,
   runJob,
 } from '../client/jobs/generator.ts';
+import { trustOf } from '../client/trust-option.ts';
 import type { CallResult } from '../executor/instance.ts';
 import { combine, mapItem, openProgram, render } from '../executor/program.ts';
 import { threadExecutor } from '../executor/thread.ts';
@@ -123,7 +124,7 @@ export async function prove(
   const { node, sequencer, onEvent } = options;
   const { program } = request;
   const params = paramsOf(request);
-  const trust = options.trust ?? parseTrust(await node.trust());
+  const trust = trustOf(options.trust) ?? parseTrust(await node.trust());
   const cuts = await makeCut(collection, sequencer);
   const values = valuesAfter(collection.algebra, entriesOf(cuts));
   if (values.length === 0) throw notProved(`${collection.definition.name} has no values`);

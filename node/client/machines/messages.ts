@@ -1,4 +1,5 @@
 /** Sends an account's messages to machines and returns their answers; creates and deletes machines. */
+
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { recent } from '../../../protocol/lru.ts';
@@ -30,6 +31,7 @@ import {
 } from '../../program/machine.ts';
 import { checkRecipient, IdentifierError } from '../accounts/identifiers.ts';
 import { freshNonce } from '../jobs/prepare.ts';
+import { trustOf } from '../trust-option.ts';
 import { openAnswers, type ReceivedEntry } from './answers.ts';
 import { type AskParts, askMachine } from './ask.ts';
 import { emptyMachine } from './empty-machine.ts';
@@ -67,7 +69,7 @@ export function machineMethods(session: AccountSession): MachineMethods {
     executor,
     signal,
     programs,
-    trust: trust ?? parseTrust(await node.trust({ signal })),
+    trust: trustOf(trust) ?? parseTrust(await node.trust({ signal })),
   });
   /** Builds a message as `ask` runs it, and reports whether sending it would consume a capability. */
   const question = async (name: string, method: string, data: unknown, options: AskOptions) => {

@@ -11,7 +11,7 @@ export function queryRows(
   tables: readonly SqlTable[] = [input, ...linked],
 ): readonly (Fact | Dependency)[] {
   // The planner sets `oneItem`, which does not change how a file is read.
-  const reading = JSON.stringify({ ...options, oneItem: undefined });
+  const reading = JSON.stringify({ ...Object(options), oneItem: undefined });
   return [
     { role: 'engine', description: `${engine}, an official Anwansi build`, status: 'released' },
     query === null ? statementsRow(statements) : queryRow(query),
