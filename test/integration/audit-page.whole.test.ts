@@ -365,7 +365,7 @@ describe('the page', () => {
     );
     expect(await report(page, 'job.proof')).toMatch(/^VERIFIED\n[\s\S]*a job that is settled/);
     const strange = await report(page, { name: 'markup.receipt', bytes: readFileSync(markup) });
-    expect(strange).toMatch(/^CANNOT TELL\n.*another network/);
+    expect(strange).toMatch(/^CANNOT TELL\n.*different networks/);
     await page.close();
   });
 

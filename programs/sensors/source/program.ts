@@ -13,7 +13,7 @@ const votesMax = 8;
 
 /**
  * Pays the sensors of a collection. When most witnesses name the same list for a cut, a job of
- * programs/sensor-mean computes its mean and who took part. See docs/sensors.md.
+ * programs/sensor-mean computes its mean and who took part. See docs/extras/sensors.md.
  */
 export function step(state: State, message: Message): unknown {
   const { method, context, value } = message;

@@ -364,7 +364,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
       expect(await executor.runSubtask(scene.runOf([files[4]!]), never)).toMatchObject({
         value: new Uint8Array(last),
       });
-      await expect(echoes([files[0]!])).rejects.toThrow(/bytes/);
+      await expect(echoes([files[0]!])).rejects.toThrow(/does not match the hash/);
     });
   });
 

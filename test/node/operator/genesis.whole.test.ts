@@ -103,7 +103,7 @@ test('an existing genesis is not overwritten without --force', async () => {
     expect(refused.document.errors[0].hint).toContain('--force');
   }
   const fresh = ['genesis', 'new', '--validator', ...four, '--out', 'fresh.cbor'];
-  expect((await run([...fresh, '--trust', 'kept.json'])).err).toContain('kept.json is there');
+  expect((await run([...fresh, '--trust', 'kept.json'])).err).toContain('kept.json already exists');
   expect([bytesOf('kept.cbor'), bytesOf('kept.json')]).toEqual(kept);
   for (const file of ['other.json', 'fresh.cbor']) expect(() => bytesOf(file)).toThrow('ENOENT');
   const forced = await run([...words, '--trust', 'kept.json', '--force']);

@@ -434,7 +434,7 @@ describe('commands', () => {
       const lock = await lockKey(concatBytes(seed, network), directory);
       expect(await keyLock()).toMatchObject({
         state: 'ok',
-        cause: expect.stringContaining(`process ${process.pid} signs`),
+        cause: expect.stringContaining(`process ${process.pid} has locked the key`),
       });
       await lock.release();
       expect(await keyLock()).toMatchObject({ state: 'warning' });
