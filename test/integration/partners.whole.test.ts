@@ -121,7 +121,7 @@ test('a network that starts late dates its first receipt correctly, and names wh
   expect(status.out).not.toContain('catching up');
   expect((await cli(`node names --trust trust.json ${api}`)).out).toMatch(/^new +"Acme Bank"/);
   const unnamed = await cli('verify a.receipt --trust trust.json -v');
-  expect(unnamed.out).not.toContain('Computed');
+  expect(unnamed.out).not.toMatch(new RegExp(['^validators ', ...names].join('|'), 'm'));
   expect(unnamed.err).toContain('input noise: none');
   await cli(`node names --trust trust.json --accept new ${api}`);
   const { out } = await cli('verify a.receipt --trust trust.json');
