@@ -84,6 +84,46 @@ async function relayingPeer(
   return peer.addresses()[0]!;
 }
 
+// This comes first: with five seats and such short epochs, the restored seat would be removed as silent.
+test(
+  'a node that prunes exports a file that can be imported, and a validator is restored',
+  async () => {
+    await fleet.kill(1);
+    await appendFile(fleet.machines[1]!.paths.config, '\n[history]\nkeep_days = 0.001\n');
+    await fleet.start(1);
+    await until(1, () =>
+      fleet
+        .client(1)
+        .block(100)
+        .then(
+          () => false,
+          ({ code }) => code === 'HISTORY_NOT_KEPT',
+        ),
+    );
+    expect((await status(0)).historyStart).toBeUndefined();
+    const exported = await run('node export chain.snapshot', 1);
+    expect(
+      await run('node import chain.snapshot --genesis genesis.cbor --data-dir imported'),
+    ).toEqual(exported);
+
+    await fleet.kill(2);
+    await fleet.startWith(2, ['node', 'restore']);
+    expect((await readdir(fleet.machines[2]!.directory)).join()).toContain('store.before-restore');
+    await fleet.kill(2);
+    await fleet.startWith(2, ['node', 'restore']);
+    expect(
+      (await readdir(fleet.machines[2]!.directory)).join().match(/before-restore/g),
+    ).toHaveLength(1);
+    // An ordinary start must not cut the wait short.
+    await fleet.kill(2);
+    await fleet.start(2);
+    await until(2, async () => (await status(2)).historyStart);
+    expect(await status(2)).toMatchObject({ seat: null, warnings: [{ code: 'NODE_RESTORING' }] });
+    await until(2, () => votes(2));
+  },
+  msMax,
+);
+
 test(
   'a node joins from a snapshot, takes a seat, votes, holds pages and issues receipts',
   async () => {
@@ -150,45 +190,6 @@ test(
       const own = holdings.find((one: { seat: number }) => one.seat === seat);
       return own.due > 0 && own.held === own.due;
     });
-  },
-  msMax,
-);
-
-test(
-  'a node that prunes exports a file that can be imported, and a validator is restored',
-  async () => {
-    await fleet.kill(1);
-    await appendFile(fleet.machines[1]!.paths.config, '\n[history]\nkeep_days = 0.001\n');
-    await fleet.start(1);
-    await until(1, () =>
-      fleet
-        .client(1)
-        .block(100)
-        .then(
-          () => false,
-          ({ code }) => code === 'HISTORY_NOT_KEPT',
-        ),
-    );
-    expect((await status(0)).historyStart).toBeUndefined();
-    const exported = await run('node export chain.snapshot', 1);
-    expect(
-      await run('node import chain.snapshot --genesis genesis.cbor --data-dir imported'),
-    ).toEqual(exported);
-
-    await fleet.kill(2);
-    await fleet.startWith(2, ['node', 'restore']);
-    expect((await readdir(fleet.machines[2]!.directory)).join()).toContain('store.before-restore');
-    await fleet.kill(2);
-    await fleet.startWith(2, ['node', 'restore']);
-    expect(
-      (await readdir(fleet.machines[2]!.directory)).join().match(/before-restore/g),
-    ).toHaveLength(1);
-    // An ordinary start must not cut the wait short.
-    await fleet.kill(2);
-    await fleet.start(2);
-    await until(2, async () => (await status(2)).historyStart);
-    expect(await status(2)).toMatchObject({ seat: null, warnings: [{ code: 'NODE_RESTORING' }] });
-    await until(2, () => votes(2));
     await fleet.stop();
     expect(await inspect(fleet)).toMatchObject({ doubles: [], forks: [] });
   },
