@@ -1,5 +1,5 @@
-// Goal: docs/extras/collections.md works as written, in a shell and in two browsers that go offline and
-// reconnect.
+// Goal: docs/extras/collections.md and docs/reference/collections.md work as written, in a shell and in
+// two browsers that go offline and reconnect.
 // Method: save the page's files and run its commands in order, on free ports. Open its web page in
 // Chromium.
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -16,10 +16,10 @@ import { newPlace, packageRoot, script } from '../support/cli/anwansi-process.ts
 const place = newPlace();
 const { directory } = place;
 const [peerPort, pagePort] = [await freePort(), await freePort()];
-const read = (name: string) => readFileSync(join(packageRoot, 'docs/extras', name), 'utf8');
+const read = (name: string) => readFileSync(join(packageRoot, 'docs', name), 'utf8');
 // The folder commands need the server that the collections page starts.
-const page = read('collections.md')
-  .replace('## Folders\n', () => read('folder-sync.md'))
+const page = (read('extras/collections.md') + read('reference/collections.md'))
+  .replace('## Folders\n', () => read('extras/folder-sync.md'))
   .replaceAll('26924', `${peerPort}`)
   .replaceAll(':8000', `:${pagePort}`);
 const blocks = [...page.matchAll(/^```\w+\n([\s\S]*?)^```$/gm)].map(([, text]) => text!);

@@ -58,9 +58,7 @@ async function follow(section: string, count: number, ...more: readonly string[]
   }
 }
 
-test('the commands of the first section print what their comments say', slow, () =>
-  follow(page.split('\n## ')[1]!, 13),
-);
+test('the commands in the guide print what their comments say', slow, () => follow(page, 13));
 
 test('the commands for a shared table print what their comments say', slow, async () => {
   await follow(readFileSync(join(packageRoot, 'docs/guides/shared-tables.md'), 'utf8'), 9);

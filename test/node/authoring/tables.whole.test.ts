@@ -267,7 +267,7 @@ test('job, machine and table programs cannot be used in place of one another', a
 });
 
 test('the step in the manual accepts a signed order once and refuses forged ones', async () => {
-  const page = readFileSync(join(packageRoot, 'docs/guides/tables.md'), 'utf8');
+  const page = readFileSync(join(packageRoot, 'docs/reference/tables.md'), 'utf8');
   symlinkSync(join(packageRoot, 'node_modules'), resolvePath('node_modules'));
   await project('signed', /```ts\n(import \{ ed25519.*?)```/s.exec(page)![1]!);
   const [own, other] = [1, 2].map((fill) => new Uint8Array(32).fill(fill));
