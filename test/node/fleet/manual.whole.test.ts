@@ -95,7 +95,7 @@ test.skipIf(lacksNats)(
     expect(removed!.log).toContain('FLEET_DENIED');
     const metrics = await (await fetch(`http://127.0.0.1:${ports.metrics}/metrics`)).text();
     const names = [...metrics.matchAll(/^anwansi_fleet_(\w+) /gm)].map(([, name]) => name);
-    expect(namesUnder('Watch it')).toEqual(names.sort());
+    expect(namesUnder('Monitor the fleet')).toEqual(names.sort());
     expect(metrics).toMatch(/^anwansi_fleet_done_tasks [1-9]/m);
     expect(metrics).toContain('anwansi_fleet_local_tasks 0\n');
     kept!.child.kill('SIGTERM');
