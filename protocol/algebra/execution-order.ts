@@ -83,7 +83,7 @@ export function saltInput(drawId: Uint8Array, job: Uint8Array, lane: number): Di
 
 /**
  * The salt of one item, by its index in the job.
- * @see spec/protocol/algebra.md N6
+ * @see spec/protocol/legacy.md N6
  */
 export function itemSalt(saltKey: Uint8Array, subtask: number, item: number): Digest {
   mark('N6');

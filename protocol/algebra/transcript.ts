@@ -24,7 +24,7 @@ export type LaneTranscript = {
   readonly workRoot: Digest;
 };
 
-/** Commits to the subtasks of a lane, in ascending order. @see spec/protocol/algebra.md N18 */
+/** Commits to the subtasks of a lane, in ascending order. @see spec/protocol/legacy.md N18 */
 export function* laneTranscriptStretches(works: readonly SubtaskWork[]): Resumable<LaneTranscript> {
   assert(
     works.every((work, at) => at === 0 || works[at - 1]!.subtask < work.subtask),

@@ -14,7 +14,7 @@
  *   so all honest seats compute the same root.
  *
  * Long hash computations are generators (`…Stretches`), which a node interleaves with other work. The
- * rules are in spec/protocol/algebra.md.
+ * rules are in spec/protocol/algebra.md and legacy.md.
  */
 import { assert, mark } from '../assert.ts';
 import { type Frame, hashFrame } from '../crypto/frame.ts';
@@ -76,7 +76,7 @@ export type ItemLeaf = {
 
 /**
  * The data of an item's leaf in tree A. Without the salt, nobody can test guesses against it.
- * @see spec/protocol/algebra.md N12
+ * @see spec/protocol/legacy.md N12
  */
 export function itemLeaf(saltKey: Uint8Array, leaf: ItemLeaf): Digest {
   mark('N12');
@@ -88,7 +88,7 @@ export function itemLeaf(saltKey: Uint8Array, leaf: ItemLeaf): Digest {
 /**
  * The data of a subtask's leaf under workRoot.
  * @param work - `committed` counts the leaves of tree A, which its root alone does not determine.
- * @see spec/protocol/algebra.md N17
+ * @see spec/protocol/legacy.md N17
  */
 export function workLeaf(work: {
   readonly subtask: number;
@@ -105,7 +105,7 @@ export function workLeaf(work: {
 /**
  * Commits to a subtask as it was executed. Its result, on which seats must agree, does not depend on
  * the plan. The trees do: they record how this seat computed it.
- * @see spec/protocol/algebra.md N13, N14
+ * @see spec/protocol/legacy.md N13, N14
  */
 export function* subtaskWorkStretches(
   trace: PackedTrace,
@@ -194,7 +194,7 @@ function resultOf(trace: PackedTrace, committed: number): SubtaskResult {
 
 /**
  * The root of tree B: the evaluation itself, in the seat's order and bracketing.
- * @see spec/protocol/algebra.md N15, N16
+ * @see spec/protocol/legacy.md N15, N16
  */
 function* evaluationRoot({ plan, first, states, hashes, folds }: PackedTrace): Resumable<Digest> {
   const count = states.length;
