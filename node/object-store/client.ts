@@ -160,11 +160,14 @@ function tagOf(etag: string | undefined, modified: string | undefined): string {
   return etag?.replace(/^W\/|"/g, '') || (Number.isNaN(ms) ? '' : `@${ms}`);
 }
 
+/** A server may date an object's header from the start of its upload, and its listing from the end. */
+const uploadMsMax = 60_000;
+
 function hasTag({ headers }: IncomingMessage, tag: string): boolean {
   if (!tag.startsWith('@')) return tag === '' || ['', tag].includes(tagOf(headers.etag, undefined));
   // A listing has milliseconds, but the header does not. Without the header this is NaN.
-  const apartMs = Math.abs(Date.parse(headers['last-modified'] ?? '') - Number(tag.slice(1)));
-  return !(apartMs >= 1_000);
+  const newerMs = Date.parse(headers['last-modified'] ?? '') - Number(tag.slice(1));
+  return !(newerMs >= 1_000 || newerMs < -uploadMsMax);
 }
 
 /** Uses GET, because a refused HEAD carries no reason, and a signed URL is valid for only one method. */

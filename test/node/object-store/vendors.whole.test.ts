@@ -187,3 +187,23 @@ test('HTTPS_PROXY is used, except for NO_PROXY, and its password is not shown', 
     /attempts: the proxy in HTTPS_PROXY answered with status 407$/,
   );
 });
+
+test.each([
+  ['12:00:00', 'one'],
+  // rclone does this when an upload crosses the start of a second.
+  ['11:59:59', 'one'],
+  ['12:00:02', 'OBJECT_CHANGED'],
+  ['11:00:00', 'OBJECT_CHANGED'],
+])('reading an object listed at 12:00:00.011 and dated %s gives %s', async (time, expected) => {
+  mock.objects.set('lake/a', Buffer.from('one'));
+  mock.misbehave = (_, response, serve) => {
+    response.setHeader('last-modified', `Thu, 01 Jan 2026 ${time} GMT`);
+    serve();
+  };
+  const listed = {
+    url: 's3://lake/a',
+    bytes: 3,
+    etag: `@${Date.parse('2026-01-01T12:00:00.011Z')}`,
+  };
+  expect(await buffer(store.read(listed, signal)).then(String, ({ code }) => code)).toBe(expected);
+});
