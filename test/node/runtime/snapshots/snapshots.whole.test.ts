@@ -6,7 +6,7 @@
 import { mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { beforeAll, expect, onTestFinished, test } from 'vitest';
+import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { abortable } from '../../../../node/async.ts';
 import { type Bucket, buckets, type Store } from '../../../../node/interfaces.ts';
 import { NetworkError } from '../../../../node/network/error.ts';
@@ -283,23 +283,31 @@ test.each([
   },
 );
 
-test('a download is abandoned when the node reaches its height block by block', async () => {
-  const events: string[] = [];
-  const host = {
-    trust: async () => genesisTrust(rules),
-    takeDownloaded: () => null,
-    report: ({ kind }: SnapshotEvent) => void events.push(kind),
-  };
-  const network = networkOf({
-    stalling: (request) =>
-      request.kind === 'manifest' ? ask(request) : new Promise(() => undefined),
-  });
-  const catchUp = snapshotCatchUp({ store: openMemoryStore(), rules, network }, host);
-  void catchUp.beforeReplay(world.chains[0]!.header);
-  await expect.poll(() => events).toEqual(['downloading']);
-  catchUp.follow(world.tip.header);
-  await expect.poll(() => [events, catchUp.progress()]).toEqual([['downloading', 'failed'], null]);
-});
+test.each(['the node reaches its height block by block', 'its time is up'])(
+  'a download is abandoned when %s',
+  async (cause) => {
+    const timers = vi.spyOn(globalThis, 'setTimeout');
+    onTestFinished(() => timers.mockRestore());
+    const events: string[] = [];
+    const host = {
+      trust: async () => genesisTrust(rules),
+      takeDownloaded: () => null,
+      report: ({ kind }: SnapshotEvent) => void events.push(kind),
+    };
+    const network = networkOf({
+      stalling: (request) =>
+        request.kind === 'manifest' ? ask(request) : new Promise(() => undefined),
+    });
+    const catchUp = snapshotCatchUp({ store: openMemoryStore(), rules, network }, host);
+    void catchUp.beforeReplay(world.chains[0]!.header);
+    await expect.poll(() => events).toEqual(['downloading']);
+    if (cause === 'its time is up') timers.mock.calls.find(([, ms]) => ms === 15 * 60_000)![0]();
+    else catchUp.follow(world.tip.header);
+    await expect
+      .poll(() => [events, catchUp.progress()])
+      .toEqual([['downloading', 'failed'], null]);
+  },
+);
 
 test('a server holds few states for a limited time, and refuses a flood', async () => {
   let nowMs = 0;
