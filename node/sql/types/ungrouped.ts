@@ -2,7 +2,7 @@
 import type { AstNode, Expr, Select, SelectFrom } from 'sqlite3-parser';
 import { functionName, isAggregate } from '../allowed-functions.ts';
 import { positionOf, type SqlField, type SqlNames } from '../names.ts';
-import { bare, childrenOf, findNode, folded, isCall } from '../syntax.ts';
+import { childrenOf, findNode, folded, isCall, type SqlCall } from '../syntax.ts';
 import { dialectFunctions } from './dialect-functions.ts';
 
 function isAggregateCall(node: AstNode): boolean {
@@ -59,14 +59,39 @@ function groupedFields(core: SelectFrom, names: SqlNames): ReadonlySet<SqlField 
   return grouped;
 }
 
-/** A selected column that is neither grouped nor aggregated. Next to min or max, its row is defined. */
-export function ungroupedColumn(core: SelectFrom, names: SqlNames): Expr | undefined {
-  const selected = names.results.get(core)!.flatMap(({ expr }) => expr ?? []);
-  const picksRow = (node: AstNode): boolean =>
-    isCall(node) && /^(min|max)$/.test(functionName(node));
-  if (!core.groupBy || selected.some((expr) => findNode(expr, picksRow))) return undefined;
+/** The nodes of an expression that are evaluated once per group: not inside aggregates or subqueries. */
+function perGroup(node: AstNode): readonly AstNode[] {
+  if (node.type === 'Select') return [];
+  return isGroupAggregate(node) ? [node] : [node, ...childrenOf(node).flatMap(perGroup)];
+}
+
+function isGroupAggregate(node: AstNode): node is SqlCall {
+  return isCall(node) && isAggregateCall(node) && node.filterOver?.overClause === undefined;
+}
+
+/**
+ * Where an aggregate query selects a column that is neither grouped nor aggregated. Next to min or max,
+ * that column's row is defined.
+ */
+export function ungroupedColumn(core: SelectFrom, names: SqlNames): AstNode | undefined {
+  const outputs = names.results.get(core)!;
+  const nodes = outputs.flatMap(({ expr }) => (expr ? perGroup(expr) : []));
+  const aggregates = nodes.filter(isGroupAggregate).map(functionName);
+  if (!core.groupBy && aggregates.length === 0) return undefined;
+  if (aggregates.includes('min') || aggregates.includes('max')) return undefined;
   const grouped = groupedFields(core, names);
-  return selected
-    .map(bare)
-    .find((expr) => names.fields.has(expr) && !grouped.has(names.fields.get(expr)));
+  const positions = new Set(core.groupBy?.map(positionOf));
+  if (outputs.some((one, at) => !one.expr && !grouped.has(one) && !positions.has(at + 1)))
+    return core.columns.find(({ type }) => type !== 'ExprResultColumn');
+  // A column of an enclosing query is constant here.
+  const own = new Set<SqlField | undefined>();
+  if (core.from)
+    findNode(core.from, (node) => {
+      for (const field of names.sources.get(node)?.fields ?? []) own.add(field);
+      return false;
+    });
+  return nodes.find((node) => {
+    const field = names.fields.get(node);
+    return own.has(field) && !grouped.has(field);
+  });
 }

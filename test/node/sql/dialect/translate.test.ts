@@ -142,6 +142,15 @@ test.each([
   ['g, n as m, sum(x) from t group by t.g, m', 0],
   ['g, n, sum(x) from t group by all', 0],
   ['g, n, max(x) from t group by g', 0],
+  ['g, n + sum(x) from t group by g', 1],
+  ['upper(g), sum(x + n) from t group by 1', 0],
+  ['*, count(*) from t group by g', 1],
+  ['*, count(*) from (select g, n from t) group by g, 2', 0],
+  ['g, count(*) from t', 1],
+  ['g, count(*) over () from t', 0],
+  ['g, (select count(*) + t.n from t as u) from t', 0],
+  ['g, sum(sum(x)) over (order by g) from t group by g', 0],
+  ['count(*) filter (where n > 1), median(x) from t', 0],
 ])('select %s has %i warnings about an ungrouped column', (query, count) => {
   expect(
     lowered(`select ${query}`).warnings.filter((one) => one.includes('GROUP BY')),
