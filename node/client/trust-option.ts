@@ -1,5 +1,10 @@
 /** Reads the `trust` option, which every function of the library accepts in the same forms. */
-import { devTrust, parseTrust, type Trust } from '../../protocol/receipt/trust/trust.ts';
+import {
+  devTrust,
+  parseTrust,
+  type Trust,
+  TrustError,
+} from '../../protocol/receipt/trust/trust.ts';
 import { savedText } from '../saved-text.ts';
 
 /** The content of a trust file as text, bytes or JSON; the result of `parseTrust`; or `'dev'`. */
@@ -9,6 +14,12 @@ export type TrustOption = string | Uint8Array | Trust | { readonly schema: strin
 export function trustOf(trust: TrustOption | null | undefined): Trust | null {
   if (trust === undefined || trust === null) return null;
   if (trust === 'dev') return devTrust;
+  if (typeof trust === 'string' && !trust.includes('{'))
+    throw new TrustError({
+      code: 'TRUST_MALFORMED',
+      at: 'file',
+      expected: "'dev' or the content of a trust file, not its path",
+    });
   if (typeof trust === 'string') return parseTrust(trust);
   if (trust instanceof Uint8Array) return parseTrust(savedText(trust) ?? '');
   return 'kind' in Object(trust) ? (trust as Trust) : parseTrust(JSON.stringify(trust));

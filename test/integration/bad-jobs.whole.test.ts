@@ -143,6 +143,7 @@ const rows: readonly Row[] = [
   ],
   ['only faulty', [...primes, '--faulty', '7', '--fault', 'silent'], 'USAGE', 2, 'no honest'],
   ['no such place', [...primes, '--out', 'no/where'], 'OUTPUT_UNWRITABLE', 2, 'cannot be written'],
+  ['a folder for one result', [...primes, '--out', 'new/'], 'OUTPUT_UNWRITABLE', 2, 'a folder'],
   ['a place taken', [...primes, '--receipt', '.'], 'OUTPUT_UNWRITABLE', 2, 'is a directory'],
 ];
 const outcomes: ReturnType<typeof here>[] = [];

@@ -57,6 +57,8 @@ export type OptionSpec =
       readonly orOutput?: true;
       /** The value can also be an object store prefix, `s3://…`. */
       readonly orStore?: true;
+      /** A trailing slash is kept, so that the command can tell that a folder was meant. */
+      readonly keepsSlash?: true;
     };
 
 /** A positional argument. The last one may be variadic. Paths are resolved as they are for options. */
@@ -176,7 +178,8 @@ export function defineCommand<const A extends Arguments, const O extends Options
         if ('orStore' in spec && typeof value === 'string' && value.startsWith('s3://'))
           return value;
         const isPath = ['path', 'source', 'sources', 'inputs', 'target'].includes(spec.kind);
-        return isPath && typeof value === 'string' && value !== '-' ? resolvePath(value) : value;
+        if (!isPath || typeof value !== 'string' || value === '-') return value;
+        return resolvePath(value) + ('keepsSlash' in spec && value.endsWith('/') ? '/' : '');
       };
       argumentSpecs.forEach(([name, argument], index) => {
         values[name] = resolved(argument, given[index]);

@@ -17,7 +17,14 @@ import { usageError } from '../frame/error.ts';
 import { checkApart } from '../frame/files.ts';
 import { fuelLimitsOf, parseTier } from '../frame/options.ts';
 import { checkReceiptFolder, checkTarget } from '../frame/write-files.ts';
-import { adversaryWord, checkFaults, checkName, checkSince, tryCreating } from './check-options.ts';
+import {
+  adversaryWord,
+  checkFaults,
+  checkName,
+  checkSince,
+  tryCreating,
+  unwritable,
+} from './check-options.ts';
 import { chosenNode } from './choose-network.ts';
 import type { JobConnection } from './embedded-network.ts';
 import { flagOf, type JobNetworks, type JobValues } from './job-options.ts';
@@ -72,7 +79,7 @@ export async function runJobCommand(
     return await saveAndPrint(
       outcome,
       { ...command, plan, connection, networkMs },
-      values,
+      values.out?.startsWith('/') ? { ...values, out: context.resolvePath(values.out) } : values,
       context,
     );
   } catch (error) {
@@ -127,6 +134,8 @@ async function checkTargets(
   { resolvePath }: Context,
 ): Promise<void> {
   const out = outputs === undefined ? values.out : undefined;
+  if (out?.endsWith('/'))
+    throw unwritable(out, 'it names a folder, but the result of this job is a single file');
   const named = values.receipt ?? since;
   if (named === undefined) await checkReceiptFolder(resolvePath('.'));
   for (const file of [named, out]) if (file !== undefined) await checkTarget(file);

@@ -136,6 +136,7 @@ export const jobOptions = {
   out: {
     kind: 'target',
     orOutput: true,
+    keepsSlash: true,
     placeholder: 'FILE',
     describe: 'File for the result. Default: standard output.',
   },

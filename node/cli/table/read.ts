@@ -172,6 +172,8 @@ const log = defineCommand({
         if (transitions.push(one) === values.limit) break;
       const admin = await readAdminChanges((page) => tables.changes(table, page), values.limit);
       context.output.note(adminLogNote(admin));
+      if (transitions.length > 0)
+        context.output.note('Each transition is listed with its number, time, writer and outcome:');
       printResult(context, { transitions, admin }, logLines(transitions, admin));
     }),
 });

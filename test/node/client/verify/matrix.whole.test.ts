@@ -565,6 +565,7 @@ describe('single cases', { timeout: 120_000 }, () => {
     });
     await expect(verify(read('job.receipt'), { trust: 'trust.json' })).rejects.toMatchObject({
       code: 'TRUST_MALFORMED',
+      message: expect.stringContaining('not its path'),
     });
   });
 
