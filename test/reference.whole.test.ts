@@ -60,3 +60,7 @@ test('help text is escaped in tables, and empty columns are left out', () => {
     '| A |\n| --- |\n| \\<a> \\*.csv `<b>\\|c` `--out` |',
   );
 });
+
+test('the HTTP page describes nested fields with their comments', () => {
+  expect(pages['http.md']).toMatch(/`provisional\.lanes\[\]\.votes` \| integer \| Votes for/);
+});

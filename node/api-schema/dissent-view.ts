@@ -6,8 +6,9 @@ const share = z.number().min(0).max(1);
 const rateFields = {
   answers: count,
   dissents: count,
-  /** The 95 % Wilson interval of dissents / answers. It assumes independence, which liars violate. */
+  /** The lower end of the 95% Wilson interval of dissents per answer. It assumes independent answers. */
   low: share,
+  /** The upper end of that interval. */
   high: share,
 };
 const rateSchema = z.object(rateFields);

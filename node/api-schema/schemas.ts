@@ -99,8 +99,9 @@ export const statusSchema = z
     peers: z.number().int(),
     /** The node's addresses for peers, as multiaddrs; empty if it does not listen. */
     addresses: z.array(z.string()),
-    /** The seats with recent votes, including the node's own, and the size of a quorum. */
+    /** The seats with recent votes, including the node's own. */
     heard: z.array(z.number().int()),
+    /** The number of votes that finalize a block. */
     quorum: z.number().int(),
     /** How this node's clock compares with those of the seats; missing in older nodes. */
     clock: clockSchema.optional(),
@@ -151,12 +152,15 @@ export type EpochSeat = z.infer<typeof epochSeatSchema>;
 
 /** Which seats are ready to start the next epoch with new rules, as far as this node knows. */
 const readinessSchema = z.object({
-  /** The version of the last final block, and the highest that the node's software knows. */
+  /** The rules version of the last final block. */
   version: z.number().int(),
+  /** The highest version that the node's software supports. */
   latest: z.number().int(),
-  /** The first epoch that could use new rules, its number of seats, and how many must be ready. */
+  /** The first epoch that could use new rules. */
   epoch: z.number().int(),
+  /** The number of seats in that epoch. */
   seats: z.number().int(),
+  /** The number of seats that must be ready. */
   needed: z.number().int(),
   /** The version that the operator of this node is ready for. */
   own: z.number().int().nullable(),
@@ -173,7 +177,7 @@ export const epochSchema = z
     lengthMs: z.number().int(),
     /** The minimum bond for a new seat, in tokens. */
     leastBond: bigText,
-    /** One more seat than consensus tolerates, and the lowest total stake of that many seats. */
+    /** The fewest seats that could break consensus, and the lowest total stake of that many seats. */
     stake: z.object({ seats: z.number().int(), tokens: bigText }),
     seats: z.array(epochSeatSchema),
     /** Only if new seats need admission: how many seats must admit a key, and how many each key has. */
@@ -230,8 +234,9 @@ const laneSchema = z.object({
   accepted: z.boolean(),
   /** The lane's result if nothing changes; null while no claim has a vote. */
   leading: leadingSchema.nullable(),
-  /** Votes for the leading claim, and how many are currently needed to accept it. */
+  /** Votes for the leading claim. */
   votes: z.number().int(),
+  /** Votes that are currently needed to accept it. */
   needed: z.number().int(),
   wave: z.number().int(),
   awaited: z.array(z.number().int()),
@@ -275,8 +280,9 @@ export const jobSchema = z
     subtasks: z.number().int().nullable(),
     /** Tokens for a million units of fuel of one execution. */
     fee: bigText.nullable(),
-    /** The fuel limit of an item, and the fuel that one execution of all accepted lanes used. */
+    /** The fuel limit of an item. */
     fuelItem: bigText.nullable(),
+    /** The fuel that one execution of all accepted lanes used. */
     mapFuel: bigText.nullable(),
     /** The fuel limit of a combine, only if the job pays for combines. mapFuel then includes folds. */
     fuelCombine: bigText.optional(),
@@ -406,7 +412,7 @@ export type BlockView = z.infer<typeof blockSchema>;
 export const stateEntrySchema = z
   .object({
     key: z.string(),
-    /** The value's canonical bytes; null: proved absent. */
+    /** The value's canonical bytes; null if the key does not exist. */
     value: hexText.nullable(),
     height: z.number().int(),
     stateRoot: digestText,

@@ -164,7 +164,7 @@ function withoutBody(
 const sourceText = (node: ast.Node, start: number, end: number): string =>
   node.getSourceFile().text.slice(start, end).trim();
 
-function commentOf(statement: ast.Node): string {
+export function commentOf(statement: ast.Node): string {
   const comments = docComments(sourceText(statement, statement.pos, statement.getStart()));
   // The first comment of a file describes the file.
   return comments.slice(statement.pos === 0 ? 1 : 0).at(-1) ?? '';

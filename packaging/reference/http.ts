@@ -1,10 +1,13 @@
 /** Generates the reference of the HTTP API from the declarations of its routes. */
+
 import { OpenAPIHono } from '@hono/zod-openapi';
 import { bodyProblems, commonProblems, documentOf, problemType } from '../../node/api/route.ts';
 import type { RouteDeclaration } from '../../node/api-schema/routes/declaration.ts';
 import { routes } from '../../node/api-schema/routes/routes.ts';
 import { defaultHost, defaultPorts } from '../../node/defaults.ts';
+import type { FieldComments } from './field-comments.ts';
 import {
+  type DescribeField,
   fieldRows,
   type JsonSchema,
   numberText,
@@ -27,10 +30,10 @@ type Operation = {
 
 const title = ({ method, path }: RouteDeclaration): string => `${method.toUpperCase()} ${path}`;
 
-const fieldTable = (schema: JsonSchema): string =>
-  table(['Field', 'Type', 'Description'], fieldRows(schema));
+const fieldTable = (schema: JsonSchema, describe: DescribeField = () => undefined): string =>
+  table(['Field', 'Type', 'Description'], fieldRows(schema, describe));
 
-export function httpPage(): string {
+export function httpPage(comments: FieldComments): string {
   const sortKey = ({ path, method }: RouteDeclaration): string => `${path} ${method}`;
   const declared = Object.values<RouteDeclaration>(routes).sort((a, b) =>
     sortKey(a) < sortKey(b) ? -1 : 1,
@@ -62,7 +65,7 @@ export function httpPage(): string {
       `### ${name} type`,
       prose(types[name]!.description ?? ''),
       types[name]!.properties ? '' : `Type: ${typeText(types[name]!)}.`,
-      fieldTable(types[name]!),
+      fieldTable(types[name]!, (path) => comments.get(`${name}.${path.replaceAll('[]', '')}`)),
     ]),
   ]);
 }

@@ -56,23 +56,26 @@ function rangeText({ minimum, maximum = Number.MAX_SAFE_INTEGER }: JsonSchema): 
   return minimum > 0 ? ` (at least ${numberText(minimum)})` : '';
 }
 
+/** Describes a field whose schema has no description. */
+export type DescribeField = (path: string) => string | undefined;
+
 /** The path, type and description of every field, including nested ones. Named types are not expanded. */
-export function fieldRows(schema: JsonSchema, path = ''): string[][] {
+export function fieldRows(schema: JsonSchema, describe: DescribeField, path = ''): string[][] {
   const { properties = {}, required = [], items, allOf = [], anyOf, oneOf } = schema;
   const variants = (anyOf ?? oneOf ?? [])
-    .map((variant) => fieldRows(variant, path))
+    .map((variant) => fieldRows(variant, describe, path))
     .filter((rows) => rows.length > 0);
   return [
     ...Object.entries(properties).flatMap(([name, field]) => {
       const fieldPath = path === '' ? name : `${path}.${name}`;
       const type = typeText(field) + (required.includes(name) ? '' : ', optional');
       return [
-        [inlineCode(fieldPath), type, prose(field.description ?? '')],
-        ...fieldRows(field, fieldPath),
+        [inlineCode(fieldPath), type, prose(field.description ?? describe(fieldPath) ?? '')],
+        ...fieldRows(field, describe, fieldPath),
       ];
     }),
-    ...(items ? fieldRows(items, `${path}[]`) : []),
-    ...allOf.flatMap((part) => fieldRows(part, path)),
+    ...(items ? fieldRows(items, describe, `${path}[]`) : []),
+    ...allOf.flatMap((part) => fieldRows(part, describe, path)),
     ...variants.flatMap((rows, index) =>
       variants.length === 1
         ? rows

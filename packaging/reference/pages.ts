@@ -1,8 +1,10 @@
 /** Lists the generated reference pages, and finds those that are out of date. */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { commandsPage, commandTree } from './commands.ts';
 import { readExports } from './exports.ts';
+import { readFieldComments } from './field-comments.ts';
 import { httpPage } from './http.ts';
 import { libraryPage } from './library.ts';
 import { settingsPage } from './settings.ts';
@@ -19,7 +21,7 @@ export async function generatePages(): Promise<ReferencePages> {
   return {
     'commands.md': commandsPage(tree),
     'settings.md': settingsPage(tree),
-    'http.md': httpPage(),
+    'http.md': httpPage(readFieldComments(root)),
     'library.md': libraryPage(readExports(root)),
   };
 }

@@ -50,7 +50,7 @@ export const accountDeclarations = {
     path: '/v1/addresses',
     summary: 'Publish a signed address record',
     body: { types: [cborType], bytesMax: signedAddressCodec.bytesMax },
-    answers: jsonAnswer('Kept.', publishedAddressSchema),
+    answers: jsonAnswer('The record was stored.', publishedAddressSchema),
     problems: [422, 429],
   },
   address: {

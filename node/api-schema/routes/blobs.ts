@@ -58,7 +58,7 @@ export const blobDeclarations = {
     query: z.strictObject({ fetch: z.enum(['true', 'false']).optional() }),
     headers: z.object({ Range: z.string().optional(), 'If-None-Match': z.string().optional() }),
     answers: {
-      200: { description: 'All bytes.', content: bytesContent },
+      200: { description: 'The whole blob.', content: bytesContent },
       206: { description: 'The bytes of the range.', content: bytesContent },
       304: { description: 'Not modified: the content of an id never changes.' },
     },

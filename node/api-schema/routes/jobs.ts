@@ -122,7 +122,7 @@ export const jobDeclarations = {
     method: 'get',
     path: '/v1/outputs',
     summary: 'Whether this node and all its peers can keep the output files of a job',
-    answers: jsonAnswer('The answer.', outputsSchema),
+    answers: jsonAnswer('Whether output files are supported.', outputsSchema),
     problems: [429],
   },
   jobOutput: {

@@ -67,7 +67,9 @@ export const nodeDeclarations = {
     method: 'get',
     path: '/livez',
     summary: 'Liveness probe',
-    answers: { 200: { description: 'It does.', content: { 'text/plain': z.string() } } },
+    answers: {
+      200: { description: 'The process is running.', content: { 'text/plain': z.string() } },
+    },
     problems: [],
   },
   readiness: {
@@ -85,7 +87,7 @@ export const nodeDeclarations = {
     path: '/v1/peers',
     summary: 'Peers that are known, and why some are not connected',
     query: z.strictObject({ cursor: cursorText, limit: countText(500, 100) }),
-    answers: jsonAnswer('A page.', pageOf(peerSchema)),
+    answers: jsonAnswer('A page of peers.', pageOf(peerSchema)),
     problems: [],
   },
   dutySummary: {
@@ -100,7 +102,7 @@ export const nodeDeclarations = {
     path: '/v1/duties',
     summary: 'This validator’s assignments and their outcomes, newest first',
     query: z.strictObject({ cursor: cursorText, limit: countText(200, 50) }),
-    answers: jsonAnswer('A page.', pageOf(dutySchema)),
+    answers: jsonAnswer('A page of assignments.', pageOf(dutySchema)),
     problems: [],
   },
   consolePage: {
