@@ -2,7 +2,7 @@
 import { shellWord } from '../text.ts';
 import type { DecidedColumn } from './column-type.ts';
 import { SqlError } from './error.ts';
-import { type ExampleCell, isNumeric, isTemporal } from './tally.ts';
+import { cellKinds, type ExampleCell, isNumeric, isTemporal } from './tally.ts';
 import {
   type CellRemark,
   type ColumnDemand,
@@ -12,6 +12,9 @@ import {
 } from './text-column.ts';
 
 export type { ColumnDemand };
+
+export const nullsFirstAdvice =
+  'which sort first and count toward LIMIT; add NULLS LAST or NULLS FIRST to the ORDER BY term';
 
 function describe({ name }: DecidedColumn, [{ place, text }, reason]: CellRemark): string {
   return `${place} has ${JSON.stringify(text.slice(0, 80))} in the column ${JSON.stringify(name)}, ${reason}`;
@@ -40,6 +43,20 @@ export function checkColumn(
   return warningsOf(column, demands)
     .filter(([{ text }]) => !handled.includes(text))
     .map((one) => describe(column, one));
+}
+
+/** The warnings for a column whose lowest values are selected. */
+export function checkLowest(
+  { name, evidence }: DecidedColumn,
+  rowCount: number,
+): readonly string[] {
+  const { examples, counts } = evidence;
+  // These cells are not counted one by one.
+  if (examples.fromPath || examples.declaredBoolean) return [];
+  const valueCount = counts.reduce((sum, count) => sum + count) - counts[cellKinds.missing]!;
+  return valueCount < rowCount
+    ? [`the column ${JSON.stringify(name)} has NULLs, ${nullsFirstAdvice}`]
+    : [];
 }
 
 function refusalOf(

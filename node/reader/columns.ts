@@ -97,6 +97,7 @@ export class FileColumns {
       const tally = this.tally(index);
       if (value === null) continue;
       tally.evidence.counts[tally.examine(escapeCell(value), name === 'filename')]!++;
+      tally.note('fromPath', value);
       this.pathCells[index] = utf8(escapeCell(value));
     }
     return indexes;

@@ -18,6 +18,7 @@ export type CellTrait =
   /** Any other text, and a second one that differs. */
   | ('word' | 'otherWord')
   | 'irregularQuotes'
+  | 'fromPath'
   /** The example's text is the reason. */
   | 'unreadable'
   /** A marker that is NULL in every column; one that is NULL only among typed values; one like NA. */

@@ -7,6 +7,8 @@ import { cellKinds, type ExampleCell } from './tally.ts';
 export type ColumnDemand =
   /** To be shown or grouped; sorted; taken apart by a string function. */
   | ('plain' | 'order' | 'spelling')
+  /** To select the rows with the lowest values, with NULL sorting first. */
+  | 'lowest'
   /** To be tested for equality with a date; joined with dates without a conversion. */
   | ('same-date' | 'own-key')
   /** To be converted to numbers explicitly; implicitly. */
@@ -35,6 +37,7 @@ export function textRefusal(
   const isSafeDate =
     isFiltered && !examples.otherWord && !localDate && !number && !unreadValue(column);
   switch (demand) {
+    case 'lowest':
     case 'spelling':
       return undefined;
     case 'same-date':
@@ -52,10 +55,11 @@ export function textRefusal(
           ))
       );
     }
-    case 'order':
+    case 'order': {
       if (isSafeDate || (obstacle?.kind === 'code' && !resemblesAmounts(column))) return undefined;
       if (blocking || (word && !isFiltered)) return blocking;
       return unreadValue(column) ?? mixedValues(column);
+    }
     default: {
       if (demand === 'date' && isSafeDate) return undefined;
       if (demand === 'arithmetic' && obstacle?.kind === 'code' && !formatted && !examples.huge)
@@ -83,13 +87,15 @@ export function textRefusal(
 
 /** The warning for a text column that is sorted, although some of its cells look like values. */
 export function sortWarning(column: DecidedColumn): CellRemark | undefined {
-  const { word, numberString } = column.evidence.examples;
+  const { word, otherWord, dateLike, numberString } = column.evidence.examples;
   if (word === undefined)
     return remark(
       numberString,
       `which is a string and sorts as one; for numbers, add --type ${shellWord(column.name)}=decimal`,
     );
-  return unreadValue(column) ?? mixedValues(column);
+  // Among several kinds of words, a cell such as "28 Days" is just another name.
+  const isName = otherWord && !dateLike;
+  return (isName ? undefined : unreadValue(column)) ?? mixedValues(column);
 }
 
 /** Codes sort well as strings. 1 200, (50) and USD 10 do not. */

@@ -46,7 +46,7 @@ export type SqlJob = {
 
 export type ReadTable = { readonly reader: QueryTableReader; readonly notes: readonly string[] };
 /** A verifier has the small tables from the program, and does not read them. */
-type SmallTable = LinkedTable & { readonly read?: ReadTable };
+type SmallTable = LinkedTable & { readonly read?: ReadTable; readonly rowCount?: number };
 
 /**
  * Measuring a few items says little about the number of groups in all of them. The engine's merge always
@@ -188,7 +188,7 @@ export function sqlInput(
     }
   };
   const concluded = (plan: SqlPlan, table: ReadTable, rows: number) => {
-    const input = { name, ...table.reader.table(), read: table };
+    const input = { name, ...table.reader.table(), read: table, rowCount: rows };
     const notes = [...checkTables(plan, [input, ...linked], options), ...planned(plan)];
     const reading = readingLine(plan, input, rows);
     return { parameters: plan.parameters, notes, reading, isReformed: true };
@@ -316,7 +316,11 @@ export function checkTables(
       );
   }
   const warnings = tables.flatMap(
-    ({ name, read }) => read?.reader.check(uses.filter(({ table }) => table === name)) ?? [],
+    ({ name, read, rowCount = 0 }) =>
+      read?.reader.check(
+        uses.filter(({ table }) => table === name),
+        rowCount,
+      ) ?? [],
   );
   return [...tables.flatMap(({ read }) => fewNotes(read?.notes ?? [])), ...warnings, ...ofQuery];
 }

@@ -2,7 +2,7 @@
 
 import type { AstNode, FromClause } from 'sqlite3-parser';
 import { type InputFile, type InputOf, naming } from '../program/input.ts';
-import { type ColumnDemand, checkColumn } from '../reader/check-column.ts';
+import { type ColumnDemand, checkColumn, checkLowest } from '../reader/check-column.ts';
 import { nameKey } from '../reader/column-names.ts';
 import { type ColumnsOfFile, TableColumns } from '../reader/columns.ts';
 import { SqlError } from '../reader/error.ts';
@@ -61,7 +61,7 @@ export type QueryTableReader<Found = unknown> = {
   /** Whether the rows lack columns that the query does not name. */
   readonly isPartial?: () => boolean;
   /** Returns the warnings about these columns. @throws SqlError if one could give a wrong answer */
-  readonly check: (uses: readonly UsedColumn[]) => readonly string[];
+  readonly check: (uses: readonly UsedColumn[], rowCount: number) => readonly string[];
 };
 
 export function tableReader(query: SqlQuery, given: QueryReading): QueryTableReader<ColumnsOfFile> {
@@ -100,11 +100,12 @@ export function tableReader(query: SqlQuery, given: QueryReading): QueryTableRea
     },
     add: (file) => table.add(file),
     table: () => ({ columns: table.decided(), nulls: [...table.nulls].sort() }),
-    check: (uses) => {
+    check: (uses, rowCount) => {
       const columns = new Map(table.decided().map((column) => [column.name, column]));
-      return uses.flatMap(({ column, demands, literals }) =>
-        checkColumn(columns.get(column)!, demands, [...literals, ...(options.nulls ?? [])]),
-      );
+      return uses.flatMap(({ column, demands, literals }) => [
+        ...checkColumn(columns.get(column)!, demands, [...literals, ...(options.nulls ?? [])]),
+        ...(demands.includes('lowest') ? checkLowest(columns.get(column)!, rowCount) : []),
+      ]);
     },
   };
 }

@@ -13,6 +13,7 @@
  * the files leave open. This file follows types through SELECTs; `expressions.ts` through expressions.
  * The functions of DuckDB (`dialect-functions.ts`) depend on types, so this pass translates them too.
  */
+
 import type {
   AstNode,
   Expr,
@@ -24,7 +25,7 @@ import type {
   Window,
 } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../../protocol/params.ts';
-import type { ColumnDemand } from '../../reader/check-column.ts';
+import { type ColumnDemand, nullsFirstAdvice } from '../../reader/check-column.ts';
 import { SqlError } from '../../reader/error.ts';
 import {
   depthMax,
@@ -50,6 +51,7 @@ import { dayMicros, fieldsOf, intervalOperand } from './calendar.ts';
 import { comparable } from './compare.ts';
 import { microsOf } from './dates.ts';
 import { type QueryTyper, typeExpr, type ValueRow } from './expressions.ts';
+import { leadingNulls } from './null-order.ts';
 import {
   asCondition,
   asPlain,
@@ -377,6 +379,9 @@ class TypeRewriter implements QueryTyper {
   #selectEdits(select: Select): readonly SqlEdit[] {
     const types = this.#resultOf(select);
     this.#checkParts(select);
+    const { origins, shift } = leadingNulls(select, this.#names);
+    for (const origin of origins) this.usages.get(origin)?.demands.add('lowest');
+    if (shift) this.warn(shift.span, `this function returns some NULLs, ${nullsFirstAdvice}`);
     const cores = coresOf(select).flatMap((core) => this.#coreEdits(core, types));
     const terms = (select.orderBy ?? []).flatMap((term) => {
       const type = types[this.#names.places.get(term.expr) ?? -1];

@@ -297,3 +297,27 @@ test('a database dump and empty rows are read on request', async () => {
   });
   expect((await ask('count(*)', 'x\n1\n\n2\n', { nulls: [''] })).text).toBe('3');
 });
+
+describe.each(['k,x\n1,\n2,5\n', '{"k":1}\n{"k":2,"x":5}'])('NULLs before LIMIT in %j', (file) => {
+  test.each([
+    ['k from t order by x', true],
+    ['* from t order by 2', true],
+    ['round(2 * (x - 1)) as y from t order by y', true],
+    ['k - lag(k) over (order by k) from t order by 1', true],
+    ['k from t order by k, x', false],
+    ['k from t order by x desc', false],
+    ['k from t order by x nulls first', false],
+    ['k from t order by x is null, x', false],
+    ['k from t order by coalesce(x, 9)', false],
+    ['k from t where x > 0 order by x', false],
+  ])('select %s warns: %s', async (query, warns) => {
+    const { notes } = await ask(`${query} limit 1`, file);
+    expect(/NULLS LAST/.test(`${notes}`)).toBe(warns);
+  });
+});
+
+test('a title that looks like a quantity causes no warning', async () => {
+  const notes = async (file: string) => `${(await ask('s from t order by s', file)).notes}`;
+  expect(await notes('s\nAlien\nJaws\n28 Days\n')).toBe('');
+  expect(await notes('s\npending\n3 days\n28 days\n')).toContain('has a unit');
+});
