@@ -90,10 +90,7 @@ export function failureError(
     ...(instead?.hint === undefined ? [] : [instead.hint]),
     ...(exitStatus === undefined
       ? []
-      : [
-          'The command can open only the files that you give with --each or --file.',
-          `If that status is not a failure, add --ok-status 0,${exitStatus}.`,
-        ]),
+      : [`If that status is not a failure, add --ok-status 0,${exitStatus}.`]),
     `More: anwansi explain ${code}`,
   ].join('\n');
   return new CliError({ code, message, hint, exitCode: exitCodes.jobFailed }, { cause });

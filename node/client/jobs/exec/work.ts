@@ -12,6 +12,7 @@
  *
  * A failure is reported with the place of its item in the input, and with the command's exit status.
  */
+
 import { joinBytes, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { decompressedPath } from '../../../../protocol/input/numbered.ts';
 import { largeProgramBytesMax, parameterBytesMax } from '../../../../protocol/params.ts';
@@ -29,11 +30,12 @@ import {
   type LinkerVersion,
   type SideFile,
 } from '../../../wasi/origin.ts';
-import type { EngineContext, Explanation, JobFault, JobWork } from '../engine.ts';
+import type { EngineContext, JobWork } from '../engine.ts';
 import { type InputRequest, openInput } from '../job-input.ts';
 import { type JobFile, openFiles } from '../open-files.ts';
 import { type OutputRequest, withOutputs } from '../outputs.ts';
 import { checkCut } from './cut-check.ts';
+import { explainCommand } from './explain.ts';
 import { commandInput } from './input.ts';
 import { unwrittenNote } from './unwritten.ts';
 
@@ -299,16 +301,4 @@ function checkNamesDiffer(files: readonly InputFile[], option: string): void {
       );
     paths.set(name, path);
   }
-}
-
-export function placeText({ line, file }: NonNullable<JobFault['item']>): string {
-  return line === 0 ? `the file ${file}` : `from line ${line} of ${file ?? 'the input'}`;
-}
-
-export function explainCommand({ said, item }: JobFault): Explanation {
-  // The shim reports the status in its trap message (programs/wasi/source/process.c).
-  const status = /\bexit status (\d+)/.exec(said ?? '')?.[1];
-  const exit = status === undefined ? {} : { exitStatus: Number(status) };
-  if (item === null) return exit;
-  return { ...exit, suffix: `; it is ${placeText(item)}${said === null ? '' : ` (${said})`}` };
 }

@@ -1,9 +1,8 @@
 /** Describes the failure of a script: where in the input, its traceback, and what to do. */
-import { shownLine } from '../../../program/predict-failure.ts';
 import { splitReport } from '../../../program/traceback.ts';
 import { type CommandSetting, memoryMiBRange } from '../../../wasi/origin.ts';
 import type { EngineContext, Explanation, JobFault } from '../engine.ts';
-import { explainCommand, placeText } from '../exec/work.ts';
+import { explainCommand, whereText } from '../exec/explain.ts';
 
 const nativePackages = [
   'numpy',
@@ -43,20 +42,6 @@ export function explainScript(
     const hint = adviceFor(exception, setting, option);
     return { instead: { code: fault.code, message, ...(hint && { hint }) } };
   };
-}
-
-function whereText({ item, predicted }: JobFault): string {
-  const on = (place: NonNullable<JobFault['item']>): string =>
-    ` on ${place.line === 0 ? '' : 'the item '}${placeText(place)}`;
-  if (item !== null) return on(item);
-  if (predicted?.what !== 'item' || predicted.place === null) return '';
-  const {
-    lines,
-    place: { line, file },
-  } = predicted;
-  if (lines?.least && lines.of === 'input' && lines.first === lines.last)
-    return ` on line ${lines.last} of ${file ?? 'the input'}: ${shownLine(lines)}`;
-  return line === null ? ` on item ${predicted.item}` : on({ line, file });
 }
 
 function adviceFor(
