@@ -70,6 +70,8 @@ test('the commands for a shared table print what their comments say', slow, asyn
     firstHeight: 1,
     truncated: true,
   });
+  expect((await table('configure joint --writers dev1')).err).not.toContain('no longer');
+  expect((await table('configure joint --writers dev2')).err).toMatch(/no longer write: \w{64}\n/);
   const before = readFileSync(join(directory, 'accounts.csv'));
   for (const line of [
     'audit joint',

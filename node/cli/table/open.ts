@@ -104,15 +104,23 @@ export function printResult({ output }: Context, data: unknown, lines: readonly 
 const shownRowCountMax = 10;
 const shownValueLengthMax = 200;
 
+/** Long values are shown from shortly before their first difference. */
+function changeText(before: unknown, after: unknown): string {
+  const old = [...(JSON.stringify(before) ?? 'unknown')];
+  const next = [...(JSON.stringify(after) ?? 'unknown')];
+  const isLong = Math.max(old.length, next.length) > shownValueLengthMax;
+  const start = isLong ? old.findIndex((one, at) => one !== next[at]) - shownValueLengthMax / 4 : 0;
+  return [old, next]
+    .map((text) => (start > 0 ? ['…', ...text.slice(start)] : text))
+    .map((text) => cutText(text.join(''), shownValueLengthMax))
+    .join(' -> ');
+}
+
 export function changedRowLines({ rows, truncated }: ChangedRows): readonly string[] {
   if (rows.length === 0 && !truncated) return ['no row differs'];
-  const shown = (value: unknown): string =>
-    value === undefined ? 'unknown' : cutText(JSON.stringify(value), shownValueLengthMax);
   const lines = rows
     .slice(0, shownRowCountMax)
-    .map(
-      ({ key, before, after }) => `row ${JSON.stringify(key)}: ${shown(before)} -> ${shown(after)}`,
-    );
+    .map(({ key, before, after }) => `row ${JSON.stringify(key)}: ${changeText(before, after)}`);
   if (truncated)
     lines.push(`and more; --json lists ${rows.length.toLocaleString('en')} of the rows`);
   else if (rows.length > lines.length)

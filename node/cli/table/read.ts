@@ -173,7 +173,9 @@ const log = defineCommand({
       const admin = await readAdminChanges((page) => tables.changes(table, page), values.limit);
       context.output.note(adminLogNote(admin));
       if (transitions.length > 0)
-        context.output.note('Each transition is listed with its number, time, writer and outcome:');
+        context.output.note(
+          'Columns: transition number (for --number), time, writer, batch, outcome',
+        );
       printResult(context, { transitions, admin }, logLines(transitions, admin));
     }),
 });

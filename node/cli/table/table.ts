@@ -49,7 +49,7 @@ const programText = 'Folder of a built program, .wasm file, or none.';
 const writers = {
   kind: 'texts',
   placeholder: 'KEY',
-  describe: `Who else may write: anybody, nobody, or accounts (${keyForms}).`,
+  describe: `The complete list of writers besides the owner: anybody, nobody, or accounts (${keyForms}).`,
 } as const;
 
 async function programOf(given: string, context: Context): Promise<Uint8Array | null> {
@@ -158,7 +158,9 @@ function appliedLines(applied: AppliedBatch | DryRunResult): readonly string[] {
         ({ key, line, reason }) =>
           `refused ${line === null ? '' : `line ${line}, `}${JSON.stringify(key)}: ${reason}`,
       ),
-    ...(more > 0 && refusals !== null ? [`and ${more} more, which --refusals FILE writes`] : []),
+    ...(more > 0 && refusals !== null
+      ? [`and ${more} more; the option --refusals saves all of them`]
+      : []),
   ];
 }
 
@@ -200,7 +202,11 @@ const apply = defineCommand({
       'JSON',
       'Send this message to every existing row, before the messages in the file.',
     ),
-    edit: { kind: 'flag', describe: 'The lines are {"key":…,"value":…}; null deletes a row.' },
+    edit: {
+      kind: 'flag',
+      describe:
+        'Replace whole rows, bypassing the program. Each line is {"key":…,"value":…}; null deletes a row.',
+    },
     ...inputFileOptions,
     dryRun: {
       kind: 'flag',
@@ -325,10 +331,16 @@ const configure = defineCommand({
     if (program === undefined && values.writers.length === 0)
       throw usageError('there is nothing to change', 'Give --program or --writers.');
     return withTables(context, values, false, async ({ tables, table, genesis }) => {
+      const before = await tables.status(table);
       const view = await tables.configure(table, {
         program: program === undefined ? undefined : await programOf(program, context),
         writers: await writersOf(values.writers, genesis),
       });
+      const removed = before.writers?.filter((one) => view.writers?.includes(one) === false) ?? [];
+      if (removed.length > 0)
+        context.output.warn(
+          `--writers replaces the list. These accounts can no longer write: ${removed.join(', ')}`,
+        );
       printResult(context, view, tableLines(view));
     });
   },

@@ -99,7 +99,9 @@ export async function auditTable(
   if (withheld !== null && chosen === undefined && !failsAnyway)
     throw new TableError('AUDIT_TABLE_GAP', `the node does not provide transition ${withheld}`);
   const comparison: CopyComparison =
-    options.programs === undefined ? notCompared : { status: 'same', copy: 'one that you allow' };
+    options.programs === undefined
+      ? notCompared
+      : { status: 'same', copy: 'a program that you allowed' };
   const edited = auditedRecords(audit.history).filter(({ isEdit }) => isEdit);
   const edits = await Promise.all(
     edited.slice(0, explainedEditCountMax).map(async (record) => ({

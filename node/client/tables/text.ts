@@ -37,6 +37,8 @@ export function endText(transition: TransitionView): string {
   const { after, failure } = transition;
   if (failure === null) return `version ${after?.version}: ${tallyText(transition)}`;
   const { code, key, line, detail } = failure;
-  const place = [line && ` in line ${line}`, key && ` at ${JSON.stringify(key)}`].filter(Boolean);
+  const place = [line && ` in message ${line}`, key && ` at ${JSON.stringify(key)}`].filter(
+    Boolean,
+  );
   return `failed with ${code}${place.join('')}${detail && `: ${detail}`}`;
 }
