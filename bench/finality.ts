@@ -48,7 +48,7 @@ function jobRows(seats: number, jobs: readonly MeasuredJob[]): readonly Row[] {
 
 /** Blocks cannot follow one another faster; n blocks have n - 1 steps between them. */
 const chainStep = {
-  name: 'least steps of chain time between its blocks',
+  name: 'minimum time that the block interval permits',
   stepMs: defaultParameters(defaultRules).stepMinMs,
 };
 

@@ -15,6 +15,7 @@
 
 export { ProtocolError as AnwansiError } from '../../protocol/errors.ts';
 export { InputError } from '../../protocol/input/error.ts';
+export { TrustError } from '../../protocol/receipt/error.ts';
 export type { FiledExecutor } from '../executor/thread.ts';
 export { JobError } from '../program/job-error.ts';
 export { type Adapter, type Delivery, MachineError } from '../program/machine.ts';

@@ -1,10 +1,6 @@
 /** Reads the `trust` option, which every function of the library accepts in the same forms. */
-import {
-  devTrust,
-  parseTrust,
-  type Trust,
-  TrustError,
-} from '../../protocol/receipt/trust/trust.ts';
+import { TrustError } from '../../protocol/receipt/error.ts';
+import { devTrust, parseTrust, type Trust } from '../../protocol/receipt/trust/trust.ts';
 import { savedText } from '../saved-text.ts';
 
 /** The content of a trust file as text, bytes or JSON; the result of `parseTrust`; or `'dev'`. */

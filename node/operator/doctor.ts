@@ -268,7 +268,7 @@ async function engine(): Promise<Finding> {
     const { picosecondsPerFuel } = (await engineReport())!;
     return ok(
       'engine',
-      `Node ${process.version} runs programs as specified; a unit of fuel takes up to ${picosecondsPerFuel} ` +
+      `Node ${process.version} runs programs as specified and fast enough; a unit of fuel takes up to ${picosecondsPerFuel} ` +
         `picoseconds (limit: ${guardPicosecondsPerFuel})`,
     );
   } catch (error) {

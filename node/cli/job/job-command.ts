@@ -16,15 +16,8 @@ import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkApart } from '../frame/files.ts';
 import { fuelLimitsOf, parseTier } from '../frame/options.ts';
-import { checkReceiptFolder, checkTarget } from '../frame/write-files.ts';
-import {
-  adversaryWord,
-  checkFaults,
-  checkName,
-  checkSince,
-  tryCreating,
-  unwritable,
-} from './check-options.ts';
+import { checkReceiptFolder, checkTarget, unwritable } from '../frame/write-files.ts';
+import { adversaryWord, checkFaults, checkName, checkSince, tryCreating } from './check-options.ts';
 import { chosenNode } from './choose-network.ts';
 import type { JobConnection } from './embedded-network.ts';
 import { flagOf, type JobNetworks, type JobValues } from './job-options.ts';

@@ -215,6 +215,7 @@ async function watch(
     throw badEnd(id, state, reason?.code ?? 'NOT_INCLUDED');
   }
   output.note(`Get and verify the result: anwansi job result ${id} --api ${url}`);
+  output.note(`Save the receipt: anwansi job receipt ${id} --out FILE --api ${url}`);
   output.result(last, jobLines(last, url).join('\n'));
   return state === 'settled' ? exitCodes.done : exitCodes.jobFailed;
 }

@@ -130,6 +130,7 @@ function statusLines(status: Status, url: string): readonly string[] {
     (index) => !heard.includes(index),
   );
   const silent = missing.length === 0 ? '' : `, missing ${seatsText(missing)}`;
+  const isRestoring = status.warnings?.some(({ code }) => code === 'NODE_RESTORING');
   return [
     `node      ${url}, ${plainText(status.software, 60)}`,
     `network   ${status.network}`,
@@ -138,7 +139,7 @@ function statusLines(status: Status, url: string): readonly string[] {
     ...(reason === null ? [] : [`          ${plainText(reason.remedy, 160)}`]),
     `final     height ${final.height}, ${agoText(final.timeMs)}, ${final.hash}`,
     ...(status.catchUp ? [`time      ${catchUpText(status.catchUp)}`] : []),
-    `seat      ${seat === null ? 'none: an observer' : seat}, of ${seats} seats numbered from 0`,
+    `seat      ${seat ?? (isRestoring ? 'not voting until the restore ends' : 'none: an observer')}, of ${seats} seats numbered from 0`,
     `heard     ${heard.length} seats${silent}; a quorum needs ${quorum}`,
     ...(clock?.text ? [`clock     ${plainText(clock.text, 300)}`] : []),
     `peers     ${status.peers}`,
