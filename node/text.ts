@@ -22,11 +22,11 @@ export function spanText(ms: number): string {
 const seatsNamedMax = 24;
 
 /** `seat 3`, `seats 1, 3`, `seats 0, 1, … and 40 more`. */
-export function seatsText(seats: readonly number[]): string {
+export function seatsText(seats: readonly number[], noun = 'seat'): string {
   const named = seats.slice(0, seatsNamedMax).join(', ');
   const rest = seats.length - seatsNamedMax;
   const list = rest > 0 ? `${named} and ${rest} more` : named;
-  return `${seats.length === 1 ? 'seat' : 'seats'} ${list}`;
+  return `${noun}${seats.length === 1 ? '' : 's'} ${list}`;
 }
 
 /** What a network without a quorum waits for. */

@@ -43,7 +43,7 @@ It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
                     Needed for a program above 4 MiB that the receipt only names.
   --file PATH       Your copy of a file that the job was given with --file or --with. Can be repeated.
   --table FILE      The file RECEIPT.table; the job must have run on these versions of tables.
-  --rows FILE       With --table, what \`table export\` wrote of a table. Can be repeated.
+  --rows FILE       With --table, the output of \`table export\`. Can be repeated.
   --out FILE        Output file for the verified result; a folder if it consists of files.
   --source FILE     Output file for the source of a Python script or a JavaScript program.
   -v, --verbose     Print every check.

@@ -207,7 +207,7 @@ function showTrust(): void {
 function trustWords({ name, trust: trusted }: NonNullable<typeof trust>): string {
   if (trusted.kind === 'dev') return 'Every development network, whose keys are public.';
   const { network, seats, policy, renewed } = trusted;
-  const since = renewed === undefined ? '' : ` at its start, known up to epoch ${renewed.epoch}`;
+  const since = renewed === undefined ? '' : ` at genesis, renewed up to epoch ${renewed.epoch}`;
   return (
     `${visible(name)}: network ${hex(network).slice(0, 12)} of ${count(seats.length, 'validator')}${since}. ` +
     `Results are accepted if their error probability is at most ${policy.loss}.`

@@ -38,7 +38,8 @@ const remedies: Readonly<Record<string, string>> = {
   AUDIT_PROGRAM_NEEDED: 'Drop it on this page. It was saved beside the receipt, as RECEIPT.wasm.',
   AUDIT_INPUT_NEEDED: 'Drop the missing file on this page.',
   AUDIT_OTHER_FILE: 'If the command was meant to have that file, choose Compare linked files.',
-  TABLE_ROWS_NEEDED: 'Drop what `anwansi table export` wrote of that version on this page.',
+  TABLE_ROWS_NEEDED:
+    'Export that version with `anwansi table export`, and drop the file on this page.',
   AUDIT_FOLD_NOT_RUN: 'Try another browser, or the command line.',
 };
 /** What the verdict means, whichever check failed. */
@@ -216,13 +217,13 @@ function sourceView({ audit: { question, receipt } }: JobReport): HTMLElement | 
   const source = question?.program.bundled === null ? sourceOf(receipt!.program) : null;
   if (source === null) return null;
   const caveat =
-    'Its author could have put any text there. Only a build of your own proves what ran.';
+    'The author could have embedded any text. To confirm what ran, build the program yourself and compare it.';
   return element(
     'details',
     {},
     element('summary', {}, `The ${source.isWhole ? 'source' : 'functions'} inside the program`),
     question!.program.comparison === 'same' ? null : element('p', { className: 'hint' }, caveat),
-    textView(source.text, '`anwansi verify --source` has the rest.'),
+    textView(source.text, '`anwansi verify --source` saves the complete source.'),
   );
 }
 

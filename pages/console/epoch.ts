@@ -30,12 +30,12 @@ export function showEpoch(view: EpochView): void {
 }
 
 function changesOf({ seat, key, joins, leaves }: EpochSeat): readonly string[] {
-  const who = seat === null ? `Key ${key.slice(0, 8)}` : `Seat ${seat}`;
+  const who = seat === null ? `Key ${key.slice(0, 8)}` : `Validator ${seat}`;
   const line = (verb: string, turn: EpochSeat['joins']): readonly string[] => {
     if (turn === null) return [];
     return [
       turn.epoch === null
-        ? `${who} waits to ${verb}.`
+        ? `${who} is waiting to ${verb}.`
         : `${who} ${verb}s with epoch ${turn.epoch}.`,
     ];
   };

@@ -149,7 +149,7 @@ function eventWords(event: RunEvent): string {
 
 const endWords = {
   verified: 'Done, and checked in this browser.',
-  refuted: 'Done, but its receipt is wrong.',
+  refuted: 'Done, but its receipt is invalid.',
   'cannot-tell': 'Done, but its receipt could not be checked.',
   none: 'The job ended without a result.',
 } as const;

@@ -22,8 +22,8 @@ export const stateWords: Readonly<Record<JobView['state'], StateWords>> = {
   },
   settled: { name: 'settled', sentence: 'Enough validators agree. The result is final.' },
   failed: { name: 'failed', sentence: 'The program failed, and enough validators agree on that.' },
-  expired: { name: 'expired', sentence: 'It ended without a result.' },
-  voided: { name: 'voided', sentence: 'It could not run.' },
+  expired: { name: 'expired', sentence: 'The job ended without a result.' },
+  voided: { name: 'voided', sentence: 'The job could not run.' },
   cancelled: { name: 'cancelled', sentence: 'The job was canceled before it started.' },
 };
 

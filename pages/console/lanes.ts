@@ -20,7 +20,7 @@ export function laneList({ provisional }: JobView): readonly HTMLElement[] {
     element(
       'p',
       { className: 'hint' },
-      'A lane is a group of seats that execute the same subtasks, so that their results can be compared.',
+      'A lane is a group of validators that run the same subtasks, so that their results can be compared.',
     ),
     element('ul', { className: 'lane-list' }, ...sorted.slice(0, shownCountMax).map(laneRow)),
     ...(rest > 0 ? [element('p', {}, `And ${count(rest, 'lane')} more.`)] : []),
@@ -45,18 +45,18 @@ function votesPicture({ votes, needed }: Lane): HTMLElement {
 }
 
 function laneWords({ phase, accepted, votes, needed, awaited, until }: Lane): string {
-  if (accepted) return `accepted: ${count(votes, 'seat agrees', 'seats agree')}`;
+  if (accepted) return `accepted: ${count(votes, 'validator agrees', 'validators agree')}`;
   const by = until === null ? '' : `, until ${clockText(Date.parse(until))}`;
-  const from = awaited.length === 0 ? '' : ` of ${seatsText(awaited)}`;
+  const from = awaited.length === 0 ? '' : ` from ${seatsText(awaited, 'validator')}`;
   switch (phase) {
     case 'committing':
-      return `waits for the commits${from}${by}`;
+      return `waiting for commitments${from}${by}`;
     case 'revealing':
-      return `waits for the results${from}${by}; ${votes} of ${needed} agree`;
+      return `waiting for results${from}${by}; ${votes} of ${needed} agree`;
     case 'opening':
-      return `waits for samples of the work${from}${by}; ${votes} of ${needed} agree`;
+      return `waiting for samples of the work${from}${by}; ${votes} of ${needed} agree`;
     case 'drawing':
-      return `waits for the draw of more seats; ${votes} of ${needed} agree`;
+      return `waiting for more validators to be selected; ${votes} of ${needed} agree`;
     case 'closed':
       return 'ended without a result';
   }

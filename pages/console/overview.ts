@@ -35,7 +35,7 @@ function showSeats({ seats, seat: own, heard, quorum }: Status): void {
   const missing = all.filter((seat) => !heard.includes(seat));
   const marks = all.slice(0, seatsShownMax).map((seat) => {
     const isMissing = missing.includes(seat);
-    const meaning = `Seat ${seat}${seat === own ? ', this node,' : ''} ${isMissing ? 'is missing' : 'takes part'}`;
+    const meaning = `Validator ${seat}${seat === own ? ', this node,' : ''} ${isMissing ? 'is missing' : 'is online'}`;
     return element(
       'li',
       { className: `seat ${isMissing ? 'silent' : 'agreed'}`, title: meaning },
@@ -48,7 +48,8 @@ function showSeats({ seats, seat: own, heard, quorum }: Status): void {
   if (list.dataset.key !== key) list.replaceChildren(...marks);
   list.dataset.key = key;
   list.classList.toggle('many', seats > seatsNumberedMax);
-  const present = missing.length === 0 ? 'All are online.' : `Missing: ${seatsText(missing)}.`;
+  const present =
+    missing.length === 0 ? 'All are online.' : `Missing: ${seatsText(missing, 'validator')}.`;
   say(byId('seats-state'), `${present} A block needs ${quorum} of ${seats}.`);
 }
 
@@ -63,7 +64,7 @@ export function showNames(names: readonly NameView[]): void {
   byId('names-panel').hidden = names.length === 0;
   showLines(
     byId('names'),
-    names.slice(0, seatsShownMax).map((one) => `Seat ${one.seat}: ${validatorText(one)}`),
+    names.slice(0, seatsShownMax).map((one) => `Validator ${one.seat}: ${validatorText(one)}`),
   );
 }
 

@@ -47,7 +47,7 @@ export function openReceipt(
     if (requested !== undefined && verified.verdict === 'verified' && found !== requested)
       throw new JobError({
         code: 'CLIENT_RECEIPT_OTHER',
-        message: 'the node gave a file that is not the receipt of this job',
+        message: 'the node returned a file that is not the receipt of this job',
       });
     const name = (job?.program?.name ?? 'job').replaceAll(/[^\p{L}\p{N}.-]+/gu, '-');
     save.download = `${name}-${id.slice(0, 8)}.receipt`;

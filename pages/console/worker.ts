@@ -179,7 +179,7 @@ function sqlRequest({ query, files, tables: offered }: PageQuery): SqlRequest {
     if (isShared || (named.length === 0 && own.length > 1))
       throw new SqlError(
         'SQL_TABLE',
-        `the names of the chosen files do not tell which is ${table}`,
+        `cannot determine from the file names which file is ${table}`,
       );
     return [table, own.map((file) => sorted[all.indexOf(file)]!)] as const;
   });

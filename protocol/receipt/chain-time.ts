@@ -21,9 +21,9 @@ export function whyImpossible(
   const ageMs = timeMs - startMs;
   const because =
     ageMs > height * parameters.stepMaxMs
-      ? `is dated later than ${height} blocks can reach`
+      ? `has a timestamp that is too late for a chain of ${height} blocks`
       : epoch > height || epoch * epochMs > ageMs
-        ? `is of epoch ${epoch}, which cannot have begun at its time`
+        ? `claims epoch ${epoch}, which cannot have started by its timestamp`
         : null;
   if (because !== null) mark('V79');
   return because;

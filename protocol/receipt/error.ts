@@ -23,25 +23,25 @@ function describe(detail: ReceiptErrorDetail): string {
     case 'RECEIPT_NOT_A_RECEIPT':
       if (detail.isStaged)
         return 'this is the receipt of a staged query: use verify() of anwansi/client';
-      return 'these bytes do not begin like a receipt: name the file that "--receipt" wrote';
+      return 'the file is not a receipt; use the file that --receipt saved';
     case 'RECEIPT_VERSION':
       return (
-        `a receipt of version ${detail.version}, but this program reads version ` +
-        `${detail.expected}: use the program that wrote it, or a newer one`
+        `the receipt has format version ${detail.version}, but this release reads version ` +
+        `${detail.expected}; use the release that wrote it, or a newer one`
       );
     case 'RECEIPT_MALFORMED':
-      return `a receipt that nobody can have issued: ${detail.reason}`;
+      return `the receipt is damaged or malformed: ${detail.reason}`;
     case 'RECEIPT_TOO_LARGE':
       return (
-        `the values of the lanes have ${detail.valueBytes} bytes, but a receipt carries at most ` +
-        `${detail.valueBytesMax}: let the program combine to something smaller`
+        `the job's intermediate values total ${detail.valueBytes} bytes, but a receipt holds at ` +
+        `most ${detail.valueBytesMax}; make the program's combine step return less data`
       );
     case 'RECEIPT_JOB_UNFINISHED':
-      return `the job is ${detail.state}: only a settled or a failed job has a receipt, once its end is final`;
+      return `the job is ${detail.state}; a receipt is available only after a job has settled or failed in a final block`;
     case 'RECEIPT_OF_MACHINE':
-      return 'the ledger ordered this job for a machine, and such a job has no receipt';
+      return 'this job ran on behalf of a machine, so it has no receipt';
     case 'RECEIPT_PIECE_MISSING':
-      return `this store lacks ${detail.piece}: ask a node that has it`;
+      return `this node does not have ${detail.piece}; try another node`;
   }
 }
 
@@ -64,20 +64,20 @@ export class StateProofError extends ProtocolError<StateProofErrorDetail> {
 function describeStateProof(detail: StateProofErrorDetail): string {
   switch (detail.code) {
     case 'STATE_PROOF_NOT_A_PROOF':
-      return 'these bytes do not begin like a state proof: name the file that "--proof" wrote';
+      return 'the file is not a state proof; use the file that --proof saved';
     case 'STATE_PROOF_VERSION':
       return (
-        `a state proof of version ${detail.version}, but this program reads version ` +
-        `${detail.expected}: use the program that wrote it, or a newer one`
+        `the state proof has format version ${detail.version}, but this release reads version ` +
+        `${detail.expected}; use the release that wrote it, or a newer one`
       );
     case 'STATE_PROOF_MALFORMED':
-      return `a state proof that nobody can have issued: ${detail.reason}`;
+      return `the state proof is damaged or malformed: ${detail.reason}`;
     case 'STATE_PROOF_NOTHING_FINAL':
-      return 'this node has no final block yet: ask again when it has, or ask another node';
+      return 'this node has no final block yet; try again later, or try another node';
     case 'STATE_PROOF_PIECE_MISSING':
-      return `this store lacks ${detail.piece}: ask a node that has it`;
+      return `this node does not have ${detail.piece}; try another node`;
     case 'STATE_PROOF_KEY_TOO_LONG':
-      return `a key of ${detail.keyBytes} bytes, but no key of the state has more than ${detail.keyBytesMax}`;
+      return `the key is ${detail.keyBytes} bytes long, but the limit for state keys is ${detail.keyBytesMax}`;
   }
 }
 
@@ -93,8 +93,7 @@ export class TrustError extends ProtocolError<TrustErrorDetail> {
       detail,
       detail.code === 'TRUST_MALFORMED'
         ? `trust file, ${detail.at}: expected ${detail.expected}`
-        : `trust file: a checkpoint at height ${detail.height}, but only height 0, the genesis, ` +
-            'is supported',
+        : `trust file: the checkpoint is at height ${detail.height}, but only height 0 (the genesis) is supported`,
     );
   }
 }

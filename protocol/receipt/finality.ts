@@ -65,37 +65,47 @@ export function checkNetwork(
   const genesis = tryDecode(genesisCodec, carried.genesis);
   if (genesis === null) {
     mark('V13');
-    return untold('AUDIT_GENESIS', 'the genesis in it cannot be decoded by this version');
+    return untold(
+      'AUDIT_GENESIS',
+      'this release cannot decode the genesis in the file; try a newer release',
+    );
   }
   const id = networkId(genesis);
   const { seats } = genesis;
   const network = { genesis, id, suite, seats, seatSet: seatSetHash(0, seats) };
-  const name = `network ${short(id)} of ${seats.length} seats`;
+  const name = `network ${short(id)} (${seats.length} validators at genesis)`;
   // A file has the version of its latest header.
   const version = versionAt(carried.final ?? {}, genesis);
   const isOfReceipt = carried.version === undefined || carried.version === version;
   if (!isKnownVersion(genesis.version) || !isKnownVersion(version) || !isOfReceipt) {
     mark('V13');
-    return untold('AUDIT_NETWORK_VERSION', `${name} is of version ${version}`);
+    return untold(
+      'AUDIT_NETWORK_VERSION',
+      `${name} uses protocol version ${version}, which this release does not support or which ` +
+        "does not match the file's version",
+    );
   }
   const unknown = (code: string, because: string): CheckOutcome<Network> => {
     mark('V14');
     return untold(code, because, { ...network, known: false });
   };
   if (trust === null)
-    return unknown('AUDIT_NO_TRUST', `it is of ${name}, and no trust file says which to believe`);
+    return unknown(
+      'AUDIT_NO_TRUST',
+      `the file is from ${name}, but you have not specified which network you trust`,
+    );
   if (trust.kind === 'dev') {
     mark('V12');
     if (!isDevGenesis(genesis))
       return unknown('AUDIT_OTHER_NETWORK', `${name} is not a development network`);
     mark('V15');
-    const because = `${name}; dev keys are public: anyone could have made this file, with any content`;
+    const because = `${name} is a development network; its keys are public, so anyone could have made this file`;
     return holds(because, { ...network, known: true });
   }
   if (!sameBytes(trust.network, id))
     return unknown(
       'AUDIT_OTHER_NETWORK',
-      `${name}, but the trust file is of ${short(trust.network)}`,
+      `the file is from ${name}, but your trust file is for network ${short(trust.network)}`,
     );
   const agrees =
     sameBytes(trust.headerHash, headerHash(genesisHeader(genesis))) &&
@@ -103,10 +113,11 @@ export function checkNetwork(
   if (!agrees)
     return unknown(
       'AUDIT_TRUST_CONTRADICTION',
-      `the trust file names ${name}, but not its header and seats`,
+      `your trust file is for ${name}, but has a different genesis header or validator set; ` +
+        'get a new copy of the trust file',
     );
   mark('V15');
-  return holds(`${name}, as in the trust file`, { ...network, known: true });
+  return holds(`${name} matches your trust file`, { ...network, known: true });
 }
 
 /** The first digits of a digest, for display. */
@@ -135,37 +146,45 @@ export function checkFinality(
   const mismatch = foreign(final, network, [last]);
   if (mismatch !== null) {
     mark('V16');
-    return fails('AUDIT_FINAL_HEADER', `the final header ${mismatch}`);
+    return fails('AUDIT_FINAL_HEADER', `the final block header ${mismatch}`);
   }
   const wrong = finalVotesFault(final, votes, last.seats, network);
   if (wrong !== null) {
     mark('V16');
-    return fails('AUDIT_CERTIFICATE', `the Final votes for height ${final.height}: ${wrong}`);
+    return fails(
+      'AUDIT_CERTIFICATE',
+      `the signatures that finalize block ${final.height} are invalid: ${wrong}`,
+    );
   }
   const { genesis } = network;
   const signed = [...handovers.map(({ header }) => header), final];
   for (const header of signed) {
     const never = whyImpossible(header, genesis);
-    if (never !== null)
-      return fails('AUDIT_IMPOSSIBLE_HEADER', `the header of height ${header.height} ${never}`);
+    if (never !== null) return fails('AUDIT_IMPOSSIBLE_HEADER', `block ${header.height} ${never}`);
   }
   const signers = signersOf(genesis, sets, network.known ? trust : null, nowMs);
   const finality = { final, sets, signers };
   const early = signed.find(({ timeMs }) => isFuture(timeMs, genesis, nowMs));
   if (early !== undefined) {
     const minutes = Math.floor((early.timeMs - nowMs!) / 60_000);
-    const because = `the header of height ${early.height} is dated ${minutes} minutes after now`;
+    const because = `block ${early.height} is dated ${minutes} minutes in the future; check this computer's clock`;
     return untold('AUDIT_FUTURE', because, finality);
   }
   if (trust?.kind === 'checkpoint' && network.known) {
     if (isFuture(trust.renewed?.timeMs ?? 0, genesis, nowMs))
-      return untold('AUDIT_FUTURE', 'the trust file was renewed to a time after now', finality);
+      return untold(
+        'AUDIT_FUTURE',
+        "the last renewal of your trust file is dated in the future; check this computer's clock",
+        finality,
+      );
     const renewed = confirmedRenewal(trust.renewed);
     const other = otherSuccession({ renewed }, { final, handovers });
     if (other !== null) return fails('AUDIT_OTHER_SUCCESSION', other);
     const disputed = otherSuccession(trust, { final, handovers });
     if (disputed !== null) {
-      const doubt = 'the trust file was renewed from a single source';
+      const doubt =
+        'your trust file was renewed from a single source, so either could be wrong; get a trust ' +
+        'file from a node that you trust';
       return untold('AUDIT_RENEWAL_DISPUTED', `${disputed}; ${doubt}`, finality);
     }
     const stale = staleSeats(trust, { final, handovers }, genesis, nowMs);
@@ -173,10 +192,10 @@ export function checkFinality(
   }
   mark('V17');
   const { epoch, height } = final;
-  const crossed = `; epochs 0 to ${epoch}, in which the seats changed ${timesText(handovers.length)}`;
+  const crossed = `; the validator set changed ${timesText(handovers.length)} between epochs 0 and ${epoch}`;
   return holds(
-    `${votes.length} of ${last.seats.length} seats signed height ${height}, ` +
-      `${short(headerHash(final))}, as final${epoch === 0 ? '' : crossed}`,
+    `${votes.length} of ${last.seats.length} validators signed block ${height} ` +
+      `(${short(headerHash(final))}) as final${epoch === 0 ? '' : crossed}`,
     finality,
   );
 }
@@ -191,10 +210,11 @@ function foreign(
   { id, genesis }: Network,
   sets: readonly SeatSet[],
 ): string | null {
-  if (!sameBytes(network, id)) return 'is of another network';
+  if (!sameBytes(network, id)) return 'belongs to a different network';
   if (epoch !== 0 && !hasEpochs({ genesis }))
-    return `is of epoch ${epoch}, but there is only epoch 0`;
-  if (!sets.some((set) => sameBytes(set.digest, digest))) return 'names another seat set';
+    return `claims epoch ${epoch}, but this network has only epoch 0`;
+  if (!sets.some((set) => sameBytes(set.digest, digest)))
+    return 'refers to a different validator set';
   return null;
 }
 
@@ -216,11 +236,17 @@ export function checkRecord(receipt: Receipt, final: Header): CheckOutcome<Prove
   const record = tryDecode(recordCodec, receipt.record);
   const root = record === null ? final.stateRoot : recordRoot(receipt, record, final);
   if (!verifyMapProof(root, stateKeys.job(id), receipt.record, receipt.recordProof))
-    return wrong('AUDIT_RECORD_PROOF', `the final state has no such record of job ${short(id)}`);
-  if (record === null) return wrong('AUDIT_RECORD', 'the record of the job cannot be decoded');
+    return wrong(
+      'AUDIT_RECORD_PROOF',
+      `the record of job ${short(id)} does not match the finalized state`,
+    );
+  if (record === null) return wrong('AUDIT_RECORD', 'the job record cannot be decoded');
   const { plan, ended, lanes, state } = record;
   if (plan === null || ended === null || (state !== 'settled' && state !== 'failed'))
-    return wrong('AUDIT_JOB_UNFINISHED', `the job is ${state}: such a job has no receipt`);
+    return wrong(
+      'AUDIT_JOB_UNFINISHED',
+      `the job is ${state}, but only settled and failed jobs have receipts`,
+    );
   const whole =
     record.includedHeight >= 1 &&
     lanes.length === plan.lanes &&
@@ -234,16 +260,20 @@ export function checkRecord(receipt: Receipt, final: Header): CheckOutcome<Prove
     ) &&
     ended <= final.height;
   if (!whole)
-    return wrong('AUDIT_RECORD', 'the record does not tell of lanes that were all accepted');
+    return wrong('AUDIT_RECORD', 'the job record does not show an accepted result for every lane');
   const failed = lanes.some(({ claim }) => claim!.valueCid === null);
   const [end, reason] = failed ? ['failed', 'JOB_ITEM_FAILED'] : ['settled', 'JOB_SETTLED'];
   if (state !== end || record.reason !== reason)
-    return wrong('AUDIT_RECORD', `the record says ${state}, but its lanes say ${end}`);
+    return wrong(
+      'AUDIT_RECORD',
+      `the job record says that the job ${state}, which is inconsistent with its lanes (${end}) or its reason code`,
+    );
   mark('V19');
   const fuel = lanes.reduce((sum, { claim }) => sum + claim!.mapFuel, 0n);
   const because =
-    `job ${short(id)} is ${state} since height ${ended}, by the final state root; ` +
-    `one execution of its items${record.fuelFold ? ' and folds' : ''} took ${fuel} units of fuel`;
+    `the finalized state shows that job ${short(id)} ${state} at height ${ended}; running ` +
+    `its items${record.fuelFold ? ' and combining their results' : ''} once took ${fuel} ` +
+    'units of fuel';
   return holds(because, { id, record, plan, ended });
 }
 
@@ -275,11 +305,14 @@ export function checkHistory(
     return fails('AUDIT_HISTORY', because);
   };
   const needed = neededHeights({ record, ended, anchorHeight: receipt.job.job.anchorHeight });
-  if (needed.at(-1)! > final.height) return wrong('the record tells of blocks above the final one');
+  if (needed.at(-1)! > final.height)
+    return wrong("the job record refers to blocks after the receipt's final block");
   const below = needed.filter((height) => height < final.height);
   const carried = headers.map(({ header }) => header.height);
   if (below.length !== carried.length || below.some((height, at) => height !== carried[at]))
-    return wrong(`needs the headers ${below.join(' ')}, but carries ${carried.join(' ')}`);
+    return wrong(
+      `the receipt should contain the headers of blocks [${below.join(', ')}], but contains [${carried.join(', ')}]`,
+    );
   const first = genesisHeader(network.genesis);
   const known = new Map<number, Header>([
     [0, first],
@@ -289,15 +322,15 @@ export function checkHistory(
   for (const { header, proof } of proved) {
     const { height } = header;
     const mismatch = foreign(header, network, sets);
-    if (mismatch !== null) return wrong(`the header of height ${height} ${mismatch}`);
+    if (mismatch !== null) return wrong(`block ${height} ${mismatch}`);
     const claim = { root: final.historyRoot, size: final.height, index: height, proof };
     if (!verifyInclusion({ ...claim, leaf: headerHash(header) }))
-      return wrong(`the header of height ${height} is not under the history root of the final one`);
+      return wrong(`block ${height} is not proved to be an ancestor of the final block`);
     known.set(height, header);
   }
   mark('V21');
   return holds(
-    `header 0 and ${headers.length} others lie under the history root of height ${final.height}`,
+    `the genesis and ${headers.length} other blocks are ancestors of final block ${final.height}`,
     (height) => known.get(height)!,
   );
 }

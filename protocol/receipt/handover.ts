@@ -121,7 +121,7 @@ export function followHandovers(
     const next = nextSeats(sets.at(-1)!, handover, network);
     if (typeof next === 'string') {
       mark('V73');
-      return `change ${at + 1} of the seats, at height ${handover.header.height}: ${next}`;
+      return `validator set change ${at + 1}, at height ${handover.header.height}, is invalid: ${next}`;
     }
     mark('V74');
     sets.push(next);
@@ -148,20 +148,20 @@ function nextSeats(
   { header, votes, epoch: entry, epochProof, change }: Handover,
   network: { readonly id: Digest; readonly suite: CryptoSuite },
 ): SeatSet | string {
-  if (!sameBytes(header.network, network.id)) return 'its header is of another network';
+  if (!sameBytes(header.network, network.id)) return 'the block belongs to a different network';
   if (!sameBytes(header.seatSetHash, digest))
-    return 'its header is of other seats than those before';
+    return 'the block does not refer to the previous validator set';
   const unsigned = finalVotesFault(header, votes, seats, network);
-  if (unsigned !== null) return `its header is not final: ${unsigned}`;
+  if (unsigned !== null) return `the block is not final: ${unsigned}`;
   const epoch = tryDecode(epochCodec, entry);
   if (epoch === null || !verifyMapProof(header.stateRoot, stateKeys.epoch(), entry, epochProof))
-    return 'its header does not prove what comes after its epoch';
-  if (sameBytes(epoch.next, digest)) return 'the seats stay';
+    return 'the proof of the next validator set does not match the block';
+  if (sameBytes(epoch.next, digest)) return 'the validator set is unchanged';
   const after = changed(seats, change);
   const isList = after.length >= seatCountMin && after.length <= seatCountMax;
   if (!isList || !sameBytes(seatSetHash(header.epoch + 1, after), epoch.next))
-    return 'these are not the seats that the state names';
+    return 'the new validators do not match those recorded in the state';
   if (!sameBytes(changeCodec.encode(changeBetween(seats, after)), changeCodec.encode(change)))
-    return 'the change is written in another way than the shortest';
+    return 'the change is not encoded in canonical form';
   return { digest: epoch.next as Digest, seats: after };
 }

@@ -1,6 +1,7 @@
 /** Formats the output of programs that run over a collection: guesses, cuts and proved results. */
 import { plainAssurance } from '../../../protocol/receipt/job/assurance.ts';
 import { bundledProgram, exampleNames, loadProgram } from '../../authoring/load-program.ts';
+import { jobConfidence } from '../../client/verify/confidence.ts';
 import type { Collection } from '../../collections/collection.ts';
 import { readCuts } from '../../collections/cuts.ts';
 import { guessResult, machineOrder, type Proved, provedResults } from '../../collections/prove.ts';
@@ -37,13 +38,15 @@ export function provedDocument(program: string, proved: Proved) {
   };
 }
 
-export function provedLines(one: ReturnType<typeof provedDocument>): string[] {
+export function provedLines(program: string, one: Proved): string[] {
   const { length } = one.since;
   const keys = [...one.since.slice(0, keysShownMax), ...(length > keysShownMax ? ['…'] : [])];
   return [
-    `proved   up to cut ${one.cut}: ${one.program} ${one.params}`.trimEnd(),
-    ...one.result.split('\n').map((line) => `         ${line}`),
-    `         ${one.certainty}`,
+    `proved   up to cut ${one.cut}: ${program} ${one.params}`.trimEnd(),
+    ...textOf(one.result)
+      .split('\n')
+      .map((line) => `         ${line}`),
+    `         ${jobConfidence(one.assurance)}`,
     `since    ${length === 0 ? 'nothing' : `${length} ${length === 1 ? 'key' : 'keys'}: ${keys.join(' ')}`}`,
   ];
 }
@@ -78,8 +81,13 @@ export async function provedSummary(
   );
   const parts = { executor: await sandboxFor(context), signal: context.signal };
   const results = await provedResults(collection, { trust, programs, sequencer, ...parts });
-  const proved = results.map((one) => provedDocument(names[programs.indexOf(one.program)]!, one));
-  const none = 'proved   nothing, by this trust file and these programs';
-  lines.push(...(proved.length === 0 ? [none] : proved.flatMap(provedLines)));
+  const nameOf = (program: Uint8Array): string => names[programs.indexOf(program)]!;
+  const proved = results.map((one) => provedDocument(nameOf(one.program), one));
+  const none = 'proved   no result verifies with this trust file and these programs';
+  lines.push(
+    ...(proved.length === 0
+      ? [none]
+      : results.flatMap((one) => provedLines(nameOf(one.program), one))),
+  );
   return { document: { cuts, proved }, lines };
 }

@@ -167,7 +167,7 @@ export const collectionProve = defineCommand({
     });
     if (values.receipt !== undefined) await writeTarget(values.receipt, proved.receipt);
     const document = provedDocument(values.program, proved);
-    return printLines(context, document, provedLines(document));
+    return printLines(context, document, provedLines(values.program, proved));
   },
 });
 

@@ -49,7 +49,10 @@ export function epochLines(view: EpochView): readonly string[] {
   if (ends === null) return [];
   const end = turnText({ epoch: number + 1, time: ends }).replace(/^.*?, /, '');
   const { text } = ownState(view);
-  const tokens = `${stake.tokens} tokens at stake`;
+  const risk =
+    BigInt(stake.tokens) === 0n
+      ? 'some have no bond, so they could do it without risking any tokens'
+      : `together they have at least ${stake.tokens} tokens at stake`;
   const listed = seats.filter(
     ({ key, joins, leaves }) =>
       seats.length <= listedCountMax || key === own || joins !== null || leaves !== null,
@@ -68,7 +71,7 @@ export function epochLines(view: EpochView): readonly string[] {
     `epoch     ${number}, the next one begins ${end}`,
     ...readinessTexts(view).map((line) => `ready     ${line}`),
     `this node ${text}`,
-    `stake     any ${stake.seats} seats (enough to forge a result) have at least ${tokens}`,
+    `stake     forging a result takes ${stake.seats} colluding validators; ${risk}`,
     ...admissionLines(view),
     '',
     table([['seat', 'key', 'owner', 'bond', 'changes'], ...rows]),

@@ -1,5 +1,5 @@
 /** Words the summary of a job: how sure its result is, what it cost, and where its receipt is. */
-import { assuranceSentence } from '../../../protocol/receipt/job/assurance.ts';
+import { assuranceDetails } from '../../../protocol/receipt/job/assurance.ts';
 import type { Audit } from '../../../protocol/receipt/job/audit.ts';
 import { isDevGenesis, type Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { jobConfidence, validatorWarnings } from '../../client/verify/confidence.ts';
@@ -31,7 +31,7 @@ export function tellCertainty(
   if (assurance === null) return;
   output.note(`${jobConfidence(assurance)}${caveat === null ? '' : ` ${caveat}`}`);
   validatorWarnings(segments.flatMap((part) => part.signers ?? [])).forEach(output.note);
-  output.detail(assuranceSentence(assurance));
+  output.detail(assuranceDetails(assurance));
 }
 
 export function costLine(

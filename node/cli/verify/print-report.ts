@@ -124,7 +124,7 @@ function outputLines({
   const faults = [
     ...listed('missing', missing),
     ...listed('changed', changed),
-    ...listed('not of the job', foreign),
+    ...listed('unexpected', foreign),
   ];
   return [
     row('output', `${oneLine(name)}: ${which} identical to the job’s output`),

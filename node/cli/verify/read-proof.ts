@@ -36,7 +36,7 @@ export async function readProof(file: string): Promise<Uint8Array> {
     });
   if (!found.isFile()) throw missing(`${file} is not a file`);
   if (found.size > proofFileBytesMax)
-    throw other(`has ${found.size} bytes, more than any receipt or state proof`);
+    throw other(`is too large to be a receipt or a proof (${found.size} bytes)`);
   const bytes = new Uint8Array(await readFile(file));
   if (fileKindOf(bytes) === null) throw other('is neither a receipt nor a state proof');
   return bytes;

@@ -54,7 +54,7 @@ export async function reexecuteTransition(
   const { outcome } = record;
   if (outcome.kind === 'failed' && !computedCodes.includes(outcome.failure.code))
     return holds(
-      `nothing was run again: ${outcome.failure.code} does not come from running steps`,
+      `nothing was run again, because the failure ${outcome.failure.code} was not caused by the program`,
       true,
     );
   let end: TransitionEnd;
@@ -63,7 +63,10 @@ export async function reexecuteTransition(
   } catch (error) {
     const kinds = [ApiError, ClientError, TableError, TableHostError];
     if (!kinds.some((kind) => error instanceof kind)) throw error;
-    return untold('TABLE_NOT_RUN', `it could not be run again: ${(error as Error).message}`);
+    return untold(
+      'TABLE_NOT_RUN',
+      `the transition could not be run again: ${(error as Error).message}`,
+    );
   }
   const { refusals, refused, messages, round: rounds } = record;
   const claimed = endText(

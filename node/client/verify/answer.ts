@@ -76,7 +76,7 @@ export async function answerEvidence(
   const { answer, usedKeys } = step.value;
   const { message, program } = file;
   const { lossExponent, adversary } = machineIn(entries[0]!, message);
-  const subject = "any step in the machine's life";
+  const subject = 'any step that the machine has run';
   const rules = parts.at(-1)!.history.final.version!;
   const terms: StateTerms = { subject, lossExponent, adversary, rules };
   const proved = { ...answer, message, program: identify(program), loss: `1e-${lossExponent}` };
@@ -106,10 +106,10 @@ function unproved(
 function readAnswer(bytes: Uint8Array): CheckOutcome<AnswerProof> {
   const version = frontVersion(bytes, answerProofMagic);
   if (version !== answerProofVersion)
-    return untold('ANSWER_PROOF_VERSION', `it has version ${version}`);
+    return untold('ANSWER_PROOF_VERSION', `this release cannot read format version ${version}`);
   const file = tryDecode(answerProofCodec, bytes);
   if (file === null) return fails('ANSWER_PROOF_WRONG', 'the file is damaged');
-  return holds(`${bytes.length} bytes`, file);
+  return holds(`the file is well formed (${bytes.length} bytes)`, file);
 }
 
 type CheckedStep = { readonly answer: StepAnswer; readonly usedKeys: ReadonlySet<string> };
@@ -122,11 +122,14 @@ async function checkStep(
   try {
     const ran = await runStep(entries, file.program, file.message, parts);
     if ('missing' in ran)
-      return fails('ANSWER_PROOF_WRONG', 'the step reads state that is not proved');
+      return fails('ANSWER_PROOF_WRONG', 'the machine reads state that the proof does not include');
     const usedKeys = new Set([hex(entries[0]!.key), ...ran.readKeys]);
     if (entries.some(({ key }) => !usedKeys.has(hex(key))))
       for (const key of await speculativeKeys(file, entries, parts)) usedKeys.add(key);
-    return holds('the step ran on the proved state and answered', { answer: ran.answer, usedKeys });
+    return holds('running the machine on the proved state produced the answer', {
+      answer: ran.answer,
+      usedKeys,
+    });
   } catch (error) {
     if (!(error instanceof MachineError)) throw error;
     return (error instanceof UndecidedStep ? untold<never> : fails)(error.code, error.message);
@@ -169,7 +172,7 @@ function askedFacts({ to, method, value, reply }: Message): readonly Fact[] {
     },
     {
       name: 'as',
-      text: `${quoted(to.context)}; that anybody holds such a capability is not proved`,
+      text: `${quoted(to.context)}; the proof does not show that anyone holds this capability`,
     },
     { name: 'for', text: hex(reply!.to) },
   ];
@@ -177,7 +180,7 @@ function askedFacts({ to, method, value, reply }: Message): readonly Fact[] {
 
 function answerOutcome({ message, answer, changes, height, timeMs }: ProvedAnswer): ProvedOutcome {
   const unsent =
-    'the message would change something, and was not sent; this does not prove that the machine can pay for it';
+    'the message would change the state, but was not sent; the proof does not show that the machine can pay for it';
   return {
     title: `machine ${hex(message.to.to)} at height ${height}, ${new Date(timeMs).toISOString()}`,
     summary: 'The machine would have given this answer at that time.',

@@ -99,9 +99,10 @@ function chainSentence(steps: readonly Assurance[], hasOtherTables: boolean): st
 /** Each step has been compared with the policy already. Their sum can still exceed it. */
 function checkChain(steps: readonly Assurance[], policy: Policy): CheckOutcome<true> | null {
   if (compare(boundSum(steps), policyLoss(policy)) <= 0) return null;
-  const sum = `the bounds of the steps add up to ${formatRatio(boundSum(steps))}`;
+  const sum = `the error probabilities of the steps add up to ${formatRatio(boundSum(steps))}`;
   return untold(
     'AUDIT_POLICY',
-    `valid, but weaker than your policy: ${sum} where ${policy.loss} is asked`,
+    `the receipts are valid, but weaker than the policy in your trust file: ${sum}, which ` +
+      `exceeds your limit of ${policy.loss}`,
   );
 }

@@ -42,7 +42,7 @@ export async function outputEvidence(
   if ((request.copies.output ?? []).length === 0) return job;
   const outputs = outputsOf(job, request);
   if (outputs === null) {
-    const because = 'the job has no verified result, so your files are not its outputs';
+    const because = 'the job has no verified result to compare your files with';
     return withFindings(job, 'same-output', [untold('AUDIT_OTHER_OUTPUT', because)]);
   }
   const [compared] = await comparisons(request, [outputs], [savedOf(job, 0, request)]);
@@ -210,9 +210,12 @@ function withOutputs(job: JobEvidence, compared: readonly NamedComparison[]): Jo
 
 function judgeOutputs(compared: NamedComparison): CheckOutcome<true> {
   const { name, missing, changed, foreign } = compared;
-  if (isFaultless(compared)) return holds(`${name} has outputs of the job, and nothing else`, true);
-  const counts = `${missing.length} missing, ${changed.length} changed, ${foreign.length} not of the job`;
-  return untold('AUDIT_OTHER_OUTPUT', `the files of ${name} are not the job's: ${counts}`);
+  if (isFaultless(compared)) return holds(`${name} contains only outputs of the job`, true);
+  const counts = `${missing.length} missing, ${changed.length} changed, ${foreign.length} unexpected`;
+  return untold(
+    'AUDIT_OTHER_OUTPUT',
+    `the files in ${name} differ from the job's output: ${counts}`,
+  );
 }
 
 function withFindings(

@@ -2,8 +2,8 @@
 import { unreachable } from '../../../protocol/assert.ts';
 import { compare, formatRatio, one } from '../../../protocol/ratio.ts';
 import type { Assurance } from '../../../protocol/receipt/job/assurance.ts';
-import { type Signers, signerWarnings } from '../../../protocol/receipt/signers.ts';
-import { boundSentences } from './bounds.ts';
+import type { Signers } from '../../../protocol/receipt/signers.ts';
+import { boundSentences, chainBound } from './bounds.ts';
 import type { ErrorBound } from './evidence.ts';
 import { counted } from './text.ts';
 
@@ -14,10 +14,9 @@ export function confidenceSentences(bound: ErrorBound): readonly string[] {
     case 'stages':
       return [jobConfidence(bound.assurance), ...(bound.assurance.bound ? [stagesCaveat] : [])];
     case 'chain':
+      return [chainConfidence(bound.steps, bound.hasOtherTables)];
     case 'state':
-      return boundSentences(bound).map((text) =>
-        text.replace('seats lie together', 'validators collude'),
-      );
+      return boundSentences(bound);
     case 'consensus':
       return [
         'The validators signed this state. It is correct if fewer than a third of them collude.',
@@ -28,7 +27,57 @@ export function confidenceSentences(bound: ErrorBound): readonly string[] {
 }
 
 export function validatorWarnings(signers: readonly Signers[]): readonly string[] {
-  return signerWarnings(signers).map((text) => text.replaceAll('seats', 'validators'));
+  return [...new Set(signers.flatMap(warningsAbout))];
+}
+
+/** Has one sentence for each of `signerSentences`, whose wording is fixed. */
+function warningsAbout(signers: Signers): readonly string[] {
+  const { seats, joined, left, lastEpoch, takeover, confirmedEpoch } = signers;
+  const mayHaveLeft = signers.mayHaveLeft && !signers.isDevelopment;
+  const warnings: string[] = [];
+  if (joined > 0) {
+    const { seats: needed, tokens } = takeover!;
+    const cost =
+      tokens === 0n
+        ? 'no bond is required'
+        : `their bonds could cost as little as ${tokens} tokens`;
+    warnings.push(
+      `${joined} of the ${seats} validators joined after your trust file was written. ` +
+        `Anyone who controls ${counted(needed, 'validator')} can take over the network, and ${cost}.`,
+    );
+  }
+  if (lastEpoch !== null)
+    warnings.push(
+      `The validator set changed after epoch ${lastEpoch}, so the signers of this file may have nothing at stake. ` +
+        'Ask a node to issue the file again with current signatures.',
+    );
+  else if (left > 0)
+    warnings.push(
+      `This file relies on ${counted(left, 'validator')} that left after your trust file was written and may have nothing at stake. ` +
+        'Verify it with a newer trust file.',
+    );
+  else if (mayHaveLeft)
+    warnings.push(
+      'Your trust file is more than two epochs old, so the signers of this file may have left the network. ' +
+        'Verify it with a newer trust file.',
+    );
+  if (confirmedEpoch !== undefined && (left > 0 || mayHaveLeft))
+    warnings.push(
+      `Your trust file was renewed from a single source. Changes after epoch ${confirmedEpoch} are not trusted until a second source confirms them.`,
+    );
+  return warnings;
+}
+
+function chainConfidence(steps: readonly Assurance[], hasOtherTables: boolean): string {
+  const inputs = hasOtherTables
+    ? 'Each step ran on the outputs of the previous step, and on the other tables listed for it.'
+    : 'Each step ran on exactly the outputs of the previous step.';
+  if (steps.some(({ tier }) => tier === 'none'))
+    return `${inputs} At least one step was not checked, so the result may be wrong.`;
+  const tolerated = Math.min(...steps.map(({ adversarial }) => adversarial));
+  return steps.every(({ bound }) => bound === null)
+    ? `${inputs} All steps are correct unless ${tolerated + 1} or more validators colluded.`
+    : `${inputs} If no more than ${counted(tolerated, 'validator')} colluded, the probability that any step is wrong is at most ${chainBound(steps)}.`;
 }
 
 const stagesCaveat =

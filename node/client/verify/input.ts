@@ -105,11 +105,11 @@ export function compareItems(
   const match = work.match(cids);
   if (match === 'same') return { status: 'same', copy: name };
   if (match === 'fewer') {
-    const counts = `that is ${counted(cids.length, 'item')} and the job had ${work.items.toLocaleString('en')}`;
+    const counts = `your input has ${counted(cids.length, 'item')} and the job had ${work.items.toLocaleString('en')}`;
     return mismatch(name, false, `${counts}, so a file is missing or differs`);
   }
-  const several = 'a file differs, is missing or is extra, or their order differs';
-  return mismatch(name, isSingle, isSingle ? 'the job ran on another input' : several);
+  const several = 'a file is changed, missing or extra, or the files are in a different order';
+  return mismatch(name, isSingle, isSingle ? "your input differs from the job's input" : several);
 }
 
 /** A receipt has one root over all files, so it cannot show which of several is the wrong one. */

@@ -181,7 +181,8 @@ function provedJob(
     hasFiles: isFiles,
     hashesOnly:
       hashes &&
-      `The result has the SHA-256 of ${hashes.length} files, not the files. It proves what they contain, not that anybody still has them.`,
+      `The result contains only the SHA-256 hashes of ${hashes.length} files. It proves their ` +
+        'content, but not that they are still available.',
     tables: provedTables(side),
   };
 }
@@ -230,6 +231,8 @@ function overlapWarnings(bytes: Uint8Array, { segments, question }: Audit): read
 function countNotes({ job }: Audit, count: number): readonly string[] {
   const { subtasks } = job!;
   if (count <= subtasks) return [];
-  const all = subtasks === 1 ? 'one subtask: it' : `${subtasks} subtasks: each of them`;
-  return [`the job has ${all} is run again, though --reexecute asks for ${count}`];
+  const all = subtasks === 1 ? 'one subtask' : `${subtasks} subtasks`;
+  return [
+    `--reexecute asks for ${count} subtasks, but the job has only ${all}, so the whole job is rerun`,
+  ];
 }

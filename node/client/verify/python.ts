@@ -127,7 +127,7 @@ function confirmProgram(
       ? holds('built from the sources in the receipt, with the released Python engine', { bytes })
       : untold(
           'AUDIT_OTHER_ENGINE',
-          'the program that ran has another engine, or other sources than the receipt shows',
+          'the program that ran does not match the released engine and the sources in the receipt',
         );
   });
 }

@@ -85,7 +85,7 @@ export async function compareQuery(
 ): Promise<ComparedQuery> {
   const options = knownOptions(question.options, question.version);
   if (question.query === null || options === null) {
-    const refusal = 'the job is not one that this version makes of a query';
+    const refusal = 'the job does not match the plan that this version produces for its query';
     return { input: notCompared, columns: notCompared, linked: [], copy: { refusal } };
   }
   const request = { query: parseQuery(question.query), version: question.version, options };
@@ -191,7 +191,7 @@ function conclusion(
   let columns = comparison.status === 'same' ? comparison : notCompared;
   // The rows do not include the header, but the parameters do.
   if (comparison.status === 'same' && !sameBytes(parameters!, work.parameters)) {
-    const reason = `${comparison.copy} has other column names or types than the table of the job`;
+    const reason = `the column names or types of ${comparison.copy} differ from those of the job's table`;
     input = columns = mismatch(comparison.copy, true, reason);
   }
   const result = { input, columns, linked };
@@ -236,7 +236,7 @@ async function compareLinked(
       if (!isUnreadable(error)) throw error;
     }
   if (!isNamed) return { comparison: needed(table.name), files: [] };
-  const reason = `${nameOf(named)} is not the table ${table.name} of the job`;
+  const reason = `${nameOf(named)} differs from the job's table ${table.name}`;
   return {
     comparison: mismatch(nameOf(named), namedPaths(named).length === 1, reason),
     files: named,

@@ -86,19 +86,22 @@ function checkQuery({
   if (checked.fault !== null) return fails('AUDIT_STAGES', checked.fault);
   const { query, tables, options } = readClaim(claim)!;
   const { result, rowOrder, scans, labels } = checked;
-  return holds('the stages are a plan of the query, and each read exactly what its sources wrote', {
-    result,
-    query: {
-      engine: engine.name,
-      version: engine.version,
-      query,
-      tables,
-      options,
-      rowOrder,
-      scans,
-      stages: stages.map((jobs, at) => ({ label: labels[at]!, jobs })),
+  return holds(
+    "the stages match the query's plan, and each stage read exactly the output of its sources",
+    {
+      result,
+      query: {
+        engine: engine.name,
+        version: engine.version,
+        query,
+        tables,
+        options,
+        rowOrder,
+        scans,
+        stages: stages.map((jobs, at) => ({ label: labels[at]!, jobs })),
+      },
     },
-  });
+  );
 }
 
 /** `auditStagedJobs` has refused failed jobs and generated inputs. */

@@ -10,8 +10,8 @@ import type { ComparedTables } from './staged-input.ts';
 import { counted, dateText } from './text.ts';
 
 const rowOrders = {
-  file: 'unless ORDER BY decides, rows are in the order of their files',
-  sorted: 'unless ORDER BY decides, rows are sorted by their values',
+  file: 'rows are in file order, except where ORDER BY applies',
+  sorted: 'rows are sorted by value, except where ORDER BY applies',
 } as const;
 
 export function stagedRows(

@@ -49,7 +49,8 @@ export function stateParts(audit: StateAudit | null): readonly SignedPart[] {
 /** The file does not have the record of the machine, so it has neither its program nor its bound. */
 const unknownWriter: Dependency = {
   role: 'writer',
-  description: 'the program and the error bound of a machine that wrote this are not in the file',
+  description:
+    'the proof does not include the program or the error probability of the machine that wrote this value',
   status: 'not-compared',
 };
 

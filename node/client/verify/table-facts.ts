@@ -33,7 +33,7 @@ export function outcomeFacts(
     version: `${proved.head.version}, root ${idText(proved.head.root)}`,
     key: JSON.stringify(proved.key),
     value: proved.value ?? 'none: the table has no such row',
-    at: `height ${height}, ${dateText(timeMs)}; it says nothing about later versions`,
+    at: `height ${height}, ${dateText(timeMs)}; later versions are not covered`,
   });
 }
 
@@ -55,7 +55,7 @@ function transitionTexts(record: TransitionRecord): Readonly<Record<string, stri
   ];
   return {
     ...start,
-    after: 'the same: the transition failed',
+    after: 'unchanged, because the transition failed',
     failure: words.filter(Boolean).join(', '),
   };
 }

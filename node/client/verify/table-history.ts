@@ -44,7 +44,7 @@ export async function tableHistoryEvidence(
   { trust, host, copies }: VerifyRequest,
 ): Promise<FileEvidence<TableHistoryFields>> {
   const copy = await copies.program?.build(new Uint8Array(), (module) => module);
-  const reason = 'the history has a program other than yours';
+  const reason = 'the history includes a program other than yours';
   return evidenceOfHistory(auditTableHistory(bytes, trust, host), (program) =>
     compareBlob(program, copy, { code: 'AUDIT_OTHER_PROGRAM', reason }),
   );

@@ -46,7 +46,7 @@ export async function sideFileEvidence(
 ): Promise<SideFileEvidence> {
   const saved = readSavedVersions(bytes);
   if (saved === null)
-    return refused(fails('TABLE_PROOF_MALFORMED', 'the side file is damaged or truncated'));
+    return refused(fails('TABLE_PROOF_MALFORMED', 'the .table file is truncated or damaged'));
   const versions: SavedVersion[] = [];
   const parts: SignedPart[] = [];
   const bounds: ErrorBound[] = [];
@@ -63,13 +63,15 @@ export async function sideFileEvidence(
     }
     const { name, version, root } = proved.kind === 'row' ? proved.head : proved.record;
     if (verifyListBlob(root, list) === null)
-      return refused(fails('TABLE_PROOF_MALFORMED', 'the list of pages is not that of the root'));
+      return refused(
+        fails('TABLE_PROOF_MALFORMED', "the list of pages does not match the table's root hash"),
+      );
     versions.push({ table: proved.table, name, version, root, pages: pagesOfList(root, list) });
     const table = `the table ${oneLine(JSON.stringify(name))}`;
     // A query names its tables without their owners, and ignores case.
     parts.push({
       ...stateParts(state)[0]!,
-      name: `${table} of the side file`,
+      name: `${table} in the .table file`,
       id: `table ${name.toLowerCase()}`,
     });
     const terms = tableTerms(proved, state!.proof!.final.version!, table);

@@ -68,13 +68,13 @@ async function compareCopies(
   if (proved.kind === 'row' && (input ?? reexecute) !== undefined)
     throw new VerifyError(
       input === undefined ? 'reexecute' : 'input',
-      `${name} is the proof of a row, which has no batch and nothing to run again`,
+      `${name} is a row proof, so it has no batch to compare or rerun`,
     );
   const copy = await copies.program?.build(new Uint8Array(), (module) => module);
   const program = programRow(proved, copy);
   const findings: ReportFinding[] = [];
   const isSame = (row: Fact | Dependency): boolean => 'status' in row && row.status === 'same';
-  const role = proved.kind === 'row' ? 'is that of the table at this height' : 'ran';
+  const role = proved.kind === 'row' ? "was the table's program at this height" : 'ran';
   if (isSame(program))
     findings.push(reportFinding('same-program', holds(`your program ${role}`, true)));
   if (proved.kind === 'row') return { rows: [program], findings, notes: [] };
@@ -82,7 +82,7 @@ async function compareCopies(
   const notes: string[] = [];
   const batch = input && (await readBatch(input, proved.record, notes, host.signal));
   const rows = [program, ...batchRows(proved.record, batch)];
-  const isSameBatch = 'its batch has the messages of your file, in their order';
+  const isSameBatch = 'the batch contains the same messages as your file, in the same order';
   if (rows.slice(1).some(isSame))
     findings.push(reportFinding('same-input', holds(isSameBatch, true)));
   if (reexecute !== undefined && !rows.some((row) => 'code' in row)) {
@@ -109,15 +109,14 @@ function programRow(proved: ProvedOfTable, copy: FileContent | undefined): Fact 
   const { program } = proved.kind === 'row' ? proved.head : proved.record;
   const isEdit = proved.kind === 'transition' && proved.record.isEdit;
   const description = isEdit
-    ? 'none: the owner wrote rows'
+    ? 'none: the owner edited the rows directly'
     : program === null
       ? 'none'
       : idText(program);
   if (copy === undefined && (isEdit || program === null))
     return { name: 'program', text: description };
-  const reason = 'your program is not the one that the file names';
-  const history =
-    'rows can also have been written by the owner, or by earlier programs of the table';
+  const reason = 'your program differs from the one in the proof';
+  const history = 'the owner or an earlier program of the table may also have written rows';
   return {
     role: 'program',
     description,
@@ -134,7 +133,7 @@ function batchRows(
   if (batch === null && copy === undefined) return [];
   const description =
     batch === null ? 'none' : `${idText(batch.cid)}, ${counted(batch.bytes, 'byte')}`;
-  const reason = 'your file is not the batch of this transition';
+  const reason = 'your file differs from the batch of this transition';
   const comparison = compareBlob(batch?.cid ?? null, copy, { code: 'AUDIT_OTHER_INPUT', reason });
   return [{ role: 'batch', description, give: 'input', ...comparison }];
 }
@@ -171,11 +170,11 @@ function tableOutcome(
   if (proved.kind === 'row') {
     const what = proved.value === null ? 'absence of a row' : 'row';
     const title = `${what} in version ${proved.head.version}`;
-    return { title, summary: 'The table had this under the key at that time.', facts };
+    return { title, summary: 'This is what the table contained for the key at that time.', facts };
   }
   const hasFailed = proved.record.outcome.kind === 'failed';
   const summary = hasFailed
-    ? 'The transition failed, and left the table as it was.'
-    : 'The network applied this batch to the table, as a whole.';
+    ? 'The transition failed, so the table did not change.'
+    : 'The network applied this batch to the table atomically.';
   return { title: `transition ${proved.record.number}`, summary, hasFailed, facts };
 }

@@ -226,12 +226,38 @@ export function assuranceSentence(assurance: Assurance): string {
   );
 }
 
+/** The assurance as verbose output shows it. JSON keeps the released wording of `assuranceSentence`. */
+export function assuranceDetails(assurance: Assurance): string {
+  const {
+    tier,
+    seats,
+    adversarial,
+    faulty,
+    bound,
+    boundAtFaulty,
+    blocksUntilWrong: blocks,
+  } = assurance;
+  if (tier === 'none') return 'the job used tier none, so no second validator checked the result';
+  const risk = (colluding: number, probability: Ratio | null): string =>
+    probability === null
+      ? `the result is correct unless more than ${colluding} of ${seats} validators collude`
+      : `the error probability is at most ${formatRatio(probability)} if up to ${colluding} of ${seats} validators collude`;
+  return [
+    risk(adversarial, bound),
+    ...(faulty === adversarial ? [] : [risk(faulty, boundAtFaulty)]),
+    ...(blocks === null
+      ? []
+      : [`a colluding submitter would wait about ${blocks} blocks for a favorable selection`]),
+    `requested error probability: ${formatRatio(assurance.loss)}`,
+    `agreeing validators per lane: ${assurance.validators.join(', ')}`,
+  ].join('; ');
+}
+
 /**
  * Compares the job with the reader's policy: its signed values, and its bound where that is larger.
  * @see spec/protocol/receipt.md V39, V40
  */
 export function checkPolicy(assurance: Assurance, policy: Policy): CheckOutcome<true> {
-  const summary = assuranceSentence(assurance);
   const least = policyAdversarial(policy, assurance.seats);
   // A reader who accepts unchecked jobs requires no assurance from them.
   const isUnchecked = assurance.tier === 'none';
@@ -239,23 +265,25 @@ export function checkPolicy(assurance: Assurance, policy: Policy): CheckOutcome<
   const weaker = [
     (policy.rules?.includes(assurance.rules) ?? true)
       ? []
-      : [`rules of version ${assurance.rules}`],
-    policy.tiers.includes(assurance.tier) ? [] : [`tier ${assurance.tier}`],
+      : [`protocol version ${assurance.rules} is not allowed`],
+    policy.tiers.includes(assurance.tier) ? [] : [`tier ${assurance.tier} is not allowed`],
     isUnchecked || compare(loss, policyLoss(policy)) <= 0
       ? []
-      : [`loss ${formatRatio(loss)} where ${policy.loss} is asked`],
+      : [`the error probability ${formatRatio(loss)} exceeds your limit of ${policy.loss}`],
     isUnchecked || assurance.adversarial >= least
       ? []
-      : [`${assurance.adversarial} adversarial seats assumed where ${least} are asked`],
+      : [
+          `the number of colluding validators tolerated is ${assurance.adversarial}, but you require ${least}`,
+        ],
   ].flat();
   if (weaker.length > 0) {
     mark('V39');
     return untold(
       'AUDIT_POLICY',
-      `valid, but weaker than your policy: ${weaker.join(', ')}; ${summary}`,
+      `the receipt is valid, but weaker than the policy in your trust file: ${weaker.join('; ')}`,
       true,
     );
   }
   mark('V40');
-  return holds(summary, true);
+  return holds(assuranceDetails(assurance), true);
 }

@@ -179,7 +179,7 @@ export type Conclusion = {
 
 /** The outcome without an executor: nothing was run. */
 export const nothingRun: AuditOutcome = {
-  fold: { kind: 'not-run', because: 'no executor was at hand' },
+  fold: { kind: 'not-run', because: 'no sandbox is available to run the program' },
 };
 
 /**
@@ -302,7 +302,7 @@ function gatherEvidence(
 function readReceipt(bytes: Uint8Array): CheckOutcome<Receipt> {
   try {
     const receipt = parseReceipt(bytes);
-    return holds(`${bytes.length} bytes, read and written again alike`, receipt);
+    return holds(`the file is well formed (${bytes.length} bytes)`, receipt);
   } catch (error) {
     if (!(error instanceof ReceiptError)) throw error;
     const { code, message } = error;
@@ -317,13 +317,16 @@ function checkLanes(
 ): readonly AuditedLane[] | null {
   if (receipt.lanes.length !== plan.lanes) {
     mark('V58');
-    const because = `the record has ${plan.lanes} lanes, the receipt ${receipt.lanes.length}`;
+    const because = `the job record has ${plan.lanes} lanes, but the receipt has ${receipt.lanes.length}`;
     return report('lane', fails('AUDIT_LANES', because));
   }
   if (!network.known) {
     mark('V48');
     // A forged network could have lanes that take forever to check.
-    return report('lane', skips('AUDIT_NO_TRUST', 'not looked at in a network that is not known'));
+    return report(
+      'lane',
+      skips('AUDIT_NO_TRUST', 'not checked, because the network is not trusted'),
+    );
   }
   const question = { network, proved, headerAt, job, orderOf: permutations(network, headerAt) };
   const lanes = receipt.lanes.map((carried, lane) =>
@@ -347,10 +350,13 @@ function checkProgram(
     : sameBytes(blobCid(program), job.program);
   if (omitsProgram(job) || !isOfJob) {
     mark('V49');
-    return fails('AUDIT_PROGRAM', "the program is not the job's");
+    return fails('AUDIT_PROGRAM', 'the program in the receipt is not the one that the job ran');
   }
   mark('V50');
-  return holds(`${program.length} bytes, the ones that the job names`, program);
+  return holds(
+    `the program in the receipt (${program.length} bytes) matches the job's program id`,
+    program,
+  );
 }
 
 /** @see spec/protocol/receipt.md F52 */
@@ -360,14 +366,22 @@ function checkSupplied(
 ): CheckOutcome<Uint8Array> {
   mark('F52');
   if (supplied && standsFor && sameBytes(standsFor, job.program))
-    return holds('a stand-in was supplied for the program that the job names', supplied);
+    return holds("a substitute was supplied for the job's program", supplied);
   const found = standsFor ? undefined : programAmong(job, [supplied, program]);
   if (found !== undefined)
-    return holds(`${found.length} bytes were supplied, the ones that the job names`, found);
-  const named = `${formatCid(job.program as Cid)}, of ${job.programBytes} bytes`;
+    return holds(
+      `the supplied program (${found.length} bytes) matches the job's program id`,
+      found,
+    );
+  const named = `${formatCid(job.program as Cid)}, ${job.programBytes} bytes`;
   const lack =
-    (program ?? supplied) === undefined ? 'supply it' : 'the one that was given is another';
-  return untold('AUDIT_PROGRAM_NEEDED', `the receipt only names its program, ${named}: ${lack}`);
+    (program ?? supplied) === undefined
+      ? 'no copy was supplied'
+      : 'the supplied program is a different one';
+  return untold(
+    'AUDIT_PROGRAM_NEEDED',
+    `the receipt does not include its program (${named}), and ${lack}`,
+  );
 }
 
 function concludeLanes(
@@ -413,7 +427,13 @@ function fillSkipped(findings: Finding[]): void {
   for (const check of checks)
     if (!reported.has(check) && check !== 'fold' && check !== 'reexecution')
       findings.push(
-        findingOf(check, skips('AUDIT_NOT_REACHED', `rests on the check "${cause?.check}"`)),
+        findingOf(
+          check,
+          skips(
+            'AUDIT_NOT_REACHED',
+            `not checked, because the "${cause?.check}" check did not pass`,
+          ),
+        ),
       );
 }
 
@@ -445,15 +465,21 @@ function checkFold({ failure }: Audit, fold: FoldOutcome): CheckOutcome<true> {
   switch (fold.kind) {
     case 'rendered':
       mark('V52');
-      return holds(`folded and rendered to ${fold.result.length} bytes`, true);
+      return holds(
+        `combining the lane values produced a result of ${fold.result.length} bytes`,
+        true,
+      );
     case 'unrenderable':
       mark('V53');
-      return holds(`unrenderable: ${fold.class} in the ${fold.step} of the lanes' values`, true);
+      return holds(
+        `the program's ${fold.step} step failed on the lane values: ${fold.class}`,
+        true,
+      );
     case 'not-run':
       mark('V54');
       return untold(
         'AUDIT_FOLD_NOT_RUN',
-        `the lanes stand, their fold was not run: ${fold.because}`,
+        `the lane values are valid, but were not combined into a result: ${fold.because}`,
       );
   }
 }
@@ -461,7 +487,7 @@ function checkFold({ failure }: Audit, fold: FoldOutcome): CheckOutcome<true> {
 /** A failure as a sentence without a final period. */
 export function failureSentence(failure: JobFailure): string {
   if (failure.subtask === null)
-    return `the job failed: combine-failed in the fold of lane ${failure.lane}`;
-  const item = failure.item === null ? '' : `item ${failure.item} of the job, counted from 0, in `;
+    return `the job failed: combine-failed while combining the results of lane ${failure.lane}`;
+  const item = failure.item === null ? '' : `item ${failure.item} (counting from 0) of `;
   return `the job failed: ${failure.class} in ${item}subtask ${failure.subtask}`;
 }

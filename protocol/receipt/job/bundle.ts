@@ -84,7 +84,7 @@ export function readBundle(
     return untold('RECEIPT_NOT_A_RECEIPT', 'the file is not a bundle of receipts');
   if (version !== bundleVersion)
     return untold('RECEIPT_VERSION', `the bundle has version ${version}, not ${bundleVersion}`);
-  const malformed = fails('RECEIPT_MALFORMED', 'the bundle is cut off or damaged');
+  const malformed = fails('RECEIPT_MALFORMED', 'the bundle is truncated or damaged');
   const bundle = tryDecode(bundleCodec, bytes);
   if (bundle === null) return malformed;
   const { program } = bundle;
@@ -143,8 +143,8 @@ export function auditSegment(
     job === null || assurance === null
       ? null
       : !isInputOf(job, cids)
-        ? 'its job ran on other items than the bundle lists'
-        : failure && 'its job failed';
+        ? "the job's input does not match the items listed in the bundle"
+        : failure && 'the job failed';
   if (fault === null) return audit;
   const findings = [...audit.findings, findingOf('job', fails('AUDIT_SEGMENT', fault))];
   return { ...audit, findings, verdict: 'refuted' };
@@ -182,7 +182,7 @@ export function auditBundle(
   const first = audits[0]!;
   mark('V92');
   if (audits.some(({ job }) => !sameBytes(job!.parameters, first.job!.parameters))) {
-    report('job', fails('AUDIT_SEGMENT', 'the jobs of the segments have different parameters'));
+    report('job', fails('AUDIT_SEGMENT', 'the jobs in the bundle have different parameters'));
     return unprovedAudit(findings);
   }
   mark('V95');
@@ -255,10 +255,10 @@ function compareItems(
   mark('V93');
   const other = (because: string) => untold('AUDIT_OTHER_INPUT', because, 'other' as const);
   if ('refusal' in copy)
-    return other(`the input that was given is not that of the jobs: ${copy.refusal}`);
+    return other(`your input cannot be read as the input of these jobs: ${copy.refusal}`);
   return sameBytes(joinBytes(copy.cids.toSorted(compareBytes)), joinBytes(sorted))
-    ? holds('each item of the input that was given is in exactly one segment', 'same')
-    : other('the segments have other items than the input that was given');
+    ? holds('the jobs in the bundle cover each item of your input exactly once', 'same')
+    : other('your input differs from the input of the jobs in the bundle');
 }
 
 /** The result is wrong only if a segment is wrong, so the bounds add up and the weakest terms apply. */

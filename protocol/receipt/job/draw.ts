@@ -40,18 +40,15 @@ export function checkJob(
   const seats = network.seats.length;
   const verdict = admitJob(receipt.job, { network: networkId, seats, suite, version });
   if (verdict.verdict !== 'accept')
-    return wrong('AUDIT_JOB', `the job could not have been admitted: ${verdict.code}`);
+    return wrong('AUDIT_JOB', `the network would have rejected this job: ${verdict.code}`);
   const item = blockItemCodec.encode({ kind: 'job', signed: receipt.job });
   if (!sameBytes(pathRoot(item, receipt.jobPath), block.itemsRoot))
-    return wrong('AUDIT_JOB_INCLUSION', `the block of height ${h} does not order job ${short(id)}`);
+    return wrong('AUDIT_JOB_INCLUSION', `job ${short(id)} is not proved to be in block ${h}`);
   const anchor = job.anchorHeight < h ? headerAt(job.anchorHeight) : null;
   if (anchor === null || !sameBytes(headerHash(anchor), job.anchorHash))
-    return wrong(
-      'AUDIT_JOB_ANCHOR',
-      `the job's anchor is not the block of height ${job.anchorHeight}`,
-    );
+    return wrong('AUDIT_JOB_ANCHOR', `the job's anchor does not match block ${job.anchorHeight}`);
   if (block.timeMs > job.includeByMs || !lifeFits(job.includeByMs, anchor.timeMs))
-    return wrong('AUDIT_JOB_TIME', `the job could not be ordered at the time of height ${h}`);
+    return wrong('AUDIT_JOB_TIME', `the job was not valid at the time of block ${h}`);
   const { tier, spare, rules, beacon, fuelCombine, fuelFold, fuelProgram, ...common } = record;
   const expectedRecord: JobRecord = {
     ...common,
@@ -64,12 +61,12 @@ export function checkJob(
   };
   if (!sameBytes(recordCodec.encode(expectedRecord), receipt.record)) {
     mark('V23');
-    return fails('AUDIT_JOB_RECORD', 'the record is not that of this job in this block');
+    return fails('AUDIT_JOB_RECORD', 'the job record does not match the job and its block');
   }
   mark('V24');
   return holds(
-    `submitter ${short(job.submitter)} signed it; ordered at height ${h}; ${itemCount(job)} items ` +
-      `in ${job.subtasks} subtasks`,
+    `signed by submitter ${short(job.submitter)} and included in block ${h}; ` +
+      `${itemCount(job)} items in ${job.subtasks} subtasks`,
     job,
   );
 }
@@ -101,14 +98,18 @@ export function checkDraw(
   const same = sameBytes(recordCodec.encode({ ...record, plan: expected }), receipt.record);
   if (!same || plan.offset > offsetMax) {
     mark('V25');
-    return fails('AUDIT_DRAW', 'the record was drawn in another way than the headers say');
+    return fails(
+      'AUDIT_DRAW',
+      'the selection of validators in the job record does not match the block headers',
+    );
   }
   mark('V26');
   const anchorViews = headerAt(h).view - record.anchorView;
   return holds(
-    `beacon of height ${h + 1}: ${plan.lanes} of ${plan.lanesMax} lanes of ${plan.perLane} among ` +
-      `${seats} seats, from cut ${plan.offset}; K ${plan.adversarial}, s ${skipped}, ` +
-      `${anchorViews} views after its anchor`,
+    `the random beacon of block ${h + 1} selected ${plan.perLane} of ${seats} validators per ` +
+      `lane (lanes used: ${plan.lanes} of ${plan.lanesMax}, offset: ${plan.offset}, assumed ` +
+      `colluding: ${plan.adversarial}, skipped views: ${skipped}, views since the job's ` +
+      `anchor: ${anchorViews})`,
     plan,
   );
 }

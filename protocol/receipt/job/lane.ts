@@ -108,18 +108,26 @@ export function checkLane(
     carried.log.length !== closed.logSize ||
     !sameBytes(listRoot(logEntries(carried.log)), closed.logRoot)
   )
-    return wrong('V30', 'AUDIT_LOG', 'the log is not the one whose root the record has');
+    return wrong(
+      'V30',
+      'AUDIT_LOG',
+      "the lane's message log does not match the hash in the job record",
+    );
   const statementFault = unsigned(lane, carried.log, question);
   if (statementFault !== null) return wrong('V31', 'AUDIT_STATEMENT', statementFault);
   const state = hidesClaims(record)
     ? replayed(lane, carried, question)
     : replayedLegacy(lane, carried, question);
   if (typeof state === 'string')
-    return wrong('V32', 'AUDIT_REPLAY', `the log cannot have been ordered: ${state}`);
+    return wrong('V32', 'AUDIT_REPLAY', `the lane's message log violates the protocol: ${state}`);
   const encode = (end: typeof closed): Uint8Array =>
     recordCodec.encode({ ...record, lanes: [end] });
   if (!sameBytes(encode(state.closed), encode(closed)))
-    return wrong('V33', 'AUDIT_ACCEPTANCE', `replayed, the lane does not end as the record says`);
+    return wrong(
+      'V33',
+      'AUDIT_ACCEPTANCE',
+      "replaying the lane's messages gives a different outcome from the job record",
+    );
   const claim = closed.claim!;
   const fault = leafFault(lane, carried, claim, question);
   if (fault !== null) return wrong('V34', 'AUDIT_LEAVES', fault);
@@ -129,7 +137,12 @@ export function checkLane(
     named === null || claim.valueCid === null
       ? named === claim.valueCid
       : sameBytes(named, claim.valueCid);
-  if (!fits) return wrong('V35', 'AUDIT_VALUE', 'the value is not the one that was accepted');
+  if (!fits)
+    return wrong(
+      'V35',
+      'AUDIT_VALUE',
+      "the lane's value differs from the one that the validators accepted",
+    );
   mark('V36');
   return holds(laneFacts(state, claim, leaves.length), { ...state, claim, leaves, value });
 }
@@ -148,11 +161,11 @@ function unsigned(
   for (const [at, { signed }] of log.entries()) {
     const { statement, signature } = signed;
     if (statement.lane !== lane || !sameBytes(statement.job, proved.id))
-      return `message ${at} of the log is about another lane`;
+      return `log message ${at} belongs to a different lane`;
     const seat = network.seats[statement.seat];
     const message = statementMessage(statement, network.id);
     if (seat === undefined || !network.suite.verify(seat.publicKey, message, signature))
-      return `message ${at} of the log is not signed by seat ${statement.seat}`;
+      return `log message ${at} has no valid signature from validator ${statement.seat}`;
   }
   return null;
 }
@@ -242,52 +255,56 @@ function leafFault(
 ): string | null {
   const { lanes } = proved.plan;
   if (!sameBytes(laneRoot(leaves), claim.laneRoot))
-    return 'the leaves are not those under the accepted root';
+    return 'the subtask results do not match the hash that the validators accepted';
   const subtasks = laneSubtasks(job.subtasks, lanes, lane);
   const own = leaves.slice(0, subtasks.length);
   const [fold, ...rest] = leaves.slice(subtasks.length);
   const allOk = own.every(({ result }) => result.ok);
   const foldFails = fold?.subtask === lanes && !fold.result.ok && fold.result.item === null;
   if (rest.length > 0 || (fold !== undefined && !(allOk && foldFails)))
-    return 'a leaf is of no subtask of the lane';
+    return 'the lane has a result that belongs to none of its subtasks';
   for (const [at, subtask] of subtasks.entries()) {
     const leaf = own[at];
-    if (leaf?.subtask !== subtask) return `subtask ${subtask} has no leaf`;
+    if (leaf?.subtask !== subtask) return `the result of subtask ${subtask} is missing`;
     const { first, end } = subtaskItems(job.input.items, job.subtasks, subtask);
     const { result } = leaf;
     if (!result.ok && result.item !== null && (result.item < first || result.item >= end))
-      return `item ${result.item} is not of subtask ${subtask}`;
+      return `the failed item ${result.item} does not belong to subtask ${subtask}`;
   }
   const succeeded = allOk && fold === undefined;
   if (succeeded !== (claim.valueCid !== null))
     return succeeded
-      ? 'no leaf failed, but there is no value'
-      : 'a leaf failed, but there is a value';
+      ? 'all subtasks succeeded, but the lane has no value'
+      : 'the lane has a value even though it reports a failure';
   return null;
 }
 
-const verdictWords: readonly SeatVerdict[] = [
-  'agreed',
-  'dissenting',
-  'silent',
-  'abstaining',
-  'equivocating',
-  'unopened',
-  'unproven',
-];
+const verdictWords: Readonly<Record<SeatVerdict, string>> = {
+  agreed: 'agreed',
+  dissenting: 'reported a different result',
+  silent: 'did not answer in time',
+  abstaining: 'declined the job',
+  equivocating: 'signed conflicting messages',
+  unopened: 'did not provide the requested samples',
+  unproven: 'repeated the result without proof of computing it',
+};
 
 function laneFacts(
   { seats, waves, closed }: ReplayedLane,
   { mapFuel }: LaneClaim,
   leafCount: number,
 ): string {
-  const groups = verdictWords.flatMap((word) => {
-    const some = seats.filter(({ verdict }) => verdict === word);
-    return some.length === 0 ? [] : [`${word} ${some.map(({ seat }) => seat).join(' ')}`];
+  const groups = Object.entries(verdictWords).flatMap(([kind, words]) => {
+    const some = seats.filter(({ verdict }) => verdict === kind);
+    return some.length === 0
+      ? []
+      : [
+          `${some.length === 1 ? 'validator' : 'validators'} ${some.map(({ seat }) => seat).join(', ')} ${words}`,
+        ];
   });
   const drawings = waves.length === 1 ? 'one wave' : `${waves.length} waves`;
   return (
-    `seats ${groups.join(', ')}; ${drawings}; accepted at height ${closed.closed}; ` +
-    `${leafCount} leaves; ${mapFuel} units of fuel`
+    `${groups.join('; ')}; accepted at height ${closed.closed} after ${drawings}; ` +
+    `${leafCount} subtask ${leafCount === 1 ? 'result' : 'results'}; ${mapFuel} units of fuel`
   );
 }

@@ -113,7 +113,7 @@ export function compareProgram(
   copy: Uint8Array,
 ): CheckOutcome<Question['program']['comparison']> {
   mark('V83');
-  if (sameBytes(program, copy)) return holds('the job ran the program that was given', 'same');
+  if (sameBytes(program, copy)) return holds('the job ran your program', 'same');
   const carried = sourceOf(program);
   const given = sourceOf(copy);
   const inputRule = (bytes: Uint8Array): string =>
@@ -121,13 +121,13 @@ export function compareProgram(
   const readsAlike = inputRule(program) === inputRule(copy);
   if (carried !== null && given !== null && readsAlike && isSameSource(carried, given)) {
     const what = carried.isWhole && given.isWhole ? 'source' : 'functions';
-    const because = `the job ran other bytes than the program that was given, with the same ${what} inside`;
+    const because = `the job's program embeds the same ${what} as yours, but is a different build`;
     return untold('AUDIT_OTHER_BUILD', because, 'other-build');
   }
   const was = identify(program).bundled;
   const is = identify(copy).bundled;
   const which = was !== null && is !== null ? `: ${was}, not ${is}` : '';
-  const because = `the job ran another program than the one that was given${which}`;
+  const because = `the job ran a different program from yours${which}`;
   return untold('AUDIT_OTHER_PROGRAM', because, 'other');
 }
 
@@ -141,10 +141,10 @@ export function isInputOf({ input }: Job, cids: readonly Uint8Array[]): boolean 
 function compareInput(job: Job, copy: InputCopy): CheckOutcome<Question['input']['comparison']> {
   mark('V82');
   const other = (because: string) => untold('AUDIT_OTHER_INPUT', because, 'other' as const);
-  if (job.input.kind === 'generated') return other('the job had no input, but one was given');
+  if (job.input.kind === 'generated') return other('you supplied an input, but the job had none');
   if ('refusal' in copy)
-    return other(`the input that was given is not that of the job: ${copy.refusal}`);
+    return other(`your input cannot be read as the job's input: ${copy.refusal}`);
   return isInputOf(job, copy.cids)
-    ? holds('the job ran on the input that was given', 'same')
-    : other('the job ran on another input than the one that was given');
+    ? holds('the job ran on your input', 'same')
+    : other("your input differs from the job's input");
 }

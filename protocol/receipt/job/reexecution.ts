@@ -62,11 +62,14 @@ export function reexecutionPlan(
   if (!generated) {
     if (cids === null) {
       mark('V42');
-      return skips('AUDIT_NO_INPUT', 'the items come from a blob, and no input was given');
+      return skips('AUDIT_NO_INPUT', "rerunning subtasks requires a copy of the job's input");
     }
     if (!isInputOf(job, cids)) {
       mark('V43');
-      return skips('AUDIT_OTHER_INPUT', "the input that was given is not the job's");
+      return skips(
+        'AUDIT_OTHER_INPUT',
+        "subtasks cannot be rerun, because your input differs from the job's input",
+      );
     }
   }
   const acceptedBySubtask = new Map<number, Pick<ReexecutionTask, 'expected' | 'lane'>>();
@@ -81,7 +84,7 @@ export function reexecutionPlan(
   const chosen = chosenSubtasks(subtasks, count, seed);
   mark('V44');
   return holds(
-    `subtasks ${chosen.join(' ')} were drawn`,
+    `subtasks selected to rerun: ${chosen.join(', ')}`,
     chosen.map((subtask) => {
       const range = subtaskItems(input.items, subtasks, subtask);
       return {
@@ -114,27 +117,27 @@ export function checkReexecution(
     return outcome !== null && !sameResult(task.expected, outcome.result);
   });
   const names = (some: readonly ReexecutionTask[]): string =>
-    some.map(({ subtask }) => subtask).join(' ');
+    `${some.length === 1 ? 'subtask' : 'subtasks'} ${some.map(({ subtask }) => subtask).join(', ')}`;
   if (differing.length > 0) {
     mark('V45');
-    const because = `subtasks ${names(differing)} come to something else when run again`;
+    const because = `rerunning ${names(differing)} gave results that differ from the receipt`;
     return fails('AUDIT_REEXECUTION', because);
   }
   const mismatch = tasks.find(({ lane }) => !fuelFits(lane, tasks, outcomes))?.lane;
   if (mismatch !== undefined) {
     mark('V69');
     const { number, mapFuel } = mismatch;
-    const because = `lane ${number} took another fuel than ${mapFuel} when run again`;
+    const because = `the fuel used to rerun lane ${number} does not match the ${mapFuel} units in the receipt`;
     return fails('AUDIT_REEXECUTION', because);
   }
   const unrun = tasks.filter((_, at) => (outcomes[at] ?? null) === null);
   if (unrun.length > 0) {
     mark('V46');
-    return skips('AUDIT_NOT_RUN', `subtasks ${names(unrun)} could not be run here`);
+    return skips('AUDIT_NOT_RUN', `${names(unrun)} could not be rerun on this computer`);
   }
   mark('V47');
   return holds(
-    `subtasks ${names(tasks)} come to the same when run again; folds of lanes were not run again`,
+    `rerunning ${names(tasks)} gave the same results; the step that combines them within a lane was not rerun`,
     true,
   );
 }

@@ -90,7 +90,10 @@ export function readStaged(bytes: Uint8Array): CheckOutcome<StagedReceipt> {
     return fails('RECEIPT_MALFORMED', 'the staged receipt is truncated or damaged');
   const jobs = staged.stages.flat().length;
   if (jobs > stagedJobCountMax)
-    return fails('RECEIPT_MALFORMED', `it has ${jobs} jobs, and the limit is ${stagedJobCountMax}`);
+    return fails(
+      'RECEIPT_MALFORMED',
+      `the staged receipt has ${jobs} jobs, but the limit is ${stagedJobCountMax}`,
+    );
   return holds(`a staged receipt with ${jobs} jobs`, staged);
 }
 

@@ -117,7 +117,7 @@ export function auditStateProof(
 function readProof(bytes: Uint8Array): CheckOutcome<StateProof> {
   try {
     const proof = parseStateProof(bytes);
-    return holds(`${bytes.length} bytes, read and written again alike`, proof);
+    return holds(`the file is well formed (${bytes.length} bytes)`, proof);
   } catch (error) {
     if (!(error instanceof StateProofError)) throw error;
     const { code, message } = error;
@@ -135,11 +135,11 @@ function checkOrigin(
   const claim = { root: historyRoot, size: height, index: 0, leaf, proof: genesisProof };
   if (!verifyInclusion(claim)) {
     mark('V65');
-    const because = 'the header of height 0 is not under the history root of the final one';
+    const because = 'the genesis is not proved to be an ancestor of the final block';
     return fails('AUDIT_HISTORY', because);
   }
   mark('V66');
-  return holds(`header 0 lies under the history root of height ${height}`, true);
+  return holds(`the genesis is an ancestor of final block ${height}`, true);
 }
 
 /** @see spec/protocol/receipt.md V67, V68 */
@@ -148,14 +148,14 @@ function checkEntry(
   { height, stateRoot }: Header,
 ): CheckOutcome<true> {
   const name = formatStateKey(key);
-  const held = value === null ? 'nothing' : `these ${value.length} bytes`;
+  const held = value === null ? 'nothing' : `the given ${value.length}-byte value`;
   if (!sameBytes(path, mapPath(key)) || !verifyMapProof(stateRoot, key, value, mapProof)) {
     mark('V67');
-    const because = `it does not follow from the final state root that ${name} holds ${held}`;
+    const because = `the proof that ${name} holds ${held} does not match the finalized state`;
     return fails('AUDIT_STATE', because);
   }
   mark('V68');
-  return holds(`${name} holds ${held} at height ${height}, by the final state root`, true);
+  return holds(`the finalized state at height ${height} shows that ${name} holds ${held}`, true);
 }
 
 function provedEntry({ key, value, final }: StateProof, { id }: Network): ProvedEntry {
@@ -170,7 +170,7 @@ function fillSkipped(findings: StateFinding[]): void {
   for (const check of stateChecks.slice(reached)) {
     const { status, code, because } = skips(
       'AUDIT_NOT_REACHED',
-      `rests on the check "${cause?.check}"`,
+      `not checked, because the "${cause?.check}" check did not pass`,
     );
     findings.push({ check, status, code, because });
   }

@@ -19,9 +19,9 @@ const lossOf = ({ lossExponent }: StateTerms): Ratio => ratio(1n, 10n ** BigInt(
 /** The bound with its assumption, as a sentence without an initial capital or a final period. */
 export function termsSentence(terms: StateTerms): string {
   const { adversary, subject } = terms;
-  const liars = adversary === 'max' ? 'fewer than a third' : `at most ${adversary}`;
+  const share = adversary === 'max' ? 'fewer than a third' : `at most ${adversary}`;
   const loss = formatRatio(lossOf(terms));
-  return `if ${liars} of the seats lie together, ${subject} is wrong with a probability of at most ${loss}`;
+  return `if ${share} of the validators collude, the probability that ${subject} is wrong is at most ${loss}`;
 }
 
 /**
@@ -33,17 +33,18 @@ export function checkTerms(terms: StateTerms, policy: Policy): CheckOutcome<true
   const { adversary, rules } = terms;
   const loss = lossOf(terms);
   const weaker = [
-    (policy.rules?.includes(rules) ?? true) ? [] : [`rules of version ${rules}`],
-    policy.tiers.includes('exact') ? [] : ['tier exact'],
+    (policy.rules?.includes(rules) ?? true) ? [] : [`protocol version ${rules} is not allowed`],
+    policy.tiers.includes('exact') ? [] : ['tier exact is not allowed'],
     compare(loss, policyLoss(policy)) <= 0
       ? []
-      : [`loss ${formatRatio(loss)} where ${policy.loss} is asked`],
+      : [`the error probability ${formatRatio(loss)} exceeds your limit of ${policy.loss}`],
     adversaryDenominator(adversary) <= adversaryDenominator(policy.adversary)
       ? []
-      : [`adversary ${adversary} where ${policy.adversary} is asked`],
+      : [
+          `the share of colluding validators tolerated is ${adversary}, but you require ${policy.adversary}`,
+        ],
   ].flat();
-  const bound = termsSentence(terms);
-  if (weaker.length === 0) return holds(bound, true);
-  const because = `valid, but weaker than your policy: ${weaker.join(', ')}; ${bound}`;
+  if (weaker.length === 0) return holds(termsSentence(terms), true);
+  const because = `the proof for ${terms.subject} is valid, but weaker than the policy in your trust file: ${weaker.join('; ')}`;
   return untold('AUDIT_POLICY', because, true);
 }

@@ -104,7 +104,7 @@ export function auditTableProof(
     check: TableFinding['check'],
     { value, ...finding }: CheckOutcome<T> = skips(
       'AUDIT_NOT_REACHED',
-      'rests on the checks before it',
+      'not checked, because an earlier check did not pass',
     ),
   ): T | null => {
     findings.push({ check, ...finding });
@@ -126,18 +126,15 @@ function readFile(bytes: Uint8Array): CheckOutcome<TableProof> {
   mark('Z50');
   const version = frontVersion(bytes, tableProofMagic);
   if (version === null)
-    return untold(
-      'TABLE_PROOF_FOREIGN',
-      'it is neither the proof of a row nor the receipt of a transition',
-    );
+    return untold('TABLE_PROOF_FOREIGN', 'the file is not a row proof or a transition receipt');
   if (version !== tableProofVersion)
     return untold(
       'TABLE_PROOF_VERSION',
-      `it is of version ${version}, and this program reads ${tableProofVersion}`,
+      `the file has format version ${version}, but this release reads version ${tableProofVersion}`,
     );
   const file = tryDecode(tableProofCodec, bytes);
-  if (file === null) return fails('TABLE_PROOF_MALFORMED', 'it is damaged, or cut short');
-  return holds(`${bytes.length} bytes, about a ${file.about.kind}`, file);
+  if (file === null) return fails('TABLE_PROOF_MALFORMED', 'the file is truncated or damaged');
+  return holds(`the file is a well-formed ${file.about.kind} proof (${bytes.length} bytes)`, file);
 }
 
 type TableStateEntry = Pick<ProvedEntry, 'key' | 'value'> & { readonly network: Uint8Array };
@@ -173,7 +170,7 @@ function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<Pro
   mark('Z51');
   const other = fails(
     'AUDIT_TABLE',
-    `its state proof is not of ${about.kind === 'row' ? 'a table' : 'a transition'}`,
+    `the state proof in the file is not for ${about.kind === 'row' ? 'a table' : 'a transition'}`,
   );
   if (about.kind === 'row') {
     const found = headOfEntry(entry);
@@ -193,7 +190,9 @@ function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<Pro
   const { table, record } = found;
   const { number, version, outcome } = record;
   const end =
-    outcome.kind === 'done' ? `made version ${version + 1}` : `failed, and left version ${version}`;
+    outcome.kind === 'done'
+      ? `created version ${version + 1}`
+      : `failed, so the table stayed at version ${version}`;
   return holds(`transition ${number} ${end}`, { kind: 'transition', table, record });
 }
 
@@ -213,17 +212,17 @@ function checkRow(
       proof: path,
     })
   )
-    return fails('AUDIT_ROW', 'the page is not under the root of the table');
+    return fails('AUDIT_ROW', "the page in the proof does not match the table's root hash");
   if (!isUnder(pathOf(key), page.prefix))
-    return fails('AUDIT_ROW', 'the key belongs to another page');
+    return fails('AUDIT_ROW', 'the key belongs to a different page from the one in the proof');
   if (!sameBytes(blobCid(lines), page.cid))
-    return fails('AUDIT_ROW', 'these are not the rows of the page');
+    return fails('AUDIT_ROW', "the rows in the proof do not match the page's hash");
   try {
     const value = rowInPage(lines, key);
     if (value !== null && valueText(parseJsonText(value)) !== value)
-      throw new InvalidRow('it is not canonical');
+      throw new InvalidRow('its encoding is not canonical');
     return holds(
-      `page ${index}, which is the key's, has ${value === null ? 'no such row' : 'the row'}`,
+      `the key belongs to page ${index}, which has ${value === null ? 'no such row' : 'the row'}`,
       { ...shown, value },
     );
   } catch (error) {

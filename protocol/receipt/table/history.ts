@@ -100,15 +100,15 @@ function readHistory(
 ): CheckOutcome<ProvedHistory> {
   mark('Z54');
   const version = frontVersion(bytes, tableHistoryMagic);
-  if (version === null) return untold('TABLE_PROOF_FOREIGN', 'it is not the history of a table');
+  if (version === null) return untold('TABLE_PROOF_FOREIGN', 'the file is not a table history');
   if (version !== tableHistoryVersion)
     return untold('TABLE_PROOF_VERSION', `this release cannot read format ${version}`);
   const file = tryDecode(tableHistoryCodec, bytes);
-  if (file === null) return fails('TABLE_PROOF_MALFORMED', 'it is damaged or truncated');
+  if (file === null) return fails('TABLE_PROOF_MALFORMED', 'the file is truncated or damaged');
   const first = audit(file.head);
   if (first.proved === null) return unproved(first);
   const found = headOfEntry(first.proved);
-  if (found === null) return fails('AUDIT_TABLE', 'its first proof is not about a table');
+  if (found === null) return fails('AUDIT_TABLE', 'the first proof in the file is not for a table');
   const { table, head } = found;
   const records: TransitionRecord[] = [];
   for (const proof of file.records) {
@@ -116,7 +116,7 @@ function readHistory(
     if (state.proved === null) return unproved(state);
     const entry = recordOfEntry(state.proved);
     if (entry === null || !sameBytes(entry.table, table))
-      return fails('AUDIT_TABLE', 'one of its proofs is not about a transition of this table');
+      return fails('AUDIT_TABLE', 'a proof in the file is not for a transition of this table');
     if (entry.record.number === records.at(-1)?.number)
       return fails('AUDIT_DUPLICATE_PART', `transition ${entry.record.number} occurs twice`);
     records.push(entry.record);
@@ -132,7 +132,10 @@ function readHistory(
   const history = { since, programs, head, records };
   const faults = historyFaults(history);
   if (faults === null)
-    return fails('AUDIT_TABLE_ORDER', 'its transitions are out of order, or contradict each other');
+    return fails(
+      'AUDIT_TABLE_ORDER',
+      'the transitions in the file are out of order or contradict each other',
+    );
   const terms = headTerms(head, first.proof!.final.version!);
   return holds(shown, { ...history, table, height, timeMs, terms, faults });
 }
@@ -199,7 +202,7 @@ function checkClaim(history: ProvedHistory): readonly CheckOutcome<true>[] {
   else if (head.program !== null && !isAllowed(history, head.program))
     outcomes.push(fails('AUDIT_TABLE_PROGRAM', `the table now has ${notAllowed(head.program)}`));
   if (outcomes.length > 0) return outcomes;
-  return [holds(`an allowed program made every version after ${since}`, true)];
+  return [holds(`every version after ${since} was created by an allowed program`, true)];
 }
 
 function notAllowed(program: Uint8Array): string {

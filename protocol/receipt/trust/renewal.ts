@@ -110,7 +110,7 @@ export function otherSuccession(
   if (renewed === undefined || isOneSuccession(renewed, renewalOf(file))) return null;
   mark('V76');
   const common = Math.min(renewed.epoch, file.final.epoch);
-  return `up to epoch ${common}, its seats did not change as the trust file says`;
+  return `the file and your trust file disagree on how the validators changed up to epoch ${common}`;
 }
 
 /**
@@ -127,13 +127,18 @@ export function staleSeats(
   const confirmed = confirmedRenewal(renewed);
   if (nowMs === undefined || nowMs > (confirmed?.timeMs ?? timeMs) + heldEpochCount * epochMs) {
     mark('V77');
-    const age = nowMs === undefined ? 'no clock tells its age' : 'its bonds may be free by now';
-    const because = `the trust file is of epoch ${confirmed?.epoch ?? 0}, and ${age}`;
+    const age =
+      nowMs === undefined
+        ? 'its age cannot be checked without a clock'
+        : 'its validators may have withdrawn their bonds; get a current trust file';
+    const because = `your policy requires recent validators, but your trust file is from epoch ${confirmed?.epoch ?? 0} and ${age}`;
     return { code: 'AUDIT_TRUST_STALE', because };
   }
   const change = renewed?.changes[handovers.length];
   if (change === undefined) return null;
   mark('V78');
-  const because = `it is signed by the seats of epoch ${change.after}, and they have changed since`;
+  const because =
+    'your policy requires recent validators, but the set that signed this file changed after ' +
+    `epoch ${change.after}; ask a node to issue the file again`;
   return { code: 'AUDIT_FORMER_SEATS', because };
 }

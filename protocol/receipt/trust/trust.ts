@@ -180,14 +180,14 @@ export function parseTrust(text: string): Checkpoint {
     'names',
   );
   if (file.schema !== trustSchema) refuse('schema', `"${trustSchema}"`);
-  const height = count(file.height, 'height', 'a count of blocks');
+  const height = count(file.height, 'height', 'a block height');
   if (height !== 0) {
     mark('V8');
     throw new TrustError({ code: 'TRUST_HEIGHT_UNSUPPORTED', height });
   }
   const seats = file.seats;
   if (!Array.isArray(seats) || seats.length < seatCountMin || seats.length > seatCountMax)
-    refuse('seats', `a list of ${seatCountMin} to ${seatCountMax} seats`);
+    refuse('seats', `a list of ${seatCountMin} to ${seatCountMax} validators`);
   const trust: Checkpoint = {
     kind: 'checkpoint',
     network: bytes(file.network, 'network', digestBytes) as Digest,
@@ -235,7 +235,7 @@ function parseRenewal(value: unknown): Renewal {
       const at = `renewed.changes[${index}]`;
       const { after, seats } = fields(change, at, ['after', 'seats']);
       return {
-        after: count(after, `${at}.after`, 'the number of an epoch'),
+        after: count(after, `${at}.after`, 'an epoch number'),
         seats: bytes(seats, `${at}.seats`, digestBytes),
       };
     }),
@@ -253,7 +253,7 @@ function parseEpochTime(
   at: string,
 ): Pick<Renewal, 'epoch' | 'timeMs'> {
   return {
-    epoch: count(epoch, `${at}.epoch`, 'the number of an epoch'),
+    epoch: count(epoch, `${at}.epoch`, 'an epoch number'),
     timeMs: count(timeMs, `${at}.timeMs`, 'milliseconds since 1970'),
   };
 }
@@ -269,7 +269,7 @@ function parsePolicy(value: unknown): Policy {
     refuse('policy.tiers', `a list of ${tiers.join(', ')}`);
   const ratio = typeof loss === 'string' ? parseDecimal(loss) : null;
   if (ratio === null || compare(ratio, one) > 0)
-    refuse('policy.loss', 'a decimal text from 0 to 1, such as "1e-9"');
+    refuse('policy.loss', 'a decimal string from 0 to 1, such as "1e-9"');
   if (!adversaryWords.includes(adversary as AdversaryName))
     refuse('policy.adversary', `one of ${adversaryWords.join(', ')}`);
   const { recent, rules } = policy;
