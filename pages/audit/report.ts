@@ -154,8 +154,7 @@ const isIdentifier = (detail: string): boolean =>
 
 /** Settings that do not change the meaning of any cell. They are collapsed too. */
 const isRoutine = ({ name, text }: Fact): boolean =>
-  (name === 'reader' && /^version \d+$/.test(text)) ||
-  (name === 'read with' && text === '{"oneItem":true}');
+  name === 'read with' && text === '{"oneItem":true}';
 
 function identifiersView(facts: readonly Fact[], job: JobReport): HTMLElement {
   const { audit, result } = job;

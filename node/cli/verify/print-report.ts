@@ -68,7 +68,11 @@ function chainLines(
 function bodyLines(report: VerifyReport, out: string | null, output: Output): readonly string[] {
   const facts = report.facts.flatMap(factLines);
   if (!('outputs' in report)) return facts.map(withoutVerdict);
-  const { result, proved, outputs } = report;
+  const { result, proved, outputs, sql } = report;
+  if (sql !== null)
+    output.detail(
+      `note  input files were parsed with version ${sql.version} of the rules for column types`,
+    );
   if (result !== null) output.detail(`note  input noise: ${inputNoiseText(report.audit)}`);
   return [
     ...facts,

@@ -67,8 +67,10 @@ type Objection = { readonly code: string; readonly reason: string };
 
 /** `copy` names the reader's file. */
 export type CopyComparison =
-  | { readonly status: 'same'; readonly copy: string }
-  | ({ readonly status: 'different'; readonly copy: string } & Objection)
+  /** `isRaw`: an input was compared without being parsed. */
+  | { readonly status: 'same'; readonly copy: string; readonly isRaw?: true }
+  /** `where` says which file of a folder differs, or why that is unknown. */
+  | ({ readonly status: 'different'; readonly copy: string; readonly where?: string } & Objection)
   /** The copies do not add up to it, but each of them may be right. */
   | ({ readonly status: 'unmatched'; readonly copy: string } & Objection)
   /** The reader has to give this file before there can be a verdict. */

@@ -22,6 +22,8 @@ export type ClaimedWork = InputOf & {
   readonly items: number;
   /** `fewer` means that these may be some of the items. */
   readonly match: (cids: readonly Uint8Array[]) => 'same' | 'fewer' | 'different';
+  /** The content ids of the items, which only a bundle has. */
+  readonly listed: readonly Uint8Array[] | null;
   /** Receives each item of the reader's copy. */
   readonly keep?: ((item: Uint8Array) => Promise<void>) | undefined;
 };
@@ -37,24 +39,25 @@ export function claimedWork(
   const program = standsFor === undefined ? claimed.program : supplied!;
   const items = input.kind === 'generated' ? 0 : input.items;
   const job = tryDecode(receiptCodec, bytes)?.job.job;
+  const listed =
+    job === undefined ? readBundle(bytes).value!.segments.flatMap((one) => one.cids) : null;
   const match: ClaimedWork['match'] = (cids) => {
     if (job !== undefined && isInputOf(job, cids)) return 'same';
-    const listed =
-      job === undefined ? readBundle(bytes).value!.segments.flatMap((one) => one.cids) : null;
-    if (listed !== null && !includesAll(listed, cids)) return 'different';
+    if (listed !== null && firstUnlisted(listed, cids) >= 0) return 'different';
     if (cids.length < items) return 'fewer';
     return listed === null ? 'different' : 'same';
   };
-  return { program, parameters, items, match };
+  return { program, parameters, items, listed, match };
 }
 
-function includesAll(all: readonly Uint8Array[], some: readonly Uint8Array[]): boolean {
+/** The index of the first of `some` that `all` lacks, counting duplicates; -1 if there is none. */
+function firstUnlisted(all: readonly Uint8Array[], some: readonly Uint8Array[]): number {
   const counts = new Map<string, number>();
   for (const name of all.map(hex)) counts.set(name, (counts.get(name) ?? 0) + 1);
-  return some.map(hex).every((name) => {
+  return some.map(hex).findIndex((name) => {
     const left = counts.get(name) ?? 0;
     counts.set(name, left - 1);
-    return left > 0;
+    return left === 0;
   });
 }
 
@@ -79,14 +82,20 @@ export async function compareInput(
   work: ClaimedWork,
 ): Promise<ComparedInput> {
   const cids: Uint8Array[] = [];
+  const paths: (string | undefined)[] = [];
   try {
-    const read = await source.read(work, async ({ bytes }) => {
+    const read = await source.read(work, async ({ bytes, file }) => {
+      paths.push(file);
       await work.keep?.(bytes);
       // One item too many settles it, even for an endless input.
       return cids.push(blobCid(bytes)) <= work.items;
     });
     const notes = [...(read.reading === null ? [] : [read.reading]), ...read.notes];
-    const comparison = compareItems({ name, isSingle }, cids, work);
+    const found = compareItems({ name, isSingle }, cids, work);
+    const comparison =
+      found.status === 'different' && source.files.length > 1
+        ? { ...found, where: locateDifference(work, cids, paths) }
+        : found;
     return { comparison, copy: { cids, notes }, parameters: read.parameters };
   } catch (error) {
     const needed = neededRows(error);
@@ -95,6 +104,18 @@ export async function compareInput(
     const comparison = mismatch(name, isSingle, error.message);
     return { comparison, copy: { refusal: error.message }, parameters: null };
   }
+}
+
+/** @param paths - The file that each item came from, if that is known. */
+function locateDifference(
+  { listed }: ClaimedWork,
+  cids: readonly Uint8Array[],
+  paths: readonly (string | undefined)[],
+): string {
+  if (listed === null)
+    return 'the receipt has one hash for the whole input, so it cannot show which file differs';
+  const path = paths[firstUnlisted(listed, cids)];
+  return path === undefined ? 'at least one file differs' : `the first mismatch is in ${path}`;
 }
 
 export function compareItems(

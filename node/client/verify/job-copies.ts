@@ -1,5 +1,6 @@
 /** Compares all of the reader's copies with what a receipt or bundle claims, before it is audited. */
 
+import { isNumberedForm, programForm } from '../../../protocol/input/form.ts';
 import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
 import { untold } from '../../../protocol/receipt/verdict.ts';
 import type { InputFile, JobInput } from '../../program/input.ts';
@@ -146,7 +147,13 @@ async function compareTables(
     read: async (job, keep) => (await programInput(job.program, files)).read(job, keep),
   };
   const { comparison, copy } = await compareInput({ name, source, isSingle }, work);
-  return compared(comparison, copy);
+  const isRaw = comparison.status === 'same' && !parsesInput(work.program);
+  return compared(isRaw ? { ...comparison, isRaw } : comparison, copy);
+}
+
+function parsesInput(program: Uint8Array): boolean {
+  const form = programForm(program);
+  return isNumberedForm(form) ? Boolean(form.header || form.decompress) : form.kind !== 'bytes';
 }
 
 /** Marks the tables of the side file that the job did not read, and reports rows that are missing. */

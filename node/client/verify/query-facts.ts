@@ -15,13 +15,13 @@ export function queryRows(
   return [
     { role: 'engine', description: `${engine}, an official Anwansi build`, status: 'released' },
     query === null ? statementsRow(statements) : queryRow(query),
-    ...(version === legacySqlVersion ? [] : [readerRow(version, tables)]),
+    ...(version === legacySqlVersion ? [] : notationRows(tables)),
     ...(reading === '{}' ? [] : [{ name: 'read with', text: oneLine(reading) }]),
   ];
 }
 
 /** The notation of a column changes the meaning of its cells, so the report shows it. */
-function readerRow(version: number, tables: readonly SqlTable[]): Fact {
+function notationRows(tables: readonly SqlTable[]): readonly Fact[] {
   const notations = tables
     .flatMap(({ columns }) => columns)
     .filter(
@@ -32,7 +32,7 @@ function readerRow(version: number, tables: readonly SqlTable[]): Fact {
       ({ name, notation }) =>
         `${name} ${notation === ',' ? 'with a decimal comma' : `as ${notation}`}`,
     );
-  return { name: 'reader', text: oneLine([`version ${version}`, ...notations].join('; ')) };
+  return notations.length === 0 ? [] : [{ name: 'parsed', text: oneLine(notations.join('; ')) }];
 }
 
 /** On one line, the text after a `--` comment would look like a part of the comment. */

@@ -193,11 +193,12 @@ function factOf(dependency: Dependency): Fact {
 function comparisonWords(dependency: Dependency): string {
   switch (dependency.status) {
     case 'same': {
-      const how = dependency.role === 'input' ? ' (compared after parsing)' : '';
+      const how =
+        dependency.role === 'input' && !dependency.isRaw ? ' (compared after parsing)' : '';
       return `the same as ${oneLine(dependency.copy)}${how}`;
     }
     case 'different':
-      return `NOT the same as ${oneLine(dependency.copy)}`;
+      return `NOT the same as ${oneLine(dependency.copy)}${dependency.where ? `: ${oneLine(dependency.where)}` : ''}`;
     case 'unmatched':
       return `not confirmed by ${oneLine(dependency.copy)}: ${oneLine(dependency.reason)}`;
     case 'needed':
