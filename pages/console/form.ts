@@ -12,6 +12,7 @@ import { failureText } from './labels.ts';
 import type { WatchedNetwork } from './network.ts';
 import { say } from './overview.ts';
 import { type OfferedProgram, offeredPrograms, parametersOf } from './programs.ts';
+import type { JobFiles } from './receipt.ts';
 import { perform } from './start-worker.ts';
 import type { TableChoice } from './table-choice.ts';
 import type { PageWork } from './worker.ts';
@@ -78,11 +79,11 @@ export function openForm(network: WatchedNetwork, panel: JobPanel, tables: Table
     const name = plainText(title, jobNameMax);
     const task = { kind: 'run', access: network.access, work, name, seed } as const;
     say(byId('run-state'), 'Preparing: testing a sample in this browser …');
-    const receipt = Promise.withResolvers<Uint8Array | null>();
+    const receipt = Promise.withResolvers<JobFiles | null>();
     let job: string | null = null;
     const heard = (event: RunEvent): void => {
       say(byId('run-state'), eventWords(event));
-      if (event.kind === 'ended') receipt.resolve(event.receipt);
+      if (event.kind === 'ended') receipt.resolve(event);
       if (event.kind !== 'progress' || event.job === job) return;
       // Open the job only once, so that the reader can then switch to another job.
       job = event.job;

@@ -10,12 +10,12 @@ import { laneList } from './lanes.ts';
 import type { WatchedNetwork } from './network.ts';
 import { say } from './overview.ts';
 import { openGuess } from './provisional-result.ts';
-import { openReceipt, type ReceiptPanel } from './receipt.ts';
+import { type JobFiles, openReceipt, type ReceiptPanel } from './receipt.ts';
 import { openGrid } from './subtasks.ts';
 
 export type JobPanel = {
   /** Shows a job, and checks its receipt as soon as it arrives. */
-  readonly open: (id: string, receipt: Promise<Uint8Array | null>) => void;
+  readonly open: (id: string, receipt: Promise<JobFiles | null>) => void;
   /** Receives the latest jobs. The newest is shown until the reader chooses another. */
   readonly offer: (jobs: readonly JobView[]) => void;
 };

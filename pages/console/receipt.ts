@@ -10,11 +10,14 @@ import { failureText } from './labels.ts';
 import type { WatchedNetwork } from './network.ts';
 import { perform } from './start-worker.ts';
 
+/** Only the page that ran a query has the proof of the tables that it read. */
+export type JobFiles = { readonly receipt: Uint8Array | null; readonly tableProof?: Uint8Array };
+
 export type ReceiptPanel = {
   readonly views: readonly HTMLElement[];
   readonly show: (job: JobView) => void;
   /** Checks a receipt as soon as it arrives. The promise resolves to null if there will be none. */
-  readonly expect: (receipt: Promise<Uint8Array | null>) => Promise<void>;
+  readonly expect: (receipt: Promise<JobFiles | null>) => Promise<void>;
 };
 
 /** @param reported - Called when there is a report, which also has the facts about the job */
@@ -26,6 +29,7 @@ export function openReceipt(
 ): ReceiptPanel {
   const check = element('button', { type: 'button', className: 'main', hidden: true });
   const save = element('a', { className: 'button', hidden: true }, 'Save the receipt');
+  const saveTables = element('a', { className: 'button', hidden: true }, 'Save the table proof');
   const report = element('div', { className: 'report' });
   let job: JobView | null = null;
   let isExpected = false;
@@ -50,9 +54,7 @@ export function openReceipt(
         message: 'the node returned a file that is not the receipt of this job',
       });
     const name = (job?.program?.name ?? 'job').replaceAll(/[^\p{L}\p{N}.-]+/gu, '-');
-    save.download = `${name}-${id.slice(0, 8)}.receipt`;
-    save.href = URL.createObjectURL(new Blob([receipt as BlobPart], { type: bytesType }));
-    save.hidden = false;
+    offerFile(save, `${name}-${id.slice(0, 8)}.receipt`, receipt);
     report.replaceChildren(
       ...reportView(verified, save.download, onAuditPage).sections,
       trustNote(),
@@ -61,12 +63,14 @@ export function openReceipt(
   };
 
   /** @param requested - The job whose receipt was requested from the node. */
-  const expect = async (receipt: Promise<Uint8Array | null>, requested?: string): Promise<void> => {
+  const expect = async (receipt: Promise<JobFiles | null>, requested?: string): Promise<void> => {
     isExpected = true;
     showCheck();
     try {
-      const bytes = await receipt;
-      if (bytes !== null) await audit(bytes, requested);
+      const files = await receipt;
+      if (files?.receipt) await audit(files.receipt, requested);
+      if (files?.receipt && files.tableProof)
+        offerFile(saveTables, `${save.download}.table`, files.tableProof);
     } catch (error) {
       if (!signal.aborted) report.replaceChildren(failureText(error));
     }
@@ -76,15 +80,22 @@ export function openReceipt(
 
   check.addEventListener('click', async () => {
     if (isExpected) return;
-    await expect(node.receipt(id, { signal }), id);
+    await expect(
+      node.receipt(id, { signal }).then((receipt) => ({ receipt })),
+      id,
+    );
     (report.firstElementChild as HTMLElement | null)?.focus();
   });
   signal.addEventListener('abort', () => {
-    for (const link of [save, ...report.querySelectorAll<HTMLAnchorElement>('a[download]')])
+    for (const link of [
+      save,
+      saveTables,
+      ...report.querySelectorAll<HTMLAnchorElement>('a[download]'),
+    ])
       URL.revokeObjectURL(link.href);
   });
   return {
-    views: [element('p', { className: 'actions' }, check, save), report],
+    views: [element('p', { className: 'actions' }, check, save, saveTables), report],
     show: (next) => {
       job = next;
       showCheck();
@@ -97,6 +108,12 @@ const onAuditPage = 'compare your copy on the audit page';
 
 /** Never a type that a browser would open as a page. */
 const bytesType = 'application/octet-stream';
+
+function offerFile(link: HTMLAnchorElement, name: string, bytes: Uint8Array): void {
+  link.download = name;
+  link.href = URL.createObjectURL(new Blob([bytes as BlobPart], { type: bytesType }));
+  link.hidden = false;
+}
 
 function trustNote(): HTMLElement {
   return element(

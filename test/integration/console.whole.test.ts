@@ -4,13 +4,14 @@
 // needs a very large or dishonest job. Each check also runs on a case that must fail.
 
 import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import type { Page, Route } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, type TestContext, test } from 'vitest';
 import type { App } from '../../node/api/app.ts';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import type { JobView } from '../../node/api-schema/schemas.ts';
 import { bundledProgram } from '../../node/authoring/load-program.ts';
-import { createClient, openTables, sql } from '../../node/client/index.ts';
+import { createClient, openTables, sql, verify } from '../../node/client/index.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';
 import type { Action } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/bytes.ts';
@@ -22,7 +23,7 @@ import { signedTransfer } from '../support/ledger/transactions.ts';
 import { ask, testApi } from '../support/nodes/api.ts';
 import { primesJob } from '../support/nodes/in-process.ts';
 
-const patience = { timeout: 100_000 };
+const timeLimit = { timeout: 100_000 };
 const msMax = 150_000;
 const token = 't'.repeat(40);
 const html = { accept: 'text/html,*/*;q=0.8' };
@@ -130,7 +131,7 @@ describe('the page', () => {
     const page = await openPage();
     const shown = () => page.locator('#epoch').innerText();
     await expect
-      .poll(shown, patience)
+      .poll(shown, timeLimit)
       .toMatch(/^Epoch \d+ ends .*\. No validator is joining or leaving\./);
     const [node, keys] = [network.nodes[0]!, devSeatKeys(3)];
     const key = keys.publicKey;
@@ -139,8 +140,8 @@ describe('the page', () => {
         signedTransfer(from, key, node.state().final, { price: 1n, actions: [action] }),
       ).verdict;
     expect(send(devAccount(9), { kind: 'transfer', to: key, tokens: 9n })).toBe('accept');
-    await expect.poll(() => send(keys, { kind: 'leave', key }), patience).toBe('accept');
-    await expect.poll(shown, patience).toContain('Seat 3 waits to leave.');
+    await expect.poll(() => send(keys, { kind: 'leave', key }), timeLimit).toBe('accept');
+    await expect.poll(shown, timeLimit).toContain('Validator 3 is waiting to leave.');
     await page.close();
   });
 
@@ -158,7 +159,7 @@ describe('the page', () => {
     await page.route('**/v1/names', (route) => route.fulfill({ json: { data: [one] } }));
     await page.reload();
     expect(await page.locator('#names li').innerText()).toBe(
-      `Seat 2: "<b>Acme</b>" (${url}, key abababababab)`,
+      `Validator 2: "<b>Acme</b>" (${url}, key abababababab)`,
     );
     await fitsPhone(page);
     await page.close();
@@ -168,18 +169,18 @@ describe('the page', () => {
     const page = await openPage();
     await page.locator('#seats li').first().waitFor();
     const first = await height(page);
-    await expect.poll(() => height(page), patience).toBeGreaterThan(first);
+    await expect.poll(() => height(page), timeLimit).toBeGreaterThan(first);
     expect(await page.locator('#blocks span').allInnerTexts()).not.toContain('');
     for (const name of ['jobs', 'tables', 'machines'])
       expect(await page.isVisible(`#${name}-panel`), name).toBe(false);
-    await expect.poll(() => page.locator('#seats .agreed').count(), patience).toBe(4);
+    await expect.poll(() => page.locator('#seats .agreed').count(), timeLimit).toBe(4);
     expect(await page.locator('#seats-state').innerText()).toMatch(/^All are online\. .* 3 of 4/);
     await page.route('**/v1/status', async (route) => {
       const response = await route.fetch();
       await route.fulfill({ response, json: { ...(await response.json()), heard: [0, 1, 3] } });
     });
-    await page.locator('text=Missing: seat 2.').waitFor();
-    expect(await page.locator('#seats .silent').innerText()).toContain('Seat 2 is missing');
+    await page.locator('text=Missing: validator 2.').waitFor();
+    expect(await page.locator('#seats .silent').innerText()).toContain('Validator 2 is missing');
     await fitsPhone(page);
     // When requests fail, the page stops updating and shows a notice.
     await page.route('**/v1/**', (route) => route.abort());
@@ -210,7 +211,7 @@ describe('the page', () => {
       const buffer = Buffer.from('to be or not to be');
       await (await chooser).setFiles({ name: 'hamlet.txt', mimeType: 'text/plain', buffer });
       for (const key of ['Tab', 'Enter']) await page.keyboard.press(key);
-      await page.locator('#job .verdict').waitFor(patience);
+      await page.locator('#job .verdict').waitFor(timeLimit);
       expect(await page.locator('#job .verdict h2').innerText()).toBe('VERIFIED');
       expect(await page.locator('#job .report .tree').innerText()).toMatch(
         /be: 2\nnot: 1\nor: 1\nto: 2/,
@@ -228,7 +229,7 @@ describe('the page', () => {
     };
     const page = await openPage(0, (one) => one.route('**/receipt', wrong));
     await page.click('#job >> text=Check and show the result');
-    await page.locator('#job .verdict').waitFor(patience);
+    await page.locator('#job .verdict').waitFor(timeLimit);
     expect(await page.locator('#job .verdict h2').innerText()).toBe('REFUTED');
     expect(await page.locator('#job .result').count()).toBe(0);
     await page.close();
@@ -250,10 +251,10 @@ describe('the page', () => {
       await page.click('#start:not([aria-disabled=true])');
     };
     await run('select totl from sales');
-    await expect.poll(() => page.locator('#run-error').innerText(), patience).toContain('totl');
+    await expect.poll(() => page.locator('#run-error').innerText(), timeLimit).toContain('totl');
     const query = "select name, sum(total) as sum from sales join 'n.csv' using (id) group by 1";
     await run(query);
-    await page.locator('#job .rows').waitFor(patience);
+    await page.locator('#job .rows').waitFor(timeLimit);
     expect(await page.locator('#job .rows :is(th, td)').allInnerTexts()).toEqual([
       'name',
       'sum',
@@ -271,7 +272,7 @@ describe('the page', () => {
     await page.setInputFiles('#module', bundledProgram('nqueens-as'));
     await page.fill('#run-fields input', '{"size":6}');
     await page.click('#start');
-    await page.locator('#job .number').waitFor(patience);
+    await page.locator('#job .number').waitFor(timeLimit);
     expect(await page.locator('#job .number').innerText()).toBe('4');
     await page.close();
   });
@@ -287,7 +288,7 @@ describe('the page', () => {
     );
     const page = await openPage();
     await page.click(`#jobs a[href="#job=${hex(jobId(signed.job))}"]`);
-    await expect.poll(() => page.locator('#job h2 span').first().innerText(), patience).toBe(name);
+    await expect.poll(() => page.locator('#job h2 span').first().innerText(), timeLimit).toBe(name);
     expect([await page.locator('img').count(), await page.title()]).toEqual([0, 'Anwansi console']);
     // The browser would refuse markup in any case.
     await expect(page.evaluate(`document.body.innerHTML = '<img>'`)).rejects.toThrow(/TrustedHTML/);
@@ -332,11 +333,11 @@ describe('the page', () => {
     const page = await openPage();
     await (await openTables({ node })).create('stock', { rows, writers: [writer] });
     const cells = () => page.locator('#table-rows td').allInnerTexts();
-    await expect.poll(cells, patience).toHaveLength(20);
+    await expect.poll(cells, timeLimit).toHaveLength(20);
     expect(await page.innerText('#table-head')).toContain(`(owner), ${hex(writer).slice(0, 8)}`);
     expect(await page.isVisible('#blocks-panel')).toBe(true);
     await page.fill('#table-key', '<b>11');
-    await expect.poll(cells, patience).toEqual(['<b>11', '{"n":11}']);
+    await expect.poll(cells, timeLimit).toEqual(['<b>11', '{"n":11}']);
     await page.fill('#table-key', 'absent');
     await page.getByText('No row has this key.').waitFor();
 
@@ -347,11 +348,20 @@ describe('the page', () => {
     });
     await page.fill('#query', 'select sum(n) from stock');
     await page.click('#start');
-    await expect.poll(() => page.innerText('#run-error'), patience).toContain('To query stock');
+    await expect.poll(() => page.innerText('#run-error'), timeLimit).toContain('To query stock');
     await page.getByRole('checkbox', { name: 'stock' }).check();
     await page.click('#start[aria-disabled=false]');
-    await page.locator('#job .rows, #run-error:not(:empty)').waitFor(patience);
+    await page.locator('#job .rows, #run-error:not(:empty)').waitFor(timeLimit);
     expect(await page.locator('#run-error, #job .rows td').allInnerTexts()).toEqual(['', '66']);
+    const saved = async (name: string) => {
+      const download = page.waitForEvent('download');
+      await page.getByRole('link', { name }).click();
+      return readFileSync(await (await download).path());
+    };
+    const table = await saved('Save the table proof');
+    expect(await verify(await saved('Save the receipt'), { trust: 'dev', table })).toMatchObject({
+      tables: [{ version: 1 }],
+    });
     await fitsPhone(page);
     await page.close();
   });

@@ -59,6 +59,8 @@ export type RunEvent =
       readonly job: string;
       /** Warnings that arose while the stages of a query ran; absent if there are none. */
       readonly warnings?: readonly string[];
+      /** The proof of the network tables that the job read; absent if it read none. */
+      readonly tableProof?: Uint8Array;
     } & JobOutcome);
 
 export type RunProgress = Exclude<RunEvent, { readonly kind: 'ended' }>;
@@ -178,6 +180,7 @@ async function runToEnd(
     kind: 'ended',
     job: hex(ended.prepared.id),
     ...outcomeOf(ended),
+    ...(work.tables !== undefined && { tableProof: work.tables }),
     ...(warnings.length > 0 && { warnings }),
   });
 }
