@@ -77,7 +77,11 @@ function readWords(args: readonly string[]) {
     if (twice !== undefined) throw new Error(`--${twice} is given twice`);
     return read;
   } catch (error) {
-    throw usageError((error as Error).message, 'See: anwansi-verify --help');
+    const [firstSentence] = (error as Error).message.split('. ');
+    throw usageError(
+      firstSentence!,
+      'See anwansi-verify --help. For --output, --next and --reexecute, use `anwansi verify`.',
+    );
   }
 }
 

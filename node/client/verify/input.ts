@@ -113,7 +113,7 @@ function locateDifference(
   paths: readonly (string | undefined)[],
 ): string {
   if (listed === null)
-    return 'the receipt has one hash for the whole input, so it cannot show which file differs';
+    return 'the receipt has one hash for the whole input, so it cannot show which file differs or is out of order';
   const path = paths[firstUnlisted(listed, cids)];
   return path === undefined ? 'at least one file differs' : `the first mismatch is in ${path}`;
 }
