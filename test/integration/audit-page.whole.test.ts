@@ -49,7 +49,7 @@ import { tableScene } from '../support/tables/scene.ts';
  */
 const pageBytesMax = 535 * 1000;
 
-const patience = { timeout: 20_000 };
+const timeLimit = { timeout: 20_000 };
 
 const text = auditPageText();
 const markup = fileURLToPath(new URL('../fixtures/browser/markup.receipt', import.meta.url));
@@ -153,7 +153,7 @@ describe('the page', () => {
     const page = await openPage();
     expect(await report(page, 'primes.receipt')).toMatch(/^CANNOT TELL\n.*development network/);
     await page.click('#trust-dev');
-    await expect.poll(() => verdictOf(page), patience).toMatch(/^VERIFIED\n/);
+    await expect.poll(() => verdictOf(page), timeLimit).toMatch(/^VERIFIED\n/);
     const shown = await verdictOf(page);
     expect(shown).toMatch(
       /\nResult\n.*\nProgram\nprimes 1\.0\.0, an example .*\nDate\n20.*unless 2 or more validators colluded/s,
@@ -178,7 +178,7 @@ describe('the page', () => {
     expect(await report(page, 'primes.receipt')).toMatch(/^CANNOT TELL/);
     const undecided = await color();
     await page.click('#trust-dev');
-    await page.locator('.verdict.development').waitFor(patience);
+    await page.locator('.verdict.development').waitFor(timeLimit);
     expect(await color()).not.toBe(undecided);
     await page.evaluate('scrollTo(0, 0)');
     const { y, height } = (await page.locator('.number').boundingBox())!;
@@ -197,7 +197,7 @@ describe('the page', () => {
     expect(await report(page, file(honest.row))).toMatch(/^CANNOT TELL\n.*development network/);
     await page.click('#trust-dev');
     await expect
-      .poll(() => verdictOf(page), patience)
+      .poll(() => verdictOf(page), timeLimit)
       .toMatch(/^VERIFIED\n.*\nKey\n"a"\nValue\n\{"cents":50,.*at most 1e-6/s);
     expect(await report(page, file(honest.done))).toMatch(/^VERIFIED\n.*\nAfter\nversion 2, /s);
     expect(await report(page, file(honest.failed))).toMatch(
@@ -334,7 +334,7 @@ describe('the page', () => {
     const told = (bytes: Uint8Array) => report(page, trust, { name: 'a.proof', bytes });
     expect(await told(honest.earlyProof)).toMatch(/^VERIFIED\n/);
     expect(await told(honest.lateProof)).toMatch(/^VERIFIED\n/);
-    expect(await page.locator('#trusted').innerText()).toContain('known up to epoch 4');
+    expect(await page.locator('#trusted').innerText()).toContain('renewed up to epoch 4');
     expect(await told(forged.nobodyLeft)).toMatch(/^REFUTED\n/);
     await page.close();
   });
@@ -414,9 +414,9 @@ describe('the page', () => {
     expect(await report(page, 'readings.csv')).toMatch(/^VERIFIED\n.*\nthe same as readings\.csv/s);
     expect(await report(page, 'hamlet.txt')).toMatch(/^CANNOT TELL\n.*NOT the same as hamlet/s);
     await page.click('#no-copies');
-    await expect.poll(() => verdictOf(page), patience).toMatch(/^VERIFIED\n/);
+    await expect.poll(() => verdictOf(page), timeLimit).toMatch(/^VERIFIED\n/);
     await page.setInputFiles('#input-file', released('trust.json'));
-    await expect.poll(() => verdictOf(page), patience).toContain('NOT the same as trust.json');
+    await expect.poll(() => verdictOf(page), timeLimit).toContain('NOT the same as trust.json');
     expect(await report(page, 'wordcount.receipt')).toMatch(/^VERIFIED\n.*not compared/s);
     await page.close();
   });
@@ -481,14 +481,14 @@ describe('the page', () => {
     expect(await verdictOf(page)).toMatch(/^CANNOT TELL\n/);
     // The verdict has the focus. Next in tab order are the trust file and the development networks.
     for (const key of ['Tab', 'Tab', 'Space']) await page.keyboard.press(key);
-    await expect.poll(() => verdictOf(page), patience).toMatch(/^VERIFIED\n/);
+    await expect.poll(() => verdictOf(page), timeLimit).toMatch(/^VERIFIED\n/);
     const bytes = [...readFileSync(released('primes.receipt'))];
     await page.evaluate(
       `{ const dataTransfer = new DataTransfer();
          dataTransfer.items.add(new File([new Uint8Array([${bytes}])], 'dropped.receipt'));
          document.body.dispatchEvent(new DragEvent('drop', { dataTransfer, bubbles: true })); }`,
     );
-    await expect.poll(() => page.locator('#chosen').innerText(), patience).toBe('dropped.receipt');
+    await expect.poll(() => page.locator('#chosen').innerText(), timeLimit).toBe('dropped.receipt');
     await page.getByText('Technical details').press('Enter');
     expect(await verdictOf(page)).toContain('SHA-256 c9ab187dc9a3');
     await page.close();

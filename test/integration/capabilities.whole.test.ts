@@ -144,12 +144,12 @@ test(
       await expect.poll(told, polling).toEqual({ connected: 3, losses: 0 });
       await expect(account.send('peers', 'watch', [7])).rejects.toThrow('expected watch');
       await fleet.kill(3);
-      const wish = { keys: devAccount(9), places: ['wss://example.org/'] };
-      const { address } = await publishAddress(fleet.client(1), wish);
+      const options = { keys: devAccount(9), places: ['wss://example.org/'] };
+      const { address } = await publishAddress(fleet.client(1), options);
       await expect.poll(told, polling).toEqual({ connected: 2, losses: 1 });
       await fleet.start(3);
       await expect.poll(told, polling).toEqual({ connected: 3, losses: 1 });
-      expect(await findAddress(fleet.client(3), address)).toMatchObject({ places: wish.places });
+      expect(await findAddress(fleet.client(3), address)).toMatchObject({ places: options.places });
     } finally {
       ending.abort();
       await listening;

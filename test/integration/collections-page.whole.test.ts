@@ -27,7 +27,7 @@ const nameOf = (block: string) => /^(?:\/\/|#|<!--) (\w+\.\w+)/.exec(block)?.[1]
 const commands = blocks
   .filter((block) => nameOf(block) === undefined)
   .flatMap((block) => block.trim().split('\n'));
-const patience = { timeout: 60_000 };
+const timeLimit = { timeout: 60_000 };
 
 type Shell = { readonly child: ChildProcess; out: string; err: string };
 const running = new Map<string, Shell>();
@@ -103,8 +103,8 @@ test('two browsers and a second tab share the list, offline and after reconnecti
     [0, 1, 1].map((at) => browsers[at]!.context.newPage()),
   )) as [Page, Page, Page];
   const shows = async (one: Page, items: readonly string[], status: string): Promise<void> => {
-    await expect.poll(() => one.locator('li').allTextContents(), patience).toEqual(items);
-    await expect.poll(() => one.getByRole('status').textContent(), patience).toBe(status);
+    await expect.poll(() => one.locator('li').allTextContents(), timeLimit).toEqual(items);
+    await expect.poll(() => one.getByRole('status').textContent(), timeLimit).toBe(status);
   };
   const add = async (one: Page, text: string): Promise<void> => {
     await one.getByLabel('To do').fill(text);

@@ -323,7 +323,7 @@ describe('verify', () => {
       const told = await verify([await receiptFile(), '--trust', 'dev', ...more]);
       expect(readFileSync(out, 'utf8')).toBe(result.text);
       expect(textOf(told)).toContain(`SHA-256 ${sha256}, in ${out}`);
-      expect(told.err).toMatch(/the job has .* again, though --reexecute asks for 65536/);
+      expect(told.err).toMatch(/--reexecute asks for 65536 subtasks, but the job has only/);
       expect(textOf(told)).not.toContain('not executed');
       // An untrusted receipt yields no result.
       const untrusted = await verify([await receiptFile(), '--out', `${out}2`]);

@@ -34,8 +34,8 @@ type Ready = {
 };
 
 async function startDev(words: readonly string[]): Promise<Started & { readonly ready: Ready }> {
-  const wish = ['dev', '--data-dir', 'net', '--api-port', '0', '--json'];
-  const one = startAnwansi([...wish, ...words], { place });
+  const options = ['dev', '--data-dir', 'net', '--api-port', '0', '--json'];
+  const one = startAnwansi([...options, ...words], { place });
   started.push(one);
   void one.ended.then(({ err }) => {
     if (!one.out().includes('ready')) throw new Error(err);
@@ -104,8 +104,8 @@ test(
 test(
   'refuses a folder that holds a network with other seats or rules',
   async () => {
-    const wish = ['dev', '--nodes', '5', '--data-dir', 'net', '--api-port', '0'];
-    const ended = await runWords([dev], wish, { directory: place.directory });
+    const options = ['dev', '--nodes', '5', '--data-dir', 'net', '--api-port', '0'];
+    const ended = await runWords([dev], options, { directory: place.directory });
     expect(ended.exitCode).toBe(2);
     expect(ended.err).toContain('DEV_OTHER_NETWORK');
     const older = ['dev', '--rules', '1', '--data-dir', 'net', '--api-port', '0'];

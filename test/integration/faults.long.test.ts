@@ -15,8 +15,8 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
   async () => {
     const place = newPlace();
     try {
-      const wish = ['--faulty', '3', '--fault', 'wrong-result'];
-      const ended = await anwansi([...words, ...wish], { place });
+      const options = ['--faulty', '3', '--fault', 'wrong-result'];
+      const ended = await anwansi([...words, ...options], { place });
       const { data, warnings, success } = documentOf(ended);
       expect(warnings).toContain('too many validators are faulty, so the result may be wrong');
       expect([0, 8, 9], ended.err).toContain(ended.exitCode);

@@ -112,8 +112,8 @@ describe.each([
   beforeAll(async () => {
     [holder, guest] = await Promise.all([open(), accountOf(guestIndex)]);
     const options = { keep: ['counter', 'counter.admin'], tokens: 500n };
-    const wish = { program: await uploaded(counter) };
-    const answer = await holder.send('create', 'create', wish, options);
+    const request = { program: await uploaded(counter) };
+    const answer = await holder.send('create', 'create', request, options);
     made = unhex((answer as { readonly address: string }).address)!;
   }, 240_000);
 

@@ -111,8 +111,8 @@ test(
     const sound = answerProofCodec.decode(proof);
     const { proofs, message, program } = sound;
     const forged: readonly (readonly [string, Partial<AnswerProof>])[] = [
-      ['not proved', { proofs: proofs.toSpliced(1, 1) }],
-      ['not proved', { proofs: proofs.toSpliced(2, 1) }],
+      ['does not include', { proofs: proofs.toSpliced(1, 1) }],
+      ['does not include', { proofs: proofs.toSpliced(2, 1) }],
       ['different states', { proofs: proofs.with(2, old.proofs[2]!) }],
       ['different states', { proofs: old.proofs.with(-1, proofs.at(-1)!) }],
       ['different states', { proofs: old.proofs.with(2, proofs[2]!) }],

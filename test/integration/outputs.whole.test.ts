@@ -210,7 +210,7 @@ describe('on a persistent network', { timeout }, () => {
     const { status, stdout } = alone('one --program cat.wasm --input in --out sums');
     expect([status, `${stdout}`]).toEqual([
       0,
-      expect.stringContaining('of 6 files, not the files'),
+      expect.stringContaining('only the SHA-256 hashes of 6 files'),
     ]);
     execFileSync('sha256sum', ['-c', at('sums/SHA256SUMS')], { cwd: at('out') });
     expect([alone('few.receipt --out listed').status, differ(at('few'), at('listed'))]).toEqual([

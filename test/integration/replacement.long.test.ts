@@ -16,7 +16,7 @@ import { type Fleet, inspect, startFleet } from '../support/nodes/process-networ
 import { rendered } from '../support/receipt/scene.ts';
 
 const seats = 7;
-const patience = { timeout: 180_000, interval: 500 };
+const timeLimit = { timeout: 180_000, interval: 500 };
 
 async function run(words: string) {
   const commands = [accountSend, nodeInit, nodeJoin, nodeLeave];
@@ -44,9 +44,9 @@ async function replace(fleet: Fleet, old: number, peer: number): Promise<string>
   const isLost = old % 2 === 0;
   const { key } = await run(`node join ${isLost ? '--replace-keys ' : ''}${owner}`);
   if (isLost) await fleet.kill(old);
-  await expect.poll(() => votingKeys(fleet, added), patience).toContain(key);
+  await expect.poll(() => votingKeys(fleet, added), timeLimit).toContain(key);
   if (!isLost) await run(`node leave --seat ${oldKey} ${owner}`);
-  await expect.poll(() => votingKeys(fleet, added), patience).not.toContain(oldKey);
+  await expect.poll(() => votingKeys(fleet, added), timeLimit).not.toContain(oldKey);
   await fleet.kill(old);
   return key;
 }
@@ -61,7 +61,7 @@ async function jobsDuring(
   // A node issues only a few receipts at a time.
   let issuing: Promise<unknown> = Promise.resolve();
   const receiptOf = async (id: string): Promise<Uint8Array> => {
-    await expect.poll(async () => (await client.job(id)).state, patience).toBe('settled');
+    await expect.poll(async () => (await client.job(id)).state, timeLimit).toBe('settled');
     const receipt = issuing.then(() => client.receipt(id));
     issuing = receipt;
     return receipt;

@@ -145,7 +145,7 @@ test(
       ended(0, /"product":\[\[19,22\],\[43,50\]\]/),
     );
     expect(run('verify m --trust dev --input ab.csv --reexecute 1')).toEqual(
-      ended(0, /matmul-masked 1.0.0[\s\S]*come to the same/),
+      ended(0, /matmul-masked 1.0.0[\s\S]*gave the same results/),
     );
     expect(run('verify m --trust dev -v')).toEqual(ended(0, /input noise: each validator masks/));
   },

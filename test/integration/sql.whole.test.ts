@@ -207,7 +207,7 @@ describe('real files', () => {
     [
       'as one job',
       '1e-15',
-      /^engine +.*SQLite.*\nquery +select state, .*\nreader +version 2\ntable +a, within the program: iata, .*\n.*SHA-256 \w{64}\n/m,
+      /^engine +.*SQLite.*\nquery +select state, .*\ntable +a, within the program: iata, .*\n.*SHA-256 \w{64}\n/m,
     ],
   ])(
     'the receipt of a join %s names its tables, and verify compares both',

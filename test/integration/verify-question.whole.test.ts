@@ -11,7 +11,7 @@ import { newPlace, script } from '../support/cli/anwansi-process.ts';
 import { impostor, impostorInput, writeImpostor } from '../support/receipt/impostor.ts';
 import { fixtures } from '../support/released/released.ts';
 
-const patience = { timeout: 300_000 };
+const timeLimit = { timeout: 300_000 };
 const { directory, remove } = newPlace();
 const write = (name: string, content: string | Uint8Array): void =>
   writeFileSync(join(directory, name), content);
@@ -40,7 +40,7 @@ function runWith(start: readonly string[], line: string) {
 describe.each([
   ['anwansi verify', [script, 'verify']],
   ['anwansi-verify', ['verifier.mjs']],
-])('%s', patience, (_, start) => {
+])('%s', timeLimit, (_, start) => {
   const verify = (line = '') => runWith(start, `a.receipt --trust dev ${line}`.trim());
 
   test('prints a warning, the question, the result and its assurance, with figures only under -v', () => {
@@ -102,7 +102,7 @@ describe.each([
 
 test(
   '--program rebuilds a folder from source, and matches any release of an example',
-  patience,
+  timeLimit,
   () => {
     const verify = (line: string) => runWith([script, 'verify'], `${line} --trust dev`);
     expect(verify('a.receipt --program same').out).toMatch(

@@ -71,15 +71,15 @@ function foretold({ seats }: EpochView, epoch: number): readonly string[] {
 }
 
 test('law: seats start and stop voting in the predicted epochs', () => {
-  const wish = fc.record({
+  const options = fc.record({
     who: fc.integer({ min: 0, max: 12 }),
     kind: fc.constantFrom('join', 'join', 'leave', 'rekey'),
     pause: fc.boolean(),
   });
-  const wishes = fc.array(wish, { minLength: 1, maxLength: 8 });
+  const requests = fc.array(options, { minLength: 1, maxLength: 8 });
   let changes = 0;
   fc.assert(
-    fc.property(fc.integer({ min: 4, max: 6 }), wishes, (seats, wanted) => {
+    fc.property(fc.integer({ min: 4, max: 6 }), requests, (seats, wanted) => {
       const world = changing(seats);
       for (const { who, kind, pause } of wanted) {
         const key = keyOf(world, who);

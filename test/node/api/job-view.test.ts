@@ -27,9 +27,9 @@ installSha256(nativeSha256);
 const roles = ['honest', 'lie', 'silent', 'abstain', 'equivocate', 'unopened', 'late'] as const;
 
 /** A world in which one job was ordered at height 2. */
-function worldOf(seats: number, seed: number, wished: readonly SeatRole[]) {
+function worldOf(seats: number, seed: number, requested: readonly SeatRole[]) {
   const world = fakeWorld(seats, seed, { version: 1 });
-  for (const [seat, role] of wished.entries()) world.roles.set(seat, role);
+  for (const [seat, role] of requested.entries()) world.roles.set(seat, role);
   world.block();
   const input = { kind: 'generated', items: 8 } as const;
   const signed = world.job(smallProgram, { input, subtasks: 3 });
@@ -113,8 +113,8 @@ const someUnopened: SeatRole[] = [
 test('law: a job view matches the chain at every height and names the awaited seats', async () => {
   const phases = new Set<string>();
   await fc.assert(
-    fc.asyncProperty(fc.nat(500), fewRoles, async (seed, wished) => {
-      const { world, id } = worldOf(7, seed, wished);
+    fc.asyncProperty(fc.nat(500), fewRoles, async (seed, requested) => {
+      const { world, id } = worldOf(7, seed, requested);
       grow(world, 20);
       const run = runOf(world);
       for (const [height, chain] of run.chains.entries()) {
@@ -230,8 +230,8 @@ describe('jobs that no final block has ordered', () => {
   const clock = tip.header.timeMs + 1_000;
   const submission = (state: 'pending' | 'cancelled', job: SignedJob = signed) =>
     [{ signed: job, state, at: clock }] as const;
-  const see = (wish: Partial<NodeSetup>, now = clock) =>
-    jobView(viewNode({ rules, chain: tip, ...wish }), id, now);
+  const see = (options: Partial<NodeSetup>, now = clock) =>
+    jobView(viewNode({ rules, chain: tip, ...options }), id, now);
   /** The chain after the job's inclusion deadline has passed. */
   const later = (() => {
     const { header } = tip;
@@ -295,16 +295,16 @@ describe('jobs that no final block has ordered', () => {
 
   test('without a quorum, a job stays pending past its deadline and lists the missing seats', async () => {
     const now = signed.job.includeByMs + 3_600_000;
-    const wish = { submissions: submission('pending'), heard: [0, 2] };
-    const view = await see(wish, now);
+    const options = { submissions: submission('pending'), heard: [0, 2] };
+    const view = await see(options, now);
     expect(view).toMatchObject({ state: 'pending', reason: { code: 'NETWORK_NO_QUORUM' } });
     expect(view!.awaits).toBe(
       'Awaits a quorum: 2 validators were recently active, 3 are needed, missing seats 1, 3; it resumes automatically once enough are back.',
     );
     // No stall is reported if there is a quorum, or soon after the last block or the node's start.
     for (const other of [{ heard: [0, 1, 2] }, { startedAt: now - 5_000 }])
-      expect((await see({ ...wish, ...other }, now))?.reason?.code).toBe('JOB_AWAITS_ORDER');
-    expect((await see(wish))?.reason?.code).toBe('JOB_AWAITS_ORDER');
+      expect((await see({ ...options, ...other }, now))?.reason?.code).toBe('JOB_AWAITS_ORDER');
+    expect((await see(options))?.reason?.code).toBe('JOB_AWAITS_ORDER');
   });
 
   test('an ordered job also reports a missing quorum, and keeps its state', async () => {

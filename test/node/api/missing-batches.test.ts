@@ -23,7 +23,7 @@ test('80 requests that wait for their batches leave room for the next request', 
     },
   };
   const { app } = testApi({ node } as never);
-  const change = world.wish(new Uint8Array(32), [['a', 1]], { isEdit: true });
+  const change = world.request(new Uint8Array(32), [['a', 1]], { isEdit: true });
   const { signed } = world.signed(world.keys.account(0), { kind: 'table', change });
   const headers = { 'content-type': 'application/vnd.ipld.dag-cbor', prefer: 'wait=0' };
   const body = signedTransactionCodec.encode(signed);

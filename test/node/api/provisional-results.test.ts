@@ -34,9 +34,13 @@ const items = 8;
 const subtasks = 3;
 
 /** A chain with one job, ordered at height 2, and all of the seats' statements about it. */
-function runWith(seed: number, wished: readonly SeatRole[], program: WorldProgram = smallProgram) {
+function runWith(
+  seed: number,
+  requested: readonly SeatRole[],
+  program: WorldProgram = smallProgram,
+) {
   const world = fakeWorld(7, seed, { version: 1 });
-  for (const [seat, role] of wished.entries()) world.roles.set(seat, role);
+  for (const [seat, role] of requested.entries()) world.roles.set(seat, role);
   world.block();
   const input = { kind: 'generated', items } as const;
   const signed = world.job(program, { input, subtasks });

@@ -45,8 +45,8 @@ const outside = {
 };
 
 /** The status of a node in a four-seat network, some time after its last final block. */
-function see(wish: Partial<NodeSetup> = {}, afterMs = 1_000) {
-  const node = viewNode({ rules, chain: tip, ...wish });
+function see(options: Partial<NodeSetup> = {}, afterMs = 1_000) {
+  const node = viewNode({ rules, chain: tip, ...options });
   return statusOf(node, outside, chainMs + afterMs);
 }
 
@@ -158,8 +158,8 @@ describe('status', () => {
     ['some views lapse', { change: inView(finalView + 4) }, long, 'synced', null],
     ['blocks are asked for', { change: asking }, long, 'syncing', 'NODE_BEHIND'],
     ['blocks are asked for, and the last is new', { change: asking }, 1_000, 'synced', null],
-  ])('%s', (_name, wish, afterMs, sync, code) => {
-    const status = see({ startedAt: 0, ...wish }, afterMs);
+  ])('%s', (_name, options, afterMs, sync, code) => {
+    const status = see({ startedAt: 0, ...options }, afterMs);
     expect([status.sync, status.reason?.code ?? null]).toEqual([sync, code]);
     expect(statusSchema.safeParse(status).success).toBe(true);
     if (status.reason !== null) expect(status.reason.remedy).not.toBe('');
@@ -168,7 +168,7 @@ describe('status', () => {
   test('reports skewed clocks, and checks the local clock against chain time too', () => {
     const off = -300_000;
     const others = [0, 1, 2].map((seat) => [seat, off] as const);
-    const word = (wish: Partial<NodeSetup>, afterMs?: number) => see(wish, afterMs).clock;
+    const word = (options: Partial<NodeSetup>, afterMs?: number) => see(options, afterMs).clock;
     expect(word({})).toEqual({ aheadMs: 0, apart: [], text: null });
     expect(word({ clocks: [[2, off]] })).toEqual({
       aheadMs: 0,

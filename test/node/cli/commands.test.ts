@@ -60,8 +60,8 @@ describe('quote', () => {
   });
 
   test('accepts --loss and --adversary, and rejects unsupported values', async () => {
-    const wish = ['quote', '--seats', '4096', '--adversary', 'max', '--json'];
-    expect((await run(wish)).document.data.quotes).toMatchObject([
+    const options = ['quote', '--seats', '4096', '--adversary', 'max', '--json'];
+    expect((await run(options)).document.data.quotes).toMatchObject([
       { adversarial_seats: 1365, executions_per_subtask: 26, lanes: 157 },
     ]);
     expect((await run(['quote', '--loss', '0.001', '--json'])).document.data.loss).toBe('1e-3');

@@ -38,7 +38,7 @@ import {
   valuesIn,
 } from '../../support/network/collection-peers.ts';
 
-const patience = { timeout: 120_000 };
+const timeLimit = { timeout: 120_000 };
 const range = (count: number): number[] => [...Array(count).keys()];
 const noise = (bytes: number): string => Buffer.from(randomBytes(bytes / 2)).toString('hex');
 
@@ -49,7 +49,7 @@ async function age(collection: Collection, count: number, bytes: number): Promis
   await Promise.all(range(count - 10).map((n) => collection.remove(`${n}`)));
 }
 
-test('forgetting frees disk space for the owner and for a connected peer', patience, async () => {
+test('forgetting frees disk space for the owner and for a connected peer', timeLimit, async () => {
   const folders = [testFolder(), testFolder()];
   const peers = folders.map((folder) =>
     testPeer({ store: folderStore(folder), warn: expect.unreachable as never }),
@@ -82,7 +82,7 @@ test('forgetting frees disk space for the owner and for a connected peer', patie
 
 test(
   'a crash at any commit of forgetting loses nothing, and the next start completes it',
-  patience,
+  timeLimit,
   async () => {
     const outcomes = new Set<string>();
     for (let commits = 0, hasCrashed = true; hasCrashed; commits++) {
@@ -124,7 +124,7 @@ test(
 
 test(
   'the list of forgotten keys is dropped on request, and the keys still stay forgotten',
-  patience,
+  timeLimit,
   async () => {
     const peers = [testPeer(), testPeer(), testPeer()];
     const order = await peers[0]!.publicKey();
@@ -145,7 +145,7 @@ test(
   },
 );
 
-test('forgetting deletes the records in IndexedDB', patience, async (context) => {
+test('forgetting deletes the records in IndexedDB', timeLimit, async (context) => {
   if (chromiumPath === null) return context.skip('Chromium is not installed');
   const contents = `
     import { browserStore, latest, openPeer } from 'anwansi/replicate';
@@ -184,7 +184,7 @@ test('forgetting deletes the records in IndexedDB', patience, async (context) =>
 
 test(
   'with a cap of 64 MiB a flood of readings is shed; without one the process dies',
-  patience,
+  timeLimit,
   () => {
     const flood = (cap: number) =>
       spawnSync(
@@ -208,7 +208,7 @@ test(
 
 test(
   'a peer of the second release syncs a charter, and is told what it does not support',
-  patience,
+  timeLimit,
   async (context) => {
     const folder = testFolder();
     const unpack = 'git archive 4a8ff12 package.json node protocol contracts-sim | tar -xC "$0"';
@@ -238,19 +238,19 @@ test(
     await converged(owner!, old!);
     expect(await refusal()).toBeUndefined();
     await forget(owner!);
-    await expect.poll(refusal, patience).toMatch(/update any peer/);
+    await expect.poll(refusal, timeLimit).toMatch(/update any peer/);
     await old!.put('later', 2);
-    await expect.poll(() => valuesIn(owner!), patience).toEqual({ later: 2 });
+    await expect.poll(() => valuesIn(owner!), timeLimit).toEqual({ later: 2 });
     await revoke(owner!, await oldPeer.publicKey());
     const told: unknown[] = [];
     old!.watchStatus(({ peers }) => told.push(peers[0]?.refusal?.code));
     await old!.put('last', 3);
-    await expect.poll(() => told, patience).toContain('COLLECTION_NOT_WRITER');
+    await expect.poll(() => told, timeLimit).toContain('COLLECTION_NOT_WRITER');
     expect(await valuesIn(owner!)).toEqual({ later: 2 });
   },
 );
 
-test('a restored backup may forget only if it takes over', patience, async () => {
+test('a restored backup may forget only if it takes over', timeLimit, async () => {
   const original = testFolder();
   const backup = testFolder();
   const forgetIn = async (folder: string, options = {}): Promise<number> => {
@@ -268,7 +268,7 @@ test('a restored backup may forget only if it takes over', patience, async () =>
 
 test(
   'a writer that has granted more keys than a charter can list can still be revoked',
-  patience,
+  timeLimit,
   async () => {
     const peers = range(5).map(() => testPeer());
     const keys = await Promise.all(peers.map((peer) => peer.publicKey()));

@@ -39,8 +39,8 @@ function trace(seed: number): { entry: NamedEntry; clock: number[] }[] {
       continue;
     }
     const peer = peers[at]!;
-    const wish = putDraft('k', random.percent(20) ? null : `${step}`);
-    const [entry] = peer.transact((scope) => realCore.writeEntries(scope, [wish])).added;
+    const options = putDraft('k', random.percent(20) ? null : `${step}`);
+    const [entry] = peer.transact((scope) => realCore.writeEntries(scope, [options])).added;
     if (entry === undefined) continue;
     clocks[at]![at]!++;
     const clock = [...clocks[at]!];

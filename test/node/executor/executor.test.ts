@@ -400,9 +400,9 @@ describe('the sandbox', () => {
     const parentsFile = openSync(path, 'w');
     const hardening = await probeHardening();
     const { command, args } = childCommand(hardening, [directory], scribbler);
-    const written = async (...wishes: string[]): Promise<unknown> => {
+    const written = async (...requests: string[]): Promise<unknown> => {
       const stdio = ['ignore', 'ignore', 'inherit', 'ipc', parentsFile] as const;
-      const child = spawn(command, [...args, ...wishes], { stdio: [...stdio], env: {} });
+      const child = spawn(command, [...args, ...requests], { stdio: [...stdio], env: {} });
       for await (const [message] of on(child, 'message'))
         if ('written' in message) {
           child.kill('SIGKILL');

@@ -59,8 +59,8 @@ type Wishes = {
 /** The maximum fuel, so that no endless program runs out during a test. */
 const plenty = { item: fuelCallMax, combine: fuelCallMax };
 
-function run(executor: ChildPool, programPath: string, wishes: Wishes) {
-  const { turn, signal = never, items = 1, fuel = plenty } = wishes;
+function run(executor: ChildPool, programPath: string, requests: Wishes) {
+  const { turn, signal = never, items = 1, fuel = plenty } = requests;
   const source = { kind: 'file', path: item } as const;
   const run = {
     ...{ programPath, parameters: new Uint8Array(0), plan: leftPlan(items), fuel, turn },

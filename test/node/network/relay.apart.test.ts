@@ -30,9 +30,9 @@ function star() {
   const { create } = createMemoryNetworks({ linked });
   return async (
     name: string,
-    wish: { isOld?: boolean; answer?: NetworkHandlers['answer'] } = {},
+    options: { isOld?: boolean; answer?: NetworkHandlers['answer'] } = {},
   ) => {
-    const network = wish.isOld ? create(name) : withRelays(create(name));
+    const network = options.isOld ? create(name) : withRelays(create(name));
     const store = openMemoryBlobs({ quotaBytes: 2 ** 24 });
     const answer: NetworkHandlers['answer'] = async (protocol, body) =>
       protocol === 'blob' ? answerBlob(store, body) : utf8(`${protocol} of ${name}`);
@@ -40,7 +40,7 @@ function star() {
     await network.start({
       judge: () => accept,
       heard: () => {},
-      answer: wish.answer ?? answer,
+      answer: options.answer ?? answer,
       seatOf,
     });
     return { network, store };
@@ -63,16 +63,16 @@ test.each([
   { isOld: true, routes: [] },
 ])(
   'an old node is reachable through a relay, unless the relay is old too: $isOld',
-  async (wish) => {
+  async (options) => {
     const member = star();
-    const [a, hub] = [await member('a'), await member('hub', wish)];
+    const [a, hub] = [await member('a'), await member('hub', options)];
     const b = await member('b', { isOld: true });
     await settle();
-    expect(routesOf(a)).toEqual(wish.routes);
+    expect(routesOf(a)).toEqual(options.routes);
     const cid = await b.store.put(new Uint8Array(300_000).fill(7));
     const fetch = { ...a, cid, bytesMax: 2 ** 20, peers: a.network.peers, absentMsMax: 0 };
     await fetchBlob({ ...fetch, signal: never }).catch(() => undefined);
-    expect([await a.store.has(cid), await hub.store.has(cid)]).toEqual([!wish.isOld, false]);
+    expect([await a.store.has(cid), await hub.store.has(cid)]).toEqual([!options.isOld, false]);
   },
 );
 

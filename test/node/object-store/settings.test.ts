@@ -75,12 +75,12 @@ describe('[[stores]]', () => {
 
   test('of a development network are passed to each seat, and allow its public accounts', async () => {
     const storesFile = saved('dev.toml', `${lake}credentials_file = "lake.key"`);
-    const wish = { root: join(folder, 'net'), seats: 4, nonce: new Uint8Array(32), apiPort: 0 };
-    const { seats, stores } = await layDevNetwork({ ...wish, storesFile });
+    const options = { root: join(folder, 'net'), seats: 4, nonce: new Uint8Array(32), apiPort: 0 };
+    const { seats, stores } = await layDevNetwork({ ...options, storesFile });
     expect(stores).toMatchObject([{ credentials_file: join(folder, 'lake.key') }]);
     expect(stores[0]!.submitters).toHaveLength(10);
     expect(await settled(seats[3]!.paths.config)).toEqual(stores);
-    const other = { ...wish, storesFile: saved('dev.toml', '[api]') };
+    const other = { ...options, storesFile: saved('dev.toml', '[api]') };
     await expect(layDevNetwork(other)).rejects.toThrow('no table [[stores]]');
   });
 });

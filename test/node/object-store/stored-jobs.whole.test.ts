@@ -111,7 +111,7 @@ async function prepare(node: AnwansiNode, items: Uint8Array[], places: (StoredPl
     file: (cid) =>
       stored.has(hex(cid)) ? files.write(stored.get(hex(cid))!) : gateway.file(cid, signal),
   };
-  const wish: JobOptions = {
+  const options: JobOptions = {
     ...{ program: await loadProgram('wordcount', resolve), parameters: '', subtasks: 8, fee: 1n },
     ...{ lossExponent: 9, adversary: 'max' },
     input: {
@@ -123,7 +123,11 @@ async function prepare(node: AnwansiNode, items: Uint8Array[], places: (StoredPl
     },
   };
   const { executor } = machines;
-  const prepared = await prepareJob(wish, { gateway: withholding, executor, files, keys }, signal);
+  const prepared = await prepareJob(
+    options,
+    { gateway: withholding, executor, files, keys },
+    signal,
+  );
   const hint = await gateway.putPlaces(places, signal);
   const finish = async (by = gateway): Promise<string> => {
     const trust = checkpointOf(machines.genesis, devPolicy);

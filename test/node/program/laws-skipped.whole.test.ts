@@ -59,7 +59,7 @@ async function look(environment: Environment, parameters = '') {
     },
   });
   const { program, scratch } = lawSubject(sound, directory, executor);
-  const wish = { program: { ...program, name: 'sum', bundled: false }, parameters };
+  const request = { program: { ...program, name: 'sum', bundled: false }, parameters };
   const inputPath = join(directory, 'numbers');
   const job = { program: 'sum', input: [inputPath], params: parameters };
   const output = { note: () => {}, detail: (line: string) => details.push(line) };
@@ -68,7 +68,7 @@ async function look(environment: Environment, parameters = '') {
   const ground = { executor: counting, scratch };
   // A correct program may stay untested only if a busy computer runs out of time.
   const [untested = 'timed out after 3 seconds'] = await passLaws(
-    { ...wish, input: await inputAt(inputPath) } as never,
+    { ...request, input: await inputAt(inputPath) } as never,
     ground,
     job,
     context as never,

@@ -45,14 +45,14 @@ describe('pins of jobs', () => {
 
   /** Checks after each step that exactly the blobs that held jobs refer to are still stored. */
   const check = async (pinsOf: typeof jobPins): Promise<void> => {
-    const wish = fc.record({
+    const options = fc.record({
       program: fc.nat(5),
       list: fc.subarray([0, 1, 2, 3, 4, 5], { minLength: 1 }),
       lifeMs: fc.integer({ min: 1, max: 9 }),
     });
-    const wishes = fc.array(wish, { minLength: 1, maxLength: 6 });
+    const requests = fc.array(options, { minLength: 1, maxLength: 6 });
     await fc.assert(
-      fc.asyncProperty(wishes, fc.nat(5), async (wished, absent) => {
+      fc.asyncProperty(requests, fc.nat(5), async (requested, absent) => {
         const blobs = openMemoryBlobs({ quotaBytes });
         const pins = pinsOf(blobs);
         const cids = await Promise.all(
@@ -61,7 +61,7 @@ describe('pins of jobs', () => {
           ),
         );
         const jobs = await Promise.all(
-          wished.map(async ({ program, list, lifeMs }, nonce) => {
+          requested.map(async ({ program, list, lifeMs }, nonce) => {
             const { cid, bytes } = listBlob(list.map((place) => cids[place]!));
             await blobs.putAs(cid, bytes);
             const input = { kind: 'list', root: cidDigest(cid), items: list.length } as const;

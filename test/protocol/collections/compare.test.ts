@@ -29,8 +29,8 @@ function apart(seed = 0) {
     isHeard = (_at: number) => true,
     value = '1',
   ) => {
-    const wishes = Array.from({ length }, () => putDraft(`${serial++}`, value));
-    const heard = world.write(by, wishes).added.filter((_, at) => isHeard(at));
+    const requests = Array.from({ length }, () => putDraft(`${serial++}`, value));
+    const heard = world.write(by, requests).added.filter((_, at) => isHeard(at));
     const sealed = by.transact(({ draft }) => realCore.sealedOf(draft, heard));
     (by === a ? b : a).transact((scope) => realCore.takeEntries(scope, sealed));
   };

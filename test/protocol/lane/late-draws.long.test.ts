@@ -12,7 +12,7 @@ installSha256(nativeSha256);
 
 test('85 of 256 seats that wait 160,000 blocks a wave beat 1e-9 only under rules 2', () => {
   const play = (version: number, seed: number) =>
-    playLateDraws({ version, seed, seats: 256, lossExponent: 9, patience: 160_000 });
+    playLateDraws({ version, seed, seats: 256, lossExponent: 9, attemptsMax: 160_000 });
   const seed = [1, 2, 3].find((one) => play(2, one).isWrong);
   expect(seed).toBeDefined();
   const { isWrong, waited, audit } = play(4, seed!);
@@ -22,7 +22,7 @@ test('85 of 256 seats that wait 160,000 blocks a wave beat 1e-9 only under rules
 
 test('of 200 jobs under rules 4, liars win fewer than the receipts state', () => {
   const plays = Array.from({ length: 200 }, (_, seed) =>
-    playLateDraws({ version: 4, seed, seats: 100, lossExponent: 1, patience: 3_000 }),
+    playLateDraws({ version: 4, seed, seats: 100, lossExponent: 1, attemptsMax: 3_000 }),
   );
   const { numerator, denominator } = plays[0]!.audit.assurance!.bound!;
   const wins = plays.filter(({ isWrong }) => isWrong).length;

@@ -12,7 +12,7 @@ installSha256(nativeSha256);
 
 const plays = (version: number) =>
   [1, 2, 3, 4].map((seed) =>
-    playLateDraws({ version, seed, seats: 100, lossExponent: 1, patience: 3_000 }),
+    playLateDraws({ version, seed, seats: 100, lossExponent: 1, attemptsMax: 3_000 }),
   );
 
 test('under rules 2 liars win most jobs with a loss of 1e-1, and policy rejects the receipts', () => {

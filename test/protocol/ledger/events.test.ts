@@ -71,9 +71,9 @@ test("the costs of concurrent, failed and shrinking batches equal their writers'
   const tokens = (account: number) => new StateCursor(world.tip.map).tokens(world.address(account));
   const before = [0, 1].map(tokens);
   world.step(
-    [0, world.wish(table, [['a', { cents: 70 }]], { isEdit: true })],
-    [1, world.wish(table, [['a', { kind: 'throw' }]])],
-    [0, world.wish(table, [['a', null]], { isEdit: true })],
+    [0, world.request(table, [['a', { cents: 70 }]], { isEdit: true })],
+    [1, world.request(table, [['a', { kind: 'throw' }]])],
+    [0, world.request(table, [['a', null]], { isEdit: true })],
   );
   const { height } = world.tip.header;
   world.settle(table);

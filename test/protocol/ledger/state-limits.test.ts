@@ -206,7 +206,7 @@ const asked = {
   ...{ writer: id, tag: tokens, batch: { cid, bytes: roundBytesMax }, each: word(eachBytesMax) },
   ...{ isEdit: true, fuel: messageFuelMax, rounds: 8 },
 };
-const wish = { ...asked, program: cid, expected: count, budget: tokens };
+const options = { ...asked, program: cid, expected: count, budget: tokens };
 const tally = { program: cid, timeMs, round: 8, messages: count, refusals: cid, refused: count };
 const failure = { code: word(64), detail: word(600), key: word(200), line: 2 ** 32 };
 const ofTables = <T>(place: (store: TableStore) => Place<T>, value: NoInfer<T>) =>
@@ -442,9 +442,9 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
     ...{ ...identity, ...size, program: cid, writers: times(writerCountMax, id), isDeleted: true },
     ...{ createdHeight: height, version: count, deposit: tokens, transitions: count },
   }),
-  'table-queue': ofTables((store) => store.queue(id), times(queuedCountMax + 1, wish)),
+  'table-queue': ofTables((store) => store.queue(id), times(queuedCountMax + 1, options)),
   'table-run': ofTables((store) => store.run(id), {
-    ...{ ...wish, ...tally },
+    ...{ ...options, ...tally },
     stage: { kind: 'storing', ...size, stored: times(seats, id), seatSet: id, untilMs: timeMs },
   }),
   transition: ofTables((store) => store.transition(id, count), {

@@ -64,20 +64,20 @@ const setsOf = (world: LedgerWorld): readonly string[] =>
     .filter((digest, at, all) => digest !== all[at - 1]);
 
 describe('with any owner requests over ten or more epochs', () => {
-  const wish = fc.record({
+  const options = fc.record({
     who: fc.nat({ max: 9 }),
     what: fc.constantFrom('join', 'leave', 'rekey'),
     other: fc.nat({ max: 30 }),
   });
-  const epochs = fc.array(fc.array(wish, { maxLength: 3 }), { minLength: 10, maxLength: 14 });
+  const epochs = fc.array(fc.array(options, { maxLength: 3 }), { minLength: 10, maxLength: 14 });
 
   test('jobs of every epoch are verified, and carry one handover for each change', () => {
     let changes = 0;
     fc.assert(
-      fc.property(epochs, fc.nat({ max: 9 }), (wishes, busy) => {
+      fc.property(epochs, fc.nat({ max: 9 }), (requests, busy) => {
         const world = changing(5);
         const ids: Uint8Array[] = [];
-        for (const [epoch, some] of wishes.entries()) {
+        for (const [epoch, some] of requests.entries()) {
           const signed = some.map(({ who, what, other }) => {
             const key = keyOf(world, who);
             const actions: Readonly<Record<typeof what, Action>> = {
@@ -88,7 +88,7 @@ describe('with any owner requests over ten or more epochs', () => {
             return acts(world, who, actions[what]);
           });
           order(world, ...signed);
-          if (epoch === busy || epoch === wishes.length - 1) ids.push(runJob(world));
+          if (epoch === busy || epoch === requests.length - 1) ids.push(runJob(world));
           nextEpoch(world);
         }
         const sets = setsOf(world);
@@ -177,7 +177,7 @@ describe('a receipt is refuted', () => {
     expect(verdict).toBe('verified');
     const finality = findings.find(({ check }) => check === 'finality')!;
     const { epoch } = honest.final;
-    expect(finality.because).toMatch(`; epochs 0 to ${epoch}, in which the seats changed 3 times`);
+    expect(finality.because).toMatch(`changed 3 times between epochs 0 and ${epoch}`);
   });
 
   test('with a handover missing, repeated or out of order', () => {

@@ -26,7 +26,7 @@ test('no chain has more epochs than blocks, however much time has passed', () =>
   const genesis = { ...plain, parameters: { ...plain.parameters, stepMaxMs: 2 * plain.epochMs! } };
   const [height, timeMs] = [3, genesis.timeMs + 4 * genesis.epochMs!];
   expect(whyImpossible({ height, timeMs, epoch: 3 }, genesis)).toBe(null);
-  expect(whyImpossible({ height, timeMs, epoch: 4 }, genesis)).toMatch('is of epoch 4');
+  expect(whyImpossible({ height, timeMs, epoch: 4 }, genesis)).toMatch('claims epoch 4');
 });
 
 test('the same source with a different cut or input form is a different program', () => {

@@ -97,7 +97,7 @@ describe('trust', () => {
     const found = made.audit({ ...made.trust, policy });
     const finding = found.findings.find(({ check }) => check === 'policy');
     expect(finding).toMatchObject({ status: 'unknown', code: 'AUDIT_POLICY' });
-    expect(finding!.because).toContain('weaker than your policy');
+    expect(finding!.because).toContain('weaker than the policy');
     expect(concludeAudit(found, rendered).verdict).toBe('cannot-tell');
   });
 
@@ -171,7 +171,7 @@ describe('development networks', () => {
     const found = auditReceipt(bytes, devTrust);
     expect(concludeAudit(found, rendered).verdict).toBe('verified');
     const network = found.findings.find(({ check }) => check === 'network')!;
-    expect(network.because).toContain('dev keys are public');
+    expect(network.because).toContain('its keys are public');
     expect(isDevGenesis(genesis)).toBe(true);
     expect(isDevGenesis({ seats: devSeats(31) })).toBe(true);
     const swapped = [...genesis.seats].reverse();

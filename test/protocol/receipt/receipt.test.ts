@@ -177,10 +177,17 @@ describe('faulty seats', () => {
     expect(conclusion.verdict).toBe('verified');
     expect(Math.max(...found.assurance!.waves)).toBeGreaterThan(1);
     const verdicts = found.lanes!.flatMap(({ seats }) => seats.map(({ verdict }) => verdict));
+    const wording: Record<string, string> = {
+      dissenting: 'a different result',
+      silent: 'did not answer',
+      abstaining: 'declined',
+      equivocating: 'conflicting messages',
+      unopened: 'requested samples',
+    };
     for (const [verdict, count] of Object.entries(expected)) {
       expect(verdicts.filter((word) => word === verdict).length).toBe(count);
       const facts = found.findings.filter(({ check }) => check === 'lane');
-      expect(facts.some(({ because }) => because.includes(verdict))).toBe(true);
+      expect(facts.some(({ because }) => because.includes(wording[verdict]!))).toBe(true);
     }
   });
 
@@ -221,7 +228,7 @@ describe('failed jobs', () => {
     expect(conclusion.failure).toMatchObject(failure);
     const fold = conclusion.findings.find(({ check }) => check === 'fold')!;
     expect(fold.because).toBe(failureSentence(conclusion.failure!));
-    expect(fold.because).toContain(`${conclusion.failure!.class} in`);
+    expect(fold.because).toContain(`failed: ${conclusion.failure!.class} `);
   });
 
   test('if the folds of two lanes fail, the first lane is reported', () => {
@@ -232,7 +239,7 @@ describe('failed jobs', () => {
     const found = scene({ seats: 4, program: { bend } }).audit();
     expect(found.verdict).toBe('verified');
     expect(found.failure).toEqual({ class: 'combine-failed', subtask: null, lane: 0 });
-    expect(failureSentence(found.failure!)).toContain('the fold of lane 0');
+    expect(failureSentence(found.failure!)).toContain('the results of lane 0');
   });
 
   test('an unrenderable result is verified without result bytes', () => {
@@ -284,8 +291,8 @@ describe('re-executing subtasks', () => {
 
   test('also compares the failures of a failed job', () => {
     const { audit, trust, world, id } = scene({ seats: 4, program: { failing: 5 } });
-    const wish = { count: 99, seed, cids: null };
-    const tasks = audit(trust, { reexecute: wish }).reexecution!.value!;
+    const options = { count: 99, seed, cids: null };
+    const tasks = audit(trust, { reexecute: options }).reexecution!.value!;
     expect(tasks.map(({ subtask }) => subtask)).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
     const outcomes = ranAgain(world, id, tasks, 5);
     expect(checkReexecution(tasks, outcomes).status).toBe('ok');
@@ -295,8 +302,8 @@ describe('re-executing subtasks', () => {
 
   test('compares fuel exactly for a whole lane, and as an upper bound for part of one', () => {
     const { audit, trust, world, id } = scene({ seats: 4 });
-    const wish = { count: 99, seed, cids: null };
-    const tasks = audit(trust, { reexecute: wish }).reexecution!.value!;
+    const options = { count: 99, seed, cids: null };
+    const tasks = audit(trust, { reexecute: options }).reexecution!.value!;
     const outcomes = ranAgain(world, id, tasks);
     const first = tasks.findIndex(({ lane }) => lane.number === 1);
     const off = (fuel: bigint) =>

@@ -148,7 +148,7 @@ test('`--confirm` clears the warning, but not with the same file that renewed th
   const isWarned = async (...words: string[]): Promise<boolean> => {
     const line = ['verify', 'a', '--trust', 'trust.json'];
     expect((await runWords([verify], [...line, ...words], { directory })).exitCode).toBe(0);
-    return (await runWords([verify], line, { directory })).out.includes('have left');
+    return (await runWords([verify], line, { directory })).out.includes('a newer trust file');
   };
   expect(await isWarned('--renew', '--confirm')).toBe(true);
   expect(await isWarned('--renew', '--confirm')).toBe(true);

@@ -79,7 +79,7 @@ function scene() {
 describe('a pool that is full of heavy transactions at 5 tokens per part', () => {
   const { world, pool, sign, signFree, trialOf, offer, flood, block, isOrdered } = scene();
   const table = world.create();
-  world.step([0, world.wish(table, [['a', 1]], { isEdit: true })]);
+  world.step([0, world.request(table, [['a', 1]], { isEdit: true })]);
   world.settle(table, 'storing');
   flood({ price: 5n * 32n, actions: heavy });
   const { root } = world.store.run(table).get()!.stage;

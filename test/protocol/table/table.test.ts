@@ -187,23 +187,23 @@ describe('the ledger', () => {
   test('enforces the permissions and validity of each table action', () => {
     const world = new TableWorld();
     const table = world.create({ writers: [world.address(1)] });
-    const wish = (changes = {}) => world.wish(table, rich, changes);
+    const options = (changes = {}) => world.request(table, rich, changes);
     expect(
       world.step(
         [0, world.creation()],
         [0, world.creation({ name: 'other', program: emptyTableList.cid })],
-        [0, { ...wish(), table: zero }],
-        [2, wish()],
-        [1, wish({ isEdit: true })],
-        [1, wish({ batch: null })],
-        [1, wish({ each: '{ }' })],
-        [1, wish({ budget: 10n ** 10n })],
+        [0, { ...options(), table: zero }],
+        [2, options()],
+        [1, options({ isEdit: true })],
+        [1, options({ batch: null })],
+        [1, options({ each: '{ }' })],
+        [1, options({ budget: 10n ** 10n })],
         [1, { kind: 'delete', table }],
         [1, { kind: 'configure', table, program: null, writers: null }],
         [1, { kind: 'cancel', table, writer: world.address(0), tag: 1n }],
         [1, { kind: 'cancel', table, writer: world.address(1), tag: 1n }],
         [0, { kind: 'configure', table, program: null, writers: null }],
-        [2, wish()],
+        [2, options()],
       ),
     ).toEqual([
       ...[
@@ -235,8 +235,8 @@ describe('the ledger', () => {
   test('strangers cannot keep the owner out of the queue, and each batch ends in one record', () => {
     const world = new TableWorld();
     const table = world.create();
-    const theirs = Array.from({ length: 18 }, () => world.wish(table, [pay('a', 'b', 1)]));
-    const mine = world.wish(table, rich, { isEdit: true, expected: 1 });
+    const theirs = Array.from({ length: 18 }, () => world.request(table, [pay('a', 'b', 1)]));
+    const mine = world.request(table, rich, { isEdit: true, expected: 1 });
     expect(world.step(...theirs.map((one) => [1, one] as const), [0, mine]).slice(-3)).toEqual([
       null,
       'TABLE_BUSY',
@@ -261,17 +261,17 @@ describe('the ledger', () => {
   test('a batch runs only under the program that its writer specified', () => {
     const world = new TableWorld();
     const table = world.create();
-    const wish = (changes = {}) => [1, world.wish(table, [pay('a', 'b', 1)], changes)] as const;
-    expect(world.step(wish(), wish(), wish({ program: null }))).toEqual([
+    const options = (changes = {}) =>
+      [1, world.request(table, [pay('a', 'b', 1)], changes)] as const;
+    expect(world.step(options(), options(), options({ program: null }))).toEqual([
       null,
       null,
       'TABLE_MALFORMED',
     ]);
     const program = world.host.put(utf8('another'));
-    expect(world.step([0, { kind: 'configure', table, program, writers: null }], wish())).toEqual([
-      null,
-      'TABLE_OTHER_PROGRAM',
-    ]);
+    expect(
+      world.step([0, { kind: 'configure', table, program, writers: null }], options()),
+    ).toEqual([null, 'TABLE_OTHER_PROGRAM']);
     world.settle(table);
     expect(world.records(table).map(endOf)).toEqual(['done', 'TABLE_OTHER_PROGRAM']);
   });
@@ -282,8 +282,8 @@ describe('the ledger', () => {
     const rows = Array.from({ length: 100 }, (_, at) => [`k${at}`, { cents: 20, seen: 0 }]);
     // Each would fit on its own, so both are stored.
     world.step(
-      [0, world.wish(table, rows, { isEdit: true })],
-      [0, world.wish(other, rows, { isEdit: true })],
+      [0, world.request(table, rows, { isEdit: true })],
+      [0, world.request(other, rows, { isEdit: true })],
     );
     for (const one of [table, other]) world.settle(one);
     expect([table, other].map((one) => endOf(world.records(one)[0]!))).toEqual([
@@ -293,7 +293,7 @@ describe('the ledger', () => {
     expect(world.apply(other, rows, { isEdit: true })).toBe('TABLES_FULL');
     const [{ deposit }, before] = [world.head(table), tokensOf(world, 0)];
     expect(deposit).toBeGreaterThan(world.head(other).deposit);
-    world.step([1, world.wish(table, [], { each: '{"kind":"close","to":"k0"}' })]);
+    world.step([1, world.request(table, [], { each: '{"kind":"close","to":"k0"}' })]);
     world.settle(table);
     expect(tokensOf(world, 0) - before).toBe(deposit - 1_025n);
     expect(world.apply(other, rows, { isEdit: true })).toBe('done');
@@ -307,7 +307,7 @@ describe('the ledger', () => {
     for (const seat of [0, 1]) world.full.add(seat);
     expect(world.apply(table, rich, { isEdit: true })).toBe('done');
     world.full.add(2);
-    world.step([0, world.wish(table, [pay('a', 'b', 20)])]);
+    world.step([0, world.request(table, [pay('a', 'b', 20)])]);
     world.settle(table, 'storing');
     const { root } = world.store.run(table).get()!.stage;
     const says = (
@@ -341,7 +341,7 @@ describe('the ledger', () => {
     const table = world.create();
     world.apply(table, rich, { isEdit: true });
     world.step(
-      ...[1, 2, 3].map((cents) => [1, world.wish(table, [pay('a', 'b', cents)])] as const),
+      ...[1, 2, 3].map((cents) => [1, world.request(table, [pay('a', 'b', cents)])] as const),
     );
     expect(world.step([0, { kind: 'delete', table }], [0, world.creation()])).toEqual([
       null,
@@ -415,12 +415,12 @@ test('running table jobs are limited, counting canceled ones, and the rest run l
   );
   const open = (): number => new StateCursor(world.tip.map).open().length;
   for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'silent');
-  const wishes = tables.map((table) => world.wish(table, rich, { isEdit: true }));
-  for (let at = 0; at < wishes.length; at += 10)
+  const requests = tables.map((table) => world.request(table, rich, { isEdit: true }));
+  for (let at = 0; at < requests.length; at += 10)
     expect(
-      world.step(...wishes.slice(at, at + 10).map((wish) => [0, wish] as const)),
+      world.step(...requests.slice(at, at + 10).map((options) => [0, options] as const)),
     ).not.toContain('BLOCK_FULL');
-  const { table, tag } = wishes[0]!;
+  const { table, tag } = requests[0]!;
   expect(world.step([0, { kind: 'cancel', table, writer: world.address(0), tag }])).toEqual([null]);
   for (let blocks = 0; blocks < 4; blocks++) world.step();
   expect([open(), world.store.places().get()]).toEqual([
@@ -445,7 +445,7 @@ test("holders' confirmations do not raise the transaction price, unlike paid tra
   world.stepMs = 250;
   const excess = () => excessOf(new StateCursor(world.tip.map)).get();
   for (const seat of [0, 1, 2, 3]) world.full.add(seat);
-  world.step(...tables.map((table) => [0, world.wish(table, rich, { isEdit: true })] as const));
+  world.step(...tables.map((table) => [0, world.request(table, rich, { isEdit: true })] as const));
   expect(excess()).toBeGreaterThan(0);
   for (const table of tables) world.settle(table, 'storing');
   world.full.clear();

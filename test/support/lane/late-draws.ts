@@ -22,7 +22,7 @@ export type LateDraws = {
   readonly seats: number;
   readonly lossExponent: number;
   /** The number of blocks that liars wait in each wave. */
-  readonly patience: number;
+  readonly attemptsMax: number;
 };
 
 /** One possible outcome of a wave: its probability, and the liars' chance of winning from there. */
@@ -139,10 +139,10 @@ export function playLateDraws(play: LateDraws): {
   readonly waited: number;
   readonly audit: Audit;
 } {
-  const { version, seed, seats, lossExponent, patience } = play;
+  const { version, seed, seats, lossExponent, attemptsMax } = play;
   const liars = faultyMax(seats);
   const pairs = (blocks: number): number => Math.floor(blocks * (liars / seats) ** 2);
-  const { plan, tables, sizeOf, endsOf, worth } = laneWorth(play, pairs(patience));
+  const { plan, tables, sizeOf, endsOf, worth } = laneWorth(play, pairs(attemptsMax));
   const world = hiddenWorld(seats, seed, { version });
   const claimOf = world.claimOf.bind(world);
   const claims = new Map<string, ReturnType<typeof claimOf>>();
@@ -159,7 +159,7 @@ export function playLateDraws(play: LateDraws): {
     }
   };
   // An item with a declared time of 10 s adds 80 blocks to the commit window.
-  const items = (Math.ceil(patience / 80) + 12) * plan.lanesMax;
+  const items = (Math.ceil(attemptsMax / 80) + 12) * plan.lanesMax;
   const signed = world.job(smallProgram, {
     ...{ input: { kind: 'generated', items }, subtasks: plan.lanesMax },
     ...{ slowItemMs: 10_000, lossExponent },
@@ -192,7 +192,7 @@ export function playLateDraws(play: LateDraws): {
     const isDecided =
       wave >= waveCount || bad >= tables[wave - 1]!.needed(good) || worth(wave, bad, good) === 0;
     const ends = isDecided ? [] : endsOf(wave, bad, good);
-    for (let left = patience; !isDecided && left > 0; left--) {
+    for (let left = attemptsMax; !isDecided && left > 0; left--) {
       if (laneOf(target)?.outcome !== 'open') break;
       const beacon = foreseen(world, liars);
       const value = beacon === null ? 0 : valueAt(beacon);

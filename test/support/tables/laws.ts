@@ -105,7 +105,7 @@ export function liveTable(seed: number, batches: number, moreLiars = 0) {
     if (asked.size === batches || (run !== null && draw < 36)) return null;
     const next = drawAsked(chance, 60);
     const each = next.each && valueText(parseJsonText(JSON.stringify(next.each)));
-    const request = world.wish(table, next.lines, {
+    const request = world.request(table, next.lines, {
       each,
       rounds: next.rounds,
       ...(below(12) === 0 && { budget: 12_000n }),

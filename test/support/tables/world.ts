@@ -40,7 +40,7 @@ export const bankId = blobCid(utf8('the bank'));
 const accountCount = 3;
 const funds = 10n ** 9n;
 
-export type Wish = Partial<Omit<TableChangeOf<'apply'>, 'kind' | 'table'>>;
+export type RequestChanges = Partial<Omit<TableChangeOf<'apply'>, 'kind' | 'table'>>;
 
 export class TableWorld extends LedgerWorld {
   readonly host = new TableHost();
@@ -179,7 +179,11 @@ export class TableWorld extends LedgerWorld {
     return table;
   }
 
-  wish(table: Uint8Array, lines: readonly unknown[], options: Wish = {}): TableChangeOf<'apply'> {
+  request(
+    table: Uint8Array,
+    lines: readonly unknown[],
+    options: RequestChanges = {},
+  ): TableChangeOf<'apply'> {
     return {
       ...{ kind: 'apply', table, tag: this.#serial++, batch: this.host.batch(lines), each: null },
       program: options.isEdit ? null : bankId,
@@ -203,8 +207,8 @@ export class TableWorld extends LedgerWorld {
   }
 
   /** Applies a batch as account 0. Returns `done`, or the code of its refusal or failure. */
-  apply(table: Uint8Array, lines: readonly unknown[], options: Wish = {}): string {
-    const [refusal] = this.step([0, this.wish(table, lines, options)]);
+  apply(table: Uint8Array, lines: readonly unknown[], options: RequestChanges = {}): string {
+    const [refusal] = this.step([0, this.request(table, lines, options)]);
     this.settle(table);
     return refusal ?? endOf(this.records(table).at(-1)!);
   }

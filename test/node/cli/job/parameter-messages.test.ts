@@ -44,12 +44,12 @@ test('an invalid item count is reported as a signed number', async () => {
 test('an error about rejected parameters says where to find the expected ones', async () => {
   const refusal = async (name: string, bundled: boolean, parameters: string) => {
     const program = { name, bundled, bytes: bytes(''), exports: { generates: true }, manifest: {} };
-    const wish = { program: { ...program, manifest: { cut: { kind: 'whole' } } }, parameters };
+    const options = { program: { ...program, manifest: { cut: { kind: 'whole' } } }, parameters };
     const gateway = { putBlob: async () => bytes(''), file: async () => '' };
     const reason = 'anw_count refused these parameters';
     const executor = { count: async () => ({ ...trapped, class: 'bad-value', reason }) };
     const session = { gateway, executor, signal: never, option: flagOf };
-    const full = { ...wish, input: null };
+    const full = { ...options, input: null };
     return submitJob(full as never, session as never).then(
       () => ({ message: '', detail: { hint: '' } }),
       (error: unknown) => error as { message: string; detail: { hint: string } },

@@ -198,12 +198,12 @@ describe('a counterexample', () => {
     };
     const passed = async (name: CombineName) => {
       const { program: subject, scratch } = lawSubject(eightByteProgram(name), directory, executor);
-      const wish = { program: { ...subject, name, bundled: false }, parameters: '' };
+      const request = { program: { ...subject, name, bundled: false }, parameters: '' };
       const inputPath = join(directory, 'numbers');
       const job = { program: name, input: [inputPath], params: undefined };
       const ground = { executor, scratch };
       return passLaws(
-        { ...wish, input: await inputAt(inputPath) } as never,
+        { ...request, input: await inputAt(inputPath) } as never,
         ground,
         job,
         context as never,

@@ -89,7 +89,7 @@ afterAll(async () => {
   rmSync(scratch, { recursive: true, force: true });
 });
 
-async function wish(inputPath: string | null = join(scratch, 'input.txt')): Promise<JobOptions> {
+async function options(inputPath: string | null = join(scratch, 'input.txt')): Promise<JobOptions> {
   const program = await loadProgram(inputPath === null ? 'primes' : 'wordcount', (path) => path);
   return {
     program,
@@ -106,7 +106,7 @@ describe('a gateway over HTTP', () => {
   const gateway = (): Gateway => remote;
   const prepare = async (account = 0): Promise<PreparedJob> =>
     prepareJob(
-      await wish(),
+      await options(),
       { gateway: gateway(), executor, files, keys: nativeKeys(devAccountSeed(account)) },
       signal,
     );
@@ -166,7 +166,7 @@ describe('a gateway over HTTP', () => {
   );
 
   test('uploads an input item by item, in order, with limited concurrency', async () => {
-    const { bytes: program, manifest } = (await wish()).program;
+    const { bytes: program, manifest } = (await options()).program;
     const file = join(scratch, 'long.txt');
     const input = Buffer.from('one two three four\n'.repeat(250_000));
     writeFileSync(file, input);

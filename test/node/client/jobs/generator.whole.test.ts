@@ -54,8 +54,8 @@ test('reports each step of a job, and verifies its result', async () => {
     yield new TextEncoder().encode('to be or ');
     yield new TextEncoder().encode('not to be');
   }
-  const wish = { program: bytesOf('wordcount'), input: input(), loss: 1e-6 };
-  const events = await eventsOf(wish, { trust: devTrust });
+  const settings = { program: bytesOf('wordcount'), input: input(), loss: 1e-6 };
+  const events = await eventsOf(settings, { trust: devTrust });
   const kinds = events.map(({ kind }) => kind).filter((kind, at, all) => kind !== all[at - 1]);
   expect(kinds).toEqual(['prepared', 'submitting', 'progress', 'ended']);
   const last = events.at(-1)!;
@@ -71,12 +71,12 @@ test('reports each step of a job, and verifies its result', async () => {
 }, 60_000);
 
 test('takes parameters as a value, rejects invalid JSON, and works with an in-thread executor', async () => {
-  const wish = { program: bytesOf('primes'), params: { from: 0, to: 1000 } };
+  const settings = { program: bytesOf('primes'), params: { from: 0, to: 1000 } };
   const executor = threadExecutor();
-  const last = (await eventsOf(wish, { executor })).at(-1)!;
+  const last = (await eventsOf(settings, { executor })).at(-1)!;
   expect(last.kind === 'ended' && new TextDecoder().decode(last.result!)).toBe('168');
   await executor.close();
-  await expect(eventsOf({ ...wish, params: '{' })).rejects.toMatchObject({
+  await expect(eventsOf({ ...settings, params: '{' })).rejects.toMatchObject({
     code: 'PARAMETERS_NOT_JSON',
   });
 }, 60_000);
@@ -94,16 +94,17 @@ test('rejects an invalid job, or one that is certain to fail, without submitting
     [{ program: wordcount, input, adversary: 0.3 as never }, { name: 'RangeError' }],
     [{ program: trap, input }, { code: 'ITEM_FAILED' }],
   ];
-  for (const [wish, error] of refused) await expect(eventsOf(wish)).rejects.toMatchObject(error);
+  for (const [settings, error] of refused)
+    await expect(eventsOf(settings)).rejects.toMatchObject(error);
   expect(asked).not.toContain('POST /v1/jobs');
   expect(asked, 'the last one was tried here').toContain('POST /v1/blobs');
 });
 
 test('returns promptly if the caller stops iterating or aborts', async () => {
-  const wish = { program: bytesOf('primes'), params: { from: 0, to: 1000 } };
-  for await (const { kind } of runJob(wish, { node })) if (kind === 'submitting') break;
+  const settings = { program: bytesOf('primes'), params: { from: 0, to: 1000 } };
+  for await (const { kind } of runJob(settings, { node })) if (kind === 'submitting') break;
   const signal = AbortSignal.abort(new Error('enough'));
-  await expect(eventsOf(wish, { signal })).rejects.toThrow('enough');
+  await expect(eventsOf(settings, { signal })).rejects.toThrow('enough');
 });
 
 test('a job on an embedded network fails on a fatal node error, but not on a minor one', async () => {

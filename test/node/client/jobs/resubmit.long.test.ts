@@ -29,7 +29,7 @@ describe('after an outage of five minutes', async () => {
     const [node, other] = nodes as [(typeof nodes)[number], (typeof nodes)[number]];
     await until('a block is final', () => node.state().final.header.height > 0);
     const program = await loadProgram('primes', (path) => path);
-    const wish = {
+    const request = {
       ...{ program, parameters: '{"from":0,"to":1000}', input: null, subtasks: null },
       ...{ lossExponent: 9, adversary: 'max' as const, fee: 1n },
     };
@@ -40,7 +40,7 @@ describe('after an outage of five minutes', async () => {
     const client = localNode({ nodes, executor, scratch: root }).node;
     const gateway = await remoteGateway(client, { files, signal });
     const submitter = { gateway, executor, files, keys };
-    const first = await prepareJob(wish, submitter, signal);
+    const first = await prepareJob(request, submitter, signal);
     cut = true;
     // The disconnected node cannot extend the chain by itself, so the jobs it receives stay pending.
     const anchored = await renewJob(first, gateway, keys, signal);

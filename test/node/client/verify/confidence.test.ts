@@ -1,9 +1,14 @@
 // Goal: the sentence that says how sure a result is never claims more than the receipt proves.
 // Method: one example for each kind of guarantee.
 import { expect, test } from 'vitest';
-import { confidenceSentences, jobConfidence } from '../../../../node/client/verify/confidence.ts';
+import {
+  confidenceSentences,
+  jobConfidence,
+  validatorWarnings,
+} from '../../../../node/client/verify/confidence.ts';
 import { one, ratio } from '../../../../protocol/ratio.ts';
 import type { Assurance } from '../../../../protocol/receipt/job/assurance.ts';
+import { signerSentences } from '../../../../protocol/receipt/signers.ts';
 
 const base: Partial<Assurance> = {
   tier: 'exact',
@@ -38,4 +43,21 @@ test('speaks of validators for chains and stored state', () => {
     { kind: 'chain', steps: [base as Assurance], hasOtherTables: false },
   ] as const)
     expect(confidenceSentences(bound).join()).toContain('validators collude');
+});
+
+test('displays a warning for each one that the JSON report has', () => {
+  for (let bits = 0; bits < 64; bits++) {
+    const has = (bit: number): boolean => (bits & (1 << bit)) !== 0;
+    const signers = {
+      seats: 5,
+      takeover: { seats: 2, tokens: 200n },
+      isDevelopment: has(0),
+      joined: Number(has(1)),
+      left: Number(has(2)),
+      lastEpoch: has(3) ? 1 : null,
+      mayHaveLeft: has(4),
+      ...(has(5) && { confirmedEpoch: 1 }),
+    };
+    expect(validatorWarnings([signers])).toHaveLength(signerSentences(signers).length);
+  }
 });

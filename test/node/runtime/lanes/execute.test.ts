@@ -50,8 +50,8 @@ const padded = (value: Uint8Array, bytes: number): Uint8Array => {
 };
 
 /** An in-process executor that adds the indices of generated items. */
-function adder(wishes: { valueBytes?: number; failsFold?: number; failsItem?: number } = {}) {
-  const { valueBytes = 8, failsFold = -1, failsItem = -1 } = wishes;
+function adder(requests: { valueBytes?: number; failsFold?: number; failsItem?: number } = {}) {
+  const { valueBytes = 8, failsFold = -1, failsItem = -1 } = requests;
   const seen = {
     folds: [] as number[][],
     foldFuel: [] as FoldFuel[],
@@ -282,14 +282,14 @@ describe('a lane', () => {
   test('whose program arrives late still runs instead of abstaining', async () => {
     const { executor } = adder();
     const duty = { ...dutyOf({ kind: 'generated', items: 20 }, 2), fetchTimeoutMs: 1 };
-    const patience: number[] = [];
+    const timeouts: number[] = [];
     const slow: LaneParts['fetch'] = async (_cid, _max, signal, absentMsMax) => {
-      patience.push(absentMsMax);
+      timeouts.push(absentMsMax);
       await wait(30);
       signal.throwIfAborted();
     };
     expect(await runLane(duty, partsOf(executor, slow), never)).toMatchObject({ kind: 'done' });
-    expect(patience, 'it is for what nobody has').toEqual([1]);
+    expect(timeouts, 'it is for what nobody has').toEqual([1]);
   });
 
   test('gives the same outcome if subtasks run in groups of any size', async () => {
@@ -432,8 +432,8 @@ describe('a lane after a restart', () => {
 
   test('has no journal if it was short, had no space or could not write', async () => {
     const folder = fresh();
-    for (const wish of [{ stepMs: 0 }, { bytesMax: 10 }]) {
-      expect((await run(folder, wish)).outcome).toEqual(await plainly());
+    for (const options of [{ stepMs: 0 }, { bytesMax: 10 }]) {
+      expect((await run(folder, options)).outcome).toEqual(await plainly());
       expect(readdirSync(folder)).toEqual([]);
     }
     writeFileSync(join(folder, 'file'), '');

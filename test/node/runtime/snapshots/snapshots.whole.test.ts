@@ -241,7 +241,7 @@ test('no byte of a manifest or of a block can be altered', async () => {
   expect(checkManifest(bytes, rules, genesisTrust(hiddenWorld(4, 2).rules), undefined)).toMatch(
     /trust file/,
   );
-  expect(checkManifest(bytes, rules, trust, genesis.timeMs - 3_600_000)).toMatch(/after now/);
+  expect(checkManifest(bytes, rules, trust, genesis.timeMs - 3_600_000)).toMatch(/in the future/);
   const otherSeats = { ...world.chains[5]!.header, seatSetHash: sha256(uint64(0)) };
   expect(checkSuccessor(bytes, rules, trust, otherSeats)).toMatch(/do not succeed/);
   const request = {

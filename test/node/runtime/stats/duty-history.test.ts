@@ -34,7 +34,7 @@ installSha256(nativeSha256);
 
 const roles = ['honest', 'lie', 'silent', 'abstain', 'equivocate', 'unopened', 'late'] as const;
 
-type Wish = {
+type RequestChanges = {
   readonly seats: number;
   readonly seed: number;
   readonly roles: readonly SeatRole[];
@@ -50,24 +50,24 @@ type Wish = {
 };
 
 /** Grows a chain to the requested height. Jobs stay open if the chain is too short for them to end. */
-function grow(wish: Wish): LedgerWorld {
-  const world = fakeWorld(wish.seats, wish.seed, { version: 1 });
-  for (const [seat, role] of wish.roles.entries()) world.roles.set(seat, role);
-  for (let height = 0; height < wish.heights; height++) {
-    const jobs = wish.jobs
+function grow(options: RequestChanges): LedgerWorld {
+  const world = fakeWorld(options.seats, options.seed, { version: 1 });
+  for (const [seat, role] of options.roles.entries()) world.roles.set(seat, role);
+  for (let height = 0; height < options.heights; height++) {
+    const jobs = options.jobs
       .filter(({ at }) => at === height)
       .map(({ subtasks, fee }) => {
-        const program = wish.failing ? { ...smallProgram, failing: 3 } : smallProgram;
+        const program = options.failing ? { ...smallProgram, failing: 3 } : smallProgram;
         const input = { kind: 'generated', items: 8 } as const;
         return { kind: 'job', signed: world.job(program, { input, subtasks, fee }) } as const;
       });
     const said = world.due().map((signed) => ({ kind: 'statement', signed }) as const);
-    world.block([...said, ...jobs], { stepMs: wish.stepMs });
+    world.block([...said, ...jobs], { stepMs: options.stepMs });
   }
   return world;
 }
 
-const wishes: fc.Arbitrary<Wish> = fc.record({
+const requests: fc.Arbitrary<RequestChanges> = fc.record({
   seats: fc.constantFrom(4, 7),
   seed: fc.nat(1_000),
   roles: fc.array(
@@ -88,7 +88,7 @@ const wishes: fc.Arbitrary<Wish> = fc.record({
 });
 
 /** A run that has every kind of row, and jobs that end in different ways. */
-const mixed: Wish = {
+const mixed: RequestChanges = {
   seats: 7,
   seed: 5,
   roles: ['honest', 'late', 'silent', 'equivocate', 'lie', 'honest', 'honest'],
@@ -103,7 +103,7 @@ const mixed: Wish = {
 };
 
 /** A run that stops at a point where there are rows in every state. */
-const every: Wish = {
+const every: RequestChanges = {
   seats: 7,
   seed: 2,
   roles: ['abstain', 'late', 'silent', 'equivocate', 'lie', 'unopened', 'honest'],
@@ -123,8 +123,8 @@ describe('invariants', () => {
   test("the rows of all seats match the chain's draws, however finalized blocks are batched", async () => {
     const states = new Set<string>();
     await fc.assert(
-      fc.asyncProperty(wishes, fc.array(fc.nat(31), { maxLength: 6 }), async (wish, some) => {
-        const run = runOf(grow(wish));
+      fc.asyncProperty(requests, fc.array(fc.nat(31), { maxLength: 6 }), async (options, some) => {
+        const run = runOf(grow(options));
         const top = run.blocks.length;
         const cuts = [...new Set([...some.map((cut) => 1 + (cut % top)), top])].sort(
           (a, b) => a - b,

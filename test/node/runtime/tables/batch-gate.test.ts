@@ -6,12 +6,12 @@ import { wait } from '../../../../node/async.ts';
 import { createBatchGate } from '../../../../node/runtime/tables/batch-gate.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
-import { bankId, TableWorld, type Wish } from '../../../support/tables/world.ts';
+import { bankId, type RequestChanges, TableWorld } from '../../../support/tables/world.ts';
 
 const world = new TableWorld();
 const batchOf = (name: string) => ({ cid: blobCid(utf8(name)), bytes: 10 });
-const apply = (wish: Wish) => {
-  const change = world.wish(new Uint8Array(32), [['a', 1]], { isEdit: true, ...wish });
+const apply = (options: RequestChanges) => {
+  const change = world.request(new Uint8Array(32), [['a', 1]], { isEdit: true, ...options });
   return world.signed(world.keys.account(0), { kind: 'table', change }).signed;
 };
 
@@ -31,14 +31,14 @@ function scene() {
   return { gate, asked };
 }
 
-test.each<[string, Wish, boolean]>([
+test.each<[string, RequestChanges, boolean]>([
   ['a batch that is here', { batch: batchOf('here') }, false],
   ['no batch', { batch: null, each: '1' }, false],
   ['a batch that is missing', { batch: batchOf('other') }, true],
   ['a batch that is longer than declared', { batch: { ...batchOf('here'), bytes: 9 } }, true],
   ['a program that is missing', { batch: batchOf('here'), program: bankId }, true],
-])('whether an apply lacks inputs: %s', (_, wish, isLacking) => {
-  expect(scene().gate.lacks(apply(wish))).toBe(isLacking);
+])('whether an apply lacks inputs: %s', (_, options, isLacking) => {
+  expect(scene().gate.lacks(apply(options))).toBe(isLacking);
 });
 
 test('a peer with 128 bogus batches gets two fetches, and delays no other peer', async () => {

@@ -102,7 +102,7 @@ test.each<[string, Forgery, number]>([
   async (_, forgery, count) => {
     const world = new TableWorld();
     const table = world.create();
-    world.step([0, world.wish(table, [['a', 1]], { isEdit: true })]);
+    world.step([0, world.request(table, [['a', 1]], { isEdit: true })]);
     world.settle(table, 'storing');
     const [page] = world.host.pages(world.store.run(table).get()!.stage.root);
     const listed = { ...page!, name: hex(page!.cid), ...forgery.listed };

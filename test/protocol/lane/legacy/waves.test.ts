@@ -197,10 +197,10 @@ describe('waves', () => {
   test('follow the claim with the most seats, or the first one in a tie', () => {
     const scene = new LaneScene({ seats: 9, adversarial: 3 }).draw([0, 1, 2, 3, 4]);
     expect(leadingClaim(scene.lane)).toEqual({ claim: null, votes: 0, others: 5 });
-    const wish = (seat: number): SeatSetup => (seat % 2 === 0 ? { lie: 'value' } : {});
-    for (const seat of [0, 1, 2, 3]) scene.say(scene.commit(seat, wish(seat)));
+    const options = (seat: number): SeatSetup => (seat % 2 === 0 ? { lie: 'value' } : {});
+    for (const seat of [0, 1, 2, 3]) scene.say(scene.commit(seat, options(seat)));
     scene.commitAll([]);
-    for (const seat of [2, 1, 3]) scene.say(scene.reveal(seat, wish(seat)));
+    for (const seat of [2, 1, 3]) scene.say(scene.reveal(seat, options(seat)));
     expect(leadingClaim(scene.lane)).toEqual({ claim: 1, votes: 2, others: 3 });
     scene.say(scene.reveal(0, { lie: 'value' }));
     expect(leadingClaim(scene.lane)).toEqual({ claim: 0, votes: 2, others: 3 });

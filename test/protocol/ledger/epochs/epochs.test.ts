@@ -181,7 +181,7 @@ describe('a seat', () => {
 });
 
 describe('with any requests from owners', () => {
-  const wish = fc.record({
+  const options = fc.record({
     who: fc.nat({ max: 12 }),
     what: fc.constantFrom('join', 'join', 'leave', 'rekey', 'entrust'),
     other: fc.nat({ max: 24 }),
@@ -189,12 +189,12 @@ describe('with any requests from owners', () => {
   });
   test('tokens are conserved except for prices, and few seats change at a time', () => {
     fc.assert(
-      fc.property(fc.array(fc.array(wish, { maxLength: 4 }), { maxLength: 8 }), (epochs) => {
+      fc.property(fc.array(fc.array(options, { maxLength: 4 }), { maxLength: 8 }), (epochs) => {
         const world = changing(5, 3, 2);
-        for (const wishes of epochs) {
+        for (const requests of epochs) {
           const before = seated(world);
           const tokens = tokensOf(world);
-          const signed = wishes.map(({ who, what, other, bond }) => {
+          const signed = requests.map(({ who, what, other, bond }) => {
             const key = keyOf(world, who);
             const actions: Readonly<Record<typeof what, Action>> = {
               join: join(world, who, bond),

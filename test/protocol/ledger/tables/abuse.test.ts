@@ -91,7 +91,7 @@ test('a record that stays in the state is charged by the size of its message', (
 test('when the seats change, holders must confirm storage again', () => {
   const world = new TableWorld(7);
   const table = world.create();
-  world.step([0, world.wish(table, [['a', 1]], { isEdit: true })]);
+  world.step([0, world.request(table, [['a', 1]], { isEdit: true })]);
   world.settle(table, 'storing');
   for (const _ of [0, 1]) world.step();
   const { root } = world.store.run(table).get()!.stage;
