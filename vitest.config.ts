@@ -42,7 +42,15 @@ export default defineConfig({
           ...shared,
         },
       },
-      { test: { name: 'whole', include: [whole], ...shared } },
+      {
+        test: {
+          name: 'whole',
+          include: [whole],
+          ...shared,
+          // Node runs the sources itself. Under Vite, every use of an import calls a getter.
+          experimental: { viteModuleRunner: false, nodeLoader: false },
+        },
+      },
       { test: { name: 'apart', include: [apart], ...limits, maxWorkers: 1 } },
       {
         test: {
