@@ -1,6 +1,7 @@
 // Goal: `dev` runs a network that others can use and join, and that resumes after being killed.
 // Method: run the real command line with one process per validator, kill it, and restart it as a single
 // process. Commands that need no process of their own run in this one.
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { dev } from '../../node/cli/network/dev.ts';
@@ -11,11 +12,13 @@ import {
   documentOf,
   isRunning,
   newPlace,
+  packageRoot,
   type Started,
   startAnwansi,
 } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { until } from '../support/nodes/in-process.ts';
+import { wordsOf } from '../support/pages/commands.ts';
 
 const msMax = 120_000;
 const place = newPlace();
@@ -115,3 +118,22 @@ test(
   },
   msMax,
 );
+
+test('the commands of the install and development network pages work', {
+  timeout: 300_000,
+}, async () => {
+  const { ready } = await startDev([]);
+  const lines = ['start/install.md', 'guides/development-network.md'].flatMap(
+    (page) => readFileSync(join(packageRoot, 'docs', page), 'utf8').match(/^anwansi (?!dev ).*/gm)!,
+  );
+  expect(lines.length).toBeGreaterThanOrEqual(7);
+  for (const text of lines) {
+    const words = wordsOf({ text }, place.directory);
+    const { exitCode, out, err } = await anwansi(words, {
+      place,
+      environment: { ANWANSI_API: ready.api },
+    });
+    expect(exitCode, `${text}\n${err}`).toBe(0);
+    if (words[0] === 'run') expect(Buffer.from(out).toString()).toContain('78498');
+  }
+});
