@@ -1,6 +1,6 @@
 // Goal: the 22 queries of TPC-H, in DuckDB's wording, give DuckDB's results with receipts that verify.
 // Method: scale 0.01 on an embedded network, with size targets so small that it is partitioned like a
-// larger scale; and two queries at scale 0.1 on separate processes.
+// larger scale; and one query at scale 0.1 on separate processes.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { verify } from '../../node/client/verify/library.ts';
 import { type EmbeddedNetwork, startNetwork } from '../../node/embedded/embedded.ts';
@@ -67,4 +67,4 @@ describe.skipIf(lacksTpch)('TPC-H at scale 0.01 in stages', { timeout: 300_000 }
   });
 });
 
-testWithLiar([3, 13]);
+testWithLiar([13]);

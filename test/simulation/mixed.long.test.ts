@@ -3,7 +3,7 @@
 import { beforeAll, expect, test } from 'vitest';
 import { type Build, runMixedSeeds, smallPoolBuild } from './mixed.ts';
 
-const first = Number(process.env.SEED ?? 100);
+const first = Number(process.env.SEED ?? 40);
 const count = Number(process.env.COUNT ?? 2_000);
 const chunks = Array.from({ length: Math.ceil(count / 100) }, (_, at) => ({
   from: first + 100 * at,

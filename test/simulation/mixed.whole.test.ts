@@ -22,23 +22,23 @@ beforeAll(async () => {
   build = await smallPoolBuild();
 });
 
-test('100 mixed worlds have no violation', () => {
-  const { violations, counts } = runMixedSeeds(0, 100, build);
+test('40 mixed worlds have no violation', () => {
+  const { violations, counts } = runMixedSeeds(0, 40, build);
   expect(violations).toEqual([]);
-  expect(counts).toMatchObject({ worlds: 100, switches: 100 });
+  expect(counts).toMatchObject({ worlds: 40, switches: 40 });
   const minimums = {
-    seatChanges: 100,
-    messages: 150,
-    'batches done': 90,
+    seatChanges: 40,
+    messages: 60,
+    'batches done': 36,
     'batches TABLE_SENT_REFUSED': 1,
-    jobs: 15,
-    crashes: 30,
-    partitions: 10,
-    lies: 50,
-    convictions: 5,
-    rebids: 50,
-    paidIntoFullPool: 200,
-    freeIntoFullPool: 200,
+    jobs: 6,
+    crashes: 12,
+    partitions: 4,
+    lies: 20,
+    convictions: 2,
+    rebids: 20,
+    paidIntoFullPool: 80,
+    freeIntoFullPool: 80,
   };
   for (const [name, minimum] of Object.entries(minimums))
     expect(counts[name], name).toBeGreaterThanOrEqual(minimum);
