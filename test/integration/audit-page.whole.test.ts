@@ -260,7 +260,7 @@ describe('the page', () => {
   browse('verifies the answer of a machine, and compares its program', async () => {
     const page = await openPage();
     const shown = await report(page, saved('trust.json'), saved('answer.proof'));
-    expect(shown).toMatch(/^VERIFIED\n.*\nAnswer\n5\n.*at most 1e-9.*a key that has left/s);
+    expect(shown).toMatch(/^VERIFIED\n.*\nAnswer\n5\n.*at most 1e-9.*a newer trust file/s);
     const other = { name: 'mean.wasm', bytes: readFileSync(bundledProgram('mean')) };
     expect(await report(page, other)).toMatch(
       /^CANNOT TELL\n(?!.*\nAnswer\n).*NOT the same as mean/s,

@@ -273,7 +273,7 @@ export function checkPolicy(assurance: Assurance, policy: Policy): CheckOutcome<
     isUnchecked || assurance.adversarial >= least
       ? []
       : [
-          `the number of colluding validators tolerated is ${assurance.adversarial}, but you require ${least}`,
+          `the number of colluding validators tolerated is ${assurance.adversarial}, but your policy requires ${least}`,
         ],
   ].flat();
   if (weaker.length > 0) {

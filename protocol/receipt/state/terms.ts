@@ -41,7 +41,7 @@ export function checkTerms(terms: StateTerms, policy: Policy): CheckOutcome<true
     adversaryDenominator(adversary) <= adversaryDenominator(policy.adversary)
       ? []
       : [
-          `the share of colluding validators tolerated is ${adversary}, but you require ${policy.adversary}`,
+          `the share of colluding validators tolerated is ${adversary}, but your policy requires ${policy.adversary}`,
         ],
   ].flat();
   if (weaker.length === 0) return holds(termsSentence(terms), true);
