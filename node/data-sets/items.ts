@@ -1,8 +1,10 @@
 /** Lists a data set's items for a job's input form, from the manifest or by cutting new files. */
+
 import { hex, utf8 } from '../../protocol/bytes.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { itemBytesMax, itemCountMax } from '../../protocol/params.ts';
+import { groupBy } from '../group-by.ts';
 import { headBytesMax } from '../object-store/places.ts';
 import type { FileCutter, InputFile, InputOf, JobInput, ReadInput } from '../program/input.ts';
 import { utf8Text } from '../text.ts';
@@ -90,7 +92,7 @@ export async function listItems(
       if (hex(blobCid(content)) === item.cid) return keep(item, content);
       throw changedError(set, `${item.file.path} has changed`);
     };
-    const toCut = Map.groupBy(
+    const toCut = groupBy(
       wanted.filter(({ start }) => start === undefined),
       ({ file }) => file,
     );

@@ -139,7 +139,8 @@ function finalize(draft: EngineDraft, certificate: Certificate): void {
 }
 
 function only<K, V>(map: Versions<K, V>, keeps: (key: K, value: V) => boolean): Versions<K, V> {
-  return new Versions(new Map(map.entries().filter(([key, value]) => keeps(key, value))));
+  const entries = map.entries();
+  return new Versions(new Map(entries.filter(([key, value]) => keeps(key, value))));
 }
 
 /** Votes Final for a block just notarized, unless we have voted Skip or Final in its view. */

@@ -1,5 +1,7 @@
 /** Divides the items of a data set into segments, and finds the earlier segments that can be reused. */
+
 import { segmentCountMax } from '../../../protocol/receipt/job/bundle.ts';
+import { groupBy } from '../../group-by.ts';
 
 /** Target number of segments. One change invalidates about one segment's share of the items. */
 const targetSegmentCount = 16;
@@ -39,7 +41,7 @@ export function planSegments<Item extends { readonly cid: string; readonly isLas
     const rest = items.filter(({ cid }) => free.set(cid, free.get(cid)! - 1).get(cid)! >= 0);
     // Group last items separately: a file's last item changes when the file grows, and the last file is
     // the most likely to grow.
-    const kinds = Map.groupBy(rest, (item) => (item === items.at(-1) ? 'end' : item.isLast));
+    const kinds = groupBy(rest, (item) => (item === items.at(-1) ? 'end' : item.isLast));
     const fresh = [...kinds.values()].flatMap((some) =>
       Array.from({ length: Math.ceil(some.length / size) }, (_, at) =>
         some.slice(at * size, (at + 1) * size),

@@ -8,11 +8,13 @@
  * every level of a recursion. To keep it low, the heads of long chains get a call to themselves that
  * never runs. They then count as recursive, and are charged only while they are active.
  */
+
 import { planCalls, summarize } from '../../../protocol/wasm/call-graph.ts';
 import { type ParsedModule, parseModule } from '../../../protocol/wasm/parse.ts';
 import { Reader } from '../../../protocol/wasm/reader.ts';
 import { walkBody } from '../../../protocol/wasm/scan.ts';
 import { Writer } from '../../../protocol/wasm/writer.ts';
+import { groupBy } from '../../group-by.ts';
 import { generous } from '../../linker/tree.ts';
 import { call, constant, type Instructions, unsigned } from '../../wasi/module.ts';
 import type { LinkedCode } from './link.ts';
@@ -78,7 +80,7 @@ function planDepth(module: ParsedModule): { heads: Set<number>; charges: Map<num
   const { importedFunctions: first, functions, types, escaping } = module;
   const summaries = module.bodies.map((_, at) => summarize(walkBody(module, first + at, generous)));
   const { weights } = planCalls(module, summaries, escaping, generous);
-  const targets = Map.groupBy(
+  const targets = groupBy(
     [...functions.keys()].filter((index) => escaping[index]),
     (index) => types[functions[index]!]!.key,
   );

@@ -1,5 +1,7 @@
 /** Packs the pieces of earlier stages into the items of a stage. */
+
 import { itemBytesMax } from '../../../protocol/params.ts';
+import { groupBy } from '../../group-by.ts';
 import { SqlError } from '../../reader/error.ts';
 import { itemHead, type PieceRange } from './exchange.ts';
 import { type ExchangedTable, type Stage, sourcesOf } from './stage.ts';
@@ -74,7 +76,7 @@ export function checkRoom(
 export function packItems(stage: Stage, piecesOf: PiecesOf, target: number): PackedItem[] {
   const broadcast = sourcesOf(stage, true).flatMap(piecesOf);
   const pieces = sourcesOf(stage, false).flatMap(piecesOf);
-  const byPartition = Map.groupBy(pieces, ({ partition }) => partition);
+  const byPartition = groupBy(pieces, ({ partition }) => partition);
   const isPartitioned = stage.partitionsRead > 0;
   const units = isPartitioned
     ? Array.from({ length: stage.partitionsRead }, (_, at) => byPartition.get(at) ?? [])

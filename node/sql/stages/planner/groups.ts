@@ -1,4 +1,5 @@
 /** Plans GROUP BY, aggregates and window functions. */
+import { groupBy } from '../../../group-by.ts';
 import { isAggregate, mergeableAggregates } from '../../allowed-functions.ts';
 import { argumentsOf, isCall, type SqlCall } from '../../syntax.ts';
 import {
@@ -133,7 +134,7 @@ function withoutSets(
   keys: readonly Term[],
   states: readonly GroupState[],
 ): StoredRows[] {
-  const branches = Map.groupBy(states, (state) => (isSet(state) ? state.argument.key : null));
+  const branches = groupBy(states, (state) => (isSet(state) ? state.argument.key : null));
   return [...branches].map(([set, own]) => {
     const source =
       set === null
@@ -216,7 +217,7 @@ export function windowed(
     ...termsOf(rows.order),
   ];
   let { fragment } = rows;
-  for (const calls of Map.groupBy(windowsOf(terms), (call) =>
+  for (const calls of groupBy(windowsOf(terms), (call) =>
     keysOf(call)
       .map(({ key }) => key)
       .sort()

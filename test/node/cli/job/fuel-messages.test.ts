@@ -31,7 +31,7 @@ describe('failure messages', () => {
   test('name the item, the limit, the measured fuel and the option that raises the limit', () => {
     const told = failureWords(failure, job, measured([70_000n, 90_000n]));
     expect(told.message).toBe(
-      'the job failed: out-of-fuel in item 7 (counting from 0) of subtask 2: it used up its limit of 1.04M units ' +
+      'the job failed: out-of-fuel in item 7 of the job, counted from 0, in subtask 2: it used up its limit of 1.04M units ' +
         'of fuel; in a sample of 2, item 1 used the most (90k)',
     );
     expect(told.hint).toContain('--fuel 16.7M');
