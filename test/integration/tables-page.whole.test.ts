@@ -170,3 +170,14 @@ test('create and apply print their stages only with -v', slow, async () => {
   expect((await table('apply quiet transfers.jsonl --trust dev')).err).toBe('applying the batch\n');
   expect((await table('apply quiet transfers.jsonl -v')).err).toMatch(/fuel \d+ per message/);
 });
+
+test('verify compares a batch that was applied with --key', slow, async () => {
+  await table('create keyed --program bank --from accounts.csv --key id');
+  await table('apply keyed accounts.csv --key id --edit --receipt keyed.receipt');
+  const exitCodeWith = async (key: string) => {
+    const line = `verify keyed.receipt --trust dev --input accounts.csv --key ${key}`;
+    return (await start(line.split(' ')).ended).exitCode;
+  };
+  expect(await exitCodeWith('id')).toBe(0);
+  expect(await exitCodeWith('branch')).toBe(5);
+});

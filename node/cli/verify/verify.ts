@@ -77,6 +77,11 @@ export const verify = defineCommand({
       placeholder: 'PATH',
       describe: 'Check that the job ran on these files.',
     },
+    key: {
+      kind: 'text',
+      placeholder: 'COLUMN',
+      describe: 'If --input is a table’s batch, the --key that it was applied with.',
+    },
     data: {
       kind: 'repeated',
       placeholder: 'NAME',
@@ -133,6 +138,9 @@ export const verify = defineCommand({
         'Save the verified result to this file, or to this folder if the job produced files.',
     },
   },
+  // Only tables are fetched from a node.
+  ignoresSaved: ({ table, reexecute }) =>
+    (table ?? reexecute) === undefined ? ['api', 'tokenFile'] : [],
   misnamed: { '--each': 'Give the same files with --input.' },
   run: async (context, values) => {
     const { receipt: name, renew, confirm, out = null, source = null } = values;
@@ -140,6 +148,8 @@ export const verify = defineCommand({
     if (renew && (trustName === null || trustName === 'dev'))
       throw usageError('--renew needs a trust file', 'Pass one with --trust FILE.');
     if (confirm && !renew) throw usageError('--confirm needs --renew', 'Add --renew.');
+    if (values.key !== undefined && values.input.length === 0)
+      throw usageError('--key needs --input', 'Pass the batch with --input FILE.');
     // The general help loads this file too, and should not wait for the verifier.
     const { commandHost, readOutputCopy } = await import('./host.ts');
     const { verdictCode } = await import('./print-report.ts');
@@ -152,9 +162,10 @@ export const verify = defineCommand({
     const host = commandHost(values, context);
     const program =
       values.program === undefined ? undefined : programSource(values.program, context);
+    const input = inputSource(values.input, values.data, context);
     const copies = {
       ...(await readSideFiles({ file: values.file, table: values.table, rows: values.rows ?? [] })),
-      input: inputSource(values.input, values.data, context),
+      input: input && { ...input, key: values.key },
       program,
       output: values.output.map(
         (path) => (hidden: ReadonlySet<string>) => readOutputCopy(path, hidden, context),
@@ -230,6 +241,10 @@ async function renewFile(
   await writeWhole(file, formatTrust(later));
   output.note(`${file} now lists the validators up to epoch ${epoch}`);
   const confirmed = later.renewed?.confirmed;
+  if (confirmed === undefined && trust.renewed?.confirmed !== undefined)
+    output.note(
+      'The renewal is confirmed. This report still uses the previous trust file; verify again to see whether any warnings remain.',
+    );
   if (confirmed !== undefined)
     output.warn(
       `the changes after epoch ${confirmed.epoch} come from a single source, so warnings about former keys stay. ` +

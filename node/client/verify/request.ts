@@ -36,6 +36,8 @@ export type ProgramSource = {
 export type InputSource = {
   /** What the report calls all of it. */
   readonly name: string;
+  /** For a table's batch: the column with the row keys, if it is not called `key`. */
+  readonly key?: string | undefined;
   /** @param mayBeEmpty - Whether the program accepts empty files. */
   readonly files: (mayBeEmpty: boolean) => Promise<readonly GivenFile[]>;
 };

@@ -11,7 +11,6 @@ import {
 } from '../../../protocol/receipt/table/audit.ts';
 import { holds } from '../../../protocol/receipt/verdict.ts';
 import { oneBatch } from '../tables/batch.ts';
-import { TableError } from '../tables/error.ts';
 import { messagesIn } from '../tables/json-file.ts';
 import { VerifyError } from './error.ts';
 import {
@@ -154,16 +153,9 @@ async function readBatch(
   const { batchIn } = await import('../tables/rows-file.ts');
   // A stream can be read only once, which is enough for JSON alone.
   const read = file.bytes === null ? messagesIn : batchIn;
-  try {
-    const messages = await read(file, isEdit ? 'value' : 'message', { note, signal });
-    const batch = await oneBatch(messages ?? []);
-    return { name: input.name, bytes: batch?.bytes ?? new Uint8Array() };
-  } catch (error) {
-    if (!(error instanceof TableError)) throw error;
-    const advice =
-      'If the batch was applied with options such as --key, convert it to JSON Lines to verify it';
-    throw new TableError(error.code, `${error.message}. ${advice}`, error.detail);
-  }
+  const messages = await read(file, isEdit ? 'value' : 'message', { key: input.key, note, signal });
+  const batch = await oneBatch(messages ?? []);
+  return { name: input.name, bytes: batch?.bytes ?? new Uint8Array() };
 }
 
 function tableOutcome(
