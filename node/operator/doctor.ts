@@ -427,7 +427,8 @@ async function freeLock(directory: string, status: Status | null): Promise<Findi
   const paths = await operatorPaths(directory);
   const seed = await readKey(paths, paths.seatKey);
   const network = await networkOf(paths, status);
-  if (network === null) return ok('key lock', 'no network is chosen here yet, so no process signs');
+  if (network === null)
+    return ok('key lock', 'this directory has no genesis yet, so its key is not in use');
   const lock = await lockKey(concatBytes(seed, network), directory);
   await lock.release();
   if (status?.seat === undefined || status.seat === null)

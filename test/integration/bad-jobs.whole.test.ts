@@ -85,7 +85,7 @@ const rows: readonly Row[] = [
     unasked('trap'),
     'JOB_ITEM_FAILED',
     8,
-    'trap in item 0 (counting from 0) of subtask 0',
+    'trap in item 0 of the job, counted from 0, in subtask 0',
   ],
   ['garbage', unasked('garbage'), 'JOB_ITEM_FAILED', 8, 'bad-value in item 0'],
   ['a value of 1 GB', unasked('gigabyte-value'), 'JOB_ITEM_FAILED', 8, 'bad-value in item 0'],
@@ -96,7 +96,7 @@ const rows: readonly Row[] = [
     unasked('endless', '--fuel', '64M'),
     'JOB_ITEM_FAILED',
     8,
-    'out-of-fuel in item 0 (counting from 0) of subtask 0: it used up its limit of 64M units',
+    'out-of-fuel in item 0 of the job, counted from 0, in subtask 0: it used up its limit of 64M units',
   ],
   ['an endless count', ['./endless-count.wasm'], 'COUNT_FAILED', 8, 'used up its fuel'],
   ['endless recursion', unasked('deep-recursion'), 'JOB_ITEM_FAILED', 8, 'too-deep in item 0'],
@@ -179,7 +179,7 @@ test(
       exitCode: 0,
       last: `VERIFIED: failed job ${document.data.job}`,
     });
-    expect(out).toContain('trap in item 0 (counting from 0) of subtask 0');
+    expect(out).toContain('trap in item 0 of the job, counted from 0, in subtask 0');
   },
   fetchTimeoutMs,
 );

@@ -83,7 +83,7 @@ export async function tellRun(
     });
   }
   printOutvoted(job, context);
-  tellCertainty(audit, output, caveat);
+  if (conclusion.result !== null) tellCertainty(audit, output, caveat);
   const dissent = await dissentOf(job, context);
   const bill = totalBill(job);
   if (bill !== null) {
@@ -97,7 +97,9 @@ export async function tellRun(
     output.note(
       terms.tier === 'none'
         ? `Receipt saved to ${receiptFile}. It proves who ran the job, but not that the result is correct.`
-        : receiptLine(verifying),
+        : conclusion.result === null
+          ? `Saved the receipt, which proves the failure. To check it offline: ${verifying}`
+          : receiptLine(verifying),
     );
   const data = (result: Uint8Array | null, file: string | null = null) => ({
     ...runDocument(job, networkMs, unkept === null ? receiptFile : null, file, result),

@@ -139,7 +139,7 @@ function statusLines(status: Status, url: string): readonly string[] {
     ...(reason === null ? [] : [`          ${plainText(reason.remedy, 160)}`]),
     `final     height ${final.height}, ${agoText(final.timeMs)}, ${final.hash}`,
     ...(status.catchUp ? [`time      ${catchUpText(status.catchUp)}`] : []),
-    `seat      ${seat ?? (isRestoring ? 'not voting until the restore ends' : 'none: an observer')}, of ${seats} seats numbered from 0`,
+    `seat      ${seat ?? (isRestoring ? 'inactive until the restore ends' : 'none: an observer')}${isRestoring ? '' : `, of ${seats} seats numbered from 0`}`,
     `heard     ${heard.length} seats${silent}; a quorum needs ${quorum}`,
     ...(clock?.text ? [`clock     ${plainText(clock.text, 300)}`] : []),
     `peers     ${status.peers}`,

@@ -262,7 +262,7 @@ async function askForSeat(session: SeatState, staked: string | undefined): Promi
   const otherwise = 'Or let another account own the seat: --key-file FILE.';
   const { document, cost, epoch: after } = await order(session, action, otherwise);
   const { joins = null } = seatWith(after, key) ?? {};
-  const text = `seat ${shortened(key)} votes ${joins === null ? 'now' : turnText(joins)}; ${cost}`;
+  const text = `seat ${shortened(key)} starts voting ${joins === null ? 'now' : turnText(joins)}; ${cost}, plus a bond of ${bond}`;
   context.output.result({ ...document, key, bond: String(bond), joins }, text);
   warnIfKeyDiffers(after, key, session);
 }

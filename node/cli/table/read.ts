@@ -173,9 +173,7 @@ const log = defineCommand({
       const admin = await readAdminChanges((page) => tables.changes(table, page), values.limit);
       context.output.note(adminLogNote(admin));
       if (transitions.length > 0)
-        context.output.note(
-          'Columns: transition number (for --number), time, writer, batch, outcome',
-        );
+        context.output.note('Columns: transition number, time, writer, batch, outcome');
       printResult(context, { transitions, admin }, logLines(transitions, admin));
     }),
 });

@@ -146,7 +146,10 @@ function parseEach(text: string | undefined): unknown {
   }
 }
 
-function appliedLines(applied: AppliedBatch | DryRunResult): readonly string[] {
+function appliedLines(
+  applied: AppliedBatch | DryRunResult,
+  file: string | undefined,
+): readonly string[] {
   const { refusals, rounds: round } = applied;
   const more = applied.refused - Math.min(refusals?.length ?? 0, shownCountMax);
   return [
@@ -159,7 +162,9 @@ function appliedLines(applied: AppliedBatch | DryRunResult): readonly string[] {
           `refused ${line === null ? '' : `line ${line}, `}${JSON.stringify(key)}: ${reason}`,
       ),
     ...(more > 0 && refusals !== null
-      ? [`and ${more} more; the option --refusals saves all of them`]
+      ? [
+          `and ${more} more; ${file === undefined ? 'to save all of them, use --refusals FILE' : `all are in ${file}`}`,
+        ]
       : []),
   ];
 }
@@ -167,7 +172,8 @@ function appliedLines(applied: AppliedBatch | DryRunResult): readonly string[] {
 function costLine(cost: BatchCost | null): string {
   if (cost === null) return 'cost unknown';
   const tokens = (...parts: string[]): string => total(parts.map(BigInt)).toLocaleString('en');
-  return `cost ${tokens(cost.total)} tokens: ${tokens(cost.jobs)} for computing, ${tokens(cost.transaction, cost.queue)} in fees, ${tokens(cost.deposit)} as deposit`;
+  const deposit = tokens(cost.deposit);
+  return `cost ${tokens(cost.total)} tokens: ${tokens(cost.jobs)} for computing, ${tokens(cost.transaction, cost.queue)} in fees, ${deposit.startsWith('-') ? `${deposit.slice(1)} of the deposit refunded` : `${deposit} as deposit`}`;
 }
 
 async function writeRefusals(
@@ -265,7 +271,7 @@ const apply = defineCommand({
         await writeRefusals(refusalsFile, tried.refusals);
         return printResult(context, { dryRun: true, ...tried }, [
           'dry run: nothing was changed or paid. The batch would make:',
-          ...appliedLines(tried),
+          ...appliedLines(tried, refusalsFile),
           ...changedRowLines(tried.changed),
         ]);
       }
@@ -311,7 +317,10 @@ const apply = defineCommand({
         output.warn('the batch was applied, but its refused messages could not be fetched');
       else await writeRefusals(refusalsFile, outcome.refusals);
       await finish(receipt, () =>
-        printResult(context, outcome, [...appliedLines(applied), costLine(applied.cost)]),
+        printResult(context, outcome, [
+          ...appliedLines(applied, refusalsFile),
+          costLine(applied.cost),
+        ]),
       );
     });
   },

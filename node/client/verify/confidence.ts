@@ -39,8 +39,8 @@ function warningsAbout(signers: Signers): readonly string[] {
     const { seats: needed, tokens } = takeover!;
     const cost =
       tokens === 0n
-        ? 'no bond is required'
-        : `their bonds could cost as little as ${tokens} tokens`;
+        ? 'new validators need no bond'
+        : `adding that many takes ${tokens} tokens in bonds (validators from the genesis have none)`;
     warnings.push(
       `${joined} of the ${seats} validators joined after your trust file was written. ` +
         `Anyone who controls ${counted(needed, 'validator')} can take over the network, and ${cost}.`,
@@ -54,12 +54,12 @@ function warningsAbout(signers: Signers): readonly string[] {
   else if (left > 0)
     warnings.push(
       `This file relies on ${counted(left, 'validator')} that left after your trust file was written and may have nothing at stake. ` +
-        'Verify it with a newer trust file.',
+        'Verify it with a newer trust file, or update yours with `anwansi verify --renew`.',
     );
   else if (mayHaveLeft)
     warnings.push(
       'Your trust file is more than two epochs old, so the signers of this file may have left the network. ' +
-        'Verify it with a newer trust file.',
+        'Verify it with a newer trust file, or update yours with `anwansi verify --renew`.',
     );
   if (confirmedEpoch !== undefined && (left > 0 || mayHaveLeft))
     warnings.push(
@@ -77,7 +77,7 @@ function chainConfidence(steps: readonly Assurance[], hasOtherTables: boolean): 
   const tolerated = Math.min(...steps.map(({ adversarial }) => adversarial));
   return steps.every(({ bound }) => bound === null)
     ? `${inputs} All steps are correct unless ${tolerated + 1} or more validators colluded.`
-    : `${inputs} If no more than ${counted(tolerated, 'validator')} colluded, the probability that any step is wrong is at most ${chainBound(steps)}.`;
+    : `${inputs} If no more than ${counted(tolerated, 'validator')} colluded, the error probability of the whole chain is at most ${chainBound(steps)}.`;
 }
 
 const stagesCaveat =

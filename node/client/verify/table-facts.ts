@@ -51,7 +51,7 @@ function transitionTexts(record: TransitionRecord): Readonly<Record<string, stri
     code,
     detail,
     key !== null && `key ${JSON.stringify(key)}`,
-    line !== null && `line ${line}`,
+    line !== null && `message ${line}`,
   ];
   return {
     ...start,

@@ -488,6 +488,6 @@ function checkFold({ failure }: Audit, fold: FoldOutcome): CheckOutcome<true> {
 export function failureSentence(failure: JobFailure): string {
   if (failure.subtask === null)
     return `the job failed: combine-failed while combining the results of lane ${failure.lane}`;
-  const item = failure.item === null ? '' : `item ${failure.item} (counting from 0) of `;
+  const item = failure.item === null ? '' : `item ${failure.item} of the job, counted from 0, in `;
   return `the job failed: ${failure.class} in ${item}subtask ${failure.subtask}`;
 }

@@ -21,7 +21,7 @@ export function termsSentence(terms: StateTerms): string {
   const { adversary, subject } = terms;
   const share = adversary === 'max' ? 'fewer than a third' : `at most ${adversary}`;
   const loss = formatRatio(lossOf(terms));
-  return `if ${share} of the validators collude, the probability that ${subject} is wrong is at most ${loss}`;
+  return `if ${share} of the validators collude, there is a probability of at most ${loss} that ${subject} is wrong`;
 }
 
 /**

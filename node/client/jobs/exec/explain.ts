@@ -13,7 +13,8 @@ export function explainCommand(fault: JobFault): Explanation {
   const status = /\bexit status (\d+)/.exec(said ?? '')?.[1];
   if (status !== undefined) {
     const message = `the command failed${whereText(fault)}: ${trapOf(said) ?? said}`;
-    const hint = 'The command can open only the files that you give with --each or --file.';
+    const hint =
+      'The command can open only the files that you give with --each or --file. {} needs --each, and output paths are relative to --out.';
     const isFileMissing = /no such file|not found|open/i.test(said!);
     return {
       instead: { code, message, ...(isFileMissing && { hint }) },
