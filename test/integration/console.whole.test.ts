@@ -358,8 +358,12 @@ describe('the page', () => {
       await page.getByRole('link', { name }).click();
       return readFileSync(await (await download).path());
     };
+    const exported = Buffer.from(rows.map((row) => `${JSON.stringify(row)}\n`).join(''));
     const table = await saved('Save the table proof');
-    expect(await verify(await saved('Save the receipt'), { trust: 'dev', table })).toMatchObject({
+    expect(
+      await verify(await saved('Save the receipt'), { trust: 'dev', table, rows: exported }),
+    ).toMatchObject({
+      verdict: 'verified',
       tables: [{ version: 1 }],
     });
     await fitsPhone(page);
