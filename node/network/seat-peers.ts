@@ -47,8 +47,13 @@ export function provedKey(
 /**
  * The key of each connected peer, or null where none is known.
  * @param waitMs - How long a peer may take to answer, from when it was first asked.
+ * @param recheck - Asks the peers without a key again, and waits for them. A validator has no key while
+ * it is being restored.
  */
-export type PeerKeys = (waitMs: number) => Promise<ReadonlyMap<string, Hex | null>>;
+export type PeerKeys = (
+  waitMs: number,
+  recheck?: boolean,
+) => Promise<ReadonlyMap<string, Hex | null>>;
 
 type AskedPeer = {
   key: Hex | null;
@@ -70,19 +75,21 @@ export function peerKeys(
     entry.asking = null;
     if (proof !== null) entry.key = provedKey(rules, peer, proof);
   };
-  return async (waitMs) => {
+  return async (waitMs, recheck = false) => {
     const now = performance.now();
     const entries = network.peers().map((peer) => {
       const entry = known.get(peer) ?? { key: null, againMs: 0, firstMs: now, asking: null };
       known.set(peer, entry);
-      if (now >= entry.againMs) entry.asking ??= ask(peer, entry);
+      if (now >= entry.againMs || (recheck && entry.key === null))
+        entry.asking ??= ask(peer, entry);
       return [peer, entry] as const;
     });
-    const awaited = entries.flatMap(([, { key, asking, firstMs }]) =>
-      key === null && asking !== null && now < firstMs + waitMs
-        ? [withTimeout(asking, firstMs + waitMs - now, () => {})]
-        : [],
-    );
+    const awaited = entries.flatMap(([, { key, asking, firstMs }]) => {
+      const leftMs = recheck ? waitMs : firstMs + waitMs - now;
+      return key === null && asking !== null && leftMs > 0
+        ? [withTimeout(asking, leftMs, () => {})]
+        : [];
+    });
     await Promise.all(awaited);
     return new Map(entries.map(([peer, { key }]) => [peer, key]));
   };

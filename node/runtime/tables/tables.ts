@@ -257,7 +257,7 @@ function inputPinner(
 
 type SeatRequests = {
   /** The peer id of each connected seat, including our own, by its key. */
-  readonly peers: () => Promise<ReadonlyMap<Hex | null, string>>;
+  readonly peers: (recheck?: boolean) => Promise<ReadonlyMap<Hex | null, string>>;
   readonly asker: (signal: AbortSignal) => AskSeat;
 };
 
@@ -266,8 +266,10 @@ function seatRequests(
   keysOf: PeerKeys,
   answer: TableKeeping['answer'],
 ): SeatRequests {
-  const peers: SeatRequests['peers'] = async () => {
-    const found = new Map([...(await keysOf(holdingMsMax))].map(([peer, key]) => [key, peer]));
+  const peers: SeatRequests['peers'] = async (recheck) => {
+    const found = new Map(
+      [...(await keysOf(holdingMsMax, recheck))].map(([peer, key]) => [key, peer]),
+    );
     return keys === null ? found : found.set(hex(keys.publicKey), network.self);
   };
   return {
@@ -293,7 +295,7 @@ async function holdingsOf(
   const head = index.store().head(table).get();
   const listing = head && (await supply.list(head.root, { signal, fetchTimeoutMs: readTimeoutMs }));
   if (head === null || listing === null) return null;
-  const peers = await seats.peers();
+  const peers = await seats.peers(true);
   const copies = await surveyCopies({
     table,
     adversary: head.adversary,
