@@ -381,7 +381,7 @@ class TypeRewriter implements QueryTyper {
     this.#checkParts(select);
     const { origins, shift } = leadingNulls(select, this.#names);
     for (const origin of origins) this.usages.get(origin)?.demands.add('lowest');
-    if (shift) this.warn(shift.span, `this function returns some NULLs, ${nullsFirstAdvice}`);
+    if (shift) this.warn(shift.span, `lag and lead return some NULLs, ${nullsFirstAdvice}`);
     const cores = coresOf(select).flatMap((core) => this.#coreEdits(core, types));
     const terms = (select.orderBy ?? []).flatMap((term) => {
       const type = types[this.#names.places.get(term.expr) ?? -1];

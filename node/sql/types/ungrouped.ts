@@ -70,15 +70,15 @@ function isGroupAggregate(node: AstNode): node is SqlCall {
 }
 
 /**
- * Where an aggregate query selects a column that is neither grouped nor aggregated. Next to min or max,
- * that column's row is defined.
+ * Where an aggregate query selects a column that is neither grouped nor aggregated. Next to a single
+ * min or max, that column's row is defined.
  */
 export function ungroupedColumn(core: SelectFrom, names: SqlNames): AstNode | undefined {
   const outputs = names.results.get(core)!;
   const nodes = outputs.flatMap(({ expr }) => (expr ? perGroup(expr) : []));
   const aggregates = nodes.filter(isGroupAggregate).map(functionName);
   if (!core.groupBy && aggregates.length === 0) return undefined;
-  if (aggregates.includes('min') || aggregates.includes('max')) return undefined;
+  if (aggregates.filter((name) => name === 'min' || name === 'max').length === 1) return undefined;
   const grouped = groupedFields(core, names);
   const positions = new Set(core.groupBy?.map(positionOf));
   if (outputs.some((one, at) => !one.expr && !grouped.has(one) && !positions.has(at + 1)))

@@ -147,6 +147,7 @@ test.each([
   ['*, count(*) from t group by g', 1],
   ['*, count(*) from (select g, n from t) group by g, 2', 0],
   ['g, count(*) from t', 1],
+  ['g, n, min(x), max(x) from t group by g', 1],
   ['g, count(*) over () from t', 0],
   ['g, (select count(*) + t.n from t as u) from t', 0],
   ['g, sum(sum(x)) over (order by g) from t group by g', 0],
