@@ -1,6 +1,5 @@
 /** Finds the files of the tables that the library's `sql` reads. */
 
-import { invalidOptions } from '../../../program/job-error.ts';
 import { SqlError } from '../../../reader/error.ts';
 import type { SqlSource } from '../../../sql/job.ts';
 import type { EngineContext } from '../engine.ts';
@@ -14,12 +13,6 @@ export async function sourcesOf(
   { host }: EngineContext,
 ): Promise<readonly SqlSource[]> {
   const given = Object.entries(tables ?? {});
-  const unused = given.find(([table]) => !names.some((name) => isSameTable(name, table)));
-  if (unused !== undefined)
-    throw invalidOptions(
-      `tables.${unused[0]}: the query reads no such table`,
-      `It reads ${names.join(', ')}.`,
-    );
   const sources: SqlSource[] = [];
   for (const name of names) {
     const own = given.filter(([table]) => isSameTable(name, table));

@@ -71,7 +71,7 @@ test('a query over a path gives typed rows, and a receipt for that file only', s
     'select city, sum(total) as total from sales group by 1',
     {
       ...on,
-      tables: { sales: put('sales.csv', salesText) },
+      tables: { sales: put('sales.csv', salesText), unused: 'missing.csv' },
       onProgress: ({ kind }) => kinds.push(kind),
     },
   );
@@ -206,7 +206,7 @@ const sales = { t: bytesOf(salesText) };
 
 test.each<[string, string | RegExp, (options: CallOptions) => Promise<unknown>]>([
   ['a missing file', 'INPUT_NOT_FOUND', (o) => sql("select * from '/no/such.csv'", o)],
-  ['an unused table', 'USAGE', (o) => sql('select * from u', { ...o, tables: sales })],
+  ['a table that is not listed', 'SQL_TABLE', (o) => sql('select * from u', { ...o, tables: sales })],
   [
     'a path beside tables',
     'SQL_TABLE',
