@@ -13,7 +13,7 @@ export function trustOf(trust: TrustOption | null | undefined): Trust | null {
   if (typeof trust === 'string' && !trust.includes('{'))
     throw new TrustError({
       code: 'TRUST_MALFORMED',
-      at: 'file',
+      at: 'the option trust',
       expected: "'dev' or the content of a trust file, not its path",
     });
   if (typeof trust === 'string') return parseTrust(trust);

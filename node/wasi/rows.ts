@@ -23,6 +23,9 @@ export function settingWords(setting: Omit<CommandSetting, 'name'>): string {
   const { combine, okStatuses, extension, memoryMiB, header, decompress } = setting;
   return [
     `${itemWords[setting.cut]};`,
+    ...(setting.cut !== 'none' && (combine === 'sum' || combine === 'json')
+      ? ['the numbers in the outputs were added up;']
+      : []),
     `--combine ${combine} --ok-status ${okStatuses.join()} --memory ${memoryMiB}M`,
     ...(extension === '' ? [] : [`--extension ${shown(extension)}`]),
     ...(header ? ['--header'] : []),

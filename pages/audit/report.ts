@@ -3,6 +3,7 @@
 import type { JobReport } from '../../node/client/verify/chain.ts';
 import type { Fact, ReportFinding } from '../../node/client/verify/evidence.ts';
 import { jobParts } from '../../node/client/verify/job.ts';
+import { remainingWarnings } from '../../node/client/verify/report.ts';
 import { capitalized, sentence } from '../../node/client/verify/text.ts';
 import { validatorsOf } from '../../node/client/verify/validators.ts';
 import type { VerifyReport } from '../../node/client/verify/verify.ts';
@@ -67,7 +68,8 @@ export function reportView(
   trust: Trust | null = null,
 ): ReportView {
   const { code, result, facts } = report;
-  const { assumptions, warnings } = report.display;
+  const { assumptions } = report.display;
+  const warnings = remainingWarnings(report);
   const job = 'outputs' in report ? report : null;
   const hashes = job?.proved?.hashesOnly ?? null;
   const paragraph = (text: string): HTMLElement => element('p', {}, visible(text));

@@ -364,7 +364,7 @@ describe('the page', () => {
       await verify(await saved('Save the receipt'), { trust: 'dev', table, rows: exported }),
     ).toMatchObject({
       verdict: 'verified',
-      tables: [{ version: 1 }],
+      proved: { tables: [{ version: 1 }] },
     });
     await fitsPhone(page);
     await page.close();

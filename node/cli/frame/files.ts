@@ -102,7 +102,7 @@ export async function checkApart(
     if (other !== undefined && identity !== '')
       throw new CliError({
         code: 'OUTPUT_SHARED',
-        message: `${other} and ${what} are the same file, ${path}: the second would overwrite the first`,
+        message: `${other} and ${what} are the same file, ${path}: ${what} would overwrite it`,
         hint: 'Use different files.',
         exitCode: exitCodes.usage,
       });

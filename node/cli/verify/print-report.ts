@@ -8,6 +8,7 @@ import { reportDocument } from '../../client/verify/document.ts';
 import type { Fact, ReportFinding } from '../../client/verify/evidence.ts';
 import { inputNoiseText } from '../../client/verify/input-noise.ts';
 import type { ComparedOutput } from '../../client/verify/job.ts';
+import { remainingWarnings } from '../../client/verify/report.ts';
 import type { VerifyReport } from '../../client/verify/verify.ts';
 import { tableLines } from '../../sql/format.ts';
 import type { SqlResult } from '../../sql/result.ts';
@@ -33,7 +34,7 @@ export function printReport(
     ...(report.isDevelopment ? [developmentSentence] : []),
     // The query and the result of a verified job are shown exactly as they are.
     ...(report.verdict === 'verified' ? body : body.map(withoutVerdict)),
-    ...[...report.display.assumptions, ...report.display.warnings].map(withoutVerdict),
+    ...[...report.display.assumptions, ...remainingWarnings(report)].map(withoutVerdict),
     ...report.findings.filter(decides).map(findingLine),
     ...remedyLines(report),
     verdictLine(report),
@@ -59,7 +60,7 @@ function chainLines(
     ...bodyLines(step, at === 0 ? out : null, output),
     ...step.display.assumptions,
     // For a verified chain, the warnings of all steps are printed at the end instead.
-    ...(verdict === 'verified' ? [] : step.display.warnings),
+    ...(verdict === 'verified' ? [] : remainingWarnings(step)),
     row('job', step.audit.jobId === null ? 'unknown' : hex(step.audit.jobId)),
     '',
   ]);

@@ -181,8 +181,20 @@ export const verify = defineCommand({
         await renewFile(context.resolvePath(trustName!), trust, history, confirm, context);
     };
     const request = { name, trust, copies, supplied, host };
+    if (confirm) {
+      // Confirm first, so that the report does not repeat the warnings that this clears.
+      const { verifyFile } = await import('../../client/verify/verify.ts');
+      await remember(await verifyFile(bytes, { ...request, copies: { program } }));
+      request.trust = await readTrust(trustName, context);
+    }
     return verdictCode(
-      await verifyAndPrint(bytes, request, { out, source }, context.output, remember),
+      await verifyAndPrint(
+        bytes,
+        request,
+        { out, source },
+        context.output,
+        confirm ? undefined : remember,
+      ),
     );
   },
 });
@@ -242,9 +254,7 @@ async function renewFile(
   output.note(`${file} now lists the validators up to epoch ${epoch}`);
   const confirmed = later.renewed?.confirmed;
   if (confirmed === undefined && trust.renewed?.confirmed !== undefined)
-    output.note(
-      'The renewal is confirmed. This report still uses the previous trust file; verify again to see whether any warnings remain.',
-    );
+    output.note('the renewal is confirmed');
   if (confirmed !== undefined)
     output.warn(
       `the changes after epoch ${confirmed.epoch} come from a single source, so warnings about former keys stay. ` +

@@ -34,6 +34,7 @@ export function validatorWarnings(signers: readonly Signers[]): readonly string[
 function warningsAbout(signers: Signers): readonly string[] {
   const { seats, joined, left, lastEpoch, takeover, confirmedEpoch } = signers;
   const mayHaveLeft = signers.mayHaveLeft && !signers.isDevelopment;
+  const advice = `Use a newer trust file${confirmedEpoch === undefined ? ', or update yours by verifying a recent receipt with --renew' : ''}.`;
   const warnings: string[] = [];
   if (joined > 0) {
     const { seats: needed, tokens } = takeover!;
@@ -54,16 +55,16 @@ function warningsAbout(signers: Signers): readonly string[] {
   else if (left > 0)
     warnings.push(
       `This file relies on ${counted(left, 'validator')} that left after your trust file was written and may have nothing at stake. ` +
-        'Verify it with a newer trust file, or update yours with `anwansi verify --renew`.',
+        advice,
     );
   else if (mayHaveLeft)
     warnings.push(
       'Your trust file is more than two epochs old, so the signers of this file may have left the network. ' +
-        'Verify it with a newer trust file, or update yours with `anwansi verify --renew`.',
+        advice,
     );
   if (confirmedEpoch !== undefined && (left > 0 || mayHaveLeft))
     warnings.push(
-      `Your trust file was renewed from a single source. Changes after epoch ${confirmedEpoch} are not trusted until a second source confirms them.`,
+      `Your trust file's renewal after epoch ${confirmedEpoch} comes from a single source, and does not count yet. To confirm it, verify a newer proof from another node with --renew --confirm.`,
     );
   return warnings;
 }

@@ -12,7 +12,12 @@
 
 import { assert, unreachable } from '../../../protocol/assert.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
-import { jointSigners, type Signers, signerWarnings } from '../../../protocol/receipt/signers.ts';
+import {
+  developmentSentence,
+  jointSigners,
+  type Signers,
+  signerWarnings,
+} from '../../../protocol/receipt/signers.ts';
 import { isOneSuccession, renewalOf } from '../../../protocol/receipt/trust/renewal.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { type AuditVerdict, fails, untold, verdictOf } from '../../../protocol/receipt/verdict.ts';
@@ -86,6 +91,7 @@ export function conclude<Fields extends KindFields>(
   );
   const signers = parts.map((part) => part.signers);
   const validators = isVerified ? vouchingValidators(parts, trust) : null;
+  const isDevelopment = verdict !== 'refuted' && signers.some((one) => one.isDevelopment);
   const asked = verdict === 'refuted' ? [] : question;
   return {
     ...fields,
@@ -107,9 +113,15 @@ export function conclude<Fields extends KindFields>(
     warnings: isVerified ? [...new Set(outcome?.warnings), ...signerWarnings(signers)] : [],
     display: {
       assumptions: isVerified ? [...new Set(bounds.flatMap(confidenceSentences))] : [],
-      warnings: isVerified ? [...new Set(outcome?.warnings), ...validatorWarnings(signers)] : [],
+      warnings: isVerified
+        ? [
+            ...(isDevelopment ? [developmentSentence] : []),
+            ...new Set(outcome?.warnings),
+            ...validatorWarnings(signers),
+          ]
+        : [],
     },
-    isDevelopment: verdict !== 'refuted' && signers.some((one) => one.isDevelopment),
+    isDevelopment,
     notes: evidence.notes ?? [],
     findings,
     signers: signers.length === 0 ? null : jointSigners(signers),
@@ -210,4 +222,9 @@ function comparisonWords(dependency: Dependency): string {
     default:
       return unreachable(dependency);
   }
+}
+
+/** The warnings for a front end that shows the one about a development network above the result. */
+export function remainingWarnings({ display }: Pick<CommonReport, 'display'>): readonly string[] {
+  return display.warnings.filter((warning) => warning !== developmentSentence);
 }

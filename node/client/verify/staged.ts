@@ -56,7 +56,7 @@ export async function stagedEvidence(
   const extra = () =>
     untold(
       'AUDIT_OTHER_INPUT',
-      `no table of the query matches ${pathsOf(unused)}; give only the files that it reads`,
+      `no table of the query matches ${pathsOf(unused)}; the content differs, or the query does not read it`,
     );
   return {
     fields: {

@@ -49,7 +49,7 @@ async function pool(options: Partial<ExecutorOptions> = {}): Promise<ChildPool> 
   return opened;
 }
 
-type Wishes = {
+type Requests = {
   turn: string;
   signal?: AbortSignal;
   items?: number;
@@ -59,7 +59,7 @@ type Wishes = {
 /** The maximum fuel, so that no endless program runs out during a test. */
 const plenty = { item: fuelCallMax, combine: fuelCallMax };
 
-function run(executor: ChildPool, programPath: string, requests: Wishes) {
+function run(executor: ChildPool, programPath: string, requests: Requests) {
   const { turn, signal = never, items = 1, fuel = plenty } = requests;
   const source = { kind: 'file', path: item } as const;
   const run = {

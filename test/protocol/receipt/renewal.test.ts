@@ -147,8 +147,11 @@ test('`--confirm` clears the warning, but not with the same file that renewed th
   writeFileSync(join(directory, 'a'), honest.lateProof);
   const isWarned = async (...words: string[]): Promise<boolean> => {
     const line = ['verify', 'a', '--trust', 'trust.json'];
-    expect((await runWords([verify], [...line, ...words], { directory })).exitCode).toBe(0);
-    return (await runWords([verify], line, { directory })).out.includes('a newer trust file');
+    const renewing = await runWords([verify], [...line, ...words], { directory });
+    expect(renewing.exitCode).toBe(0);
+    const { out } = await runWords([verify], line, { directory });
+    if (words.includes('--confirm')) expect(renewing.out).toBe(out);
+    return out.includes('a newer trust file');
   };
   expect(await isWarned('--renew', '--confirm')).toBe(true);
   expect(await isWarned('--renew', '--confirm')).toBe(true);

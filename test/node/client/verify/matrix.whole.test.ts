@@ -332,6 +332,7 @@ describe.each(cases)('$kind: $name', { timeout: 120_000 }, ({ kind, row }) => {
   test('is verified, and lists its assumptions and what was not compared', async () => {
     const found = await report(row.honest);
     expect(found).toMatchObject({ kind, verdict: 'verified', isDevelopment: true });
+    expect(found.display.warnings[0]).toContain('development network');
     expect(found.assumptions.join(' ')).toMatch(/\bif\b.*\b(lie|collude)\b/i);
     const open = found.dependencies.filter(({ status }) => status === 'not-compared');
     expect(open.map(({ role }) => role)).toEqual(row.open);
