@@ -47,6 +47,9 @@ export default defineConfig({
           name: 'whole',
           include: [whole],
           ...shared,
+          // These limits only detect hangs. Four networks share the cores of a runner that may be slow.
+          testTimeout: 300_000,
+          hookTimeout: 300_000,
           // Node runs the sources itself. Under Vite, every use of an import calls a getter.
           experimental: { viteModuleRunner: false, nodeLoader: false },
         },
