@@ -61,7 +61,7 @@ describe.each([
         /^VERIFIED job/,
       ].map((line) => expect.stringMatching(line)),
     );
-    expect(verify('-v').err).toContain('n 4, K 1, l 2, s 0');
+    expect(verify('-v').err).toContain('selected 2 of 4 validators per lane');
   });
 
   test('compares the input without --reexecute', () => {

@@ -16,8 +16,8 @@ const ownOptionCountMax = 15;
 const sharedOptions = ['json', 'quiet', 'verbose'];
 /** Left out of the short help of a command that has too many options. */
 const advancedOptions = new Set(
-  `adversary budget comment data-dir date-format decimal decompress detach env escape expect-workers fault
-  faulty fee-max fuel fuel-combine fuel-fold fuel-render header-line memory name nodes null ok-status quote
+  `adversary budget comment confirm data-dir date-format decimal decompress detach env escape expect-workers
+  fault faulty fee-max fuel fuel-combine fuel-fold fuel-render header-line memory name nodes null ok-status quote
   raw-strings rounds rules seed since spare subtasks token-file unchecked upload`.split(/\s+/),
 );
 

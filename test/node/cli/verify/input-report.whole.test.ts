@@ -1,9 +1,13 @@
 // Goal: `verify --input` says how it compared a folder, and which file differs if the receipt shows that.
 // Method: verify released receipts against their inputs, before and after changing a file.
+
 import { appendFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { verify } from '../../../../node/cli/verify/verify.ts';
+import { compareInput } from '../../../../node/client/verify/input.ts';
+import type { ReadItem } from '../../../../node/program/input.ts';
+import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { unpackRelease } from '../../../fixtures/released-3/unpack.ts';
 import { newPlace } from '../../../support/cli/anwansi-process.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
@@ -17,15 +21,29 @@ async function inputLine(receipt: string, folder: string): Promise<string | unde
   return (await runWords([verify], words, { directory })).out.match(/^input .*/m)?.[0];
 }
 
-test('a bundle names the file that differs', async () => {
+test('the input of a query is compared after parsing', async () => {
   expect(await inputLine('orders.receipts', 'orders')).toContain('(compared after parsing)');
   const file = join(directory, 'orders', readdirSync(join(directory, 'orders')).at(-1)!);
   appendFileSync(file, 'Accra,1\n');
-  expect(await inputLine('orders.receipts', 'orders')).toContain(`first mismatch is in ${file}`);
+  expect(await inputLine('orders.receipts', 'orders')).toContain('at least one file differs');
 });
 
 test('the receipt of a command does not mention parsing, and cannot name the file', async () => {
   expect(await inputLine('outputs.receipt', 'logs')).toMatch(/the same as \S+$/);
   appendFileSync(join(directory, 'logs', 'b.log'), 'more\n');
   expect(await inputLine('outputs.receipt', 'logs')).toContain('cannot show which file differs');
+});
+
+test('a bundle names the file of the first item that it does not list', async () => {
+  const files = ['a', 'b', 'c'];
+  const read = async (_: unknown, keep: (item: ReadItem) => Promise<unknown>) => {
+    for (const file of files) await keep({ bytes: Buffer.from(file), file, line: 0, start: 0 });
+    return { reading: null, notes: [] };
+  };
+  const listed = ['a', 'x', 'c'].map((text) => blobCid(Buffer.from(text)));
+  const { comparison } = await compareInput(
+    { name: 'in', isSingle: true, source: { files, read } } as never,
+    { items: 3, listed, match: () => 'different' } as never,
+  );
+  expect(comparison).toMatchObject({ where: 'the first mismatch is in b' });
 });

@@ -89,7 +89,7 @@ test('both verifiers agree on valid and forged table proofs, and on a wrong prog
     value: null,
   });
   expect(await told(honest.failed)).toMatch(
-    /key "a", line 1\n.*\nVERIFIED: failed transition 2\n$/s,
+    /key "a", message 1\n.*\nVERIFIED: failed transition 2\n$/s,
   );
   expect(await told(forged[0]![1])).toMatch(/^(?!.*cents).*REFUTED: AUDIT_ROW\n$/s);
   const other = join(packageRoot, 'programs/primes/primes.wasm');
