@@ -206,7 +206,11 @@ const sales = { t: bytesOf(salesText) };
 
 test.each<[string, string | RegExp, (options: CallOptions) => Promise<unknown>]>([
   ['a missing file', 'INPUT_NOT_FOUND', (o) => sql("select * from '/no/such.csv'", o)],
-  ['a table that is not listed', 'SQL_TABLE', (o) => sql('select * from u', { ...o, tables: sales })],
+  [
+    'a table that is not listed',
+    'SQL_TABLE',
+    (o) => sql('select * from u', { ...o, tables: sales }),
+  ],
   [
     'a path beside tables',
     'SQL_TABLE',
