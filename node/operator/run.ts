@@ -1,5 +1,5 @@
 /** Runs a node until it is stopped, and restarts it to install a snapshot or to finish a restore. */
-import { signerSentences } from '../../protocol/receipt/signers.ts';
+import { validatorWarnings } from '../client/verify/confidence.ts';
 import type { AssembledSnapshot } from '../runtime/snapshots/assemble.ts';
 import type { SnapshotEvent } from '../runtime/snapshots/catch-up.ts';
 import type { Log } from './log.ts';
@@ -55,7 +55,8 @@ function logSnapshot(log: Log, event: SnapshotEvent): void {
         { module, height: header.height },
         event.isResumed ? 'resuming the download' : 'far behind: downloading a snapshot',
       );
-      for (const sentence of signerSentences(signers)) log.warn({ module }, sentence);
+      for (const sentence of validatorWarnings([signers]))
+        log.warn({ module }, `about the snapshot: ${sentence}`);
       return;
     }
     case 'refused':

@@ -76,6 +76,7 @@ export const nodeStatus = defineCommand({
     ['anwansi node status', 'The node on this computer.'],
     ['anwansi node status --api https://node.example --json', 'Another node, as JSON.'],
   ],
+  misnamed: { '--data-dir': 'Pass --api with the URL that the node printed when it started.' },
   options: nodeOptions,
   run: (context, values) =>
     askNode(values, context, async (client) => {

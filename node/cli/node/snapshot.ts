@@ -6,9 +6,9 @@ import { type LedgerRules, ledgerRules } from '../../../protocol/ledger/chain.ts
 import { contractsOf } from '../../../protocol/ledger/contract-calls.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { headerHash } from '../../../protocol/ledger/header.ts';
-import { signerSentences } from '../../../protocol/receipt/signers.ts';
 import type { ProvedManifest } from '../../../protocol/snapshot/manifest.ts';
 import { snapshotRequestCodec } from '../../../protocol/snapshot/wire.ts';
+import { validatorWarnings } from '../../client/verify/confidence.ts';
 import { nativeSuite } from '../../crypto.ts';
 import { adoptGenesis, genesisOf } from '../../operator/genesis.ts';
 import { operatorPaths } from '../../operator/paths.ts';
@@ -80,7 +80,7 @@ export const nodeImport = defineCommand({
       const file = await open(values.file);
       const manifest = await importSnapshot(file, store, rules, trust).finally(() => file.close());
       await adoptGenesis(paths, genesis);
-      for (const sentence of signerSentences(manifest.signers)) context.output.warn(sentence);
+      for (const sentence of validatorWarnings([manifest.signers])) context.output.warn(sentence);
       if (existsSync(paths.seatKey))
         context.output.warn(
           'if this key has voted before and its database was lost, continue with `anwansi node restore`, not `node start`',

@@ -34,7 +34,7 @@ export function validatorWarnings(signers: readonly Signers[]): readonly string[
 function warningsAbout(signers: Signers): readonly string[] {
   const { seats, joined, left, lastEpoch, takeover, confirmedEpoch } = signers;
   const mayHaveLeft = signers.mayHaveLeft && !signers.isDevelopment;
-  const advice = `Use a newer trust file${confirmedEpoch === undefined ? ', or update yours by verifying a recent receipt with --renew' : ''}.`;
+  const advice = `Use a newer trust file${confirmedEpoch === undefined ? ', or update yours by verifying a recent receipt with --renew, then one from another node with --renew --confirm' : ''}.`;
   const warnings: string[] = [];
   if (joined > 0) {
     const { seats: needed, tokens } = takeover!;
@@ -50,7 +50,7 @@ function warningsAbout(signers: Signers): readonly string[] {
   if (lastEpoch !== null)
     warnings.push(
       `The validator set changed after epoch ${lastEpoch}, so the signers of this file may have nothing at stake. ` +
-        'Ask a node to issue the file again with current signatures.',
+        'Ask a node to issue the file again with current signatures, for example with `anwansi job receipt`.',
     );
   else if (left > 0)
     warnings.push(
