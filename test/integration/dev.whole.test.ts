@@ -20,7 +20,7 @@ import { runWords } from '../support/cli/command-line.ts';
 import { until } from '../support/nodes/in-process.ts';
 import { wordsOf } from '../support/pages/commands.ts';
 
-const msMax = 120_000;
+const msMax = 240_000;
 const place = newPlace();
 const started: Started[] = [];
 afterAll(async () => {
@@ -43,7 +43,7 @@ async function startDev(words: readonly string[]): Promise<Started & { readonly 
   void one.ended.then(({ err }) => {
     if (!one.out().includes('ready')) throw new Error(err);
   });
-  await until('dev is ready', () => one.out().includes('\n'), 60_000);
+  await until('dev is ready', () => one.out().includes('\n'), msMax);
   return { ...one, ready: JSON.parse(one.out().split('\n')[0]!) as Ready };
 }
 

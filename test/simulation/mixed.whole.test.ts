@@ -43,7 +43,7 @@ test('40 mixed worlds have no violation', () => {
   for (const [name, minimum] of Object.entries(minimums))
     expect(counts[name], name).toBeGreaterThanOrEqual(minimum);
   expect(counts['batches TABLE_NOT_STORED']).toBeUndefined();
-}, 300_000);
+});
 
 test('a world of unmodified replicas with full-size pools has no violation', () => {
   const one = { ...mixedCaseOf(1), role: 'lying', crashes: true } as const;
@@ -53,7 +53,7 @@ test('a world of unmodified replicas with full-size pools has no violation', () 
   expect(counts['batches done']).toBe(1);
   expect(counts.paidIntoFullPool).toBeGreaterThan(0);
   expect(counts.freeIntoFullPool).toBeGreaterThan(0);
-}, 120_000);
+});
 
 describe('planted bugs are caught', () => {
   const calm: MixedCase = {

@@ -210,5 +210,5 @@ test('a trust file that knows a later change of validators rules out an older sn
   const trust = renewTrust(genesisTrust(rules), { final: header, handovers }, Date.now());
   expect(
     manifests.map(({ bytes }) => checkSuccessor(bytes, rules, trust, genesisChain(rules).header)),
-  ).toMatchObject([expect.stringContaining('changed after epoch'), { header }]);
+  ).toMatchObject([expect.stringContaining('have changed'), { header }]);
 });

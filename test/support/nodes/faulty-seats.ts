@@ -21,6 +21,14 @@ const expected = {
 } as const;
 export type Fault = keyof typeof expected;
 
+const printed: Record<string, string> = {
+  dissenting: 'reported a different result',
+  silent: 'did not answer',
+  abstaining: 'declined',
+  equivocating: 'signed conflicting',
+  unopened: 'did not provide',
+};
+
 /** Counts primes on a network of seven seats, the last `faulty` of which have the fault. */
 export function startFaulty(place: Place, fault: Fault, faulty: number): Started {
   const words = ['run', 'primes', '--params', '{"from":0,"to":1000000}', '--json', '-v'];
@@ -45,7 +53,7 @@ export function expectNamed(ended: Ended, fault: Fault): void {
   expect(faulty.length, ended.err).toBeGreaterThan(0);
   for (const { lane, seat, verdict } of faulty) {
     expect(verdict, ended.err).toMatch(expected[fault]);
-    expect(ended.err).toMatch(new RegExp(`lane ${lane}: seats.* ${verdict}[ \\d]* ${seat}\\b`));
+    expect(ended.err).toMatch(new RegExp(`lane ${lane}:.* ${seat}(, \\d)* ${printed[verdict]}`));
     if (verdict === 'dissenting')
       expect(ended.err).toContain(`Validator ${seat} gave a conflicting`);
   }
