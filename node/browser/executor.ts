@@ -12,11 +12,11 @@
  * Programs are admitted, rewritten and metered exactly as on a node: the worker uses the same code
  * as the sandboxed processes in `node/executor`.
  */
-import { openingFuel, wallGuardMs } from '../../protocol/execution/fuel.ts';
+import { openingFuel } from '../../protocol/execution/fuel.ts';
 import { largeRewriterVersion } from '../../protocol/params.ts';
 import type { FoldOutcome, FoldWork } from '../../protocol/receipt/job/audit.ts';
 import type { WorkerAnswer } from './worker.ts';
-import { openWorker, type PageSandbox, type PageWorker } from './worker-call.ts';
+import { openWorker, type PageSandbox, type PageWorker, workerTimeoutMs } from './worker-call.ts';
 
 export type { PageSandbox, PageWorker };
 
@@ -33,7 +33,7 @@ export async function foldAndRender(
   if (work === null) return { kind: 'not-run', because: 'there is nothing to fold' };
   const { program, rewriter = largeRewriterVersion, parameters, values, fuel } = work;
   const opening = openingFuel(program.length);
-  const { guard = wallGuardMs } = sandbox;
+  const { guard = workerTimeoutMs } = sandbox;
   const worker = openWorker(sandbox);
   try {
     const toFold = { kind: 'fold', program, rewriter, values, fuel } as const;

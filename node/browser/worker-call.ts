@@ -14,7 +14,7 @@ export type PageSandbox = {
    * policy must allow `worker-src blob:` and `script-src 'wasm-unsafe-eval'`.
    */
   readonly workerSource: string;
-  /** The timeout in milliseconds for a fold or render with the given fuel, as on a node. */
+  /** The timeout in milliseconds for a fold or render with the given fuel. Default: a minute more than on a node. */
   readonly guard?: (fuel: bigint) => number;
   /** Starts `workerSource` where web workers do not exist, for example in a thread of Node. */
   readonly startWorker?: (workerSource: string) => PageWorker;
@@ -35,6 +35,14 @@ export type StartedWorker = {
   readonly ask: (task: WorkerTask, wallMs: number) => Promise<WorkerAnswer>;
   readonly close: () => void;
 };
+
+/**
+ * A node's timeout counts processor time. A page can only count elapsed time, which includes starting
+ * the worker and waiting for a core, perhaps on a phone. Fuel still stops an endless program sooner.
+ */
+export function workerTimeoutMs(fuel: bigint): number {
+  return wallGuardMs(fuel) + 60_000;
+}
 
 /** The worker starts with its first task. */
 export function openWorker({ workerSource, startWorker }: PageSandbox): StartedWorker {
@@ -60,7 +68,7 @@ export function openWorker({ workerSource, startWorker }: PageSandbox): StartedW
 
 /** Runs the steps of one machine in a worker. It holds a single program, so paths are ignored. */
 export function workerSteps(sandbox: PageSandbox) {
-  const { guard = wallGuardMs } = sandbox;
+  const { guard = workerTimeoutMs } = sandbox;
   const worker = openWorker(sandbox);
   let program: Uint8Array = new Uint8Array();
   const render: Executor['render'] = async (
