@@ -34,10 +34,10 @@ export function leadingNulls(select: Select, names: SqlNames): LeadingNulls {
   return { origins: [...origins], shift };
 }
 
-/** The parts of an arithmetic expression that make it NULL if they are. */
+/** The parts of an expression that make it NULL if they are; for an aggregate, in all rows of a group. */
 function nullableParts(node: AstNode): readonly AstNode[] {
   const isArithmetic = isCall(node)
-    ? /^(round|abs)$/.test(functionName(node))
+    ? /^(round|abs|avg|mean|sum|min|max|median)$/.test(functionName(node))
     : node.type === 'BinaryExpr'
       ? /^(Add|Subtract|Multiply|Divide)$/.test(node.op)
       : /^(Unary|Parenthesized|Cast|Collate)Expr$/.test(node.type);

@@ -304,6 +304,10 @@ describe.each(['k,x\n1,\n2,5\n', '{"k":1}\n{"k":2,"x":5}'])('NULLs before LIMIT 
     ['* from t order by 2', true],
     ['round(2 * (x - 1)) as y from t order by y', true],
     ['k - lag(k) over (order by k) from t order by 1', true],
+    ['k from t group by k order by avg(x)', true],
+    ['k, round(sum(x)) as s from t group by k order by s', true],
+    ['k from t group by k order by count(x)', false],
+    ['k from t group by k order by avg(k)', false],
     ['k from t order by k, x', false],
     ['k from t order by x desc', false],
     ['k from t order by x nulls first', false],
@@ -320,4 +324,17 @@ test('a title that looks like a quantity causes no warning', async () => {
   const notes = async (file: string) => `${(await ask('s from t order by s', file)).notes}`;
   expect(await notes('s\nAlien\nJaws\n28 Days\n')).toBe('');
   expect(await notes('s\npending\n3 days\n28 days\n')).toContain('has a unit');
+});
+
+test('a table of one row passes an untrusted value to a query', async () => {
+  const query = 'select n from t where city = (select city from args)';
+  const answer = async (city: string) =>
+    (
+      await queryFiles(query, {
+        t: "city,n\nN'Djamena,1\nAccra,2\n",
+        args: JSON.stringify({ city }),
+      })
+    ).text;
+  expect(await answer("N'Djamena")).toBe('1');
+  expect(await answer("' or 1 = 1 --")).toBe('');
 });
