@@ -7,7 +7,13 @@ import { commandRows } from '../../wasi/rows.ts';
 import type { CopyComparison, Dependency, Fact } from './evidence.ts';
 import type { JobComparison } from './job-copies.ts';
 import { compareProgramCopy, programDependency } from './program.ts';
-import { columnsRow, copyToGive, linkedTableRows, queryRows } from './query-facts.ts';
+import {
+  columnsRow,
+  copyToGive,
+  linkedTableRows,
+  queryRows,
+  queryWarnings,
+} from './query-facts.ts';
 import { dateText } from './text.ts';
 
 export function questionRows(
@@ -25,7 +31,7 @@ export function questionRows(
   const own = programDependency(question.program, comparison);
   const sent = `${oneLine(sendersCopy ?? '')} came with the receipt, so it is not a copy of your own`;
   const programRow = sendersCopy === undefined ? own : { ...own, details: [sent, ...own.details!] };
-  const input = inputRow(question, tables.input);
+  const input = inputRow(question, tables.input, sql === null ? [] : queryWarnings(sql));
   const date = { name: 'date', text: dateText(question.timeMs) };
   if (python !== null) return [...python.rows, input, date];
   if (sql !== null)
@@ -60,11 +66,17 @@ function missingProgramRows({ findings, job }: Audit): readonly Dependency[] {
   ];
 }
 
-function inputRow({ input }: Question, comparison: CopyComparison): Fact | Dependency {
+/** @param shown - Notes that have a row of their own. */
+function inputRow(
+  { input }: Question,
+  comparison: CopyComparison,
+  shown: readonly string[],
+): Fact | Dependency {
   const { items, root, notes } = input;
   if (root === null && comparison.status === 'not-compared') return { name: 'input', text: 'none' };
   if (root === null) return { role: 'input', description: 'none', ...comparison };
   const list = `${items} ${items === 1 ? 'item' : 'items'} with the root ${root}`;
-  const details = [list, ...(comparison.status === 'same' ? notes.map(oneLine) : [])];
+  const others = notes.map(oneLine).filter((note) => !shown.includes(note));
+  const details = [list, ...(comparison.status === 'same' ? others : [])];
   return { role: 'input', description: '', details, give: copyToGive(comparison), ...comparison };
 }

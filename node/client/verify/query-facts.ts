@@ -1,4 +1,6 @@
 /** The rows of a report that say what a query was, and which tables and columns it read. */
+import { lowerQuery } from '../../sql/lower.ts';
+import { parseQuery } from '../../sql/parse.ts';
 import type { SqlQuestion } from '../../sql/question.ts';
 import { legacySqlVersion, type SqlTable } from '../../sql/table.ts';
 import { oneLine } from '../../text.ts';
@@ -7,17 +9,28 @@ import type { CopyRole } from './kinds.ts';
 
 /** The rows that take the place of the program and its parameters. */
 export function queryRows(
-  { engine, version, input, linked, query, statements, options }: SqlQuestion,
-  tables: readonly SqlTable[] = [input, ...linked],
+  sql: SqlQuestion,
+  tables: readonly SqlTable[] = [sql.input, ...sql.linked],
 ): readonly (Fact | Dependency)[] {
+  const { engine, version, query, statements, options } = sql;
   // The planner sets `oneItem`, which does not change how a file is read.
   const reading = JSON.stringify({ ...Object(options), oneItem: undefined });
   return [
     { role: 'engine', description: `${engine}, an official Anwansi build`, status: 'released' },
     query === null ? statementsRow(statements) : queryRow(query),
+    ...queryWarnings(sql, tables).map((text) => ({ name: 'caution', text, doubtful: true })),
     ...(version === legacySqlVersion ? [] : notationRows(tables)),
     ...(reading === '{}' ? [] : [{ name: 'read with', text: oneLine(reading) }]),
   ];
+}
+
+/** What the submitter was told about the query itself, such as an integer division. */
+export function queryWarnings(
+  { query, options, version, input, linked }: SqlQuestion,
+  tables: readonly SqlTable[] = [input, ...linked],
+): readonly string[] {
+  if (query === null) return [];
+  return lowerQuery(parseQuery(query), tables, options, version).warnings.map(oneLine);
 }
 
 /** The notation of a column changes the meaning of its cells, so the report shows it. */

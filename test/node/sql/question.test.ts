@@ -2,8 +2,10 @@
 // plan.
 // Method: honest jobs, then the same jobs with each part changed; programs and parameters with damaged
 // bytes.
+
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
+import { queryRows } from '../../../node/client/verify/query-facts.ts';
 import { sqlEngine } from '../../../node/sql/engine.ts';
 import { withTables } from '../../../node/sql/linked-tables.ts';
 import { parseQuery } from '../../../node/sql/parse.ts';
@@ -107,4 +109,16 @@ test('linked tables may fill the program, and are searched by an index', async (
     [large],
   );
   expect(found).toEqual([[30_999n, '9999']]);
+});
+
+test.each([
+  ['k / 2', [expect.stringContaining('integer division')]],
+  ['x / 2', []],
+])('the report repeats the warnings about %s, without a copy of the input', (value, expected) => {
+  const parsed = parseQuery(`select ${value} from t.csv`);
+  const plan = planQuery(parsed, { input, linked: [], options: {} });
+  const rows = queryRows(sqlQuestionOf(engine, plan.parameters)!);
+  expect(rows.flatMap((row) => ('name' in row && row.name === 'caution' ? row.text : []))).toEqual(
+    expected,
+  );
 });
