@@ -299,7 +299,7 @@ export type InputData = Uint8Array | Blob | AsyncIterable<Uint8Array>;
 
 export function memoryFile(name: string, data: InputData): InputFile {
   if (!(data instanceof Uint8Array || data instanceof Blob))
-    return { path: name, name, bytes: null, open: () => data };
+    return { path: name, name, bytes: null, open: () => encodedChunks(data) };
   const bytes = data instanceof Blob ? data.size : data.length;
   const slice = async (start: number, end: number): Promise<Uint8Array> =>
     data instanceof Blob
@@ -309,6 +309,14 @@ export function memoryFile(name: string, data: InputData): InputFile {
     for (let at = 0; at < bytes; at += pieceBytes) yield await slice(at, at + pieceBytes);
   }
   return { path: name, name, bytes, open, slice };
+}
+
+/** A Node stream with an encoding yields strings, although its type does not say so. */
+async function* encodedChunks(
+  stream: AsyncIterable<Uint8Array | string>,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  for await (const chunk of stream)
+    yield typeof chunk === 'string' ? new TextEncoder().encode(chunk) : chunk;
 }
 
 /** Checks that parameters are JSON; they are never parsed for the program. @throws ClientError */
