@@ -22,7 +22,7 @@ import {
   measuredDocument,
   unrenderableJob,
 } from './print-fuel.ts';
-import { costLine, receiptLine, tellCertainty } from './print-summary.ts';
+import { checkAdvice, costLine, receiptLine, tellCertainty } from './print-summary.ts';
 
 /** A job that ended with a receipt. */
 export type FinishedJob = Omit<EndedJob, 'audited'> &
@@ -44,6 +44,7 @@ type RunFiles = {
   readonly networkMs: number;
   /** The command that verifies the receipt. */
   readonly verifying: string;
+  readonly readsTables: boolean;
   readonly receiptFile: string;
   /** What limits the worth of the validators' signatures, if anything does. */
   readonly caveat: string | null;
@@ -62,7 +63,17 @@ type RunFiles = {
  */
 export async function tellRun(
   job: FinishedJob,
-  { networkMs, verifying, receiptFile, caveat, unkept, outFile, named, present }: RunFiles,
+  {
+    networkMs,
+    verifying,
+    readsTables,
+    receiptFile,
+    caveat,
+    unkept,
+    outFile,
+    named,
+    present,
+  }: RunFiles,
   context: Context,
 ): Promise<number> {
   const { output } = context;
@@ -98,8 +109,8 @@ export async function tellRun(
       terms.tier === 'none'
         ? `Receipt saved to ${receiptFile}. It proves who ran the job, but not that the result is correct.`
         : conclusion.result === null
-          ? `Saved the receipt, which proves the failure. To check it offline: ${verifying}`
-          : receiptLine(verifying),
+          ? `Saved the receipt, which proves the failure. ${checkAdvice(verifying, readsTables)}`
+          : receiptLine(verifying, readsTables),
     );
   const data = (result: Uint8Array | null, file: string | null = null) => ({
     ...runDocument(job, networkMs, unkept === null ? receiptFile : null, file, result),

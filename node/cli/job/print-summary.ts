@@ -43,6 +43,13 @@ export function costLine(
 }
 
 /** @param command - The command that verifies the receipt, which includes its path. */
-export function receiptLine(command: string): string {
-  return `Receipt verified and saved. To check it offline: ${command}`;
+export function receiptLine(command: string, readsTables = false): string {
+  return `Receipt verified and saved. ${checkAdvice(command, readsTables)}`;
+}
+
+/** A receipt does not contain the rows of the network tables that its job read. */
+export function checkAdvice(command: string, readsTables: boolean): string {
+  return readsTables
+    ? `To check it later without a node, save the rows now with \`table export\`, and add --rows FILE. To check it now: ${command}`
+    : `To check it offline: ${command}`;
 }

@@ -135,14 +135,24 @@ async function printEnded(
         : `Download the receipt from the node: anwansi job receipt ${hex(id)} --out FILE --api ${url}`;
   const unkept = await failureOf(saving, again);
   const verify = verifyLine(receiptFile, trustWord(connection.trust, values.trust), files);
-  const verifying = tables === null ? verify : `${verify} --table ${tables}`;
+  const verifying = tables === null ? verify : `${verify} --table ${tables} --api ${url}`;
   const saved = { ...audited, receipt: files.receipt };
   const job = finishedJob({ ...ended, audited: saved }, connection, plan.explain && explanation);
   const outFile = values.out ?? null;
   const caveat = trustCaveat(connection.trust, values.trust);
   return tellRun(
     job,
-    { networkMs, verifying, receiptFile, caveat, unkept, outFile, named, present },
+    {
+      networkMs,
+      verifying,
+      readsTables: tables !== null,
+      receiptFile,
+      caveat,
+      unkept,
+      outFile,
+      named,
+      present,
+    },
     context,
   );
 }
