@@ -151,7 +151,7 @@ function refusal(node: AstNode): string | null {
     case 'CurrentTimestampLiteral':
       return noClock;
     case 'VariableExpr':
-      return `the parameter ${node.name} has no value; write the value into the query`;
+      return `the parameter ${node.name} has no value; write the value into the query, or pass untrusted values as a table`;
     case 'RaiseExpr':
       return 'RAISE is for triggers';
     case 'IndexedByIndexed':

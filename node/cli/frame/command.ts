@@ -223,7 +223,7 @@ async function explainingSaved<T>(
     .join(', ');
   output.detail(`using ${text}`);
   return run().catch((error: unknown) => {
-    output.note(`this command used ${text}`);
+    output.note(`saved settings in use: ${text}`);
     throw error;
   });
 }

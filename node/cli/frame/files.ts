@@ -95,7 +95,7 @@ export async function checkApart(
   sources: readonly NamedFile[],
 ): Promise<void> {
   const seen = new Map<string, string>();
-  for (const { what, path } of sources) seen.set(await identityOf(path), `${what}, which is read,`);
+  for (const { what, path } of sources) seen.set(await identityOf(path), what);
   for (const { what, path } of targets) {
     const identity = await identityOf(path);
     const other = seen.get(identity);

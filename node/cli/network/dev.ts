@@ -155,8 +155,8 @@ function sayReady({ output }: Context, layout: DevLayout, api: string): void {
     [
       `ready network ${network}, ${seats.length} validators; Ctrl+C stops it`,
       `api    ${api}`,
-      `open   ${api} in a browser shows the network and runs jobs`,
-      `audit  ${api}/audit in a browser verifies receipts`,
+      `open   ${api} in a browser to watch the network and run jobs`,
+      `audit  ${api}/audit (a page that verifies receipts)`,
       `trust  ${trustFile}`,
       `join   ${output.typed(join)}`,
     ].join('\n'),

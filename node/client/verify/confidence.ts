@@ -89,7 +89,10 @@ export function jobConfidence(assurance: Assurance): string {
   const fewest = Math.min(...validators);
   const count = validators.every((agreed) => agreed === fewest) ? fewest : `at least ${fewest}`;
   const subject = validators.length === 1 ? 'Computed' : 'Each part was computed';
-  const who = `${count} of the ${seats} validators, chosen at random`;
+  const isEveryone = fewest === seats && seats > 1;
+  const who = isEveryone
+    ? `all ${seats} validators`
+    : `${count} of the ${seats} validators, chosen at random`;
   const agreement = fewest === 1 ? `by ${who}` : `independently by ${who}, with identical results`;
   const sentences = [
     tier === 'none'
