@@ -13,9 +13,14 @@ const fleets = 'test/integration/{havoc,lake,replacement}.long.test.ts';
 const apart = 'test/**/*.apart.test.ts';
 // Whole networks, processes, browsers and compilers: more than fits into the minutes of `npm test`.
 const whole = 'test/**/*.whole.test.ts';
+// Each runs dozens of nodes on one thread, in real time. With less than a core they only time out.
+const large = [
+  'test/integration/large-network.whole.test.ts',
+  'test/node/runtime/collectors.whole.test.ts',
+];
 const setupFiles = 'test/support/setup.ts';
 const limits = { testTimeout: 60_000, hookTimeout: 60_000, setupFiles };
-const long = { testTimeout: 3_600_000, setupFiles };
+const long = { testTimeout: 3_900_000, setupFiles };
 
 const shared = {
   ...limits,
@@ -23,6 +28,15 @@ const shared = {
   maxWorkers: 4,
   // Files share processes, and so the modules that each would have to load anew.
   isolate: false,
+};
+
+const networks = {
+  ...shared,
+  // These limits only detect hangs. Four networks share the cores of a runner that may be slow.
+  testTimeout: 900_000,
+  hookTimeout: 900_000,
+  // Node runs the sources itself. Under Vite, every use of an import calls a getter.
+  experimental: { viteModuleRunner: false, nodeLoader: false },
 };
 
 // `quick` and `apart` are what `npm test` runs; the name of a file says which suite it is in.
@@ -46,12 +60,17 @@ export default defineConfig({
         test: {
           name: 'whole',
           include: [whole],
-          ...shared,
-          // These limits only detect hangs. Four networks share the cores of a runner that may be slow.
-          testTimeout: 300_000,
-          hookTimeout: 300_000,
-          // Node runs the sources itself. Under Vite, every use of an import calls a getter.
-          experimental: { viteModuleRunner: false, nodeLoader: false },
+          exclude: large,
+          ...networks,
+        },
+      },
+      {
+        test: {
+          name: 'large',
+          include: large,
+          ...networks,
+          maxWorkers: 2,
+          sequence: { groupOrder: 1 },
         },
       },
       { test: { name: 'apart', include: [apart], ...limits, maxWorkers: 1 } },

@@ -23,7 +23,7 @@ beforeAll(async () => {
   write('package.json', '{"type":"module"}');
   const tarball = (await run('npm', 'pack', '--silent', source)).trim();
   await run('npm', 'install', '--no-audit', '--no-fund', '--prefer-offline', `./${tarball}`);
-}, 400_000);
+});
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
 test('the README script runs, and the installation is smaller than 15 MB', async () => {

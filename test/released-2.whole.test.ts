@@ -19,7 +19,6 @@ const answers: Record<'offline' | 2 | 3, readonly Answer[]> = recorded('answers.
 const { directory, remove } = newPlace();
 const { ask, run, dev } = commandLine(packageRoot, directory);
 const words = (line: string): string[] => line.split(' ');
-const fetchTimeoutMs = 600_000;
 
 beforeAll(() => {
   const input = brotliDecompressSync(readFileSync(join(fixtures, 'files.tar.br')));
@@ -33,15 +32,10 @@ async function faultsOf(asked: readonly Answer[], api?: string): Promise<readonl
   return faults;
 }
 
-test(
-  'commands on receipts, proofs, collections and folders give the recorded answers',
-  async () => expect(await faultsOf(answers.offline)).toEqual([]),
-  fetchTimeoutMs,
-);
+test('commands on receipts, proofs, collections and folders give the recorded answers', async () =>
+  expect(await faultsOf(answers.offline)).toEqual([]));
 
-test('receipts match only their own inputs, and their programs are identified', {
-  timeout: fetchTimeoutMs,
-}, async () => {
+test('receipts match only their own inputs, and their programs are identified', async () => {
   const verify = (line: string) => ask(words(`verify ${line} --trust dev`));
   const [same, other, unknown] = await Promise.all([
     verify('mean.receipt --input readings.csv'),
@@ -62,9 +56,7 @@ test('receipts match only their own inputs, and their programs are identified', 
   );
 });
 
-test('a build by that release is distinguished from a different program', {
-  timeout: fetchTimeoutMs,
-}, async () => {
+test('a build by that release is distinguished from a different program', async () => {
   const verify = async (program: string) =>
     (await ask(words(`verify words.receipt --trust dev --program ${program}`))).documents[0]!;
   expect(await verify('words')).toMatchObject({
@@ -80,9 +72,7 @@ test('a build by that release is distinguished from a different program', {
   expect((await verify('source-only')).data).toMatchObject({ code: 'AUDIT_OTHER_PROGRAM' });
 });
 
-test('the collections keep their values, and the folders keep syncing', {
-  timeout: fetchTimeoutMs,
-}, async () => {
+test('the collections keep their values, and the folders keep syncing', async () => {
   const votes = await run(words('collection get votes yes --data-dir phone'));
   expect(votes).toMatchObject({ value: 2 });
   writeFileSync(join(directory, 'notes', 'a.txt'), 'ONE\ntwo\nthree\nfour\n');
@@ -117,7 +107,6 @@ test.each([2, 3] as const)(
     expect(await online('machine send counter tell')).toMatchObject({ answer: 8 });
     expect(surfaceFaults(recorded('surface.json'), await surfaceOf(packageRoot, api))).toEqual([]);
   },
-  fetchTimeoutMs,
 );
 
 test('a removed or changed name is reported, but an added one is not', () => {

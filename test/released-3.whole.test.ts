@@ -14,7 +14,6 @@ import { runWords } from './support/cli/command-line.ts';
 import { type Answer, broken, changed } from './support/released/released.ts';
 import { surfaceFaults, surfaceOf } from './support/released/surface.ts';
 
-const slow = { timeout: 400_000 };
 const { directory, remove } = newPlace();
 const answers = releasedAnswers(directory);
 const { ask, run, dev } = commandLine(packageRoot, directory);
@@ -81,7 +80,7 @@ describe('verify reports the same values', () => {
   });
 });
 
-test('the data set and the collections open, and keep working', slow, async () => {
+test('the data set and the collections open, and keep working', async () => {
   // An unpacked store counts as a restored backup, which must take over before it can forget.
   const forget = ['collection', 'forget', 'plans', '--data-dir', 'peer'];
   expect((await ask(forget)).documents).toMatchObject([
@@ -97,7 +96,7 @@ test('the data set and the collections open, and keep working', slow, async () =
   );
 });
 
-test('the network resumes, and still offers everything that it did', slow, async () => {
+test('the network resumes, and still offers everything that it did', async () => {
   const { api, close } = await dev('net');
   onTestFinished(close);
   const data = await askAgain(answers.online, api);

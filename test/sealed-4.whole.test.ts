@@ -13,7 +13,6 @@ import { newPlace, packageRoot } from './support/cli/anwansi-process.ts';
 import { type Answer, broken } from './support/released/released.ts';
 import { until } from './support/until.ts';
 
-const slow = { timeout: 400_000 };
 const fixture = (name: string) => readFileSync(join(import.meta.dirname, 'fixtures/rules-4', name));
 const answers: Record<'offline' | 'online', readonly Answer[]> = JSON.parse(
   fixture('answers.json').toString(),
@@ -28,45 +27,36 @@ beforeAll(() => {
 });
 afterAll(remove);
 
-test(
-  'receipts and proofs verify, but not with the trust file of another network',
-  slow,
-  async () => {
-    for (const was of answers.offline) expect(broken(was, await ask(was.words))).toEqual([]);
-    const other = join(import.meta.dirname, 'fixtures/rules-2/trust.json');
-    expect((await ask(['verify', 'row.proof', '--trust', other])).exitCode).toBe(5);
-  },
-);
+test('receipts and proofs verify, but not with the trust file of another network', async () => {
+  for (const was of answers.offline) expect(broken(was, await ask(was.words))).toEqual([]);
+  const other = join(import.meta.dirname, 'fixtures/rules-2/trust.json');
+  expect((await ask(['verify', 'row.proof', '--trust', other])).exitCode).toBe(5);
+});
 
-test(
-  'the interrupted transition completes once, and a new node applies all blocks',
-  slow,
-  async () => {
-    const { api, joining, close } = await dev('net');
-    onTestFinished(close);
-    const data: unknown[] = [];
-    for (const was of answers.online) {
-      const is = await ask(was.words, api);
-      expect(broken(was, is)).toEqual([]);
-      data.push(is.documents.at(-1)!.data);
-    }
-    const { root } = answers.online[0]!.documents.at(-1)!.data as { root: string };
-    expect(data).toMatchObject([{ resumed: true, version: 4, root }, { root }, {}, { answer: 7 }]);
+test('the interrupted transition completes once, and a new node applies all blocks', async () => {
+  const { api, joining, close } = await dev('net');
+  onTestFinished(close);
+  const data: unknown[] = [];
+  for (const was of answers.online) {
+    const is = await ask(was.words, api);
+    expect(broken(was, is)).toEqual([]);
+    data.push(is.documents.at(-1)!.data);
+  }
+  const { root } = answers.online[0]!.documents.at(-1)!.data as { root: string };
+  expect(data).toMatchObject([{ resumed: true, version: 4, root }, { root }, {}, { answer: 7 }]);
 
-    const port = await freePort();
-    const [init = '', follow = ''] = joining.replaceAll('anwansi ', '').split(' && ');
-    await run(words(init));
-    const newcomer = start(words(follow.replace('--api-port 0', `--api-port ${port}`)));
-    onTestFinished(async () => {
-      newcomer.child.kill();
-      await newcomer.ended;
-    });
-    const heightAt = async (url: string) => (await createClient({ url }).status()).final.height;
-    const [url, height] = [`http://127.0.0.1:${port}`, await heightAt(api)];
-    await until('it has caught up', async () => (await heightAt(url).catch(() => 0)) >= height);
-    // The new node's only peer holds only some of the pages.
-    const exported = (from: string) =>
-      run(words(`table export bank --out rows.jsonl --api ${from}`));
-    expect(await exported(url)).toEqual(await exported(api));
-  },
-);
+  const port = await freePort();
+  const [init = '', follow = ''] = joining.replaceAll('anwansi ', '').split(' && ');
+  await run(words(init));
+  const newcomer = start(words(follow.replace('--api-port 0', `--api-port ${port}`)));
+  onTestFinished(async () => {
+    newcomer.child.kill();
+    await newcomer.ended;
+  });
+  const heightAt = async (url: string) => (await createClient({ url }).status()).final.height;
+  const [url, height] = [`http://127.0.0.1:${port}`, await heightAt(api)];
+  await until('it has caught up', async () => (await heightAt(url).catch(() => 0)) >= height);
+  // The new node's only peer holds only some of the pages.
+  const exported = (from: string) => run(words(`table export bank --out rows.jsonl --api ${from}`));
+  expect(await exported(url)).toEqual(await exported(api));
+});

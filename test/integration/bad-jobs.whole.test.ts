@@ -17,7 +17,6 @@ import { runWords } from '../support/cli/command-line.ts';
 
 /** Long windows avoid a second wave on a busy computer, and close early once all seats respond. */
 const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
-const fetchTimeoutMs = 240_000;
 
 const place = newPlace();
 const file = (name: string): string => join(place.directory, name);
@@ -36,12 +35,12 @@ beforeAll(async () => {
   writeFileSync(file('huge.wasm'), '');
   truncateSync(file('huge.wasm'), 64 * 1024 * 1024);
   for (const [at, row] of rows.entries()) outcomes[at] = here(['run', ...row[1], '--json']);
-}, fetchTimeoutMs);
+});
 
 afterAll(async () => {
   await shared?.stop();
   place.remove();
-}, fetchTimeoutMs);
+});
 
 /** Runs a command line in the test directory. `run` uses the shared network. */
 function here(words: string[]) {
@@ -165,93 +164,75 @@ describe('a bad job is refused or fails with a specific error code', () => {
       expect(ended.err).not.toMatch(/\n +at |UNEXPECTED|undefined|\[object/);
       expect(ended.document).toMatchObject({ success: false, schema_version: 1 });
     },
-    fetchTimeoutMs,
   );
 });
 
-test(
-  'a failed job has a receipt, which verifies as failed',
-  async () => {
-    const { document } = await ended('a trap', 'JOB_ITEM_FAILED');
-    expect(document.data).toMatchObject({ state: 'failed', result: null });
-    const { exitCode, out } = await here(['verify', document.data.receipt.file, '--trust', 'dev']);
-    expect({ exitCode, last: out.trimEnd().split('\n').at(-1) }).toEqual({
-      exitCode: 0,
-      last: `VERIFIED: failed job ${document.data.job}`,
-    });
-    expect(out).toContain('trap in item 0 of the job, counted from 0, in subtask 0');
-  },
-  fetchTimeoutMs,
-);
+test('a failed job has a receipt, which verifies as failed', async () => {
+  const { document } = await ended('a trap', 'JOB_ITEM_FAILED');
+  expect(document.data).toMatchObject({ state: 'failed', result: null });
+  const { exitCode, out } = await here(['verify', document.data.receipt.file, '--trust', 'dev']);
+  expect({ exitCode, last: out.trimEnd().split('\n').at(-1) }).toEqual({
+    exitCode: 0,
+    last: `VERIFIED: failed job ${document.data.job}`,
+  });
+  expect(out).toContain('trap in item 0 of the job, counted from 0, in subtask 0');
+});
 
-test(
-  'an endless job and an unrenderable job each report why they have no result',
-  async () => {
-    const [endless, unrenderable] = await Promise.all(
-      [
-        ['an endless item', 'JOB_ITEM_FAILED'] as const,
-        ['a trap in render', 'RESULT_UNRENDERABLE'] as const,
-      ].map(([what, code]) => ended(what, code)),
-    );
-    const failure = { class: 'out-of-fuel', subtask: 0, item: 0 };
-    expect(endless!.document.data).toMatchObject({ state: 'failed', result: null, failure });
-    expect(unrenderable!.document.data).toMatchObject({ state: 'settled', result: null });
-    const receipt = unrenderable!.document.data.receipt.file;
-    const { exitCode, out } = await here(['verify', receipt, '--trust', 'dev']);
-    expect(exitCode).toBe(0);
-    expect(out).toContain('render step failed on the lane values: trap');
-  },
-  fetchTimeoutMs,
-);
+test('an endless job and an unrenderable job each report why they have no result', async () => {
+  const [endless, unrenderable] = await Promise.all(
+    [
+      ['an endless item', 'JOB_ITEM_FAILED'] as const,
+      ['a trap in render', 'RESULT_UNRENDERABLE'] as const,
+    ].map(([what, code]) => ended(what, code)),
+  );
+  const failure = { class: 'out-of-fuel', subtask: 0, item: 0 };
+  expect(endless!.document.data).toMatchObject({ state: 'failed', result: null, failure });
+  expect(unrenderable!.document.data).toMatchObject({ state: 'settled', result: null });
+  const receipt = unrenderable!.document.data.receipt.file;
+  const { exitCode, out } = await here(['verify', receipt, '--trust', 'dev']);
+  expect(exitCode).toBe(0);
+  expect(out).toContain('render step failed on the lane values: trap');
+});
 
-test(
-  'a job that fails the preflight checks is not submitted, has no receipt and costs nothing',
-  async () => {
-    await Promise.all(outcomes);
-    const refused = rows.flatMap(([, words, code], at) =>
-      /^(ITEM|COMBINE|RENDER)_/.test(code) && !words.includes('--unchecked') ? [at] : [],
-    );
-    expect(refused.length).toBeGreaterThan(6);
-    const named = new Set<string>();
-    for (const at of refused) {
-      const { document } = await outcomes[at]!;
-      const { failure } = document.data;
-      expect(document.data).toMatchObject({ job: null, state: 'refused', result: null });
-      expect(failure).toMatchObject({ class: expect.any(String), said: expect.any(String) });
-      named.add(failure.what);
-      expect(document.errors[0].hint).toMatch(/^Nothing was submitted or paid\.$/m);
-      expect(document.errors[0].hint).toContain('--unchecked');
-    }
-    expect([...named].sort()).toEqual(['combine', 'item', 'render']);
-    // Exactly the submitted jobs have a receipt.
-    const submitted = rows.filter(([, words]) => words.includes('--unchecked')).length;
-    const found = readdirSync(place.directory).filter((name) => name.endsWith('.receipt'));
-    expect(found.filter((name) => !/^(harmless|primes)-/.test(name))).toHaveLength(submitted);
-    const { ids } = await shared.nodes[0]!.jobs(null, 100);
-    expect(ids.length).toBeGreaterThanOrEqual(submitted);
-    expect(ids.length).toBeLessThan(rows.length);
-  },
-  fetchTimeoutMs,
-);
+test('a job that fails the preflight checks is not submitted, has no receipt and costs nothing', async () => {
+  await Promise.all(outcomes);
+  const refused = rows.flatMap(([, words, code], at) =>
+    /^(ITEM|COMBINE|RENDER)_/.test(code) && !words.includes('--unchecked') ? [at] : [],
+  );
+  expect(refused.length).toBeGreaterThan(6);
+  const named = new Set<string>();
+  for (const at of refused) {
+    const { document } = await outcomes[at]!;
+    const { failure } = document.data;
+    expect(document.data).toMatchObject({ job: null, state: 'refused', result: null });
+    expect(failure).toMatchObject({ class: expect.any(String), said: expect.any(String) });
+    named.add(failure.what);
+    expect(document.errors[0].hint).toMatch(/^Nothing was submitted or paid\.$/m);
+    expect(document.errors[0].hint).toContain('--unchecked');
+  }
+  expect([...named].sort()).toEqual(['combine', 'item', 'render']);
+  // Exactly the submitted jobs have a receipt.
+  const submitted = rows.filter(([, words]) => words.includes('--unchecked')).length;
+  const found = readdirSync(place.directory).filter((name) => name.endsWith('.receipt'));
+  expect(found.filter((name) => !/^(harmless|primes)-/.test(name))).toHaveLength(submitted);
+  const { ids } = await shared.nodes[0]!.jobs(null, 100);
+  expect(ids.length).toBeGreaterThanOrEqual(submitted);
+  expect(ids.length).toBeLessThan(rows.length);
+});
 
-test(
-  'the network still runs jobs after all the bad ones',
-  async () => {
-    await Promise.all(outcomes);
-    const before = shared.nodes.map((node) => node.state().final.header.height);
-    const { exitCode, document, err } = await here(['run', ...primes, '--json']);
-    expect(exitCode, err).toBe(0);
-    expect(document.data.result).toEqual({ bytes: 5, file: null, text: '78498' });
-    const { exitCode: mine, out } = await here(['run', './harmless.wasm']);
-    expect({ mine, out }).toEqual({ mine: 0, out: '\0' });
-    await expect
-      .poll(
-        () => shared.nodes.every((node, at) => node.state().final.header.height > before[at]!),
-        { timeout: 60_000 },
-      )
-      .toBe(true);
-    const receipts = readdirSync(place.directory).filter((name) => name.endsWith('.receipt'));
-    expect(receipts.sort().join()).toMatch(/harmless-.*primes-[0-9a-f]{8}\.receipt/);
-  },
-  fetchTimeoutMs,
-);
+test('the network still runs jobs after all the bad ones', async () => {
+  await Promise.all(outcomes);
+  const before = shared.nodes.map((node) => node.state().final.header.height);
+  const { exitCode, document, err } = await here(['run', ...primes, '--json']);
+  expect(exitCode, err).toBe(0);
+  expect(document.data.result).toEqual({ bytes: 5, file: null, text: '78498' });
+  const { exitCode: mine, out } = await here(['run', './harmless.wasm']);
+  expect({ mine, out }).toEqual({ mine: 0, out: '\0' });
+  await expect
+    .poll(() => shared.nodes.every((node, at) => node.state().final.header.height > before[at]!), {
+      timeout: 60_000,
+    })
+    .toBe(true);
+  const receipts = readdirSync(place.directory).filter((name) => name.endsWith('.receipt'));
+  expect(receipts.sort().join()).toMatch(/harmless-.*primes-[0-9a-f]{8}\.receipt/);
+});

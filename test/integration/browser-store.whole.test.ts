@@ -22,7 +22,6 @@ const contents = `
 // Skipped if Chromium is not installed.
 test.skipIf(chromiumPath === null)(
   'a page reports a full quota, and keeps writing after its database is cleared or deleted',
-  { timeout: 120_000 },
   async () => {
     const built = buildSync({
       stdin: { contents, resolveDir: packageRoot },

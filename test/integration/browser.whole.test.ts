@@ -133,7 +133,7 @@ beforeAll(async () => {
   browser.context.on('request', (request) => requests.push(request.url()));
   executor = await createExecutor({ readable: [directory], children: 1 });
   page = await open('audit', await auditPage(await bundleWorker()));
-}, 180_000);
+});
 
 afterAll(async () => {
   await browser?.close();

@@ -38,7 +38,7 @@ beforeAll(async () => {
   const host = '127.0.0.1';
   api = await startApi({ app, host, port: 0, allowRemote: false, log: parts.log });
   place = newPlace();
-}, 60_000);
+});
 afterAll(async () => {
   await api?.stop();
   await machines?.remove();
@@ -54,7 +54,7 @@ test('does not suggest reattaching if nothing was submitted', async () => {
   expect(ended.exitCode, ended.err).not.toBe(0);
   expect(ended.err).toContain('PARAMETERS_REFUSED');
   expect(ended.err).not.toContain('job watch');
-}, 120_000);
+});
 
 test('the library example runs unchanged outside the clone', async () => {
   const script = readmeScript();
@@ -66,7 +66,7 @@ test('the library example runs unchanged outside the clone', async () => {
   const words = ['--no-warnings', 'count.mjs'];
   const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: folder });
   expect(stdout).toMatch(countedWords);
-}, 120_000);
+});
 
 test('job watch --json prints one JSON value per line, with the final document last', async () => {
   const count = ['run', 'primes', '--params', '{"from":0,"to":3000000}', '--detach', '--quiet'];
@@ -84,7 +84,7 @@ test('job watch --json prints one JSON value per line, with the final document l
   expect(document).toMatchObject({ success: true, data: { id: job, state: 'settled' } });
   expect(lines.map(({ kind }) => kind).at(-1)).toBe('ended');
   for (const line of lines) expect(line).toMatchObject({ job: { id: job } });
-}, 120_000);
+});
 
 // This test must be last, because its job keeps the sandbox busy until the end.
 test('Ctrl+C during run --api detaches, exits with 130 and prints the command to reattach', async () => {
@@ -105,4 +105,4 @@ test('Ctrl+C during run --api detaches, exits with 130 and prints the command to
   await attached.says('running');
   attached.child.kill('SIGINT');
   expect((await attached.ended).exitCode).toBe(130);
-}, 120_000);
+});

@@ -206,7 +206,6 @@ const canMount = spawnSync('unshare', ['-rm', 'true']).status === 0;
 // This test needs a mount namespace, which some systems deny to ordinary users.
 test.skipIf(!canMount)(
   'a disk inside a folder can be mounted and unmounted without losing its files',
-  { timeout: 120_000 },
   () => {
     const { directory, write } = shell();
     write(

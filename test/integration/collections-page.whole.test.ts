@@ -87,7 +87,7 @@ beforeAll(async () => {
   for (const block of blocks)
     if (nameOf(block)) writeFileSync(join(directory, nameOf(block)!), block);
   for (const line of commands.slice(0, 3)) await run(line);
-}, 180_000);
+});
 afterAll(async () => {
   await Promise.all([...running.values()].map(stop));
   place.remove();
@@ -128,13 +128,13 @@ test('two browsers and a second tab share the list, offline and after reconnecti
 
   await run(commands[1]!);
   for (const one of [a, b, tab]) await shows(one, ['rice', 'salt'], 'in sync');
-}, 300_000);
+});
 
 test('each remaining command prints what its comment says', async () => {
   expect(commands.length).toBeGreaterThan(30);
   for (const line of commands.slice(3)) await run(line);
   expect(running.get('watch')!.out).toMatch(/^milk {2}"buy milk"\nmilk {2}removed$/m);
-}, 600_000);
+});
 
 test('the demo prints estimates, then the exact value, then the proved value and its payout', async () => {
   const shell = start(`${/`(anwansi collection demo)`/.exec(page)![1]} --json`);
@@ -154,4 +154,4 @@ test('the demo prints estimates, then the exact value, then the proved value and
     { mean: 23.5, count: 12, paid: 12, repeated: 'refused', balances: new Array(12).fill(100) },
     { success: true },
   ]);
-}, 300_000);
+});

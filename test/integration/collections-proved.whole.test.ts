@@ -26,7 +26,6 @@ import { runWords } from '../support/cli/command-line.ts';
 import { meet, testPeer } from '../support/network/collection-peers.ts';
 import { type Fleet, startFleet } from '../support/nodes/process-network.ts';
 
-const msMax = 300_000;
 const place = newPlace();
 const [mean, words] = ['mean', 'wordcount'].map(
   (name) => new Uint8Array(readFileSync(bundledProgram(name))),
@@ -50,103 +49,95 @@ beforeAll(async () => {
     delete process.env.ANWANSI_COLLECTIONS_SERVE;
     delete process.env.ANWANSI_COLLECTIONS_PORT;
   });
-}, msMax);
+});
 afterAll(async () => {
   await fleet.remove();
   place.remove();
 });
 
-test(
-  'a result is valid only for its cut, program and parameters, and merges with later entries',
-  async () => {
-    const peers = [testPeer(), testPeer()];
-    const order = await peers[0]!.publicKey();
-    const [a, b] = peers.map((peer) => peer.collection('readings', latest, { order }));
-    const node = fleet.client(1);
-    await expect(prove(a!, { program: mean! }, { node })).rejects.toThrow(/no values/);
-    await Promise.all([1, 2, 3].map((at) => b!.put(`${at}`, { room: 'a,\n"b"', t: at, u: 9 })));
-    await meet(peers, a!, b!);
-    const job = { program: mean!, params: { column: 't' } };
-    const { receipt, params, cut } = await prove(a!, job, { node });
-    await b!.put('4', { t: 10 });
-    await meet(peers, a!, b!);
-    const [proved] = await provedResults(b!, { trust, programs: [mean!] });
-    expect(proved).toMatchObject({ cut, since: ['4'], final: true });
-    expect(parsed(proved!.result)).toMatchObject({ count: 3, sum: 6 });
-    const { map, merge, render, accepts } = program(mean!, { column: 1 });
-    expect([map('1\n'), Uint8Array.of(255)].map(accepts!)).toEqual([true, false]);
-    const whole = render([...proved!.values, map('10\n')].reduce(merge));
-    expect(parsed(whole).sum).toBe(16);
-    expect(whole).toEqual((await guessResult(b!, job)).result);
-    expect(await provedResults(b!, { trust, programs: [words!] })).toEqual([]);
+test('a result is valid only for its cut, program and parameters, and merges with later entries', async () => {
+  const peers = [testPeer(), testPeer()];
+  const order = await peers[0]!.publicKey();
+  const [a, b] = peers.map((peer) => peer.collection('readings', latest, { order }));
+  const node = fleet.client(1);
+  await expect(prove(a!, { program: mean! }, { node })).rejects.toThrow(/no values/);
+  await Promise.all([1, 2, 3].map((at) => b!.put(`${at}`, { room: 'a,\n"b"', t: at, u: 9 })));
+  await meet(peers, a!, b!);
+  const job = { program: mean!, params: { column: 't' } };
+  const { receipt, params, cut } = await prove(a!, job, { node });
+  await b!.put('4', { t: 10 });
+  await meet(peers, a!, b!);
+  const [proved] = await provedResults(b!, { trust, programs: [mean!] });
+  expect(proved).toMatchObject({ cut, since: ['4'], final: true });
+  expect(parsed(proved!.result)).toMatchObject({ count: 3, sum: 6 });
+  const { map, merge, render, accepts } = program(mean!, { column: 1 });
+  expect([map('1\n'), Uint8Array.of(255)].map(accepts!)).toEqual([true, false]);
+  const whole = render([...proved!.values, map('10\n')].reduce(merge));
+  expect(parsed(whole).sum).toBe(16);
+  expect(whole).toEqual((await guessResult(b!, job)).result);
+  expect(await provedResults(b!, { trust, programs: [words!] })).toEqual([]);
 
-    await makeCut(a!);
-    const id = await putBlob(a!, receipt);
-    const damaged = await putBlob(a!, receipt.with(300, receipt[300]! ^ 1));
-    const claim = (number: number, value: unknown) =>
-      a!.replicator.write(keepDraft(`$result/${number}`, JSON.stringify(value)));
-    await claim(cut + 1, { params, receipt: id });
-    await claim(cut, { params: '{"column":"u"}', receipt: id });
-    for (const other of [damaged, 'x', 7]) await claim(cut + 1, { params, receipt: other });
-    await claim(cut + 1, null);
-    expect(await provedResults(a!, { trust, programs: [mean!] })).toMatchObject([{ cut, params }]);
-    expect(
-      await provedResults(a!, {
-        trust: { ...trust, policy: { ...trust.policy, tiers: [] } },
-        programs: [mean!],
-      }),
-    ).toEqual([]);
-  },
-  msMax,
-);
+  await makeCut(a!);
+  const id = await putBlob(a!, receipt);
+  const damaged = await putBlob(a!, receipt.with(300, receipt[300]! ^ 1));
+  const claim = (number: number, value: unknown) =>
+    a!.replicator.write(keepDraft(`$result/${number}`, JSON.stringify(value)));
+  await claim(cut + 1, { params, receipt: id });
+  await claim(cut, { params: '{"column":"u"}', receipt: id });
+  for (const other of [damaged, 'x', 7]) await claim(cut + 1, { params, receipt: other });
+  await claim(cut + 1, null);
+  expect(await provedResults(a!, { trust, programs: [mean!] })).toMatchObject([{ cut, params }]);
+  expect(
+    await provedResults(a!, {
+      trust: { ...trust, policy: { ...trust.policy, tiers: [] } },
+      programs: [mean!],
+    }),
+  ).toEqual([]);
+});
 
-test(
-  'a machine gives a single order to cuts that two peers made independently',
-  async () => {
-    cpSync(join(packageRoot, 'programs/sequencer'), join(place.directory, 'sequencer'), {
-      recursive: true,
-    });
-    for (const verb of ['build', 'test']) {
-      const { exitCode, err } = await anwansi(['program', verb, './sequencer'], { place });
-      expect(exitCode, err).toBe(0);
-    }
-    const node = fleet.client(2);
-    const account = await openAccount({ node });
-    const address = await account.create(
-      'sequencer',
-      readFileSync(join(place.directory, 'sequencer/sequencer.wasm')),
-    );
-    const order = `machine:${(await node.status()).network}:${address}`;
-    const sequencer = machineOrder(trust, { node, account, name: 'sequencer' });
-    const peers = [testPeer(), testPeer()];
-    const [a, b] = peers.map((peer) => peer.collection('shared', latest, { order }));
-    await Promise.all([a!.put('a', 1), b!.put('b', 2)]);
-    await makeCut(a!, sequencer);
-    await expect(makeCut(b!, sequencer)).rejects.toMatchObject({ code: 'COLLECTION_BLOB_MISSING' });
-    await meet(peers, a!, b!);
-    await makeCut(b!, sequencer);
-    // The proof of cut 1 is not valid for cut 3.
-    await b!.replicator.write(keepDraft('$cut/3', (await b!.replicator.read('$cut/1'))[0]!.value));
-    await meet(peers, a!, b!);
-    const cuts = await readCuts(a!, machineOrder(trust));
-    expect(cuts.map(({ entries }) => entries.map(({ key }) => key))).toEqual([['a'], ['b']]);
+test('a machine gives a single order to cuts that two peers made independently', async () => {
+  cpSync(join(packageRoot, 'programs/sequencer'), join(place.directory, 'sequencer'), {
+    recursive: true,
+  });
+  for (const verb of ['build', 'test']) {
+    const { exitCode, err } = await anwansi(['program', verb, './sequencer'], { place });
+    expect(exitCode, err).toBe(0);
+  }
+  const node = fleet.client(2);
+  const account = await openAccount({ node });
+  const address = await account.create(
+    'sequencer',
+    readFileSync(join(place.directory, 'sequencer/sequencer.wasm')),
+  );
+  const order = `machine:${(await node.status()).network}:${address}`;
+  const sequencer = machineOrder(trust, { node, account, name: 'sequencer' });
+  const peers = [testPeer(), testPeer()];
+  const [a, b] = peers.map((peer) => peer.collection('shared', latest, { order }));
+  await Promise.all([a!.put('a', 1), b!.put('b', 2)]);
+  await makeCut(a!, sequencer);
+  await expect(makeCut(b!, sequencer)).rejects.toMatchObject({ code: 'COLLECTION_BLOB_MISSING' });
+  await meet(peers, a!, b!);
+  await makeCut(b!, sequencer);
+  // The proof of cut 1 is not valid for cut 3.
+  await b!.replicator.write(keepDraft('$cut/3', (await b!.replicator.read('$cut/1'))[0]!.value));
+  await meet(peers, a!, b!);
+  const cuts = await readCuts(a!, machineOrder(trust));
+  expect(cuts.map(({ entries }) => entries.map(({ key }) => key))).toEqual([['a'], ['b']]);
 
-    const genesis = { ...fleet.layout.genesis, timeMs: 1 };
-    const stranger = machineOrder(checkpointOf(genesis, devPolicy));
-    await expect(readCuts(a!, stranger)).rejects.toThrow(/cut 1 cannot be verified/);
+  const genesis = { ...fleet.layout.genesis, timeMs: 1 };
+  const stranger = machineOrder(checkpointOf(genesis, devPolicy));
+  await expect(readCuts(a!, stranger)).rejects.toThrow(/cut 1 cannot be verified/);
 
-    const api = `--api ${node.url}`;
-    await command(`collection new ordered --machine sequencer ${api}`);
-    await command('collection put ordered k 5');
-    expect((await command(`collection cut ordered ${api}`)).out).toBe('cut 1 has 1 entry\n');
-    expect((await command(`collection prove ordered --program mean ${api}`)).out).toContain(
-      '"sum":5,',
-    );
-    expect((await command('collection show ordered')).out).toContain('cannot tell');
-    expect((await command('collection show ordered --trust dev')).out).toContain('"sum":5,');
-  },
-  msMax,
-);
+  const api = `--api ${node.url}`;
+  await command(`collection new ordered --machine sequencer ${api}`);
+  await command('collection put ordered k 5');
+  expect((await command(`collection cut ordered ${api}`)).out).toBe('cut 1 has 1 entry\n');
+  expect((await command(`collection prove ordered --program mean ${api}`)).out).toContain(
+    '"sum":5,',
+  );
+  expect((await command('collection show ordered')).out).toContain('cannot tell');
+  expect((await command('collection show ordered --trust dev')).out).toContain('"sum":5,');
+});
 
 test('a validator replicates the collections of its data directory', async () => {
   const peer = testPeer();

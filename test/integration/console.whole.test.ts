@@ -24,7 +24,6 @@ import { ask, testApi } from '../support/nodes/api.ts';
 import { primesJob } from '../support/nodes/in-process.ts';
 
 const timeLimit = { timeout: 100_000 };
-const msMax = 150_000;
 const token = 't'.repeat(40);
 const html = { accept: 'text/html,*/*;q=0.8' };
 
@@ -77,14 +76,10 @@ describe('the route', () => {
 
 /** A test that needs a browser. */
 function browse(name: string, run: (context: TestContext) => Promise<void>): void {
-  test(
-    name,
-    (context) => {
-      if (chromiumPath === null) context.skip('Chromium is missing: apt-get install chromium');
-      return run(context);
-    },
-    msMax,
-  );
+  test(name, (context) => {
+    if (chromiumPath === null) context.skip('Chromium is missing: apt-get install chromium');
+    return run(context);
+  });
 }
 
 /** The errors that the browser reported. */

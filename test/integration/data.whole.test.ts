@@ -24,7 +24,7 @@ import { lacksS3, type S3Server, startS3 } from '../support/object-store/s3.ts';
 import { lacksChromium, pageReports } from '../support/pages/audit-page.ts';
 
 // These tests need rclone.
-describe.skipIf(lacksS3)('data sets in S3', { timeout: 300_000 }, () => {
+describe.skipIf(lacksS3)('data sets in S3', () => {
   const place = newPlace();
   const at = (name: string): string => join(place.directory, name);
   let s3: S3Server;
@@ -74,7 +74,7 @@ describe.skipIf(lacksS3)('data sets in S3', { timeout: 300_000 }, () => {
       for (const { paths } of network.machines)
         await appendFile(paths.config, `\n${s3.settings('s3://lake/open/', submitters)}`);
       await Promise.all([0, 1, 2, 3].map(network.start));
-    }, 180_000);
+    });
     afterAll(() => network?.remove());
 
     async function run(line: string, ...more: string[]) {

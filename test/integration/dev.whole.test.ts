@@ -27,7 +27,7 @@ afterAll(async () => {
   for (const { child } of started) child.kill('SIGKILL');
   await Promise.all(started.map(({ ended }) => ended));
   place.remove();
-}, msMax);
+});
 
 type Ready = {
   readonly seats: number;
@@ -61,67 +61,57 @@ async function runPrimes({ api, trust }: Ready) {
   return data.job as string;
 }
 
-test(
-  'a multi-process network runs jobs, is joined, dies with its parent and resumes as one process',
-  async () => {
-    const first = await startDev(['--nodes', '4', '--processes']);
-    const children = descendants(first.child.pid!);
-    expect(children.length).toBeGreaterThanOrEqual(4);
-    const job = await runPrimes(first.ready);
+test('a multi-process network runs jobs, is joined, dies with its parent and resumes as one process', async () => {
+  const first = await startDev(['--nodes', '4', '--processes']);
+  const children = descendants(first.child.pid!);
+  expect(children.length).toBeGreaterThanOrEqual(4);
+  const job = await runPrimes(first.ready);
 
-    // The printed command is all that a new node needs.
-    const [init, start] = first.ready.join.split(' && ').map((line) => line.split(' ').slice(1));
-    expect((await anwansi(init!, { place })).exitCode).toBe(0);
-    const newcomer = startAnwansi(start!, { place });
-    started.push(newcomer);
-    await newcomer.says('"seatsHeard":4');
+  // The printed command is all that a new node needs.
+  const [init, start] = first.ready.join.split(' && ').map((line) => line.split(' ').slice(1));
+  expect((await anwansi(init!, { place })).exitCode).toBe(0);
+  const newcomer = startAnwansi(start!, { place });
+  started.push(newcomer);
+  await newcomer.says('"seatsHeard":4');
 
-    // When the parent is killed, its validators exit too and release their locks.
-    first.child.kill('SIGKILL');
-    await first.ended;
-    await until('all validators have ended', () => !children.some(isRunning));
+  // When the parent is killed, its validators exit too and release their locks.
+  first.child.kill('SIGKILL');
+  await first.ended;
+  await until('all validators have ended', () => !children.some(isRunning));
 
-    // The network resumes with its original size, so `--nodes` need not be repeated.
-    const second = await startDev([]);
-    expect(second.ready.seats).toBe(4);
-    const shown = await anwansi(
-      ['job', 'show', job.slice(0, 12), '--api', second.ready.api, '--json'],
-      {
-        place,
-      },
-    );
-    const listed = await anwansi(['job', 'list', '--api', second.ready.api], { place });
-    const seen = `${JSON.stringify([first.ready, second.ready])}\n${Buffer.from(listed.out)}`;
-    expect(documentOf(shown).data, `${shown.err}\n${seen}`).toMatchObject({
-      id: job,
-      state: 'settled',
-    });
-    await runPrimes(second.ready);
-    second.child.kill('SIGINT');
-    const { exitCode, err } = await second.ended;
-    expect(exitCode, err).toBe(0);
-  },
-  msMax,
-);
+  // The network resumes with its original size, so `--nodes` need not be repeated.
+  const second = await startDev([]);
+  expect(second.ready.seats).toBe(4);
+  const shown = await anwansi(
+    ['job', 'show', job.slice(0, 12), '--api', second.ready.api, '--json'],
+    {
+      place,
+    },
+  );
+  const listed = await anwansi(['job', 'list', '--api', second.ready.api], { place });
+  const seen = `${JSON.stringify([first.ready, second.ready])}\n${Buffer.from(listed.out)}`;
+  expect(documentOf(shown).data, `${shown.err}\n${seen}`).toMatchObject({
+    id: job,
+    state: 'settled',
+  });
+  await runPrimes(second.ready);
+  second.child.kill('SIGINT');
+  const { exitCode, err } = await second.ended;
+  expect(exitCode, err).toBe(0);
+});
 
-test(
-  'refuses a folder that holds a network with other seats or rules',
-  async () => {
-    const options = ['dev', '--nodes', '5', '--data-dir', 'net', '--api-port', '0'];
-    const ended = await runWords([dev], options, { directory: place.directory });
-    expect(ended.exitCode).toBe(2);
-    expect(ended.err).toContain('DEV_OTHER_NETWORK');
-    const older = ['dev', '--rules', '1', '--data-dir', 'net', '--api-port', '0'];
-    const { exitCode, err } = await runWords([dev], older, { directory: place.directory });
-    expect(exitCode).toBe(2);
-    expect(err).toContain('began with rules of version 4');
-  },
-  msMax,
-);
+test('refuses a folder that holds a network with other seats or rules', async () => {
+  const options = ['dev', '--nodes', '5', '--data-dir', 'net', '--api-port', '0'];
+  const ended = await runWords([dev], options, { directory: place.directory });
+  expect(ended.exitCode).toBe(2);
+  expect(ended.err).toContain('DEV_OTHER_NETWORK');
+  const older = ['dev', '--rules', '1', '--data-dir', 'net', '--api-port', '0'];
+  const { exitCode, err } = await runWords([dev], older, { directory: place.directory });
+  expect(exitCode).toBe(2);
+  expect(err).toContain('began with rules of version 4');
+});
 
-test('the commands of the install and development network pages work', {
-  timeout: 300_000,
-}, async () => {
+test('the commands of the install and development network pages work', async () => {
   const { ready } = await startDev([]);
   const lines = ['start/install.md', 'guides/development-network.md'].flatMap(
     (page) => readFileSync(join(packageRoot, 'docs', page), 'utf8').match(/^anwansi (?!dev ).*/gm)!,

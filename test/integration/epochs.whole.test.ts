@@ -16,7 +16,6 @@ import { signedTransfer } from '../support/ledger/transactions.ts';
 import { createMachines, type Machines, primesJob, until } from '../support/nodes/in-process.ts';
 import { rendered } from '../support/receipt/scene.ts';
 
-const fetchTimeoutMs = 120_000;
 let machines: Machines;
 afterAll(() => machines?.remove());
 
@@ -30,51 +29,47 @@ async function prove(node: AnwansiNode): Promise<void> {
   expect(audit.proof!.handovers!.length).toBe(1);
 }
 
-test(
-  'after a seat leaves, nodes prove the handover to the new set of seats',
-  async () => {
-    const leaver = nativeKeys(devSeatSeed(4));
-    machines = await createMachines(5, {
-      changes: {
-        ...{ version: 2, leastFee: 0n, epochMs: 3_000, leastBond: 100n },
-        accounts: [leaver, devAccount(0)].map(({ publicKey: key }) => ({
-          key,
-          tokens: 1_000_000n,
-        })),
-      },
-    });
-    const [first] = await machines.start([0, 1, 2, 3]);
-    const epochOf = (node: AnwansiNode): number => node.state().final.header.epoch;
-    await until('there are final blocks', () => first!.state().final.header.height > 0);
-    const leave = signedTransfer(leaver, leaver.publicKey, first!.state().final, {
-      ...{ price: 1n, actions: [{ kind: 'leave', key: leaver.publicKey }] },
-    });
-    expect(first!.submitTransaction(leave).verdict).toBe('accept');
-    await until('the third epoch', () => epochOf(first!) >= 3);
-    expect(first!.state().rules.ledger.seats.length).toBe(4);
-    await prove(first!);
-    const signed = await primesJob(machines, first!);
-    const id = jobId(signed.job);
-    expect((await first!.submit(signed)).verdict).toBe('accept');
-    const endOf = () => new StateCursor(first!.state().final.map).job(id)?.ended ?? null;
-    await until('the job settles', () => endOf() !== null);
-    const audit = auditReceipt(await first!.receipt(id), devTrust, { suite: nativeSuite });
-    expect(concludeAudit(audit, rendered).verdict).toBe('verified');
-    expect(audit.receipt!.handovers!.length).toBe(1);
-    await machines.stop();
-    const [again, ...others] = await machines.start([4, 0, 1, 2, 3]);
-    const { epoch } = others[0]!.state().final.header;
-    await until('it has caught up', () => epochOf(again!) > epoch);
-    await prove(again!);
+test('after a seat leaves, nodes prove the handover to the new set of seats', async () => {
+  const leaver = nativeKeys(devSeatSeed(4));
+  machines = await createMachines(5, {
+    changes: {
+      ...{ version: 2, leastFee: 0n, epochMs: 3_000, leastBond: 100n },
+      accounts: [leaver, devAccount(0)].map(({ publicKey: key }) => ({
+        key,
+        tokens: 1_000_000n,
+      })),
+    },
+  });
+  const [first] = await machines.start([0, 1, 2, 3]);
+  const epochOf = (node: AnwansiNode): number => node.state().final.header.epoch;
+  await until('there are final blocks', () => first!.state().final.header.height > 0);
+  const leave = signedTransfer(leaver, leaver.publicKey, first!.state().final, {
+    ...{ price: 1n, actions: [{ kind: 'leave', key: leaver.publicKey }] },
+  });
+  expect(first!.submitTransaction(leave).verdict).toBe('accept');
+  await until('the third epoch', () => epochOf(first!) >= 3);
+  expect(first!.state().rules.ledger.seats.length).toBe(4);
+  await prove(first!);
+  const signed = await primesJob(machines, first!);
+  const id = jobId(signed.job);
+  expect((await first!.submit(signed)).verdict).toBe('accept');
+  const endOf = () => new StateCursor(first!.state().final.map).job(id)?.ended ?? null;
+  await until('the job settles', () => endOf() !== null);
+  const audit = auditReceipt(await first!.receipt(id), devTrust, { suite: nativeSuite });
+  expect(concludeAudit(audit, rendered).verdict).toBe('verified');
+  expect(audit.receipt!.handovers!.length).toBe(1);
+  await machines.stop();
+  const [again, ...others] = await machines.start([4, 0, 1, 2, 3]);
+  const { epoch } = others[0]!.state().final.header;
+  await until('it has caught up', () => epochOf(again!) > epoch);
+  await prove(again!);
 
-    // Starting one seat's data with another seat's key is refused, and the error names both keys.
-    await machines.stop();
-    await rm(machines.directoryOf(1), { recursive: true });
-    await rename(machines.directoryOf(0), machines.directoryOf(1));
-    const [found, given] = machines.genesis.seats.map(({ publicKey }) => hex(publicKey));
-    await expect(machines.start([1])).rejects.toThrow(
-      `votes of key ${found}, but the node was started as key ${given}`,
-    );
-  },
-  fetchTimeoutMs,
-);
+  // Starting one seat's data with another seat's key is refused, and the error names both keys.
+  await machines.stop();
+  await rm(machines.directoryOf(1), { recursive: true });
+  await rename(machines.directoryOf(0), machines.directoryOf(1));
+  const [found, given] = machines.genesis.seats.map(({ publicKey }) => hex(publicKey));
+  await expect(machines.start([1])).rejects.toThrow(
+    `votes of key ${found}, but the node was started as key ${given}`,
+  );
+});

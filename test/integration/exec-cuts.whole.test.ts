@@ -13,7 +13,7 @@ import { anwansi, newPlace, packageRoot } from '../support/cli/anwansi-process.t
 import { catGuest, linked, resultOn } from '../support/execution/wasi-guests.ts';
 
 // These tests need a C compiler for WASI.
-describe.runIf(hasWasiC())('exec', { timeout: 300_000 }, () => {
+describe.runIf(hasWasiC())('exec', () => {
   const place = newPlace();
   const at = (name: string): string => join(place.directory, name);
   let tool: Uint8Array;
@@ -30,7 +30,7 @@ describe.runIf(hasWasiC())('exec', { timeout: 300_000 }, () => {
     ]);
     tool = readFileSync(at('tool.wasm'));
     network = await startNetwork({ seats: 4 });
-  }, 120_000);
+  });
   afterAll(async () => {
     await network?.stop();
     place.remove();

@@ -18,7 +18,6 @@ import {
 } from '../support/cli/anwansi-process.ts';
 import { catGuest, linked, resultOn } from '../support/execution/wasi-guests.ts';
 
-const msMax = 300_000;
 const place = newPlace();
 afterAll(place.remove);
 const at = (name: string): string => join(place.directory, name);
@@ -37,7 +36,7 @@ function put(files: Readonly<Record<string, string | Uint8Array>>): void {
 put({ 'cat.wasm': catGuest });
 
 // This test needs a C compiler for WASI.
-test.runIf(hasWasiC())('docs/guides/wasi-commands.md', { timeout: msMax }, () => {
+test.runIf(hasWasiC())('docs/guides/wasi-commands.md', () => {
   const own = `anwansi() { c=$1 p=$2; shift 2; [ $c = verify ] || set -- --nodes 4 "$@"; "${process.execPath}" "${script}" $c $p "$@"; }`;
   let [said, checked] = ['', 0];
   for (const [, language, name, text] of blocksOf('guides/wasi-commands.md')) {
@@ -56,9 +55,7 @@ test.runIf(hasWasiC())('docs/guides/wasi-commands.md', { timeout: msMax }, () =>
   expect(checked).toBe(5);
 });
 
-test('writes output files to a folder, and verify reproduces them', {
-  timeout: msMax,
-}, async () => {
+test('writes output files to a folder, and verify reproduces them', async () => {
   const files = { 'in/a b.txt': 'one\r\n', 'in/d/empty': '', 'in/d/bin': Uint8Array.of(0, 255) };
   put({ ...files, 'other.wasm': Buffer.concat([catGuest, Uint8Array.of(0, 1, 0)]) });
   const ended = await run(
@@ -89,9 +86,7 @@ test('writes output files to a folder, and verify reproduces them', {
   expect([other.exitCode, existsSync(at('not'))]).toEqual([5, false]);
 });
 
-test('reports the standard error of a failing item that the preflight did not sample', {
-  timeout: msMax,
-}, async () => {
+test('reports the standard error of a failing item that the preflight did not sample', async () => {
   for (let index = 10; index < 50; index++)
     put({ [`many/${index}`]: index === 11 ? '!no' : 'fine' });
   const { exitCode, err } = await run('exec cat.wasm --each many --nodes 4');
@@ -100,7 +95,7 @@ test('reports the standard error of a failing item that the preflight did not sa
   expect(err).not.toContain('program bench');
 });
 
-test('output that will not fit is refused before payment', { timeout: msMax }, async () => {
+test('output that will not fit is refused before payment', async () => {
   put({ large: 'a line\n'.repeat(3e6) });
   const { exitCode, err } = await run('exec cat.wasm --input large --nodes 4');
   expect([exitCode, err]).toEqual([8, expect.stringMatching(/RESULT_TOO_LARGE.*about \d\d MiB/)]);
@@ -116,13 +111,13 @@ test.each([
   ['exec cat.wasm --input cat.wasm --memory 1G', 'from 1M to 256M'],
   ['exec cat.wasm --input cat.wasm --ok-status 0,x', 'not a list of statuses'],
   ['run wordcount --each cat.wasm --nodes 4', 'does not take whole files'],
-])('%s is refused', { timeout: msMax }, async (line, reason) => {
+])('%s is refused', async (line, reason) => {
   const { exitCode, err } = await run(line);
   expect(err.replace(/npm .*? -- /g, 'anwansi ')).toContain(reason);
   expect(exitCode).not.toBe(0);
 });
 
-test('a program with only a map converts files to files', { timeout: msMax }, async () => {
+test('a program with only a map converts files to files', async () => {
   const shown = [...blocksOf('reference/javascript.md')].find(([, , , text]) => /path/.test(text!));
   expect((await run('program new shout --lang js')).exitCode).toBe(0);
   const wide = Buffer.from('\ufeffgrün', 'utf16le');
@@ -144,35 +139,26 @@ const nativeOutput = (path: string, args: readonly string[] = []) =>
   execFileSync(path, args, { input: text, maxBuffer: 2 ** 24 });
 
 // This test needs a C compiler for WASI.
-test.runIf(hasWasiC())(
-  'a C command outputs the same bytes as its native build',
-  { timeout: msMax },
-  async () => {
-    const { module, native } = buildTally(place.temporary);
-    const output = nativeOutput(native);
-    expect(resultOn(await linked(readFileSync(module)), [text]).equals(output)).toBe(true);
-    const twice = resultOn(await linked(readFileSync(module), { combine: 'json' }), [text, text]);
-    const doubled = (_: string, value: unknown) => (typeof value === 'number' ? 2 * value : value);
-    expect(JSON.parse(`${twice}`)).toEqual(JSON.parse(`${output}`, doubled));
-  },
-);
+test.runIf(hasWasiC())('a C command outputs the same bytes as its native build', async () => {
+  const { module, native } = buildTally(place.temporary);
+  const output = nativeOutput(native);
+  expect(resultOn(await linked(readFileSync(module)), [text]).equals(output)).toBe(true);
+  const twice = resultOn(await linked(readFileSync(module), { combine: 'json' }), [text, text]);
+  const doubled = (_: string, value: unknown) => (typeof value === 'number' ? 2 * value : value);
+  expect(JSON.parse(`${twice}`)).toEqual(JSON.parse(`${output}`, doubled));
+});
 
 // This test needs Debian's Rust, and the command's source and binary.
-test.runIf(hasCmark())(
-  'pulldown-cmark outputs the same bytes as its native build',
-  { timeout: msMax },
-  async () => {
-    const { module, native } = buildCmark(place.temporary);
-    const made = resultOn(await linked(readFileSync(module)), [text], { args: ['cmark', '-T'] });
-    expect(made.equals(nativeOutput(native, ['-T']))).toBe(true);
-  },
-);
+test.runIf(hasCmark())('pulldown-cmark outputs the same bytes as its native build', async () => {
+  const { module, native } = buildCmark(place.temporary);
+  const made = resultOn(await linked(readFileSync(module)), [text], { args: ['cmark', '-T'] });
+  expect(made.equals(nativeOutput(native, ['-T']))).toBe(true);
+});
 
 const clang = spawnSync('/usr/bin/clang', ['--version'], { encoding: 'utf8' }).stdout ?? '';
 // A different compiler version produces different bytes.
 test.runIf(hasWasiC() && clang.includes('version 14.0.6'))(
   'the committed shim matches a build from its source',
-  { timeout: msMax },
   async () => {
     for (const version of [1, 2] as const) {
       const kept = readFileSync(join(packageRoot, `programs/wasi/shim-${version}.wasm`));

@@ -125,7 +125,7 @@ beforeAll(async () => {
   ids.invitation = await account.invite('counter');
   await account.sweep();
   writeFileSync(join(directory, 'seat.key'), hex(devSeatSeed(0)), { mode: 0o600 });
-}, 300_000);
+});
 afterAll(async () => {
   await network?.close();
   remove();

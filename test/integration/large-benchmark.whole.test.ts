@@ -9,7 +9,7 @@ import { packageRoot } from '../support/cli/anwansi-process.ts';
 test('a real node collects votes and settles jobs among 39 simulated seats', async () => {
   const { collectorMs } = await measureOneNode(packageRoot, 40, { runs: () => 1 });
   expect(collectorMs).not.toBeNull();
-}, 180_000);
+});
 
 test('a job pays for its executions, its lanes and the heartbeats while it runs', () => {
   const costs = { seats: 64, blockMs: 28, shortJobMs: 100, allLanesMs: 200, idleMsPerSecond: 10 };

@@ -54,4 +54,4 @@ test('64 nodes verify a short job in one lane, or in as many as requested', asyn
   await expect
     .poll(() => Math.min(...heights()), { timeout: 60_000 })
     .toBeGreaterThanOrEqual(reached);
-}, 240_000);
+});

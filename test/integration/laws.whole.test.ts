@@ -19,7 +19,6 @@ import { runWords } from '../support/cli/command-line.ts';
 // A wave with a missing seat lasts its full window, so keep the windows short. Later waves are longer,
 // which helps on a slow computer.
 const parameters = { commitWindowMs: 1_000, revealWindowMs: 500, openingWindowMs: 500 };
-const fetchTimeoutMs = 240_000;
 const place = newPlace();
 const data = join(place.directory, 'data');
 const files = {
@@ -39,12 +38,12 @@ beforeAll(async () => {
     join(place.directory, 'numbers'),
     new Uint8Array(Float64Array.of(1, 2, 3, 4).buffer),
   );
-}, fetchTimeoutMs);
+});
 
 afterAll(async () => {
   await shared?.stop();
   place.remove();
-}, fetchTimeoutMs);
+});
 
 function run(name: keyof typeof files, ...rest: string[]) {
   const words = ['run', `./${name}.wasm`, '--input', 'numbers', ...rest, '--json'];
@@ -57,9 +56,7 @@ const cidOf = (name: keyof typeof files) => nameBlob(files[name]).cid;
 const jobCount = async (): Promise<number> => (await shared.nodes[0]!.jobs(null, 100)).ids.length;
 
 describe('a program that breaks the laws', () => {
-  test('is refused before submission every time, with a counterexample', {
-    timeout: fetchTimeoutMs,
-  }, async () => {
+  test('is refused before submission every time, with a counterexample', async () => {
     const first = await run('averages');
     expect(first.exitCode, first.err).toBe(4);
     const [error] = first.document.errors;
@@ -80,54 +77,42 @@ describe('a program that breaks the laws', () => {
     expect(await jobCount()).toBe(0);
   });
 
-  test(
-    'is refused by its seats with PROGRAM_LAWLESS if submitted anyway',
-    async () => {
-      const before = await jobCount();
-      const { exitCode, document } = await run('averages', '--unchecked');
-      expect(exitCode).toBe(8);
-      expect(document.errors).toMatchObject([{ code: 'PROGRAM_LAWLESS' }]);
-      expect(document.data).toMatchObject({ state: 'voided', result: null });
-      expect(await jobCount()).toBe(before + 1);
-      const duties = await Promise.all(shared.nodes.map((node) => node.duties(null, 10)));
-      const refused = duties.flatMap(({ data: rows }) =>
-        rows.filter(({ state }) => state === 'abstained'),
-      );
-      expect(refused.length).toBeGreaterThan(1);
-      expect(refused[0]!.why).toContain('its own folds of the values differ');
-    },
-    fetchTimeoutMs,
-  );
+  test('is refused by its seats with PROGRAM_LAWLESS if submitted anyway', async () => {
+    const before = await jobCount();
+    const { exitCode, document } = await run('averages', '--unchecked');
+    expect(exitCode).toBe(8);
+    expect(document.errors).toMatchObject([{ code: 'PROGRAM_LAWLESS' }]);
+    expect(document.data).toMatchObject({ state: 'voided', result: null });
+    expect(await jobCount()).toBe(before + 1);
+    const duties = await Promise.all(shared.nodes.map((node) => node.duties(null, 10)));
+    const refused = duties.flatMap(({ data: rows }) =>
+      rows.filter(({ state }) => state === 'abstained'),
+    );
+    expect(refused.length).toBeGreaterThan(1);
+    expect(refused[0]!.why).toContain('its own folds of the values differ');
+  });
 
-  test(
-    'settles normally if no check finds its fault',
-    async () => {
-      const { exitCode, err } = await run('rare-fault');
-      expect(exitCode, err).toBe(0);
-      const next = await run('rare-fault', '--unchecked');
-      expect(next.exitCode, next.err).toBe(0);
-    },
-    fetchTimeoutMs,
-  );
+  test('settles normally if no check finds its fault', async () => {
+    const { exitCode, err } = await run('rare-fault');
+    expect(exitCode, err).toBe(0);
+    const next = await run('rare-fault', '--unchecked');
+    expect(next.exitCode, next.err).toBe(0);
+  });
 
-  test(
-    'settles on single-item subtasks if both the submitter and the seats skip the checks',
-    async () => {
-      const nonce = sha256(utf8('laws.test, unchecked'));
-      const common = { faulty: 0, fault: null, readable: [] };
-      const options = { seats: 4, nonce, ...common, parameters, unchecked: true };
-      const network = await startEmbedded(options);
-      try {
-        for (let time = 0; time < 2; time++) {
-          const words = ['run', './averages.wasm', '--input', 'numbers', '--unchecked', '--json'];
-          const world = { directory: place.directory };
-          const { exitCode, err } = await runWords([runOn(async () => network)], words, world);
-          expect(exitCode, err).toBe(0);
-        }
-      } finally {
-        await network.stop();
+  test('settles on single-item subtasks if both the submitter and the seats skip the checks', async () => {
+    const nonce = sha256(utf8('laws.test, unchecked'));
+    const common = { faulty: 0, fault: null, readable: [] };
+    const options = { seats: 4, nonce, ...common, parameters, unchecked: true };
+    const network = await startEmbedded(options);
+    try {
+      for (let time = 0; time < 2; time++) {
+        const words = ['run', './averages.wasm', '--input', 'numbers', '--unchecked', '--json'];
+        const world = { directory: place.directory };
+        const { exitCode, err } = await runWords([runOn(async () => network)], words, world);
+        expect(exitCode, err).toBe(0);
       }
-    },
-    fetchTimeoutMs,
-  );
+    } finally {
+      await network.stop();
+    }
+  });
 });

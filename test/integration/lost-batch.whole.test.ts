@@ -39,4 +39,4 @@ test('items are fetched in batches again after a lost request', async ({ onTestF
   expect(last).toMatchObject({ verdict: 'verified' });
   expect(lost).toBeGreaterThan(0);
   expect(single).toBeLessThan(150);
-}, 120_000);
+});

@@ -46,7 +46,7 @@ beforeAll(async () => {
   );
   api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
   node = createClient({ url: api.address });
-}, 240_000);
+});
 afterAll(async () => {
   await api?.stop();
   await network?.stop();
@@ -115,7 +115,7 @@ describe.each([
     const request = { program: await uploaded(counter) };
     const answer = await holder.send('create', 'create', request, options);
     made = unhex((answer as { readonly address: string }).address)!;
-  }, 240_000);
+  });
 
   test('creates a machine with tokens, and keeps its capabilities', async () => {
     expect(await node.machine(made)).toMatchObject({ tokens: '500' });
@@ -201,7 +201,7 @@ describe('send with mayAsk', () => {
     });
     const made = [account.create('counter', counter), account.create('deputy', deputy)];
     address = unhex((await Promise.all(made))[0]!)!;
-  }, 240_000);
+  });
 
   test('at least 90% of reads in a mixed load need no turn, and each sees all earlier writes', async () => {
     const chance = stream(hash('dev', 'mix'));

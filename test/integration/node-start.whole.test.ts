@@ -6,7 +6,7 @@ import type { ChildProcess } from 'node:child_process';
 import { chmodSync, cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { wait } from '../../node/async.ts';
 import { genesisNew } from '../../node/cli/network/genesis.ts';
 import { nodeInit } from '../../node/cli/node/node.ts';
@@ -21,7 +21,6 @@ import { runWords } from '../support/cli/command-line.ts';
 
 const waitMsMax = 60_000;
 // Generous timeouts, so that a busy computer does not fail the tests.
-vi.setConfig({ testTimeout: 3 * waitMsMax, hookTimeout: 3 * waitMsMax });
 const place = newPlace();
 const running = new Set<ChildProcess>();
 afterAll(() => {

@@ -23,7 +23,6 @@ import {
 import { runWords } from '../support/cli/command-line.ts';
 import { layCable } from '../support/network/namespaces.ts';
 
-const msMax = 180_000;
 const page = readFileSync(join(packageRoot, 'docs/operating/first-network.md'), 'utf8');
 const seatsPage = readFileSync(join(packageRoot, 'docs/operating/joining-and-leaving.md'), 'utf8');
 
@@ -109,13 +108,13 @@ beforeAll(async () => {
       for (const file of ['genesis.cbor', 'trust.json']) carry(`a/${file}`, `b/${file}`);
     if (ended.exitCode !== 0) break;
   }
-}, msMax);
+});
 afterAll(async () => {
   for (const { child } of nodes) child.kill('SIGTERM');
   await Promise.all(nodes.map(({ ended }) => ended));
   cable.remove();
   place.remove();
-}, msMax);
+});
 
 describe('the walk-through', () => {
   test('has all its commands on the page', () => {
@@ -132,103 +131,88 @@ describe('the walk-through', () => {
   });
 });
 
-test(
-  'a blob uploaded on one computer can be downloaded on another',
-  async () => {
-    const step = steps.find(({ line }) => line.includes('data put'))!;
-    const cid = /\b(b[a-z2-7]{58})\b/.exec(outcomes.get(step)!.out)?.[1];
-    const words = ['data', 'get', cid!, '--out', 'got.json'];
-    const ended = await anwansi(words, options('a'));
-    expect(ended.exitCode, ended.err).toBe(0);
-    const [got, put] = ['a/got.json', 'b/trust.json'].map((file) =>
-      readFileSync(join(place.directory, file)),
-    );
-    expect(got).toEqual(put);
-  },
-  msMax,
-);
+test('a blob uploaded on one computer can be downloaded on another', async () => {
+  const step = steps.find(({ line }) => line.includes('data put'))!;
+  const cid = /\b(b[a-z2-7]{58})\b/.exec(outcomes.get(step)!.out)?.[1];
+  const words = ['data', 'get', cid!, '--out', 'got.json'];
+  const ended = await anwansi(words, options('a'));
+  expect(ended.exitCode, ended.err).toBe(0);
+  const [got, put] = ['a/got.json', 'b/trust.json'].map((file) =>
+    readFileSync(join(place.directory, file)),
+  );
+  expect(got).toEqual(put);
+});
 
-test(
-  'a new node joins using only the printed command',
-  async () => {
-    const { child } = nodes[0]!;
-    expect(child.exitCode).toBeNull();
-    const ready = nodes[0]!.out();
-    const line = /join: (anwansi node start .*)$/m.exec(ready)?.[1];
-    expect(line, ready).toBeDefined();
-    const machine = options('c');
-    carry('a/genesis.cbor', 'c/genesis.cbor');
-    const made = await runOn('c', ['node', 'init', '--data-dir', 'joined']);
+test('a new node joins using only the printed command', async () => {
+  const { child } = nodes[0]!;
+  expect(child.exitCode).toBeNull();
+  const ready = nodes[0]!.out();
+  const line = /join: (anwansi node start .*)$/m.exec(ready)?.[1];
+  expect(line, ready).toBeDefined();
+  const machine = options('c');
+  carry('a/genesis.cbor', 'c/genesis.cbor');
+  const made = await runOn('c', ['node', 'init', '--data-dir', 'joined']);
+  expect(made.exitCode, made.err).toBe(0);
+  const free = ['--listen', `${cable.address('c')}:0`, '--api-port', '0', '--metrics-port', '0'];
+  const joined = startAnwansi(
+    [...wordsOf({ line: line!, machine: 'a' }), '--data-dir', 'joined', ...free],
+    machine,
+  );
+  nodes.push(joined);
+  await joined.says('"msg":"final"');
+  // The node hears from all four seats, although the command named only one peer.
+  await joined.says('"seatsHeard":4');
+  joined.child.kill('SIGTERM');
+  await joined.ended;
+});
+
+test('an observer becomes a validator, is replaced after a loss, and leaves', async ({ skip }) => {
+  if (!cable.real)
+    skip('network namespaces need root and iproute2; seats.whole.test.ts does without');
+  const unused = new Set(
+    [...seatsPage.matchAll(/^```sh seats\n([\s\S]*?)\n```$/gm)].flatMap(([, block]) =>
+      block!.split('\n'),
+    ),
+  );
+  const lines = [...unused];
+  const ofPage = (command: string): string => {
+    const line = lines.find((one) => one.startsWith(`anwansi node ${command}`))!;
+    unused.delete(line);
+    return line;
+  };
+  const on = async (machine: string, line: string) => {
+    const { exitCode, out, err } = await runOn(machine, [...wordsOf({ line, machine }), '--json']);
+    expect(exitCode, `${line}: ${err}${out}`).toBe(0);
+    return JSON.parse(out).data;
+  };
+  const ownerKey = `${randomBytes(32).toString('hex')}\n`;
+  const setUp = async (machine: string): Promise<Started> => {
+    writeFileSync(join(options(machine).directory, 'owner.key'), ownerKey, { mode: 0o600 });
+    carry('a/genesis.cbor', `${machine}/genesis.cbor`);
+    const made = await anwansi(wordsOf({ line: ofPage('init'), machine }), options(machine));
     expect(made.exitCode, made.err).toBe(0);
-    const free = ['--listen', `${cable.address('c')}:0`, '--api-port', '0', '--metrics-port', '0'];
-    const joined = startAnwansi(
-      [...wordsOf({ line: line!, machine: 'a' }), '--data-dir', 'joined', ...free],
-      machine,
-    );
-    nodes.push(joined);
-    await joined.says('"msg":"final"');
-    // The node hears from all four seats, although the command named only one peer.
-    await joined.says('"seatsHeard":4');
-    joined.child.kill('SIGTERM');
-    await joined.ended;
-  },
-  msMax,
-);
-
-test(
-  'an observer becomes a validator, is replaced after a loss, and leaves',
-  async ({ skip }) => {
-    if (!cable.real)
-      skip('network namespaces need root and iproute2; seats.whole.test.ts does without');
-    const unused = new Set(
-      [...seatsPage.matchAll(/^```sh seats\n([\s\S]*?)\n```$/gm)].flatMap(([, block]) =>
-        block!.split('\n'),
-      ),
-    );
-    const lines = [...unused];
-    const ofPage = (command: string): string => {
-      const line = lines.find((one) => one.startsWith(`anwansi node ${command}`))!;
-      unused.delete(line);
-      return line;
-    };
-    const on = async (machine: string, line: string) => {
-      const { exitCode, out, err } = await runOn(machine, [
-        ...wordsOf({ line, machine }),
-        '--json',
-      ]);
-      expect(exitCode, `${line}: ${err}${out}`).toBe(0);
-      return JSON.parse(out).data;
-    };
-    const ownerKey = `${randomBytes(32).toString('hex')}\n`;
-    const setUp = async (machine: string): Promise<Started> => {
-      writeFileSync(join(options(machine).directory, 'owner.key'), ownerKey, { mode: 0o600 });
-      carry('a/genesis.cbor', `${machine}/genesis.cbor`);
-      const made = await anwansi(wordsOf({ line: ofPage('init'), machine }), options(machine));
-      expect(made.exitCode, made.err).toBe(0);
-      await runStep({ machine, line: ofPage('start'), running: true });
-      await nodes.at(-1)!.says('no seat yet');
-      return nodes.at(-1)!;
-    };
-    const lost = await setUp('c');
-    const { key: owner } = await on('c', 'anwansi account show --key-file owner.key');
-    await on('a', `anwansi account send --to ${owner} --tokens 1100 --key-file a0/keys/seat.key`);
-    await on('c', ofPage('offer').replace('2f…', owner));
-    await on('c', ofPage('join'));
-    const spare = await setUp('d');
-    await lost.says('this node votes with its seat');
-    await on('d', ofPage('rekey'));
-    lost.child.kill('SIGKILL');
-    await spare.says('this node votes with its seat');
-    await on('d', ofPage('leave'));
-    await on('a', `${ofPage('entrust').replace('2f…', owner)} --data-dir a0`);
-    await spare.says('the seat has ended');
-    const epoch: EpochView = (await on('d', ofPage('status'))).epoch;
-    expect(epoch.seats.map((seat) => seat.owner === owner)).toEqual([true, false, false, false]);
-    expect([...unused]).toEqual([]);
-    // Verify the first receipt with the trust file that a node has since renewed.
-    const { renewed } = JSON.parse(readFileSync(join(place.directory, 'a/a0/trust.json'), 'utf8'));
-    expect(renewed.changes.length).toBeGreaterThanOrEqual(2);
-    await on('a', 'anwansi verify primes.receipt --trust a0/trust.json');
-  },
-  2 * msMax,
-);
+    await runStep({ machine, line: ofPage('start'), running: true });
+    await nodes.at(-1)!.says('no seat yet');
+    return nodes.at(-1)!;
+  };
+  const lost = await setUp('c');
+  const { key: owner } = await on('c', 'anwansi account show --key-file owner.key');
+  await on('a', `anwansi account send --to ${owner} --tokens 1100 --key-file a0/keys/seat.key`);
+  await on('c', ofPage('offer').replace('2f…', owner));
+  await on('c', ofPage('join'));
+  const spare = await setUp('d');
+  await lost.says('this node votes with its seat');
+  await on('d', ofPage('rekey'));
+  lost.child.kill('SIGKILL');
+  await spare.says('this node votes with its seat');
+  await on('d', ofPage('leave'));
+  await on('a', `${ofPage('entrust').replace('2f…', owner)} --data-dir a0`);
+  await spare.says('the seat has ended');
+  const epoch: EpochView = (await on('d', ofPage('status'))).epoch;
+  expect(epoch.seats.map((seat) => seat.owner === owner)).toEqual([true, false, false, false]);
+  expect([...unused]).toEqual([]);
+  // Verify the first receipt with the trust file that a node has since renewed.
+  const { renewed } = JSON.parse(readFileSync(join(place.directory, 'a/a0/trust.json'), 'utf8'));
+  expect(renewed.changes.length).toBeGreaterThanOrEqual(2);
+  await on('a', 'anwansi verify primes.receipt --trust a0/trust.json');
+});

@@ -17,7 +17,6 @@ import { newPlace } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { openSandbox } from '../support/execution/sandbox.ts';
 
-const fetchTimeoutMs = 240_000;
 const place = newPlace();
 const itemCount = 64;
 const sandbox = openSandbox();
@@ -31,12 +30,12 @@ beforeAll(async () => {
   writeFileSync(join(place.directory, 'first.wasm'), eightByteProgram('first'));
   const numbers = Float64Array.from({ length: itemCount }, (_, index) => index + 1);
   writeFileSync(join(place.directory, 'numbers'), new Uint8Array(numbers.buffer));
-}, fetchTimeoutMs);
+});
 
 afterAll(async () => {
   await shared?.stop();
   place.remove();
-}, fetchTimeoutMs);
+});
 
 function run(...rest: string[]) {
   const words = ['run', './first.wasm', '--input', 'numbers', '--receipt', 'a.receipt', ...rest];
@@ -45,9 +44,7 @@ function run(...rest: string[]) {
   return runWords([runOn(async () => shared), verify], words, world);
 }
 
-test('an order-dependent job settles and verifies if each item is its own subtask', {
-  timeout: fetchTimeoutMs,
-}, async () => {
+test('an order-dependent job settles and verifies if each item is its own subtask', async () => {
   const { exitCode, err } = await run('--unchecked', '--out', 'result', '-v');
   expect(exitCode, err).toBe(0);
   expect(err).toContain('laws not checked (--unchecked)');

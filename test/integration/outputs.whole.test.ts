@@ -41,7 +41,7 @@ function put(files: Readonly<Record<string, string | Uint8Array>>): void {
 }
 
 // This test needs a C compiler for WASI.
-test.runIf(hasWasiC())('docs/guides/output-files.md', { timeout }, () => {
+test.runIf(hasWasiC())('docs/guides/output-files.md', () => {
   const own = `anwansi() { c=$1 p=$2; shift 2; [ $c = verify ] || set -- --nodes 4 "$@"; "${process.execPath}" "${script}" $c $p "$@"; }`;
   const page = readFileSync(join(packageRoot, 'docs/guides/output-files.md'), 'utf8');
   let [said, checked] = ['', 0];
@@ -60,7 +60,6 @@ const clang = spawnSync('/usr/bin/clang', ['--version'], { encoding: 'utf8' }).s
 // A different compiler version produces different bytes.
 test.runIf(hasWasiC() && clang.includes('version 14.0.6'))(
   'the committed keeper matches a build from its source',
-  { timeout },
   () => {
     const kept = readFileSync(join(packageRoot, 'programs/outputs/keeper-1.wasm'));
     expect(kept.equals(buildKeeper())).toBe(true);
@@ -114,7 +113,7 @@ const run = (line: string, environment = {}) =>
   runWords(commands, line.split(' '), { directory: place.directory, environment });
 const keptBy = (seat: number): string => join(seatDirectory(at('net'), seat), 'outputs');
 
-describe('on a persistent network', { timeout }, () => {
+describe('on a persistent network', () => {
   const large = (word: string) => Buffer.alloc(9 * 2 ** 20, word);
   put({ 'cat.wasm': catGuest, 'in/a': large('a'), 'in/b': large('b'), 'in/c/equal': large('a') });
   put({ 'in/d e': large('d'), 'in/empty': '', 'in/z': 'small' });

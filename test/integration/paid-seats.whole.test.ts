@@ -65,7 +65,7 @@ beforeAll(async () => {
   api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
   for (const seat of seats)
     writeFileSync(join(folder, `${seat}.key`), `${hex(devSeatSeed(seat))}\n`, { mode: 0o600 });
-}, 60_000);
+});
 afterAll(async () => {
   await api?.stop();
   await network?.stop();
@@ -88,7 +88,7 @@ test('a job pays the quoted price, including its combines', async () => {
   expect(Math.abs(price! / Number(fuel.paid) - 1)).toBeLessThan(0.25);
   expect(oldPrice).toBeLessThan(price!);
   expect((await there(`job show ${job}`)).out).toMatch(/items and folds, and \d+ combines paid at/);
-}, 60_000);
+});
 
 test('too little combine fuel fails a subtask, but not a fold', async () => {
   const words = `run ${queens} --fuel-combine 1000 --unchecked`;
@@ -99,7 +99,7 @@ test('too little combine fuel fails a subtask, but not a fold', async () => {
     `run primes --params {"from":0,"to":4000000} --fuel-combine 1000 --unchecked`,
   );
   expect(fuel.paidFuel).toBe(fuel.mapFuel);
-}, 60_000);
+});
 
 test('genesis new --admit needs rules 4 and epochs, and --table-bytes needs rules 4', async () => {
   for (const name of 'abcd') await done(`node init --data-dir ${name}`, here);
@@ -133,7 +133,7 @@ test('a newcomer joins once three of four seats have admitted it', async () => {
   expect((await there(`node admit ${key} --key-file 2.key`)).out).toContain('it can run');
   expect(await done('node join --data-dir a')).toMatchObject({ key });
   expect((await done('node status')).epoch.admissions).toEqual({ needed: 3, keys: [] });
-}, 60_000);
+});
 
 test('a forged proof for a future epoch slashes its signers, and a genuine proof does not', async () => {
   const accuse = (file: string) => there(`node accuse ${file} --key-file 3.key`);
@@ -163,4 +163,4 @@ test('a forged proof for a future epoch slashes its signers, and a genuine proof
     known: [keyOf(1)],
   });
   expect((await accuse('false.proof')).err).toContain('EVIDENCE_KNOWN');
-}, 60_000);
+});

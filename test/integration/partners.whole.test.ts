@@ -79,9 +79,7 @@ async function start(seat: number, name: string, peers: readonly string[]): Prom
   return validator;
 }
 
-test('a network that starts late dates its first receipt correctly, and names who computed it', {
-  timeout: 240_000,
-}, async () => {
+test('a network that starts late dates its first receipt correctly, and names who computed it', async () => {
   const names = ['Acme Bank', 'City Archive', 'Harbor Trust', 'Zürich Labs'];
   for (const seat of names.keys()) await cli(`node init --data-dir n${seat}`);
   const files = names.map((_, seat) => `n${seat}/validator.json`);

@@ -98,7 +98,7 @@ beforeAll(async () => {
     await peer.stop();
   };
   await until('the pool is full', () => poolSize(node) >= pooledTransactionCountMax, timeoutMs);
-}, timeoutMs);
+});
 
 afterAll(async () => {
   await stopFlood?.();
@@ -112,19 +112,15 @@ async function expectFlood(): Promise<void> {
   expect(BigInt(entryPrice!)).toBeGreaterThan(floodPrice);
 }
 
-test(
-  'account send outbids the flood and pays once',
-  async () => {
-    const before = tokensOf(devAccount(0).publicKey);
-    const words = ['account', 'send', '--to', 'dev1', '--tokens', '5', '--json'];
-    const { document } = await runWords([accountSend], [...words, '--api', api.address]);
-    const price = BigInt(document.data.price);
-    expect(price).toBeLessThanOrEqual(floodPrice + 1n);
-    expect(before - tokensOf(devAccount(0).publicKey)).toBe(5n + price);
-    await expectFlood();
-  },
-  timeoutMs,
-);
+test('account send outbids the flood and pays once', async () => {
+  const before = tokensOf(devAccount(0).publicKey);
+  const words = ['account', 'send', '--to', 'dev1', '--tokens', '5', '--json'];
+  const { document } = await runWords([accountSend], [...words, '--api', api.address]);
+  const price = BigInt(document.data.price);
+  expect(price).toBeLessThanOrEqual(floodPrice + 1n);
+  expect(before - tokensOf(devAccount(0).publicKey)).toBe(5n + price);
+  await expectFlood();
+});
 
 const editOf = (table: Uint8Array, batch: Uint8Array): Action => ({
   kind: 'table',
@@ -143,33 +139,29 @@ const editOf = (table: Uint8Array, batch: Uint8Array): Action => ({
   },
 });
 
-test(
-  'a table completes a transition, and no pool accepts a batch that no node has',
-  async () => {
-    const node = nodes[0]!;
-    const client = createClient({ url: api.address });
-    const order = (action: Action) => transact({ node: client, actions: [action] });
-    const table = tableAddress(node.rules.network, tableOwner.publicKey, 'bank');
-    const settings = { program: null, writers: null, lossExponent: 9, adversary: 'max' } as const;
-    await order({ kind: 'table', change: { kind: 'create', name: 'bank', ...settings } });
-    const bogus = signedTransfer(tableOwner, table, node.state().final, {
-      price: 1_000n,
-      priceMax: 1_000n,
-      actions: [editOf(table, accountsBatch(11))],
-    });
-    peer.publish('jobs', signedTransactionCodec.encode(bogus));
-    await expect(client.submitTransaction(bogus)).rejects.toMatchObject({
-      code: 'TABLE_BATCH_MISSING',
-    });
-    // The node that receives the transaction fetches the batch from the node that has it.
-    const batch = accountsBatch(10);
-    await nodes[2]!.blobs.put(batch);
-    expect(await order(editOf(table, batch))).toMatchObject({ state: 'ordered' });
-    expect(await recordAt(node, table, 0, timeoutMs)).toMatchObject({
-      outcome: { kind: 'done', rows: 10 },
-    });
-    for (const one of nodes) expect(one.transaction(transactionId(bogus.transaction))).toBeNull();
-    await expectFlood();
-  },
-  timeoutMs,
-);
+test('a table completes a transition, and no pool accepts a batch that no node has', async () => {
+  const node = nodes[0]!;
+  const client = createClient({ url: api.address });
+  const order = (action: Action) => transact({ node: client, actions: [action] });
+  const table = tableAddress(node.rules.network, tableOwner.publicKey, 'bank');
+  const settings = { program: null, writers: null, lossExponent: 9, adversary: 'max' } as const;
+  await order({ kind: 'table', change: { kind: 'create', name: 'bank', ...settings } });
+  const bogus = signedTransfer(tableOwner, table, node.state().final, {
+    price: 1_000n,
+    priceMax: 1_000n,
+    actions: [editOf(table, accountsBatch(11))],
+  });
+  peer.publish('jobs', signedTransactionCodec.encode(bogus));
+  await expect(client.submitTransaction(bogus)).rejects.toMatchObject({
+    code: 'TABLE_BATCH_MISSING',
+  });
+  // The node that receives the transaction fetches the batch from the node that has it.
+  const batch = accountsBatch(10);
+  await nodes[2]!.blobs.put(batch);
+  expect(await order(editOf(table, batch))).toMatchObject({ state: 'ordered' });
+  expect(await recordAt(node, table, 0, timeoutMs)).toMatchObject({
+    outcome: { kind: 'done', rows: 10 },
+  });
+  for (const one of nodes) expect(one.transaction(transactionId(bogus.transaction))).toBeNull();
+  await expectFlood();
+});

@@ -32,7 +32,6 @@ import { runWords } from '../support/cli/command-line.ts';
 // Like the real commands, reuse the rewritten engine instead of rewriting it in every sandbox.
 await enableMemo();
 
-const timeout = 300_000;
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-python-programs-'));
 const at = (name: string): string => join(directory, name);
 const cleanUps: (() => unknown)[] = [];
@@ -90,13 +89,13 @@ if __name__ == "__main__":
 const amounts = put('amounts.csv', 'site,amount\nnorth,10.5\nsouth,20\nnorth,0.25\n');
 const floats = 'sum(float(row["amount"]) for row in rows)';
 
-describe('in the sandbox', { timeout }, () => {
+describe('in the sandbox', () => {
   let opened: SandboxedProgram;
   beforeAll(async () => {
     const { signal } = new AbortController();
     const onExit = (cleanUp: () => unknown): void => void cleanUps.push(cleanUp);
     opened = await sandboxProgram({ signal, resolvePath: at, onExit }, 'any-program.py', '');
-  }, timeout);
+  });
 
   async function resultOf(map: string, input = amounts): Promise<string> {
     const parameters = utf8(JSON.stringify({ map }));
@@ -191,7 +190,7 @@ describe('in the sandbox', { timeout }, () => {
   });
 });
 
-describe('the commands', { timeout }, () => {
+describe('the commands', () => {
   test('run the example of the tutorial on a folder with several items', async () => {
     const page = readFileSync(
       new URL('../../docs/start/first-program.md', import.meta.url),

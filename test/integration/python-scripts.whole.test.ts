@@ -5,7 +5,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { enableMemo } from '../../node/cache/cache.ts';
 import { pythonOn } from '../../node/cli/job/python.ts';
 import { python } from '../../node/client/index.ts';
@@ -19,8 +19,6 @@ import { runWords } from '../support/cli/command-line.ts';
 
 // Like the real commands, reuse the rewritten engine instead of rewriting it in every sandbox.
 await enableMemo();
-
-vi.setConfig({ testTimeout: 300_000, hookTimeout: 120_000 });
 
 const native = process.env.NATIVE_PYTHON;
 const { directory, remove } = newPlace();

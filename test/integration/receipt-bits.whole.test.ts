@@ -4,31 +4,22 @@
 import { beforeAll, expect, test } from 'vitest';
 import { smallReceipt, turnBits, verdictOf } from '../support/receipt/bit-flips.ts';
 
-const fetchTimeoutMs = 240_000;
 let receipt: Uint8Array;
 beforeAll(async () => {
   receipt = await smallReceipt();
-}, fetchTimeoutMs);
+});
 
-test(
-  'flipping any sampled bit makes the receipt fail verification',
-  () => {
-    expect(verdictOf(receipt)).toBe('verified');
-    const { turned, free } = turnBits(receipt, 64, Date.now() + 20_000);
-    expect(free).toEqual([]);
-    expect(turned).toBeGreaterThan(receipt.length / 64);
-    expect(verdictOf(receipt), 'the bits are turned back').toBe('verified');
-  },
-  fetchTimeoutMs,
-);
+test('flipping any sampled bit makes the receipt fail verification', () => {
+  expect(verdictOf(receipt)).toBe('verified');
+  const { turned, free } = turnBits(receipt, 64, Date.now() + 20_000);
+  expect(free).toEqual([]);
+  expect(turned).toBeGreaterThan(receipt.length / 64);
+  expect(verdictOf(receipt), 'the bits are turned back').toBe('verified');
+});
 
-test(
-  'a truncated or extended receipt does not verify',
-  () => {
-    for (let length = 0; length < receipt.length; length += 121)
-      expect(verdictOf(receipt.subarray(0, length)), `${length} bytes`).not.toBe('verified');
-    for (const byte of [0, 0x80, 0xf6, 0xff])
-      expect(verdictOf(Uint8Array.from([...receipt, byte]))).toBe('refuted');
-  },
-  fetchTimeoutMs,
-);
+test('a truncated or extended receipt does not verify', () => {
+  for (let length = 0; length < receipt.length; length += 121)
+    expect(verdictOf(receipt.subarray(0, length)), `${length} bytes`).not.toBe('verified');
+  for (const byte of [0, 0x80, 0xf6, 0xff])
+    expect(verdictOf(Uint8Array.from([...receipt, byte]))).toBe('refuted');
+});

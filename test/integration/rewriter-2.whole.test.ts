@@ -21,7 +21,6 @@ import { repeated } from '../support/execution/large-programs.ts';
 import { catGuest } from '../support/execution/wasi-guests.ts';
 import { lacksChromium, pageReports } from '../support/pages/audit-page.ts';
 
-const slow = { timeout: 300_000 };
 const place = newPlace();
 afterAll(place.remove);
 const at = (name: string): string => join(place.directory, name);
@@ -73,85 +72,75 @@ function largeCat(): Uint8Array {
   return out.written;
 }
 
-test(
-  'a 20 MB command runs under rules 4, and its receipt verifies only with the program',
-  slow,
-  async () => {
-    put({ 'big.wasm': largeCat(), 'cat.wasm': catGuest, 'in.txt': 'one\ntwo\n' });
-    expect(statSync(at('big.wasm')).size).toBeGreaterThan(20e6);
-    const exec = 'exec big.wasm --input in.txt --nodes 4 --receipt r';
-    expect(run(`${exec} --rules 3`)).toEqual(ended(2, /needs protocol version 4.*runs version 3/));
-    expect(run(`${exec} --rules 4`)).toEqual(
-      ended(0, /Receipt verified.*--program \S+r\.wasm\n[\s\S]*one\ntwo\n/),
-    );
-    expect(statSync(at('r')).size).toBeLessThan(100_000);
+test('a 20 MB command runs under rules 4, and its receipt verifies only with the program', async () => {
+  put({ 'big.wasm': largeCat(), 'cat.wasm': catGuest, 'in.txt': 'one\ntwo\n' });
+  expect(statSync(at('big.wasm')).size).toBeGreaterThan(20e6);
+  const exec = 'exec big.wasm --input in.txt --nodes 4 --receipt r';
+  expect(run(`${exec} --rules 3`)).toEqual(ended(2, /needs protocol version 4.*runs version 3/));
+  expect(run(`${exec} --rules 4`)).toEqual(
+    ended(0, /Receipt verified.*--program \S+r\.wasm\n[\s\S]*one\ntwo\n/),
+  );
+  expect(statSync(at('r')).size).toBeLessThan(100_000);
 
-    const verify = 'verify r --trust dev';
-    const needed = ended(5, /Add --program FILE[\s\S]*CANNOT TELL.*AUDIT_PROGRAM_NEEDED/);
-    const original = ended(0, /the same as big.wasm\n.*\ncommand +big\n[\s\S]*VERIFIED/);
-    expect(run(`${verify} --input in.txt`)).toEqual(needed);
-    expect(run(`${verify} --program r.wasm`)).toEqual(ended(0, /claimed: big[\s\S]*VERIFIED/));
-    expect(run(`${verify} --program big.wasm --input in.txt --reexecute 1`)).toEqual(original);
-    expect(run(`${verify} --program cat.wasm`)).toEqual(ended(5, /AUDIT_OTHER_PROGRAM/));
-    copyFileSync(at('r'), at('alone'));
-    expect(run('verify alone --trust dev --program big.wasm')).toEqual(needed);
+  const verify = 'verify r --trust dev';
+  const needed = ended(5, /Add --program FILE[\s\S]*CANNOT TELL.*AUDIT_PROGRAM_NEEDED/);
+  const original = ended(0, /the same as big.wasm\n.*\ncommand +big\n[\s\S]*VERIFIED/);
+  expect(run(`${verify} --input in.txt`)).toEqual(needed);
+  expect(run(`${verify} --program r.wasm`)).toEqual(ended(0, /claimed: big[\s\S]*VERIFIED/));
+  expect(run(`${verify} --program big.wasm --input in.txt --reexecute 1`)).toEqual(original);
+  expect(run(`${verify} --program cat.wasm`)).toEqual(ended(5, /AUDIT_OTHER_PROGRAM/));
+  copyFileSync(at('r'), at('alone'));
+  expect(run('verify alone --trust dev --program big.wasm')).toEqual(needed);
 
-    const [bytes, program] = [readFileSync(at('r')), readFileSync(at('r.wasm'))];
-    const receipt = receiptCodec.decode(new Uint8Array(bytes));
-    expect(receipt.job.job).toMatchObject({
-      version: 2,
-      rewriter: 2,
-      programBytes: program.length,
-    });
-    // The seats' deadlines allow time to fetch and compile the program.
-    expect(receipt.job.job.slowItemMs).toBeGreaterThan(9_000);
-    const finding = (file: Uint8Array, options = {}) =>
-      auditReceipt(new Uint8Array(file), devTrust, options).findings.find(
-        ({ check }) => check === 'program',
-      );
-    expect(finding(bytes, { program })).toMatchObject({ status: 'ok' });
-    expect(finding(bytes, { program: catGuest })).toMatchObject({ status: 'unknown' });
-    const stuffed = receiptCodec.encode({ ...receipt, program: catGuest });
-    expect(finding(stuffed, { program })).toMatchObject({
-      status: 'failed',
-      code: 'AUDIT_PROGRAM',
-    });
+  const [bytes, program] = [readFileSync(at('r')), readFileSync(at('r.wasm'))];
+  const receipt = receiptCodec.decode(new Uint8Array(bytes));
+  expect(receipt.job.job).toMatchObject({
+    version: 2,
+    rewriter: 2,
+    programBytes: program.length,
+  });
+  // The seats' deadlines allow time to fetch and compile the program.
+  expect(receipt.job.job.slowItemMs).toBeGreaterThan(9_000);
+  const finding = (file: Uint8Array, options = {}) =>
+    auditReceipt(new Uint8Array(file), devTrust, options).findings.find(
+      ({ check }) => check === 'program',
+    );
+  expect(finding(bytes, { program })).toMatchObject({ status: 'ok' });
+  expect(finding(bytes, { program: catGuest })).toMatchObject({ status: 'unknown' });
+  const stuffed = receiptCodec.encode({ ...receipt, program: catGuest });
+  expect(finding(stuffed, { program })).toMatchObject({
+    status: 'failed',
+    code: 'AUDIT_PROGRAM',
+  });
 
-    put({ 'verifier.mjs': verifierText() });
-    expect(run('r --trust dev', at('verifier.mjs'))).toEqual(needed);
-    expect(run('r --trust dev --program big.wasm --input in.txt', at('verifier.mjs'))).toEqual(
-      original,
-    );
-    if (lacksChromium) return;
-    expect(await pageReports(['r'].map(at), ['r', 'r.wasm', 'big.wasm', 'in.txt'].map(at))).toEqual(
-      [
-        expect.stringMatching(/CANNOT TELL[\s\S]*Drop it on this page/),
-        expect.stringMatching(/VERIFIED[\s\S]*the same as big.wasm/),
-      ],
-    );
-  },
-);
+  put({ 'verifier.mjs': verifierText() });
+  expect(run('r --trust dev', at('verifier.mjs'))).toEqual(needed);
+  expect(run('r --trust dev --program big.wasm --input in.txt', at('verifier.mjs'))).toEqual(
+    original,
+  );
+  if (lacksChromium) return;
+  expect(await pageReports(['r'].map(at), ['r', 'r.wasm', 'big.wasm', 'in.txt'].map(at))).toEqual([
+    expect.stringMatching(/CANNOT TELL[\s\S]*Drop it on this page/),
+    expect.stringMatching(/VERIFIED[\s\S]*the same as big.wasm/),
+  ]);
+});
 
-test(
-  'matmul-masked settles with the product, and re-execution with other noise agrees',
-  slow,
-  () => {
-    put({ 'ab.csv': '1,3,5,6\n2,4,7,8\n' });
-    const job = 'run matmul-masked --input ab.csv --params {"rows":2,"columns":2} --nodes 4';
-    expect(run(job.concat(' --rules 3'))).toEqual(
-      ended(8, /it encodes its items; .*needs protocol version 4/),
-    );
-    expect(run(`${job} --rules 4 --receipt m`)).toEqual(
-      ended(0, /"product":\[\[19,22\],\[43,50\]\]/),
-    );
-    expect(run('verify m --trust dev --input ab.csv --reexecute 1')).toEqual(
-      ended(0, /matmul-masked 1.0.0[\s\S]*gave the same results/),
-    );
-    expect(run('verify m --trust dev -v')).toEqual(ended(0, /input noise: each validator masks/));
-  },
-);
+test('matmul-masked settles with the product, and re-execution with other noise agrees', () => {
+  put({ 'ab.csv': '1,3,5,6\n2,4,7,8\n' });
+  const job = 'run matmul-masked --input ab.csv --params {"rows":2,"columns":2} --nodes 4';
+  expect(run(job.concat(' --rules 3'))).toEqual(
+    ended(8, /it encodes its items; .*needs protocol version 4/),
+  );
+  expect(run(`${job} --rules 4 --receipt m`)).toEqual(
+    ended(0, /"product":\[\[19,22\],\[43,50\]\]/),
+  );
+  expect(run('verify m --trust dev --input ab.csv --reexecute 1')).toEqual(
+    ended(0, /matmul-masked 1.0.0[\s\S]*gave the same results/),
+  );
+  expect(run('verify m --trust dev -v')).toEqual(ended(0, /input noise: each validator masks/));
+});
 
-test('the JavaScript example obeys the third law, and a broken variant is refuted', slow, () => {
+test('the JavaScript example obeys the third law, and a broken variant is refuted', () => {
   const page = readFileSync(join(packageRoot, 'docs/reference/javascript.md'), 'utf8');
   const source = /```js\n(const maskOf[^`]*`[^`]*`[^`]*)```/.exec(page)![1]!;
   put({ 'n.txt': '1\n2\n39\n' });
@@ -167,26 +156,18 @@ test('the JavaScript example obeys the third law, and a broken variant is refute
 });
 
 // This test needs clang.
-test.runIf(hasClang())(
-  'the committed matmul-masked matches a build from its source',
-  slow,
-  async () => {
-    expect(
-      Buffer.from(await buildProgram('matmul-masked')).equals(
-        readFileSync(programPath('matmul-masked')),
-      ),
-    ).toBe(true);
-  },
-);
+test.runIf(hasClang())('the committed matmul-masked matches a build from its source', async () => {
+  expect(
+    Buffer.from(await buildProgram('matmul-masked')).equals(
+      readFileSync(programPath('matmul-masked')),
+    ),
+  ).toBe(true);
+});
 
 // This test needs clang to compile the fault into the program.
-test.runIf(hasClang())(
-  'seats that mask their input rarely agree on a shared fault',
-  slow,
-  async () => {
-    const [one, , three] = await countAgreed(160, 3);
-    expect(one!.plainWrong).toBeGreaterThan(4);
-    expect(three!.plainWrong).toBe(one!.plainWrong);
-    expect(three!.maskedWrong).toBeLessThan(three!.plainWrong / 2);
-  },
-);
+test.runIf(hasClang())('seats that mask their input rarely agree on a shared fault', async () => {
+  const [one, , three] = await countAgreed(160, 3);
+  expect(one!.plainWrong).toBeGreaterThan(4);
+  expect(three!.plainWrong).toBe(one!.plainWrong);
+  expect(three!.maskedWrong).toBeLessThan(three!.plainWrong / 2);
+});

@@ -27,12 +27,11 @@ import {
 } from '../support/network/routers.ts';
 import { primesProgram } from '../support/nodes/in-process.ts';
 
-const timeout = 300_000;
 /** Seats 0 to 2 only dial out, and seat 3 has a forwarded port. */
 const [forwarded, observer] = [3, 4];
 
 // These tests need iproute2, nftables and permission to create network namespaces.
-describe.skipIf(lacksRouters)('behind routers', { timeout }, () => {
+describe.skipIf(lacksRouters)('behind routers', () => {
   const place = newPlace();
   const machines: Wrapper[] = [];
   const running = new Map<number, Started>();
@@ -86,7 +85,7 @@ describe.skipIf(lacksRouters)('behind routers', { timeout }, () => {
     await command(observer, `node init --data-dir ${dataOf(observer)}`);
     start(observer, '--observer');
     for (const seat of [0, 1, 2]) start(seat);
-  }, timeout);
+  });
   afterAll(async () => {
     await Promise.all([...running.keys()].map(kill));
     internet.remove();

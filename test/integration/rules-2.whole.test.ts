@@ -12,19 +12,18 @@ import { sha256 } from '../../protocol/crypto/hash.ts';
 import { newPlace } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
 
-const fetchTimeoutMs = 120_000;
 const place = newPlace();
 let shared: Embedded;
 
 beforeAll(async () => {
   const common = { faulty: 0, fault: null, readable: [], nonce: sha256(utf8('rules 2')) };
   shared = await startEmbedded({ seats: 4, rules: 2, ...common });
-}, fetchTimeoutMs);
+});
 
 afterAll(async () => {
   await shared?.stop();
   place.remove();
-}, fetchTimeoutMs);
+});
 
 const words = (...more: string[]) =>
   runWords([runOn(async () => shared), verify], more, {
@@ -33,53 +32,41 @@ const words = (...more: string[]) =>
   });
 const primes = ['run', 'primes', '--params', '{"from":0,"to":100}', '--json'];
 
-test(
-  'a job settles, its receipt verifies, and the node reports it',
-  async () => {
-    const ran = await words(...primes, '--receipt', 'a.receipt');
-    expect(ran.exitCode, ran.err).toBe(0);
-    expect(ran.document.data).toMatchObject({ state: 'settled' });
-    const verified = await words('verify', 'a.receipt', '--trust', 'dev');
-    expect([verified.exitCode, verified.out + verified.err]).toEqual([
-      0,
-      expect.stringMatching(/^VERIFIED /m),
-    ]);
-    const [node] = shared.nodes;
-    const { ids } = await node!.jobs(null, 9);
-    expect(await jobView(node!, ids[0]!)).toMatchObject({ state: 'settled', provisional: null });
-    const duties = await Promise.all(shared.nodes.map((one) => one.duties(null, 9)));
-    expect(duties.flatMap(({ data }) => data.map(({ state }) => state))).toContain('counted');
-  },
-  fetchTimeoutMs,
-);
+test('a job settles, its receipt verifies, and the node reports it', async () => {
+  const ran = await words(...primes, '--receipt', 'a.receipt');
+  expect(ran.exitCode, ran.err).toBe(0);
+  expect(ran.document.data).toMatchObject({ state: 'settled' });
+  const verified = await words('verify', 'a.receipt', '--trust', 'dev');
+  expect([verified.exitCode, verified.out + verified.err]).toEqual([
+    0,
+    expect.stringMatching(/^VERIFIED /m),
+  ]);
+  const [node] = shared.nodes;
+  const { ids } = await node!.jobs(null, 9);
+  expect(await jobView(node!, ids[0]!)).toMatchObject({ state: 'settled', provisional: null });
+  const duties = await Promise.all(shared.nodes.map((one) => one.duties(null, 9)));
+  expect(duties.flatMap(({ data }) => data.map(({ state }) => state))).toContain('counted');
+});
 
-test(
-  'with --loss none, the command warns and the receipt does not verify',
-  async () => {
-    const ran = await words(...primes, '--receipt', 'b.receipt', '--loss', 'none');
-    expect(ran.exitCode, ran.err).toBe(0);
-    expect(ran.err).toContain('nothing is checked');
-    expect(ran.err).not.toContain('verified');
-    const read = await words('verify', 'b.receipt', '--trust', 'dev');
-    expect(read.exitCode).not.toBe(0);
-    expect(read.out + read.err).toMatch(/CANNOT TELL/);
-    expect(read.out + read.err).toContain('tier none');
-  },
-  fetchTimeoutMs,
-);
+test('with --loss none, the command warns and the receipt does not verify', async () => {
+  const ran = await words(...primes, '--receipt', 'b.receipt', '--loss', 'none');
+  expect(ran.exitCode, ran.err).toBe(0);
+  expect(ran.err).toContain('nothing is checked');
+  expect(ran.err).not.toContain('verified');
+  const read = await words('verify', 'b.receipt', '--trust', 'dev');
+  expect(read.exitCode).not.toBe(0);
+  expect(read.out + read.err).toMatch(/CANNOT TELL/);
+  expect(read.out + read.err).toContain('tier none');
+});
 
 test.each([
   ['1', 3],
   ['16', 4],
-])(
-  'with --spare %s a lane has %i seats',
-  async (spare, perLane) => {
-    const ran = await words(...primes, '--receipt', 'c.receipt', '--spare', spare);
-    expect(ran.exitCode, ran.err).toBe(0);
-    expect(ran.document.data.loss).toMatchObject({
-      perLane,
-      condition: 'more than 1 of 4 collude',
-    });
-  },
-  fetchTimeoutMs,
-);
+])('with --spare %s a lane has %i seats', async (spare, perLane) => {
+  const ran = await words(...primes, '--receipt', 'c.receipt', '--spare', spare);
+  expect(ran.exitCode, ran.err).toBe(0);
+  expect(ran.document.data.loss).toMatchObject({
+    perLane,
+    condition: 'more than 1 of 4 collude',
+  });
+});

@@ -47,7 +47,7 @@ function lineOf(command: string): string {
 let fleet: Fleet;
 beforeAll(async () => {
   fleet = await startFleet(4, { rules: 2, epochMs, to: 10_000 });
-}, msMax);
+});
 afterAll(() => fleet?.remove(), msMax);
 
 /** Runs a command on a node's computer. The seat commands find the API in the node's settings. */
@@ -107,88 +107,84 @@ async function signers(machine: number): Promise<ReadonlySet<string>> {
   return new Set(numbers.map((seat) => seats.find((one) => one.seat === seat)!.key));
 }
 
-test(
-  'validators join, leave and are replaced while jobs run, and no job is lost',
-  async () => {
-    // Two owners, each with a folder for the key.
-    for (const owner of ['one', 'other']) {
-      const folder = join(fleet.layout.root, owner);
-      await mkdir(folder);
-      await writeFile(join(folder, 'owner.key'), `${hex(randomBytes(32))}\n`, { mode: 0o600 });
+test('validators join, leave and are replaced while jobs run, and no job is lost', async () => {
+  // Two owners, each with a folder for the key.
+  for (const owner of ['one', 'other']) {
+    const folder = join(fleet.layout.root, owner);
+    await mkdir(folder);
+    await writeFile(join(folder, 'owner.key'), `${hex(randomBytes(32))}\n`, { mode: 0o600 });
+  }
+  const jobs: string[] = [];
+  let isOver = false;
+  // Alternate between the two nodes that stay.
+  const submitting = (async () => {
+    for (let turn = 0; !isOver && turn < 60; turn++) {
+      jobs.push(await fleet.submit(turn % 2 === 0 ? 0 : 3, turn % 10));
+      await wait(1_500);
     }
-    const jobs: string[] = [];
-    let isOver = false;
-    // Alternate between the two nodes that stay.
-    const submitting = (async () => {
-      for (let turn = 0; !isOver && turn < 60; turn++) {
-        jobs.push(await fleet.submit(turn % 2 === 0 ? 0 : 3, turn % 10));
-        await wait(1_500);
-      }
-    })();
-    submitting.catch(() => undefined);
+  })();
+  submitting.catch(() => undefined);
 
-    const [one, other] = await Promise.all(
-      ['one', 'other'].map((folder) => on(0, 'account show --key-file owner.key', folder)),
-    );
-    for (const { key } of [one, other]) await on(0, `account send --to ${key} --tokens 1100`);
-    const keys = fleet.layout.genesis.seats.map(({ publicKey }) => hex(publicKey));
-    for (const seat of [1, 2]) await on(0, `account send --to ${keys[seat]} --tokens 100`);
-    // A seat can be recovered after a loss if its owner key is kept elsewhere.
-    await on(2, lineOf('node entrust').replace('2f…', other.key));
+  const [one, other] = await Promise.all(
+    ['one', 'other'].map((folder) => on(0, 'account show --key-file owner.key', folder)),
+  );
+  for (const { key } of [one, other]) await on(0, `account send --to ${key} --tokens 1100`);
+  const keys = fleet.layout.genesis.seats.map(({ publicKey }) => hex(publicKey));
+  for (const seat of [1, 2]) await on(0, `account send --to ${keys[seat]} --tokens 100`);
+  // A seat can be recovered after a loss if its owner key is kept elsewhere.
+  await on(2, lineOf('node entrust').replace('2f…', other.key));
 
-    const fifth = await another();
-    await refuseCopy(fifth);
-    await on(fifth, lineOf('node offer').replace('2f…', one.key));
-    const joined = await on(fifth, lineOf('node join'));
-    const seated = await until(fifth, (epoch) => numberOf(epoch, joined.key) !== null);
-    expect(seated.number).toBe(joined.joins.epoch);
-    await expect.poll(() => signers(0), { timeout: epochMs }).toContain(joined.key);
-    const log = () => fleet.log(fifth);
-    await expect.poll(log, { timeout: epochMs }).toContain('this node votes with its seat');
+  const fifth = await another();
+  await refuseCopy(fifth);
+  await on(fifth, lineOf('node offer').replace('2f…', one.key));
+  const joined = await on(fifth, lineOf('node join'));
+  const seated = await until(fifth, (epoch) => numberOf(epoch, joined.key) !== null);
+  expect(seated.number).toBe(joined.joins.epoch);
+  await expect.poll(() => signers(0), { timeout: epochMs }).toContain(joined.key);
+  const log = () => fleet.log(fifth);
+  await expect.poll(log, { timeout: epochMs }).toContain('this node votes with its seat');
 
-    // Start the spare before the loss, because a seat that is silent for a whole epoch (here ten
-    // seconds) gives way to the new validator.
-    const spare = await another();
-    await until(spare, ({ number }) => number >= seated.number);
-    await fleet.kill(2);
-    await rm(fleet.machines[2]!.directory, { recursive: true });
-    const renewed = await on(spare, lineOf('node rekey'), 'other');
-    expect(renewed.replaced).toBe(keys[2]);
-    const left = await on(1, 'node leave');
-    const changed = await until(spare, (epoch) => numberOf(epoch, renewed.key) !== null);
-    expect(changed.number).toBe(renewed.joins.epoch);
-    const last = await until(spare, (epoch) => numberOf(epoch, left.key) === null);
-    expect(last.number).toBe(left.leaves.epoch);
-    await fleet.kill(1);
-    const now = [keys[0]!, keys[3]!, joined.key, renewed.key].sort();
-    const voting = last.seats.filter(({ seat }) => seat !== null).map(({ key }) => key);
-    expect(voting.sort()).toEqual(now);
-    await expect.poll(() => signers(0), { timeout: epochMs }).toContain(renewed.key);
+  // Start the spare before the loss, because a seat that is silent for a whole epoch (here ten
+  // seconds) gives way to the new validator.
+  const spare = await another();
+  await until(spare, ({ number }) => number >= seated.number);
+  await fleet.kill(2);
+  await rm(fleet.machines[2]!.directory, { recursive: true });
+  const renewed = await on(spare, lineOf('node rekey'), 'other');
+  expect(renewed.replaced).toBe(keys[2]);
+  const left = await on(1, 'node leave');
+  const changed = await until(spare, (epoch) => numberOf(epoch, renewed.key) !== null);
+  expect(changed.number).toBe(renewed.joins.epoch);
+  const last = await until(spare, (epoch) => numberOf(epoch, left.key) === null);
+  expect(last.number).toBe(left.leaves.epoch);
+  await fleet.kill(1);
+  const now = [keys[0]!, keys[3]!, joined.key, renewed.key].sort();
+  const voting = last.seats.filter(({ seat }) => seat !== null).map(({ key }) => key);
+  expect(voting.sort()).toEqual(now);
+  await expect.poll(() => signers(0), { timeout: epochMs }).toContain(renewed.key);
 
-    // Only four seats are left, so none can leave until another joins.
-    const { leaves } = await on(fifth, lineOf('node leave'));
-    expect(leaves).toEqual({ epoch: null, time: null });
-    const { epoch } = await on(fifth, lineOf('node status'));
-    expect(epoch.state).toBe('leaving');
-    expect([...used].sort(), 'every command of the page').toEqual([...new Set(lines)].sort());
+  // Only four seats are left, so none can leave until another joins.
+  const { leaves } = await on(fifth, lineOf('node leave'));
+  expect(leaves).toEqual({ epoch: null, time: null });
+  const { epoch } = await on(fifth, lineOf('node status'));
+  expect(epoch.state).toBe('leaving');
+  expect([...used].sort(), 'every command of the page').toEqual([...new Set(lines)].sort());
 
-    isOver = true;
-    await submitting;
-    expect(jobs.length).toBeGreaterThan(10);
-    const states = async () =>
-      Promise.all(jobs.map(async (id) => (await fleet.client(spare).job(id)).state));
-    await expect
-      .poll(states, { timeout: 40_000, interval: 1_000 })
-      .toEqual(jobs.map(() => 'settled'));
+  isOver = true;
+  await submitting;
+  expect(jobs.length).toBeGreaterThan(10);
+  const states = async () =>
+    Promise.all(jobs.map(async (id) => (await fleet.client(spare).job(id)).state));
+  await expect
+    .poll(states, { timeout: 40_000, interval: 1_000 })
+    .toEqual(jobs.map(() => 'settled'));
 
-    await fleet.stop();
-    // No key was mistaken for another seat's key when the seats were renumbered.
-    for (const { seat } of fleet.machines)
-      expect(fleet.log(seat)).not.toContain('KEY_SIGNS_ELSEWHERE');
-    const machines = fleet.machines.filter(({ seat }) => seat !== 2);
-    const { doubles, forks, votes } = await inspect({ layout: fleet.layout, machines });
-    expect({ doubles, forks }).toEqual({ doubles: [], forks: [] });
-    expect(votes).toBeGreaterThan(100);
-  },
-  msMax,
-);
+  await fleet.stop();
+  // No key was mistaken for another seat's key when the seats were renumbered.
+  for (const { seat } of fleet.machines)
+    expect(fleet.log(seat)).not.toContain('KEY_SIGNS_ELSEWHERE');
+  const machines = fleet.machines.filter(({ seat }) => seat !== 2);
+  const { doubles, forks, votes } = await inspect({ layout: fleet.layout, machines });
+  expect({ doubles, forks }).toEqual({ doubles: [], forks: [] });
+  expect(votes).toBeGreaterThan(100);
+});

@@ -30,7 +30,6 @@ import {
 import { testApi } from '../support/nodes/api.ts';
 import { createMachines, type Machines, primesJob } from '../support/nodes/in-process.ts';
 
-const msMax = 600_000;
 const patient = { timeout: 120_000 };
 const place = newPlace();
 let machines: Machines;
@@ -56,7 +55,7 @@ beforeAll(async () => {
   clients = servers.map(({ address }) => createClient({ url: address }));
   for (const name of ['sensors', 'sensor-mean'])
     cpSync(join(packageRoot, 'programs', name), join(place.directory, name), { recursive: true });
-}, msMax);
+});
 afterAll(async () => {
   await Promise.all(servers.map((server) => server.stop()));
   await machines.remove();
@@ -65,162 +64,148 @@ afterAll(async () => {
 
 const built = (name: string) => readFileSync(join(place.directory, name, `${name}.wasm`));
 
-test(
-  'the commands on the page pay a sensor',
-  async () => {
-    const page = readFileSync(join(packageRoot, 'docs/extras/sensors.md'), 'utf8');
-    const blocks = [...page.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, text]) => text).join('');
-    const command = `anwansi() { case "$1 $2" in
+test('the commands on the page pay a sensor', async () => {
+  const page = readFileSync(join(packageRoot, 'docs/extras/sensors.md'), 'utf8');
+  const blocks = [...page.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, text]) => text).join('');
+  const command = `anwansi() { case "$1 $2" in
       machine*|data*|account*|'collection input') set -- "$@" --api ${clients[0]!.url};; esac
       '${process.execPath}' '${script}' "$@"; }`;
-    const env = { PATH: process.env.PATH, ANWANSI_DATA_DIR: 'data', HOME: place.temporary };
-    const { stdout } = await promisify(execFile)('sh', ['-euc', `${command}\n${blocks}`], {
-      cwd: place.directory,
-      env,
-    });
-    const told = [...blocks.matchAll(/ # (.*)$/gm)].map(([, text]) => text);
-    expect(stdout).toMatch(new RegExp(`${told[0]}}\n[^]*\\b${told[1]}\\b`));
-  },
-  msMax,
-);
+  const env = { PATH: process.env.PATH, ANWANSI_DATA_DIR: 'data', HOME: place.temporary };
+  const { stdout } = await promisify(execFile)('sh', ['-euc', `${command}\n${blocks}`], {
+    cwd: place.directory,
+    env,
+  });
+  const told = [...blocks.matchAll(/ # (.*)$/gm)].map(([, text]) => text);
+  expect(stdout).toMatch(new RegExp(`${told[0]}}\n[^]*\\b${told[1]}\\b`));
+});
 
-test(
-  'a cut is paid once; a forged, a repeated and a renumbered list are not',
-  async ({ onTestFinished }) => {
-    const node = clients[0]!;
-    const peers = [0, 1, 2, 3].map(() => openPeer());
-    onTestFinished(async () => void (await Promise.all(peers.map((peer) => peer.close()))));
-    const keys = await Promise.all(peers.map((peer) => peer.publicKey()));
-    const copies = peers.map((peer) => peer.collection('readings', latest, { order: keys[0]! }));
-    const [first, second, idle, stranger] = copies;
-    await Promise.all([first!.put('a', 20), first!.put('b', 22), second!.put('c', 27)]);
-    // Enough data for several items, including the longest possible line.
-    await Promise.all([idle!.put('d', '"'.repeat(16_000)), idle!.put('e', 'warm')]);
-    await stranger!.put('f', 1_000);
-    for (const peer of peers.slice(1))
-      for (const [at, end] of duplexPair().entries()) [peers[0]!, peer][at]!.connect(end);
-    await first!.stored(3);
-    await expect(cutInput(first!)).rejects.toMatchObject({ code: 'COLLECTION_CUT_MISSING' });
-    const [cut] = await makeCut(first!);
-    await first!.stored(3);
-    const named = await cutInput(first!, { node });
-    expect(named.items).toBe(2);
-    expect(await cutInput(second!)).toEqual(named);
+test('a cut is paid once; a forged, a repeated and a renumbered list are not', async ({
+  onTestFinished,
+}) => {
+  const node = clients[0]!;
+  const peers = [0, 1, 2, 3].map(() => openPeer());
+  onTestFinished(async () => void (await Promise.all(peers.map((peer) => peer.close()))));
+  const keys = await Promise.all(peers.map((peer) => peer.publicKey()));
+  const copies = peers.map((peer) => peer.collection('readings', latest, { order: keys[0]! }));
+  const [first, second, idle, stranger] = copies;
+  await Promise.all([first!.put('a', 20), first!.put('b', 22), second!.put('c', 27)]);
+  // Enough data for several items, including the longest possible line.
+  await Promise.all([idle!.put('d', '"'.repeat(16_000)), idle!.put('e', 'warm')]);
+  await stranger!.put('f', 1_000);
+  for (const peer of peers.slice(1))
+    for (const [at, end] of duplexPair().entries()) [peers[0]!, peer][at]!.connect(end);
+  await first!.stored(3);
+  await expect(cutInput(first!)).rejects.toMatchObject({ code: 'COLLECTION_CUT_MISSING' });
+  const [cut] = await makeCut(first!);
+  await first!.stored(3);
+  const named = await cutInput(first!, { node });
+  expect(named.items).toBe(2);
+  expect(await cutInput(second!)).toEqual(named);
 
-    const owner = await openAccount({ node });
-    await owner.create('pay', built('sensors'), { tokens: 100_000n });
-    const program = formatCid(await node.putBlob(built('sensor-mean')));
-    const terms = { program, collection: first!.id, pay: 7, budget: 10_000, witnesses: 3 };
-    const setup = { ...terms, compute: { $capability: 'compute' } };
-    const enrol = (some: readonly string[]) => {
-      const accounts = Object.fromEntries(some.map((key) => [key, { $capability: key }]));
-      return owner.send('pay', 'enrol', accounts, { capabilities: 'any' });
-    };
-    await owner.send('pay', 'setup', setup, { capabilities: 'any', keep: ['w0', 'w1', 'w2'] });
-    await enrol(keys.slice(0, 3));
-    const balances = () =>
-      Promise.all(keys.map(async (key) => (await node.account(unhex(key)!)).tokens));
-    const waits = { votes: 1, needed: 2 };
+  const owner = await openAccount({ node });
+  await owner.create('pay', built('sensors'), { tokens: 100_000n });
+  const program = formatCid(await node.putBlob(built('sensor-mean')));
+  const terms = { program, collection: first!.id, pay: 7, budget: 10_000, witnesses: 3 };
+  const setup = { ...terms, compute: { $capability: 'compute' } };
+  const enrol = (some: readonly string[]) => {
+    const accounts = Object.fromEntries(some.map((key) => [key, { $capability: key }]));
+    return owner.send('pay', 'enrol', accounts, { capabilities: 'any' });
+  };
+  await owner.send('pay', 'setup', setup, { capabilities: 'any', keep: ['w0', 'w1', 'w2'] });
+  await enrol(keys.slice(0, 3));
+  const balances = () =>
+    Promise.all(keys.map(async (key) => (await node.account(unhex(key)!)).tokens));
+  const waits = { votes: 1, needed: 2 };
 
-    const listOf = async (number: number, entries: CollectionCut['entries']) => {
-      const items = cutItems(first!.id, { ...cut!, number, entries });
-      const list = await node.putList(await Promise.all(items.map((item) => node.putBlob(item))));
-      return { ...named, cut: number, input: formatCid(list), items: items.length };
-    };
-    const forged = await listOf(
-      1,
-      cut!.entries.map((entry) => ({ ...entry, author: keys[2]! })),
-    );
-    expect(await owner.send('w2', 'cut', forged)).toEqual(waits);
-    expect(await owner.send('w2', 'cut', forged)).toEqual(waits);
-    expect(await owner.send('w0', 'cut', named)).toEqual(waits);
-    expect(await balances()).toEqual(['0', '0', '0', '0']);
-    const outcome = { cut: 1, input: named.input, mean: 23, count: 3, paid: 2 };
-    expect(await owner.send('w1', 'cut', named)).toEqual(outcome);
-    expect(await balances()).toEqual(['7', '7', '0', '0']);
+  const listOf = async (number: number, entries: CollectionCut['entries']) => {
+    const items = cutItems(first!.id, { ...cut!, number, entries });
+    const list = await node.putList(await Promise.all(items.map((item) => node.putBlob(item))));
+    return { ...named, cut: number, input: formatCid(list), items: items.length };
+  };
+  const forged = await listOf(
+    1,
+    cut!.entries.map((entry) => ({ ...entry, author: keys[2]! })),
+  );
+  expect(await owner.send('w2', 'cut', forged)).toEqual(waits);
+  expect(await owner.send('w2', 'cut', forged)).toEqual(waits);
+  expect(await owner.send('w0', 'cut', named)).toEqual(waits);
+  expect(await balances()).toEqual(['0', '0', '0', '0']);
+  const outcome = { cut: 1, input: named.input, mean: 23, count: 3, paid: 2 };
+  expect(await owner.send('w1', 'cut', named)).toEqual(outcome);
+  expect(await balances()).toEqual(['7', '7', '0', '0']);
 
-    await expect(owner.send('w0', 'cut', named)).rejects.toThrow('cut 1 is paid already');
-    await owner.send('w0', 'cut', { ...named, cut: 2 });
-    await expect(owner.send('w1', 'cut', { ...named, cut: 2 })).rejects.toMatchObject({
-      code: 'COMPUTE_FAILED',
-    });
-    expect(await balances()).toEqual(['7', '7', '0', '0']);
+  await expect(owner.send('w0', 'cut', named)).rejects.toThrow('cut 1 is paid already');
+  await owner.send('w0', 'cut', { ...named, cut: 2 });
+  await expect(owner.send('w1', 'cut', { ...named, cut: 2 })).rejects.toMatchObject({
+    code: 'COMPUTE_FAILED',
+  });
+  expect(await balances()).toEqual(['7', '7', '0', '0']);
 
-    await second!.put('c', 30);
-    await second!.stored();
-    await makeCut(first!);
-    const next = await cutInput(first!, { node });
-    await owner.send('w0', 'cut', next);
-    expect(await owner.send('w1', 'cut', next)).toMatchObject({ cut: 2, mean: 30, paid: 1 });
-    expect(await balances()).toEqual(['7', '14', '0', '0']);
+  await second!.put('c', 30);
+  await second!.stored();
+  await makeCut(first!);
+  const next = await cutInput(first!, { node });
+  await owner.send('w0', 'cut', next);
+  expect(await owner.send('w1', 'cut', next)).toMatchObject({ cut: 2, mean: 30, paid: 1 });
+  expect(await balances()).toEqual(['7', '14', '0', '0']);
 
-    // As the page says, a majority of witnesses is trusted. This list has the maximum number of
-    // sensors.
-    const more = Array.from({ length: 29 }, (_, at) => `${at + 10}`.repeat(32));
-    await enrol(more);
-    const all = [...keys.slice(0, 3), ...more];
-    const invented = await listOf(
-      3,
-      all.map((author) => ({ ...cut!.entries[0]!, author, value: '1' })),
-    );
-    await owner.send('w0', 'cut', invented);
-    expect(await owner.send('w2', 'cut', invented)).toMatchObject({ mean: 1, paid: 32 });
-  },
-  msMax,
-);
+  // As the page says, a majority of witnesses is trusted. This list has the maximum number of
+  // sensors.
+  const more = Array.from({ length: 29 }, (_, at) => `${at + 10}`.repeat(32));
+  await enrol(more);
+  const all = [...keys.slice(0, 3), ...more];
+  const invented = await listOf(
+    3,
+    all.map((author) => ({ ...cut!.entries[0]!, author, value: '1' })),
+  );
+  await owner.send('w0', 'cut', invented);
+  expect(await owner.send('w2', 'cut', invented)).toMatchObject({ mean: 1, paid: 32 });
+});
 
-test(
-  'two nodes and the client agree on result and root, and a lying or lagging node is named',
-  async () => {
-    const [a, b] = clients as [Client, Client];
-    await expect.poll(async () => (await a.status()).final.height, patient).toBeGreaterThan(1);
-    const old = await a.stateProof(stateKeys.open());
-    const signed = await primesJob(machines, nodes[0]!, 1_000);
-    const job = hex(jobId(signed.job));
-    await a.submit(signed);
-    for (const client of clients)
-      await expect.poll(async () => (await client.job(job)).state, patient).toBe('settled');
-    const words = ['node', 'compare', '--api', a.url, '--api', b.url, '--job', job, '--json'];
-    const ended = await anwansi([...words, '--trust', 'dev'], { place });
-    expect(ended.exitCode, ended.err).toBe(0);
-    const printed = documentOf(ended).data;
-    expect(printed.nodes).toMatchObject([{ verdict: 'agrees' }, { verdict: 'agrees' }]);
+test('two nodes and the client agree on result and root, and a lying or lagging node is named', async () => {
+  const [a, b] = clients as [Client, Client];
+  await expect.poll(async () => (await a.status()).final.height, patient).toBeGreaterThan(1);
+  const old = await a.stateProof(stateKeys.open());
+  const signed = await primesJob(machines, nodes[0]!, 1_000);
+  const job = hex(jobId(signed.job));
+  await a.submit(signed);
+  for (const client of clients)
+    await expect.poll(async () => (await client.job(job)).state, patient).toBe('settled');
+  const words = ['node', 'compare', '--api', a.url, '--api', b.url, '--job', job, '--json'];
+  const ended = await anwansi([...words, '--trust', 'dev'], { place });
+  expect(ended.exitCode, ended.err).toBe(0);
+  const printed = documentOf(ended).data;
+  expect(printed.nodes).toMatchObject([{ verdict: 'agrees' }, { verdict: 'agrees' }]);
 
-    const receipt = await a.receipt(job);
-    const stubs: Partial<Client>[] = [
-      { result: async () => Uint8Array.of(49) },
-      { receipt: async () => receipt.slice(0, -1) },
-      { header: async (name) => ({ ...(await a.header(name)), stateRoot: '0'.repeat(64) }) },
-      { stateProof: () => Promise.reject(new Error('gone')) },
-    ];
-    const asked = [...stubs.map((stub) => ({ ...a, ...stub })), b];
-    const found = await compareNodes(asked, { trust, job });
-    expect(found.nodes.map(({ verdict }) => verdict).join()).toBe(
-      'wrong,wrong,wrong,unproved,agrees',
-    );
-    expect(found.job!.root).toBe(printed.job.root);
-    expect(new TextDecoder().decode(found.job!.result!)).toBe('168');
-    const late = await compareNodes([{ ...a, stateProof: async () => old }, b], {
-      trust,
-      lagMs: 1,
-    });
-    expect(late.nodes.map(({ verdict }) => verdict)).toEqual(['lagging', 'agrees']);
-  },
-  msMax,
-);
+  const receipt = await a.receipt(job);
+  const stubs: Partial<Client>[] = [
+    { result: async () => Uint8Array.of(49) },
+    { receipt: async () => receipt.slice(0, -1) },
+    { header: async (name) => ({ ...(await a.header(name)), stateRoot: '0'.repeat(64) }) },
+    { stateProof: () => Promise.reject(new Error('gone')) },
+  ];
+  const asked = [...stubs.map((stub) => ({ ...a, ...stub })), b];
+  const found = await compareNodes(asked, { trust, job });
+  expect(found.nodes.map(({ verdict }) => verdict).join()).toBe(
+    'wrong,wrong,wrong,unproved,agrees',
+  );
+  expect(found.job!.root).toBe(printed.job.root);
+  expect(new TextDecoder().decode(found.job!.result!)).toBe('168');
+  const late = await compareNodes([{ ...a, stateProof: async () => old }, b], {
+    trust,
+    lagMs: 1,
+  });
+  expect(late.nodes.map(({ verdict }) => verdict)).toEqual(['lagging', 'agrees']);
+});
 
-test(
-  'each node records dissent only for the faulty seat, and keeps it across a restart',
-  async () => {
-    const dissent = await clients[0]!.dissent();
-    expect(dissent.seats.map(({ dissents }) => dissents > 0)).toEqual([false, false, false, true]);
-    expect(dissent.programs).toHaveLength(1);
-    await expect.poll(() => clients[1]!.dissent(), patient).toEqual(dissent);
-    const { out } = await anwansi(['node', 'status', '--api', clients[0]!.url], { place });
-    expect(new TextDecoder().decode(out)).toMatch(/^dissent {3}\d+ of .*\n {10}seat 3: /m);
-    await machines.stop();
-    const [again] = await machines.start([0]);
-    expect(again!.dissent()).toEqual(dissent);
-  },
-  msMax,
-);
+test('each node records dissent only for the faulty seat, and keeps it across a restart', async () => {
+  const dissent = await clients[0]!.dissent();
+  expect(dissent.seats.map(({ dissents }) => dissents > 0)).toEqual([false, false, false, true]);
+  expect(dissent.programs).toHaveLength(1);
+  await expect.poll(() => clients[1]!.dissent(), patient).toEqual(dissent);
+  const { out } = await anwansi(['node', 'status', '--api', clients[0]!.url], { place });
+  expect(new TextDecoder().decode(out)).toMatch(/^dissent {3}\d+ of .*\n {10}seat 3: /m);
+  await machines.stop();
+  const [again] = await machines.start([0]);
+  expect(again!.dissent()).toEqual(dissent);
+});

@@ -63,7 +63,7 @@ beforeAll(async () => {
   );
   await writeFile(join(fleet.layout.root, 'accounts.csv'), ['id,branch,cents', ...rows].join('\n'));
   await run('table create bank --from accounts.csv --key id', 0);
-}, msMax);
+});
 afterAll(() => fleet?.remove(), msMax);
 
 /** A peer that passes on the snapshot of seat 0, and nothing else. */
@@ -85,113 +85,105 @@ async function relayingPeer(
 }
 
 // This comes first: with five seats and such short epochs, the restored seat would be removed as silent.
-test(
-  'a node that prunes exports a file that can be imported, and a validator is restored',
-  async () => {
-    await fleet.kill(1);
-    await appendFile(fleet.machines[1]!.paths.config, '\n[history]\nkeep_days = 0.001\n');
-    await fleet.start(1);
-    await until(1, () =>
-      fleet
-        .client(1)
-        .block(100)
-        .then(
-          () => false,
-          ({ code }) => code === 'HISTORY_NOT_KEPT',
-        ),
-    );
-    expect((await status(0)).historyStart).toBeUndefined();
-    const exported = await run('node export chain.snapshot', 1);
-    expect(
-      await run('node import chain.snapshot --genesis genesis.cbor --data-dir imported'),
-    ).toEqual(exported);
+test('a node that prunes exports a file that can be imported, and a validator is restored', async () => {
+  await fleet.kill(1);
+  await appendFile(fleet.machines[1]!.paths.config, '\n[history]\nkeep_days = 0.001\n');
+  await fleet.start(1);
+  await until(1, () =>
+    fleet
+      .client(1)
+      .block(100)
+      .then(
+        () => false,
+        ({ code }) => code === 'HISTORY_NOT_KEPT',
+      ),
+  );
+  expect((await status(0)).historyStart).toBeUndefined();
+  const exported = await run('node export chain.snapshot', 1);
+  expect(
+    await run('node import chain.snapshot --genesis genesis.cbor --data-dir imported'),
+  ).toEqual(exported);
 
-    await fleet.kill(2);
-    await fleet.startWith(2, ['node', 'restore']);
-    expect((await readdir(fleet.machines[2]!.directory)).join()).toContain('store.before-restore');
-    await fleet.kill(2);
-    await fleet.startWith(2, ['node', 'restore']);
-    expect(
-      (await readdir(fleet.machines[2]!.directory)).join().match(/before-restore/g),
-    ).toHaveLength(1);
-    // An ordinary start must not cut the wait short.
-    await fleet.kill(2);
-    await fleet.start(2);
-    await until(2, async () => (await status(2)).historyStart);
-    expect(await status(2)).toMatchObject({ seat: null, warnings: [{ code: 'NODE_RESTORING' }] });
-    await until(2, () => votes(2));
-  },
-  msMax,
-);
+  await fleet.kill(2);
+  await fleet.startWith(2, ['node', 'restore']);
+  expect((await readdir(fleet.machines[2]!.directory)).join()).toContain('store.before-restore');
+  await fleet.kill(2);
+  await fleet.startWith(2, ['node', 'restore']);
+  expect(
+    (await readdir(fleet.machines[2]!.directory)).join().match(/before-restore/g),
+  ).toHaveLength(1);
+  // An ordinary start must not cut the wait short.
+  await fleet.kill(2);
+  await fleet.start(2);
+  await until(2, async () => (await status(2)).historyStart);
+  expect(await status(2)).toMatchObject({ seat: null, warnings: [{ code: 'NODE_RESTORING' }] });
+  await until(2, () => votes(2));
+});
 
-test(
-  'a node joins from a snapshot, takes a seat, votes, holds pages and issues receipts',
-  async () => {
-    let isOver = false;
-    const working = (async () => {
-      for (let round = 0; !isOver && round < 40; round++)
-        await Promise.all([settledJob(0), run(`table apply bank ${bank}/transfers.jsonl`, 0)]);
-    })();
-    working.catch(() => undefined);
-    let hasStalled = false;
-    const liar = await relayingPeer((kind, bytes) =>
-      kind === 'manifest' ? bytes : bytes.with(-1, bytes.at(-1)! ^ 1),
-    );
-    const stalling = await relayingPeer((kind, bytes) => {
-      hasStalled ||= kind === 'history';
-      return kind === 'history' ? new Uint8Array(0) : bytes;
-    });
-    const start = (peer: string) => [
-      'node',
-      'start',
-      '--genesis',
-      fleet.layout.genesisFile,
-      '--peer',
-      liar,
-      '--peer',
-      peer,
-    ];
-    const newcomer = await fleet.add(
-      (directory) => run(`node init --data-dir ${directory}`),
-      start(stalling),
-    );
-    await until(newcomer, () => hasStalled && fleet.log(newcomer).includes('invalid piece'));
-    expect(await status(newcomer)).toMatchObject({ sync: 'syncing', snapshot: { percent: 100 } });
-    await fleet.kill(newcomer);
-    await fleet.startWith(newcomer, start(fleet.machines[0]!.address));
-    await until(
-      newcomer,
-      async () =>
-        (await status(newcomer)).historyStart! > 256 && (await status(newcomer)).sync === 'synced',
-    );
-    expect(fleet.log(newcomer)).toContain('resuming the download');
-    const client = fleet.client(newcomer);
-    for (const lookup of [
-      () => client.block(5),
-      () => client.job('ab'.repeat(32)),
-      () => client.receipt(oldJob),
-    ])
-      await expect(lookup()).rejects.toMatchObject({ code: 'HISTORY_NOT_KEPT' });
-    await expect(client.block(99_999)).rejects.toMatchObject({ code: 'API_BLOCK_UNKNOWN' });
+test('a node joins from a snapshot, takes a seat, votes, holds pages and issues receipts', async () => {
+  let isOver = false;
+  const working = (async () => {
+    for (let round = 0; !isOver && round < 40; round++)
+      await Promise.all([settledJob(0), run(`table apply bank ${bank}/transfers.jsonl`, 0)]);
+  })();
+  working.catch(() => undefined);
+  let hasStalled = false;
+  const liar = await relayingPeer((kind, bytes) =>
+    kind === 'manifest' ? bytes : bytes.with(-1, bytes.at(-1)! ^ 1),
+  );
+  const stalling = await relayingPeer((kind, bytes) => {
+    hasStalled ||= kind === 'history';
+    return kind === 'history' ? new Uint8Array(0) : bytes;
+  });
+  const start = (peer: string) => [
+    'node',
+    'start',
+    '--genesis',
+    fleet.layout.genesisFile,
+    '--peer',
+    liar,
+    '--peer',
+    peer,
+  ];
+  const newcomer = await fleet.add(
+    (directory) => run(`node init --data-dir ${directory}`),
+    start(stalling),
+  );
+  await until(newcomer, () => hasStalled && fleet.log(newcomer).includes('invalid piece'));
+  expect(await status(newcomer)).toMatchObject({ sync: 'syncing', snapshot: { percent: 100 } });
+  await fleet.kill(newcomer);
+  await fleet.startWith(newcomer, start(fleet.machines[0]!.address));
+  await until(
+    newcomer,
+    async () =>
+      (await status(newcomer)).historyStart! > 256 && (await status(newcomer)).sync === 'synced',
+  );
+  expect(fleet.log(newcomer)).toContain('resuming the download');
+  const client = fleet.client(newcomer);
+  for (const lookup of [
+    () => client.block(5),
+    () => client.job('ab'.repeat(32)),
+    () => client.receipt(oldJob),
+  ])
+    await expect(lookup()).rejects.toMatchObject({ code: 'HISTORY_NOT_KEPT' });
+  await expect(client.block(99_999)).rejects.toMatchObject({ code: 'API_BLOCK_UNKNOWN' });
 
-    const { directory } = fleet.machines[newcomer]!;
-    await writeFile(join(fleet.layout.root, 'owner.key'), hex(devAccountSeed(5)), { mode: 0o600 });
-    await run(`node join --data-dir ${directory} --key-file owner.key`, newcomer);
-    await until(newcomer, () => votes(newcomer));
-    isOver = true;
-    await working;
-    await run(`job receipt ${await settledJob(newcomer)} --out new.receipt`, newcomer);
-    expect(await run('verify new.receipt --trust trust.json')).toMatchObject({
-      verdict: 'verified',
-    });
-    await until(newcomer, async () => {
-      const { seat } = await status(newcomer);
-      const { holdings } = await run('table status bank', 0);
-      const own = holdings.find((one: { seat: number }) => one.seat === seat);
-      return own.due > 0 && own.held === own.due;
-    });
-    await fleet.stop();
-    expect(await inspect(fleet)).toMatchObject({ doubles: [], forks: [] });
-  },
-  msMax,
-);
+  const { directory } = fleet.machines[newcomer]!;
+  await writeFile(join(fleet.layout.root, 'owner.key'), hex(devAccountSeed(5)), { mode: 0o600 });
+  await run(`node join --data-dir ${directory} --key-file owner.key`, newcomer);
+  await until(newcomer, () => votes(newcomer));
+  isOver = true;
+  await working;
+  await run(`job receipt ${await settledJob(newcomer)} --out new.receipt`, newcomer);
+  expect(await run('verify new.receipt --trust trust.json')).toMatchObject({
+    verdict: 'verified',
+  });
+  await until(newcomer, async () => {
+    const { seat } = await status(newcomer);
+    const { holdings } = await run('table status bank', 0);
+    const own = holdings.find((one: { seat: number }) => one.seat === seat);
+    return own.due > 0 && own.held === own.due;
+  });
+  await fleet.stop();
+  expect(await inspect(fleet)).toMatchObject({ doubles: [], forks: [] });
+});

@@ -81,5 +81,4 @@ test.skipIf(lacksS3 || lacksNats)(
     s3.write('lake/sales/2.csv', 'total,zip\n6,2\n');
     expect((await run(...verify)).exitCode).toBe(5);
   },
-  400_000,
 );

@@ -16,7 +16,6 @@ import { isStaged } from '../../protocol/receipt/job/staged.ts';
 import { devTrust } from '../../protocol/receipt/trust/trust.ts';
 import { sqlInStages } from '../support/programs/forced-stages.ts';
 
-const timeout = 300_000;
 let network: EmbeddedNetwork;
 beforeAll(async () => {
   network = await startNetwork({ seats: 4 });
@@ -65,7 +64,7 @@ function withNode(changes: Partial<Client>): QueryOptions {
   return { ...network, node: { ...network.node, ...changes } };
 }
 
-describe('a receipt reveals only the result', { timeout }, () => {
+describe('a receipt reveals only the result', () => {
   test.each([
     [join, joined],
     ['select count(distinct card) n from orders', [{ n: 1_799 }]],
@@ -137,7 +136,7 @@ describe('a receipt reveals only the result', { timeout }, () => {
   });
 });
 
-describe('stages', { timeout }, () => {
+describe('stages', () => {
   const twice = 'select count(*) n from orders where card > (select min(card) from orders)';
 
   test('upload a compressed stream once, and keep within the loss', async () => {

@@ -280,9 +280,7 @@ describe('a receipt', () => {
     expect((await told('--input', 'pay.csv', '--reexecute', '1')).out).toMatch(/^run again /m);
   });
 
-  test('does not match tables that are swapped, forged or hidden', {
-    timeout: 180_000,
-  }, async () => {
+  test('does not match tables that are swapped, forged or hidden', async () => {
     const [a, b] = [put('y/a.csv', 'k,x\n1,10\n2,20\n'), put('y/b.csv', 'k,x\n1,7\n')];
     const forged = put('forged.csv', 'k,x\n1,8\n');
     const exitCodeOf = async (query: string, tables: readonly string[], ...copies: string[]) => {
@@ -389,7 +387,7 @@ test('a failure that the sampled items miss is reported with the SQLite error me
       expect.stringMatching(`SQL_FAILED the query failed: .*${words}`),
     ]);
   }
-}, 240_000);
+});
 
 test('handles an empty table and standard input, and refuses an --out that overwrites a table', async () => {
   expect(await rowsOf(`select count(*), max(a) from '${put('bare.csv', 'a,b\n')}'`)).toEqual([
@@ -412,7 +410,7 @@ test('handles an empty table and standard input, and refuses an --out that overw
   expect(out).toMatch(/^bare\.csv: 0 rows; a text, b text; 1 item\n./);
 });
 
-describe('a query in stages', { timeout: 180_000 }, () => {
+describe('a query in stages', () => {
   const query = "select count(*) as n from 'left.csv' join 'right.csv' using (id)";
   beforeAll(() => {
     const rows = Array.from({ length: 20_000 }, (_, at) => `${at},${'x'.repeat(220)}\n`).join('');
@@ -583,43 +581,39 @@ test.each([
   'docs/guides/sql.md',
   'docs/start/first-query.md',
   'docs/start/verify-a-receipt.md',
-])(
-  'the examples in %s print the output shown',
-  async (page) => {
-    const text = readFileSync(join(packageRoot, page), 'utf8');
-    const folder = mkdtempSync(join(directory, 'page-'));
-    mkdirSync(join(folder, 'node_modules'));
-    for (const [target, link] of [
-      ['.', 'node_modules/anwansi'],
-      ['programs', 'programs'],
-    ] as const)
-      symlinkSync(join(packageRoot, target), join(folder, link));
-    const blocks = [
-      ...text.matchAll(
-        /^```(sh|js)\n((?:(?!```).*\n)*)```\n(?:\n```(?:csv|json|text)\n([\s\S]*?)```$)?/gm,
-      ),
-    ];
-    const run = blocks.filter(
-      ([, , code, expected]) => expected !== undefined || /^anwansi verify/.test(code!),
-    );
-    expect(run.length).toBeGreaterThanOrEqual(2);
-    for (const [, language, code = '', expected] of run) {
-      if (language === 'js') {
-        writeFileSync(join(folder, 'script.mjs'), code);
-        expect(
-          execFileSync(process.execPath, ['script.mjs'], { cwd: folder, encoding: 'utf8' }).trim(),
-        ).toBe(expected!.trim());
-        continue;
-      }
-      const { exitCode, err, out } = await anwansi(wordsOf({ text: code }, folder), {
-        directory: folder,
-      });
-      expect(exitCode, err).toBe(0);
-      // Skip lines with …, which vary between runs, and lines about 7 seats, since this network has
-      // four.
-      for (const part of (expected ?? 'VERIFIED').split(/^.*(?:…| of 7 seats).*\n/m))
-        expect(out).toContain(part);
+])('the examples in %s print the output shown', async (page) => {
+  const text = readFileSync(join(packageRoot, page), 'utf8');
+  const folder = mkdtempSync(join(directory, 'page-'));
+  mkdirSync(join(folder, 'node_modules'));
+  for (const [target, link] of [
+    ['.', 'node_modules/anwansi'],
+    ['programs', 'programs'],
+  ] as const)
+    symlinkSync(join(packageRoot, target), join(folder, link));
+  const blocks = [
+    ...text.matchAll(
+      /^```(sh|js)\n((?:(?!```).*\n)*)```\n(?:\n```(?:csv|json|text)\n([\s\S]*?)```$)?/gm,
+    ),
+  ];
+  const run = blocks.filter(
+    ([, , code, expected]) => expected !== undefined || /^anwansi verify/.test(code!),
+  );
+  expect(run.length).toBeGreaterThanOrEqual(2);
+  for (const [, language, code = '', expected] of run) {
+    if (language === 'js') {
+      writeFileSync(join(folder, 'script.mjs'), code);
+      expect(
+        execFileSync(process.execPath, ['script.mjs'], { cwd: folder, encoding: 'utf8' }).trim(),
+      ).toBe(expected!.trim());
+      continue;
     }
-  },
-  180_000,
-);
+    const { exitCode, err, out } = await anwansi(wordsOf({ text: code }, folder), {
+      directory: folder,
+    });
+    expect(exitCode, err).toBe(0);
+    // Skip lines with …, which vary between runs, and lines about 7 seats, since this network has
+    // four.
+    for (const part of (expected ?? 'VERIFIED').split(/^.*(?:…| of 7 seats).*\n/m))
+      expect(out).toContain(part);
+  }
+});

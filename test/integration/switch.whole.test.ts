@@ -16,9 +16,7 @@ import { until } from '../support/until.ts';
 
 const { place, directory, bytesOf, command, startDev } = releasedPlace();
 
-test('dev --upgrade switches the rules, and node rules handles a stopped node and bad arguments', {
-  timeout: 200_000,
-}, async () => {
+test('dev --upgrade switches the rules, and node rules handles a stopped node and bad arguments', async () => {
   const first = await startDev('--nodes 4 --rules 2 --epoch 3s --data-dir small --upgrade');
   const client = createClient({ url: first.api });
   await until('the rules change', async () => (await client.status()).rules === 4);
@@ -53,9 +51,7 @@ test('dev --upgrade switches the rules, and node rules handles a stopped node an
   expect(await rules('--ready 4')).toBe('NETWORK_RULES_FIXED');
 });
 
-test('unknown rules are refused in commands, in the library and in a genesis file', {
-  timeout: 120_000,
-}, async () => {
+test('unknown rules are refused in commands, in the library and in a genesis file', async () => {
   const real = async (line: string) => {
     const { exitCode, out } = await anwansi(words(`${line} --json`), { place });
     return [exitCode, JSON.parse(Buffer.from(out).toString()).errors[0].code];

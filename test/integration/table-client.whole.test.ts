@@ -64,7 +64,7 @@ beforeAll(async () => {
   tables = await openTables({ node });
   program = (await loadProgram('bank', () => '/nowhere')).bytes;
   await tables.create('bank', { program, rows, batchBytes: 40_000 });
-}, slow.timeout);
+});
 afterAll(async () => {
   await api?.stop();
   await network?.stop();
@@ -80,7 +80,7 @@ const through = (answer: (url: string) => Promise<Response> | null) =>
     node: createClient({ url: api.address, fetch: (url, init) => answer(url) ?? fetch(url, init) }),
   });
 
-test('a load split into several edits stores all rows, including unusual keys', slow, async () => {
+test('a load split into several edits stores all rows, including unusual keys', async () => {
   const all = await tables.rows('bank');
   expect(all).toMatchObject({ version: 2, count: rows.length });
   expect((await allOf(all)).sort(byKey)).toEqual(rows.toSorted(byKey));
@@ -93,7 +93,7 @@ test('a load split into several edits stores all rows, including unusual keys', 
   await expect(tables.get('none', 'k1')).rejects.toMatchObject({ code: 'TABLE_UNKNOWN' });
 });
 
-test('the default fuel and budget are enough for a batch of two rounds', slow, async () => {
+test('the default fuel and budget are enough for a batch of two rounds', async () => {
   const messages = rows
     .slice(-2_000)
     .map(({ key }, at) => pay(key, `new${at}`, at === 7 ? 1e6 : 1));
@@ -122,7 +122,7 @@ test('the default fuel and budget are enough for a batch of two rounds', slow, a
   });
 });
 
-test('a request that cannot succeed is refused before anything is paid', slow, async () => {
+test('a request that cannot succeed is refused before anything is paid', async () => {
   const before = await tokens();
   const good = pay('k1', 'k2', 1);
   const wrong = [
@@ -140,61 +140,49 @@ test('a request that cannot succeed is refused before anything is paid', slow, a
   expect(await tokens()).toBe(before);
 });
 
-test(
-  'a retry with the ticket applies nothing twice, even if the node hides the record',
-  slow,
-  async () => {
-    const [tickets, lost] = [new Map<string, BatchTicket>(), new Error('the answer is lost')];
-    const submitTransaction: Client['submitTransaction'] = (signed) =>
-      node.submitTransaction(signed).then(() => Promise.reject(lost));
-    const messages = [pay('k1', 'k2', 100)];
-    const broken = await openTables({ node: { ...node, submitTransaction } });
-    await expect(broken.apply('bank', { messages, tickets })).rejects.toBe(lost);
-    const applied = await tables.apply('bank', { messages, tickets });
-    expect([applied.resumed, await cents('k1')]).toEqual([true, 900]);
-    const late = { ...[...tickets.values()][0]!, latestMs: 0 };
-    const hiding = await through((url) =>
-      url.includes('/transitions?')
-        ? Promise.resolve(Response.json({ data: [], next: null }))
-        : null,
-    );
-    expect((await hiding.outcome(late))?.number).toBe(applied.number);
-    expect(await hiding.outcome({ ...late, tag: '1' })).toBe(null);
-    // The ticket of a batch that never arrived does not block a new attempt.
-    for (const name of tickets.keys()) tickets.set(name, { ...late, tag: '1' });
-    const anew = await tables.apply('bank', { messages, tickets });
-    expect([anew.resumed, await cents('k1')]).toEqual([false, 800]);
-  },
-);
+test('a retry with the ticket applies nothing twice, even if the node hides the record', async () => {
+  const [tickets, lost] = [new Map<string, BatchTicket>(), new Error('the answer is lost')];
+  const submitTransaction: Client['submitTransaction'] = (signed) =>
+    node.submitTransaction(signed).then(() => Promise.reject(lost));
+  const messages = [pay('k1', 'k2', 100)];
+  const broken = await openTables({ node: { ...node, submitTransaction } });
+  await expect(broken.apply('bank', { messages, tickets })).rejects.toBe(lost);
+  const applied = await tables.apply('bank', { messages, tickets });
+  expect([applied.resumed, await cents('k1')]).toEqual([true, 900]);
+  const late = { ...[...tickets.values()][0]!, latestMs: 0 };
+  const hiding = await through((url) =>
+    url.includes('/transitions?') ? Promise.resolve(Response.json({ data: [], next: null })) : null,
+  );
+  expect((await hiding.outcome(late))?.number).toBe(applied.number);
+  expect(await hiding.outcome({ ...late, tag: '1' })).toBe(null);
+  // The ticket of a batch that never arrived does not block a new attempt.
+  for (const name of tickets.keys()) tickets.set(name, { ...late, tag: '1' });
+  const anew = await tables.apply('bank', { messages, tickets });
+  expect([anew.resumed, await cents('k1')]).toEqual([false, 800]);
+});
 
-test(
-  'refuses a valid proof of something else, a wrong page and too weak an assurance',
-  slow,
-  async () => {
-    const wrong = { code: 'TABLE_ANSWER_WRONG' };
-    const swapping = (from: string | RegExp, to: string) =>
-      through((url) => (url.replace(from, to) === url ? null : fetch(url.replace(from, to))));
-    await expect((await swapping('key=k1', 'key=k2')).get('bank', 'k1')).rejects.toMatchObject(
-      wrong,
-    );
-    const older = await swapping(/versions\/\d+\/list/, 'versions/1/list');
-    await expect(older.rows('bank')).rejects.toMatchObject(wrong);
-    const stale = await (await swapping(/versions\/\d+\/pages/, 'versions/2/pages')).rows('bank');
-    await expect(allOf(stale)).rejects.toMatchObject(wrong);
-    const other = await swapping('transitions/1/', 'transitions/0/');
-    await expect(other.receipt('bank', 1)).rejects.toMatchObject(wrong);
-    const { address } = await tables.create('weak', { lossExponent: 1 });
-    const foreign = await swapping(hex(tables.address('bank')), address);
-    await expect(foreign.get('bank', 'k1')).rejects.toMatchObject(wrong);
-    const own = parseTrust(await node.trust());
-    const trust = { ...own, policy: { ...own.policy, loss: '1e-6' } };
-    const strict = await openTables({ node, trust });
-    await expect(strict.get('weak', 'k1')).rejects.toMatchObject({ code: 'AUDIT_POLICY' });
-    expect(await tables.get('weak', 'k1')).toMatchObject({ value: null, loss: '1e-1' });
-  },
-);
+test('refuses a valid proof of something else, a wrong page and too weak an assurance', async () => {
+  const wrong = { code: 'TABLE_ANSWER_WRONG' };
+  const swapping = (from: string | RegExp, to: string) =>
+    through((url) => (url.replace(from, to) === url ? null : fetch(url.replace(from, to))));
+  await expect((await swapping('key=k1', 'key=k2')).get('bank', 'k1')).rejects.toMatchObject(wrong);
+  const older = await swapping(/versions\/\d+\/list/, 'versions/1/list');
+  await expect(older.rows('bank')).rejects.toMatchObject(wrong);
+  const stale = await (await swapping(/versions\/\d+\/pages/, 'versions/2/pages')).rows('bank');
+  await expect(allOf(stale)).rejects.toMatchObject(wrong);
+  const other = await swapping('transitions/1/', 'transitions/0/');
+  await expect(other.receipt('bank', 1)).rejects.toMatchObject(wrong);
+  const { address } = await tables.create('weak', { lossExponent: 1 });
+  const foreign = await swapping(hex(tables.address('bank')), address);
+  await expect(foreign.get('bank', 'k1')).rejects.toMatchObject(wrong);
+  const own = parseTrust(await node.trust());
+  const trust = { ...own, policy: { ...own.policy, loss: '1e-6' } };
+  const strict = await openTables({ node, trust });
+  await expect(strict.get('weak', 'k1')).rejects.toMatchObject({ code: 'AUDIT_POLICY' });
+  expect(await tables.get('weak', 'k1')).toMatchObject({ value: null, loss: '1e-1' });
+});
 
-test('the owner can set writers, cancel their batches and delete the table', slow, async () => {
+test('the owner can set writers, cancel their batches and delete the table', async () => {
   const { address } = await tables.create('shared', { program });
   const keys = devAccount(1);
   // The guest's batch reaches no seat, so its transition cannot finish.
@@ -225,7 +213,7 @@ test('the owner can set writers, cancel their batches and delete the table', slo
 const missing = () => fetch(`${api.address}/v1/tables/${'0'.repeat(64)}`);
 const withholding = (pattern: RegExp) => through((url) => (pattern.test(url) ? missing() : null));
 
-test('an audit continues from its evidence, and a node cannot hide an edit', slow, async () => {
+test('an audit continues from its evidence, and a node cannot hide an edit', async () => {
   await tables.create('joint', { program, rows: rows.slice(-2) });
   await tables.apply('joint', { messages: [pay('k2998', 'k2999', 5)] });
   const oldHead = await node.stateProof(tableKeys.head(tables.address('joint')));
@@ -273,7 +261,7 @@ test('an audit continues from its evidence, and a node cannot hide an edit', slo
   expect(await codeOf(silent.audit('joint', { since: 3 }))).toBe('AUDIT_TABLE_GAP');
 });
 
-test('a batch counts even if the node cannot tell its cost', slow, async () => {
+test('a batch counts even if the node cannot tell its cost', async () => {
   const older = await withholding(/cost$/);
   expect(await older.apply('joint', { isEdit: true, each: 1 })).toMatchObject({
     version: 4,
@@ -281,7 +269,7 @@ test('a batch counts even if the node cannot tell its cost', slow, async () => {
   });
 });
 
-test('a failed load reports how many rows it loaded', slow, async () => {
+test('a failed load reports how many rows it loaded', async () => {
   let reads = 0;
   const changing = () => (reads++ === 0 ? rows.slice(0, 2) : [rows[0]!, { key: '', value: 1 }]);
   await expect(tables.create('half', { rows: changing, batchBytes: 1 })).rejects.toMatchObject({
@@ -290,7 +278,7 @@ test('a failed load reports how many rows it loaded', slow, async () => {
   });
 });
 
-test('the routes match their OpenAPI document', slow, async () => {
+test('the routes match their OpenAPI document', async () => {
   const document = (await (await fetch(`${api.address}/openapi.json`)).json()) as Document;
   const statuses = {
     200: ['', '/holdings', '/row?key=..', '/row?key=a&proof=true', '/transitions?limit=1'].concat(
@@ -325,7 +313,7 @@ test('the routes match their OpenAPI document', slow, async () => {
   expect(numbers).toEqual([...numbers.keys()].reverse());
 });
 
-test('the console shows the rounds and the pages of a transition', slow, async (context) => {
+test('the console shows the rounds and the pages of a transition', async (context) => {
   if (chromiumPath === null) return context.skip('Chromium is missing: apt-get install chromium');
   const browser = await startChromium(chromiumPath);
   context.onTestFinished(() => browser.close());

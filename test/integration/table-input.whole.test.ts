@@ -70,7 +70,7 @@ beforeAll(async () => {
   ]);
   const messages = [5, 6].map((cents) => ({ key: 'a1', message: { to: 'new', cents } }));
   await tables.apply('bank', { messages });
-}, 240_000);
+});
 afterAll(async () => {
   await stop();
   place.remove();

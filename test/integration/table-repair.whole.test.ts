@@ -12,7 +12,6 @@ import { all } from '../support/nodes/client-answers.ts';
 import { type Fleet, startFleet } from '../support/nodes/process-network.ts';
 
 const seats = [0, 1, 2, 3];
-const slow = { timeout: 180_000 };
 const polling = { timeout: 90_000, interval: 200 };
 const rows = Array.from({ length: 640 }, (_, at) => ({
   key: `k\u0085${at}`,
@@ -64,50 +63,42 @@ beforeAll(async () => {
   expect((await command('export', '--out', 't.jsonl')).exitCode).toBe(0);
   const isHeld = async () => (await tables.holdings('t')).every(({ due, held }) => held === due);
   await vi.waitUntil(isHeld, polling);
-}, slow.timeout);
+});
 afterAll(() => fleet?.remove().finally(place.remove));
 
-test(
-  "all copies return after one holder's pages are deleted and another's damaged",
-  slow,
-  async () => {
-    deletePages(1);
-    for (const file of pageFiles(2)) {
-      const damaged = readFileSync(file).map((byte, at) => (at % 5_000 === 0 ? byte ^ 1 : byte));
-      writeFileSync(file, damaged, { flag: 'r+' });
-    }
-    expect(fewestCopies()).toBeLessThan(3);
-    await untilHealthy();
-    const damaged = await Promise.all(seats.map((seat) => metric(seat, 'pages_damaged_total')));
-    expect(damaged.map(Math.sign)).toEqual([0, 1, 1, 0]);
-    await expect.poll(() => metric(2, 'scrub_timestamp_seconds'), polling).toBeGreaterThan(0);
-  },
-);
+test("all copies return after one holder's pages are deleted and another's damaged", async () => {
+  deletePages(1);
+  for (const file of pageFiles(2)) {
+    const damaged = readFileSync(file).map((byte, at) => (at % 5_000 === 0 ? byte ^ 1 : byte));
+    writeFileSync(file, damaged, { flag: 'r+' });
+  }
+  expect(fewestCopies()).toBeLessThan(3);
+  await untilHealthy();
+  const damaged = await Promise.all(seats.map((seat) => metric(seat, 'pages_damaged_total')));
+  expect(damaged.map(Math.sign)).toEqual([0, 1, 1, 0]);
+  await expect.poll(() => metric(2, 'scrub_timestamp_seconds'), polling).toBeGreaterThan(0);
+});
 
-test(
-  'pages that all holders lost are reported, and only matching rows restore them',
-  slow,
-  async () => {
-    // A repair that is still running could bring a page back.
-    await expect
-      .poll(() => {
-        seats.forEach(deletePages);
-        return metric(0, 'pages_unavailable');
-      }, polling)
-      .toBe(pages.length);
-    await expect(
-      tables.restore('t', rows.with(0, { ...rows[0]!, value: rows[1]!.value })),
-    ).rejects.toMatchObject({
-      code: 'TABLE_PAGES_LOST',
-    });
-    expect(fewestCopies()).toBe(0);
-    const printed = documentOf(await command('restore', 't.jsonl', '--json'));
-    expect(printed).toMatchObject({ data: { restored: 1, available: pages.length - 1 } });
-    await untilHealthy();
-  },
-);
+test('pages that all holders lost are reported, and only matching rows restore them', async () => {
+  // A repair that is still running could bring a page back.
+  await expect
+    .poll(() => {
+      seats.forEach(deletePages);
+      return metric(0, 'pages_unavailable');
+    }, polling)
+    .toBe(pages.length);
+  await expect(
+    tables.restore('t', rows.with(0, { ...rows[0]!, value: rows[1]!.value })),
+  ).rejects.toMatchObject({
+    code: 'TABLE_PAGES_LOST',
+  });
+  expect(fewestCopies()).toBe(0);
+  const printed = documentOf(await command('restore', 't.jsonl', '--json'));
+  expect(printed).toMatchObject({ data: { restored: 1, available: pages.length - 1 } });
+  await untilHealthy();
+});
 
-test('an export also restores the list of pages', slow, async () => {
+test('an export also restores the list of pages', async () => {
   await fleet.stop();
   for (const seat of seats)
     for (const name of ['tables', 'blobs']) rmSync(folder(seat, name), { recursive: true });

@@ -127,232 +127,204 @@ async function lostPages(
     .map(({ prefix }) => prefix);
 }
 
-test(
-  'a lying or stopped seat changes no root and catches up, and deletion removes the pages',
-  async () => {
-    const { nodes, start, stop, rootInMemory } = await seatsOf(4);
-    await Promise.all([start([0, 1, 2]), start([3], lying)]);
-    const node = nodes[0]!;
-    const table = await createTableAt(node, 'bank', bank);
-    expect(node.tables.list().map(({ name }) => name)).toEqual(['bank']);
-    const edit = await applyAt(node, table, { batch: accounts, isEdit: true });
-    expect(rootOf(edit)).toBe(await rootInMemory(table, edit, accounts));
-    const first = await applyAt(node, table, { batch: transfers });
-    expect(rootOf(first)).toBe(await rootInMemory(table, first, transfers));
-    const refusals = await readBlobAt(nodes[3]!, table, { cid: first.refusals! });
-    expect(Buffer.from(refusals!).toString()).toBe('["a1",501,"not enough money"]\n');
+test('a lying or stopped seat changes no root and catches up, and deletion removes the pages', async () => {
+  const { nodes, start, stop, rootInMemory } = await seatsOf(4);
+  await Promise.all([start([0, 1, 2]), start([3], lying)]);
+  const node = nodes[0]!;
+  const table = await createTableAt(node, 'bank', bank);
+  expect(node.tables.list().map(({ name }) => name)).toEqual(['bank']);
+  const edit = await applyAt(node, table, { batch: accounts, isEdit: true });
+  expect(rootOf(edit)).toBe(await rootInMemory(table, edit, accounts));
+  const first = await applyAt(node, table, { batch: transfers });
+  expect(rootOf(first)).toBe(await rootInMemory(table, first, transfers));
+  const refusals = await readBlobAt(nodes[3]!, table, { cid: first.refusals! });
+  expect(Buffer.from(refusals!).toString()).toBe('["a1",501,"not enough money"]\n');
 
-    await stop(3);
-    const second = await applyAt(node, table, { batch: transfers });
-    expect(rootOf(second)).toBe(await rootInMemory(table, second, transfers));
-    const holdings = await node.tables.holdings(table, AbortSignal.timeout(fetchTimeoutMs));
-    expect(holdings![3]!.held).toBeNull();
-    await start([3]);
-    await untilHeld(nodes, table);
-    expect(nodes[3]!.tables.list()).toEqual(node.tables.list());
-    const { bytes } = tablesAt(node).head(table).get()!;
-    const sum = (of: 'held' | 'all') =>
-      nodes.reduce((all, one) => all + one.tables.bytes(table)[of], 0);
-    await until('each page is held by 2 K + 1 seats, and no more', () => sum('held') === 3 * bytes);
-    expect(await lostPages(nodes[3]!, table, first.root)).toEqual([]);
+  await stop(3);
+  const second = await applyAt(node, table, { batch: transfers });
+  expect(rootOf(second)).toBe(await rootInMemory(table, second, transfers));
+  const holdings = await node.tables.holdings(table, AbortSignal.timeout(fetchTimeoutMs));
+  expect(holdings![3]!.held).toBeNull();
+  await start([3]);
+  await untilHeld(nodes, table);
+  expect(nodes[3]!.tables.list()).toEqual(node.tables.list());
+  const { bytes } = tablesAt(node).head(table).get()!;
+  const sum = (of: 'held' | 'all') =>
+    nodes.reduce((all, one) => all + one.tables.bytes(table)[of], 0);
+  await until('each page is held by 2 K + 1 seats, and no more', () => sum('held') === 3 * bytes);
+  expect(await lostPages(nodes[3]!, table, first.root)).toEqual([]);
 
-    changeTableAt(node, { kind: 'delete', table });
-    await until('its pages are gone', () => sum('all') === 0);
-    expect(node.tables.list()).toEqual([]);
-  },
-  fetchTimeoutMs,
-);
+  changeTableAt(node, { kind: 'delete', table });
+  await until('its pages are gone', () => sum('all') === 0);
+  expect(node.tables.list()).toEqual([]);
+});
 
-test(
-  'with two liars among seven, a partition in each stage of a transition changes no root',
-  async () => {
-    const { nodes, start, rootInMemory, apart } = await seatsOf(7);
-    await Promise.all([start(range(5)), start([5, 6], lying)]);
-    const node = nodes[0]!;
-    const table = await createTableAt(node, 'bank', bank);
-    const edit = await applyAt(node, table, { batch: accounts, isEdit: true }, fetchTimeoutMs);
-    expect(rootOf(edit)).toBe(await rootInMemory(table, edit, accounts));
-    const cuts: string[] = [];
-    let healed = Promise.resolve();
-    node.watch(({ kind }) => {
-      const run = tablesAt(node).run(table).get();
-      const stage = `${run?.stage.kind} ${run?.round}`;
-      if (kind !== 'final' || run === null || cuts.includes(stage)) return;
-      // Alternate between a split where neither side has a quorum and one that cuts off two honest
-      // seats.
-      apart.clear();
-      for (const seat of cuts.push(stage) % 2 === 0 ? [1, 3, 5] : [2, 4]) apart.add(seat);
-      const count = cuts.length;
-      healed = wait(2_500).then(() => void (cuts.length === count && apart.clear()));
-    });
-    const record = await applyAt(node, table, { batch: transfers }, fetchTimeoutMs);
-    await healed;
-    expect(cuts).toEqual(['computing 0', 'computing 1', 'computing 2', 'storing 2']);
-    expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
-    await untilHeld(nodes, table);
-    expect(await lostPages(nodes[2]!, table)).toEqual([]);
-  },
-  2 * fetchTimeoutMs,
-);
+test('with two liars among seven, a partition in each stage of a transition changes no root', async () => {
+  const { nodes, start, rootInMemory, apart } = await seatsOf(7);
+  await Promise.all([start(range(5)), start([5, 6], lying)]);
+  const node = nodes[0]!;
+  const table = await createTableAt(node, 'bank', bank);
+  const edit = await applyAt(node, table, { batch: accounts, isEdit: true }, fetchTimeoutMs);
+  expect(rootOf(edit)).toBe(await rootInMemory(table, edit, accounts));
+  const cuts: string[] = [];
+  let healed = Promise.resolve();
+  node.watch(({ kind }) => {
+    const run = tablesAt(node).run(table).get();
+    const stage = `${run?.stage.kind} ${run?.round}`;
+    if (kind !== 'final' || run === null || cuts.includes(stage)) return;
+    // Alternate between a split where neither side has a quorum and one that cuts off two honest
+    // seats.
+    apart.clear();
+    for (const seat of cuts.push(stage) % 2 === 0 ? [1, 3, 5] : [2, 4]) apart.add(seat);
+    const count = cuts.length;
+    healed = wait(2_500).then(() => void (cuts.length === count && apart.clear()));
+  });
+  const record = await applyAt(node, table, { batch: transfers }, fetchTimeoutMs);
+  await healed;
+  expect(cuts).toEqual(['computing 0', 'computing 1', 'computing 2', 'storing 2']);
+  expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
+  await untilHeld(nodes, table);
+  expect(await lostPages(nodes[2]!, table)).toEqual([]);
+});
 
-test(
-  'control: if all seats lie, the transition fails and the head does not move',
-  async () => {
-    const { nodes, start } = await seatsOf(4);
-    await start(range(4), lying);
-    const table = await createTableAt(nodes[0]!, 'bank', null);
-    const number = await sendBatch(nodes[0]!, table, { batch: accounts, isEdit: true });
-    expect(rootOf(await recordAt(nodes[0]!, table, number))).toBe('TABLE_DAMAGED');
-    expect(tablesAt(nodes[0]!).head(table).get()!.version).toBe(0);
-  },
-  fetchTimeoutMs,
-);
+test('control: if all seats lie, the transition fails and the head does not move', async () => {
+  const { nodes, start } = await seatsOf(4);
+  await start(range(4), lying);
+  const table = await createTableAt(nodes[0]!, 'bank', null);
+  const number = await sendBatch(nodes[0]!, table, { batch: accounts, isEdit: true });
+  expect(rootOf(await recordAt(nodes[0]!, table, number))).toBe('TABLE_DAMAGED');
+  expect(tablesAt(nodes[0]!).head(table).get()!.version).toBe(0);
+});
 
-test(
-  'seats that are several waves late continue their work and do not repeat it',
-  async () => {
-    const { nodes, start } = await seatsOf(4);
-    const calls = [0, 0, 0, 0];
-    const isLate = (): boolean => {
-      const cursor = new StateCursor(nodes[0]!.state().final.map);
-      return cursor.open().some((job) => (cursor.hidden(job, 0)?.waves.length ?? 0) >= 3);
+test('seats that are several waves late continue their work and do not repeat it', async () => {
+  const { nodes, start } = await seatsOf(4);
+  const calls = [0, 0, 0, 0];
+  const isLate = (): boolean => {
+    const cursor = new StateCursor(nodes[0]!.state().final.map);
+    return cursor.open().some((job) => (cursor.hidden(job, 0)?.waves.length ?? 0) >= 3);
+  };
+  const late = (options: NodeOptions): NodeOptions => {
+    const render: Executor['render'] = async (...call) => {
+      calls[options.seat!]! += 1;
+      await until('all seats are drawn anew', isLate);
+      return options.executor.render(...call);
     };
-    const late = (options: NodeOptions): NodeOptions => {
-      const render: Executor['render'] = async (...call) => {
-        calls[options.seat!]! += 1;
-        await until('all seats are drawn anew', isLate);
-        return options.executor.render(...call);
-      };
-      return { ...options, executor: { ...options.executor, render } };
-    };
-    await start(range(4), late);
-    const table = await createTableAt(nodes[0]!, 'bank', bank);
-    await applyAt(nodes[0]!, table, { batch: utf8('["a",{"kind":"work","turns":1}]\n') });
-    expect(calls).toEqual([1, 1, 1, 1]);
-  },
-  fetchTimeoutMs,
-);
+    return { ...options, executor: { ...options.executor, render } };
+  };
+  await start(range(4), late);
+  const table = await createTableAt(nodes[0]!, 'bank', bank);
+  await applyAt(nodes[0]!, table, { batch: utf8('["a",{"kind":"work","turns":1}]\n') });
+  expect(calls).toEqual([1, 1, 1, 1]);
+});
 
-test(
-  'no page is lost with any K disks, but a page is lost with the disks of all its holders',
-  async () => {
-    const { nodes, start, stop, losePages } = await seatsOf(4);
-    await start(range(4));
-    const table = await createTableAt(nodes[0]!, 'bank', null);
-    await applyAt(nodes[0]!, table, { batch: accounts, isEdit: true });
-    // The first seat loses its pages right after the head moves. Each seat recovers before the next
-    // loss.
-    for (const seat of range(4)) {
-      await stop(seat);
-      await losePages(seat);
-      expect(await lostPages(nodes[(seat + 1) % 4]!, table)).toEqual([]);
-      await start([seat]);
-      await untilHeld(nodes, table);
-    }
-    const [page] = await pagesAt(nodes[0]!, table);
-    const holders = tableHolders({ adversary: 'max' }, nodes[0]!.rules)[
-      bucketOf(table, page!.prefix)
-    ]!;
-    await stop(...range(4));
-    await losePages(...holders);
-    await start(range(4));
-    expect(await lostPages(nodes[0]!, table)).toContain(page!.prefix);
-  },
-  fetchTimeoutMs,
-);
+test('no page is lost with any K disks, but a page is lost with the disks of all its holders', async () => {
+  const { nodes, start, stop, losePages } = await seatsOf(4);
+  await start(range(4));
+  const table = await createTableAt(nodes[0]!, 'bank', null);
+  await applyAt(nodes[0]!, table, { batch: accounts, isEdit: true });
+  // The first seat loses its pages right after the head moves. Each seat recovers before the next
+  // loss.
+  for (const seat of range(4)) {
+    await stop(seat);
+    await losePages(seat);
+    expect(await lostPages(nodes[(seat + 1) % 4]!, table)).toEqual([]);
+    await start([seat]);
+    await untilHeld(nodes, table);
+  }
+  const [page] = await pagesAt(nodes[0]!, table);
+  const holders = tableHolders({ adversary: 'max' }, nodes[0]!.rules)[
+    bucketOf(table, page!.prefix)
+  ]!;
+  await stop(...range(4));
+  await losePages(...holders);
+  await start(range(4));
+  expect(await lostPages(nodes[0]!, table)).toContain(page!.prefix);
+});
 
 test.each([
   { title: 'a transition outlasts a restart of all seats in each of its stages', isLost: false },
   { title: 'twin: it fails if all lose their pages meanwhile', isLost: true },
-])(
-  '$title',
-  async ({ isLost }) => {
-    const { nodes, start, stop, rootInMemory, losePages } = await seatsOf(4);
+])('$title', async ({ isLost }) => {
+  const { nodes, start, stop, rootInMemory, losePages } = await seatsOf(4);
+  await start(range(4));
+  const table = await createTableAt(nodes[0]!, 'bank', bank);
+  const edit = await applyAt(nodes[0]!, table, { batch: accounts, isEdit: true });
+  await rootInMemory(table, edit, accounts);
+  const number = await sendBatch(nodes[0]!, table, { batch: transfers });
+  const stageNow = (): string | null => {
+    const run = tablesAt(nodes[0]!).run(table).get();
+    return run && (run.stage.kind === 'storing' ? 'storing' : hex(run.stage.job));
+  };
+  const isOver = () => tablesAt(nodes[0]!).transition(table, number).get() !== null;
+  const seen = new Set<string | null>([null]);
+  while (seen.size < (isLost ? 2 : 7)) {
+    await until('another stage', () => isOver() || !seen.has(stageNow()), 60_000);
+    if (isOver()) break;
+    seen.add(stageNow());
+    await stop(...range(4));
+    if (isLost) await losePages(...range(4));
     await start(range(4));
-    const table = await createTableAt(nodes[0]!, 'bank', bank);
-    const edit = await applyAt(nodes[0]!, table, { batch: accounts, isEdit: true });
-    await rootInMemory(table, edit, accounts);
-    const number = await sendBatch(nodes[0]!, table, { batch: transfers });
-    const stageNow = (): string | null => {
-      const run = tablesAt(nodes[0]!).run(table).get();
-      return run && (run.stage.kind === 'storing' ? 'storing' : hex(run.stage.job));
-    };
-    const isOver = () => tablesAt(nodes[0]!).transition(table, number).get() !== null;
-    const seen = new Set<string | null>([null]);
-    while (seen.size < (isLost ? 2 : 7)) {
-      await until('another stage', () => isOver() || !seen.has(stageNow()), 60_000);
-      if (isOver()) break;
-      seen.add(stageNow());
-      await stop(...range(4));
-      if (isLost) await losePages(...range(4));
-      await start(range(4));
-    }
-    if (isLost) {
-      expect(rootOf(await recordAt(nodes[0]!, table, number))).toBe('TABLE_JOB_FAILED');
-      return;
-    }
-    const record = await recordAt(nodes[0]!, table, number);
-    expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
-    expect(seen.size).toBeGreaterThan(3);
-    expect(await lostPages(nodes[1]!, table)).toEqual([]);
-  },
-  fetchTimeoutMs,
-);
+  }
+  if (isLost) {
+    expect(rootOf(await recordAt(nodes[0]!, table, number))).toBe('TABLE_JOB_FAILED');
+    return;
+  }
+  const record = await recordAt(nodes[0]!, table, number);
+  expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
+  expect(seen.size).toBeGreaterThan(3);
+  expect(await lostPages(nodes[1]!, table)).toEqual([]);
+});
 
-test(
-  'when a seat leaves, it keeps its pages until all their new holders have them',
-  async () => {
-    const leaver = nativeKeys(devSeatSeed(4));
-    const { accounts: funded } = devGenesis({
-      seats: 5,
-      nonce: new Uint8Array(32),
-      timeMs: 0,
-      version: defaultRules,
-    });
-    const { nodes, start, stop, rootInMemory } = await seatsOf(5, {
-      epochMs: 3_000,
-      accounts: [{ key: leaver.publicKey, tokens: 1_000_000n }, ...funded],
-    });
-    let isServing = true;
-    const counting = (options: NodeOptions): NodeOptions => {
-      const { network } = options;
-      const request: typeof network.request = (peer, protocol, body, signal) =>
-        !isServing && protocol === 'blob' && requestedPageCount(body) > 0
-          ? Promise.reject(new Error('no pages'))
-          : network.request(peer, protocol, body, signal);
-      return { ...options, network: { ...network, request }, scrubIntervalMs: 500 };
-    };
-    await start(range(5), counting);
-    const node = nodes[0]!;
-    const table = await createTableAt(node, 'bank', bank);
-    const many = accountsBatch(5 * rows);
-    await rootInMemory(table, await applyAt(node, table, { batch: many, isEdit: true }), many);
-    await untilHeld(nodes, table);
-    const heldBy = (seats: number[]) =>
-      seats.reduce((all, seat) => all + nodes[seat]!.tables.bytes(table).held, 0);
-    const { bytes } = tablesAt(node).head(table).get()!;
-    // A seat serves the pages that it computed before it has recorded them as its share.
-    await until('each page is held by three seats', () => heldBy(range(5)) === 3 * bytes);
-    // Control: while the seat is still active, the others do not hold its share.
-    expect(heldBy(range(4))).toBeLessThan(3 * bytes);
+test('when a seat leaves, it keeps its pages until all their new holders have them', async () => {
+  const leaver = nativeKeys(devSeatSeed(4));
+  const { accounts: funded } = devGenesis({
+    seats: 5,
+    nonce: new Uint8Array(32),
+    timeMs: 0,
+    version: defaultRules,
+  });
+  const { nodes, start, stop, rootInMemory } = await seatsOf(5, {
+    epochMs: 3_000,
+    accounts: [{ key: leaver.publicKey, tokens: 1_000_000n }, ...funded],
+  });
+  let isServing = true;
+  const counting = (options: NodeOptions): NodeOptions => {
+    const { network } = options;
+    const request: typeof network.request = (peer, protocol, body, signal) =>
+      !isServing && protocol === 'blob' && requestedPageCount(body) > 0
+        ? Promise.reject(new Error('no pages'))
+        : network.request(peer, protocol, body, signal);
+    return { ...options, network: { ...network, request }, scrubIntervalMs: 500 };
+  };
+  await start(range(5), counting);
+  const node = nodes[0]!;
+  const table = await createTableAt(node, 'bank', bank);
+  const many = accountsBatch(5 * rows);
+  await rootInMemory(table, await applyAt(node, table, { batch: many, isEdit: true }), many);
+  await untilHeld(nodes, table);
+  const heldBy = (seats: number[]) =>
+    seats.reduce((all, seat) => all + nodes[seat]!.tables.bytes(table).held, 0);
+  const { bytes } = tablesAt(node).head(table).get()!;
+  // A seat serves the pages that it computed before it has recorded them as its share.
+  await until('each page is held by three seats', () => heldBy(range(5)) === 3 * bytes);
+  // Control: while the seat is still active, the others do not hold its share.
+  expect(heldBy(range(4))).toBeLessThan(3 * bytes);
 
-    const share = heldBy([4]);
-    isServing = false;
-    const leave = signedTransfer(leaver, leaver.publicKey, node.state().final, {
-      ...{ price: 1n, priceMax: 10_000n, actions: [{ kind: 'leave', key: leaver.publicKey }] },
-    });
-    expect(node.submitTransaction(leave).verdict).toBe('accept');
-    await until('it has left', () => nodes[4]!.seat === null);
-    const { epoch } = nodes[4]!.rules;
-    await until('three epochs have passed', () => nodes[4]!.rules.epoch >= epoch + 3);
-    expect(heldBy([4])).toBe(share);
-    expect(nodes[4]!.tables.health().handingOver).toBeGreaterThan(0);
-    isServing = true;
-    await until('the others have its share', () => heldBy(range(4)) === 3 * bytes);
-    await until('it has let go', () => heldBy([4]) === 0);
-    await stop(4);
-    const record = await applyAt(node, table, { batch: transfers });
-    expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
-  },
-  fetchTimeoutMs,
-);
+  const share = heldBy([4]);
+  isServing = false;
+  const leave = signedTransfer(leaver, leaver.publicKey, node.state().final, {
+    ...{ price: 1n, priceMax: 10_000n, actions: [{ kind: 'leave', key: leaver.publicKey }] },
+  });
+  expect(node.submitTransaction(leave).verdict).toBe('accept');
+  await until('it has left', () => nodes[4]!.seat === null);
+  const { epoch } = nodes[4]!.rules;
+  await until('three epochs have passed', () => nodes[4]!.rules.epoch >= epoch + 3);
+  expect(heldBy([4])).toBe(share);
+  expect(nodes[4]!.tables.health().handingOver).toBeGreaterThan(0);
+  isServing = true;
+  await until('the others have its share', () => heldBy(range(4)) === 3 * bytes);
+  await until('it has let go', () => heldBy([4]) === 0);
+  await stop(4);
+  const record = await applyAt(node, table, { batch: transfers });
+  expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
+});

@@ -17,7 +17,6 @@ import { runWords } from '../support/cli/command-line.ts';
 import { wordsOf } from '../support/pages/commands.ts';
 import { until } from '../support/until.ts';
 
-const slow = { timeout: 300_000 };
 const page = readFileSync(join(packageRoot, 'docs/guides/tables.md'), 'utf8');
 const place = newPlace();
 const { directory } = place;
@@ -33,7 +32,7 @@ beforeAll(async () => {
   dev = startAnwansi([...words, '--api-port', '0', '--json'], { place });
   await until('it starts', () => dev.out().includes('\n'));
   ({ api } = JSON.parse(dev.out().split('\n')[0]!));
-}, slow.timeout);
+});
 afterAll(async () => {
   dev.child.kill();
   await dev.ended;
@@ -58,9 +57,9 @@ async function follow(section: string, count: number, ...more: readonly string[]
   }
 }
 
-test('the commands in the guide print what their comments say', slow, () => follow(page, 13));
+test('the commands in the guide print what their comments say', () => follow(page, 13));
 
-test('the commands for a shared table print what their comments say', slow, async () => {
+test('the commands for a shared table print what their comments say', async () => {
   await follow(readFileSync(join(packageRoot, 'docs/guides/shared-tables.md'), 'utf8'), 9);
   const { out } = await table('audit joint --since 1');
   expect(out).toContain('row "acct-0002": {"branch":"east","cents":14500} -> {"cents":0}');
@@ -83,7 +82,7 @@ test('the commands for a shared table print what their comments say', slow, asyn
   expect(readFileSync(join(directory, 'accounts.csv'))).toEqual(before);
 });
 
-test('the script prints what its comment says', slow, async () => {
+test('the script prints what its comment says', async () => {
   mkdirSync(join(directory, 'node_modules'));
   symlinkSync(packageRoot, join(directory, 'node_modules/anwansi'));
   const [, code = '', told] = /^```js\n([^`]*\/\/ (.*))\n```/m.exec(page)!;
@@ -93,7 +92,7 @@ test('the script prints what its comment says', slow, async () => {
   expect(new TextDecoder().decode(out) + err).toBe(`${told}\n`);
 });
 
-test('repeating a killed apply does not apply the batch twice', slow, async () => {
+test('repeating a killed apply does not apply the batch twice', async () => {
   await table('create killed --program bank --from accounts.csv --key id');
   const line = 'apply killed transfers.jsonl --json';
   const first = start(['table', ...line.split(' '), '--api', api]);
@@ -103,8 +102,10 @@ test('repeating a killed apply does not apply the batch twice', slow, async () =
   };
   const tickets = join(environment.ANWANSI_DATA_DIR, 'table-batches');
   const held = () => (existsSync(tickets) ? readdirSync(tickets) : []);
-  await expect.poll(held, { ...slow, interval: 5 }).toEqual([expect.stringMatching(/json$/)]);
-  await expect.poll(isTaken, { ...slow, interval: 5 }).toBe(true);
+  await expect
+    .poll(held, { timeout: 300_000, interval: 5 })
+    .toEqual([expect.stringMatching(/json$/)]);
+  await expect.poll(isTaken, { timeout: 300_000, interval: 5 }).toBe(true);
   first.child.kill('SIGKILL');
   await first.ended;
   const again = await table(`${line} --refusals refused.jsonl`);
@@ -116,42 +117,35 @@ test('repeating a killed apply does not apply the batch twice', slow, async () =
   expect((await table(line)).document.data).toMatchObject({ version: 3, resumed: false });
 });
 
-test(
-  'control characters are escaped, an export can be reloaded, and a failure names its line',
-  slow,
-  async () => {
-    const row = { key: 'a\u001b[2J\u009b\u202e', value: 'b\u001b]0;\u0007\u009b' };
-    writeFileSync(join(directory, 'odd.jsonl'), JSON.stringify(row));
-    await table('create odd --program bank --from odd.jsonl');
-    const message = JSON.stringify({ key: row.key, message: { kind: 'interest' } });
-    writeFileSync(join(directory, 'bad.jsonl'), `\r\n\r\n${message}\r\n`);
-    const tried = await table('apply odd bad.jsonl --dry-run');
-    expect([tried.exitCode, tried.err]).toEqual([
-      8,
-      expect.stringContaining('would fail in line 3'),
-    ]);
-    const failed = await table('apply odd bad.jsonl --receipt failed.receipt');
-    expect([failed.exitCode, failed.err]).toEqual([8, expect.stringContaining('in line 3')]);
-    expect(existsSync(join(directory, 'failed.receipt'))).toBe(true);
-    const shown = [
-      tried,
-      failed,
-      await table('audit odd --since 0'),
-      await table(`get odd ${row.key}`),
-      await table('log odd'),
-    ];
-    const exported = await table('export odd');
-    expect(JSON.parse(exported.out)).toEqual(row);
-    for (const { out, err } of [...shown, exported])
-      expect(out + err).not.toMatch(/[^\P{Cc}\n]|\u202e/u);
-    expect((await table('get odd x --account dev1')).err).toContain('has no table odd');
-    await table('export odd --out again.jsonl');
-    const copy = await table('create copy --program none --from again.jsonl --json');
-    expect(copy.document.data.root).toBe((await table('status odd --json')).document.data.root);
-  },
-);
+test('control characters are escaped, an export can be reloaded, and a failure names its line', async () => {
+  const row = { key: 'a\u001b[2J\u009b\u202e', value: 'b\u001b]0;\u0007\u009b' };
+  writeFileSync(join(directory, 'odd.jsonl'), JSON.stringify(row));
+  await table('create odd --program bank --from odd.jsonl');
+  const message = JSON.stringify({ key: row.key, message: { kind: 'interest' } });
+  writeFileSync(join(directory, 'bad.jsonl'), `\r\n\r\n${message}\r\n`);
+  const tried = await table('apply odd bad.jsonl --dry-run');
+  expect([tried.exitCode, tried.err]).toEqual([8, expect.stringContaining('would fail in line 3')]);
+  const failed = await table('apply odd bad.jsonl --receipt failed.receipt');
+  expect([failed.exitCode, failed.err]).toEqual([8, expect.stringContaining('in line 3')]);
+  expect(existsSync(join(directory, 'failed.receipt'))).toBe(true);
+  const shown = [
+    tried,
+    failed,
+    await table('audit odd --since 0'),
+    await table(`get odd ${row.key}`),
+    await table('log odd'),
+  ];
+  const exported = await table('export odd');
+  expect(JSON.parse(exported.out)).toEqual(row);
+  for (const { out, err } of [...shown, exported])
+    expect(out + err).not.toMatch(/[^\P{Cc}\n]|\u202e/u);
+  expect((await table('get odd x --account dev1')).err).toContain('has no table odd');
+  await table('export odd --out again.jsonl');
+  const copy = await table('create copy --program none --from again.jsonl --json');
+  expect(copy.document.data.root).toBe((await table('status odd --json')).document.data.root);
+});
 
-test('a CSV batch adds to a decimal balance, and an empty batch names its file', slow, async () => {
+test('a CSV batch adds to a decimal balance, and an empty batch names its file', async () => {
   writeFileSync(join(directory, 'money.csv'), 'id,cents\na,100.00\nb,20.50\n');
   writeFileSync(join(directory, 'pay.csv'), 'key,to,cents\na,b,5\n');
   writeFileSync(join(directory, 'none.jsonl'), '');
@@ -162,7 +156,7 @@ test('a CSV batch adds to a decimal balance, and an empty batch names its file',
   expect(JSON.stringify(document)).toMatch(/TABLE_BATCH.*none\.jsonl has no messages/);
 });
 
-test('create and apply print their stages only with -v', slow, async () => {
+test('create and apply print their stages only with -v', async () => {
   const created = await table(
     'create quiet --program bank --from accounts.csv --key id --trust dev',
   );
@@ -171,7 +165,7 @@ test('create and apply print their stages only with -v', slow, async () => {
   expect((await table('apply quiet transfers.jsonl -v')).err).toMatch(/fuel \d+ per message/);
 });
 
-test('verify compares a batch that was applied with --key', slow, async () => {
+test('verify compares a batch that was applied with --key', async () => {
   await table('create keyed --program bank --from accounts.csv --key id');
   await table('apply keyed accounts.csv --key id --edit --receipt keyed.receipt');
   const exitCodeWith = async (key: string) => {

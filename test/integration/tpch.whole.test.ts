@@ -43,7 +43,7 @@ test('the comparison notices a missing, moved or changed row', () => {
 });
 
 // These tests need TPCH_PYTHON.
-describe.skipIf(lacksTpch)('TPC-H at scale 0.01 in stages', { timeout: 300_000 }, () => {
+describe.skipIf(lacksTpch)('TPC-H at scale 0.01 in stages', () => {
   let folder: string;
   let queries: readonly TpchQuery[];
   let network: EmbeddedNetwork;
@@ -51,7 +51,7 @@ describe.skipIf(lacksTpch)('TPC-H at scale 0.01 in stages', { timeout: 300_000 }
     folder = temporaryFolder('tpch');
     queries = await generateTpch(0.01, folder);
     network = await startNetwork({ seats: 4 });
-  }, 180_000);
+  });
   afterAll(async () => {
     await network?.stop();
     await removeTemporaryFolder(folder);

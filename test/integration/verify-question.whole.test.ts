@@ -11,7 +11,6 @@ import { newPlace, script } from '../support/cli/anwansi-process.ts';
 import { impostor, impostorInput, writeImpostor } from '../support/receipt/impostor.ts';
 import { fixtures } from '../support/released/released.ts';
 
-const timeLimit = { timeout: 300_000 };
 const { directory, remove } = newPlace();
 const write = (name: string, content: string | Uint8Array): void =>
   writeFileSync(join(directory, name), content);
@@ -27,7 +26,7 @@ beforeAll(async () => {
   write('same.csv', impostorInput);
   write('other.csv', `${impostorInput}2,98\n`);
   write('verifier.mjs', verifierText());
-}, 120_000);
+});
 afterAll(remove);
 
 function runWith(start: readonly string[], line: string) {
@@ -40,7 +39,7 @@ function runWith(start: readonly string[], line: string) {
 describe.each([
   ['anwansi verify', [script, 'verify']],
   ['anwansi-verify', ['verifier.mjs']],
-])('%s', timeLimit, (_, start) => {
+])('%s', (_, start) => {
   const verify = (line = '') => runWith(start, `a.receipt --trust dev ${line}`.trim());
 
   test('prints a warning, the question, the result and its assurance, with figures only under -v', () => {
@@ -100,19 +99,15 @@ describe.each([
   });
 });
 
-test(
-  '--program rebuilds a folder from source, and matches any release of an example',
-  timeLimit,
-  () => {
-    const verify = (line: string) => runWith([script, 'verify'], `${line} --trust dev`);
-    expect(verify('a.receipt --program same').out).toMatch(
-      /the same as a new build of same.*\nVERIFIED/s,
-    );
-    expect(verify('a.receipt --program other').out).toMatch(/AUDIT_OTHER_PROGRAM\n$/);
-    expect(verify('a.receipt --program mean').code).toBe(5);
-    const earlier = join(fixtures, 'mean.receipt');
-    expect(['mean', 'primes'].map((name) => verify(`${earlier} --program ${name}`).code)).toEqual([
-      0, 5,
-    ]);
-  },
-);
+test('--program rebuilds a folder from source, and matches any release of an example', () => {
+  const verify = (line: string) => runWith([script, 'verify'], `${line} --trust dev`);
+  expect(verify('a.receipt --program same').out).toMatch(
+    /the same as a new build of same.*\nVERIFIED/s,
+  );
+  expect(verify('a.receipt --program other').out).toMatch(/AUDIT_OTHER_PROGRAM\n$/);
+  expect(verify('a.receipt --program mean').code).toBe(5);
+  const earlier = join(fixtures, 'mean.receipt');
+  expect(['mean', 'primes'].map((name) => verify(`${earlier} --program ${name}`).code)).toEqual([
+    0, 5,
+  ]);
+});

@@ -30,7 +30,7 @@ test('24 worlds of 4 to 7 seats keep all invariants over 4 epochs', () => {
   });
   expect(outcomes.filter(({ changes }) => changes > 0).length).toBeGreaterThan(12);
   expect(outcomes.some(({ convictions }) => convictions > 0)).toBe(true);
-}, 180_000);
+});
 
 test('conflicting votes, proposals or commits are each enough to slash a seat', () => {
   const topics = ['votes', 'proposals', 'statements', null] as const;
@@ -80,4 +80,4 @@ test('under rules 4 no honest seat is slashed, however often it crashes and rest
     const outcome = runEpochs(one, epochWorld(one, { version: 4, chaos, skewMs: 300 }));
     expect(outcome, `seed ${seed}`).toMatchObject({ violations: [], convictions: 0 });
   }
-}, 60_000);
+});

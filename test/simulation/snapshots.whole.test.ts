@@ -157,7 +157,7 @@ test('nodes skip pruned history, and lost disks are restored, without a violatio
     changes += laws.counts().changes;
   }
   expect(Math.min(openJobs, changes)).toBeGreaterThan(3);
-}, 180_000);
+});
 
 test('without a snapshot, a node stays behind peers that have pruned', async () => {
   const { world, work, prune, catchesUp } = scene(2);

@@ -61,7 +61,7 @@ test('twelve worlds change their rules while seats come and go, lie and crash', 
     return versionsOf(scene).includes(4);
   });
   expect(switched.filter(Boolean).length).toBeGreaterThan(6);
-}, 180_000);
+});
 
 test.each(['one', 'all'])(
   'the switch completes if %s of the nodes restart at any height around it',
@@ -92,7 +92,6 @@ test.each(['one', 'all'])(
         ]);
       }
   },
-  120_000,
 );
 
 test.each([2, 3])(

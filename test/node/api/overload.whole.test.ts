@@ -13,7 +13,7 @@ let isCut = true;
 const machines = await createMachines(4, { faults: { loses: () => isCut } });
 afterAll(() => machines.remove());
 
-test('new jobs wait until the backlog has drained', { timeout: 240_000 }, async () => {
+test('new jobs wait until the backlog has drained', async () => {
   const node = (await machines.start([0, 1, 2, 3]))[0]!;
   const { app, events } = testApi({ node, executor: machines.executor, scratch: machines.root });
   const client = createClient({

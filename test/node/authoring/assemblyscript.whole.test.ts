@@ -92,7 +92,7 @@ type CallResult = ReturnType<typeof mapItem>;
 let program: OpenedProgram;
 beforeAll(async () => {
   program = openProgram(await build('found', source));
-}, 120_000);
+});
 
 const fuel = 2n ** 33n;
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);

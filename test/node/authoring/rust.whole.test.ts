@@ -104,13 +104,11 @@ const build = async (name: string, text: string): Promise<Uint8Array> => {
   writeFileSync(join(folder, 'source', 'program.rs'), text);
   return buildProgram(recipe, { environment: process.env });
 };
-/** The same as the compiler's timeout. */
-const buildMsMax = 120_000;
 type CallResult = ReturnType<typeof mapItem>;
 let program: OpenedProgram;
 beforeAll(async () => {
   if (isPossible) program = openProgram(await build('found', source));
-}, buildMsMax);
+});
 
 const fuel = 2n ** 33n;
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);

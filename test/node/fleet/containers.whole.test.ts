@@ -32,7 +32,7 @@ type Service = {
 };
 
 // Needs Compose, kubectl with the convert plugin, and nats-server.
-describe.skipIf(lacksTools)('the container files', { timeout: 120_000 }, () => {
+describe.skipIf(lacksTools)('the container files', () => {
   const place = newPlace();
   const at = (name: string): string => join(place.directory, name);
   const env = {

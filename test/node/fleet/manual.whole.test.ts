@@ -34,7 +34,6 @@ function namesUnder(heading: string): string[] {
 // Needs nats-server.
 test.skipIf(lacksNats)(
   'the commands in docs/operating/fleets.md work as documented',
-  { timeout: 180_000 },
   async ({ onTestFinished }) => {
     const network = await startFleet(4, { started: [], parameters: { commitWindowMs: 120_000 } });
     const running: { child: ChildProcess; log: string; ended: Promise<unknown[]> }[] = [];

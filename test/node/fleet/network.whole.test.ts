@@ -24,7 +24,7 @@ const place = newPlace();
 afterAll(() => place.remove());
 
 // Needs nats-server.
-describe.skipIf(lacksNats)('a seat with a fleet', { timeout: 180_000 }, () => {
+describe.skipIf(lacksNats)('a seat with a fleet', () => {
   let network: Fleet;
   let nats: TestFleet;
   const patiently = { timeout: 60_000, interval: 200 };
@@ -40,7 +40,7 @@ describe.skipIf(lacksNats)('a seat with a fleet', { timeout: 180_000 }, () => {
     const settings = 'local = false\nlease_ms = 8000\nrecheck = 0';
     await nats.configure(network.machines[0]!.paths.config, settings);
     await Promise.all([0, 1, 2, 3].map(network.start));
-  }, 180_000);
+  });
   afterAll(async () => {
     await network?.remove();
     await nats?.remove();
@@ -122,9 +122,7 @@ describe.skipIf(lacksNats)('a seat with a fleet', { timeout: 180_000 }, () => {
   });
 });
 
-test('a node loads the fleet modules only if a fleet is configured', {
-  timeout: 180_000,
-}, async () => {
+test('a node loads the fleet modules only if a fleet is configured', async () => {
   const network = await startFleet(4, { started: [] });
   const hook = join(place.directory, 'hook.mjs');
   const lines = [

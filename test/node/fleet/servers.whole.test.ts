@@ -52,7 +52,7 @@ const refusal = (text: string) => ({
 });
 
 // Needs nats-server.
-describe.skipIf(lacksNats)('a fleet', { timeout: 120_000 }, () => {
+describe.skipIf(lacksNats)('a fleet', () => {
   test('reports a small max_payload on the seat, on a worker and in its status', async () => {
     const nats = await server(`max_payload: ${messageBytesMax - 1}`);
     const expected = refusal('max_payload');
@@ -114,7 +114,8 @@ describe.skipIf(lacksNats)('a fleet', { timeout: 120_000 }, () => {
         const { config, cluster } = await streams.info('TASKS');
         expect(config.num_replicas).toBe(3);
         // The seat and the worker connect to server 0, so another server has to lead.
-        if (cluster?.leader === '0') await streams.delete('TASKS');
+        if (cluster?.leader === '0')
+          await connection.request('$JS.API.STREAM.LEADER.STEPDOWN.TASKS');
         expect(cluster?.leader).toMatch(/[12]/);
         return Number(cluster!.leader);
       },

@@ -7,7 +7,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { unzipSync } from 'fflate';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { generous } from '../../../node/linker/tree.ts';
 import { bytesPerUnit } from '../../../node/python/build/depth.ts';
 import { buildReleased, findPyodide, programEngine } from '../../../node/python/engine.ts';
@@ -19,8 +19,6 @@ import { parseModule } from '../../../protocol/wasm/parse.ts';
 import { walkBody } from '../../../protocol/wasm/scan.ts';
 import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
 import { type PythonSandbox, pythonSandbox } from '../../support/python-sandbox.ts';
-
-vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
 const { directory, remove } = newPlace();
 let python: PythonSandbox;

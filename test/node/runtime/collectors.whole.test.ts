@@ -83,4 +83,4 @@ test('18 seats settle a job through collectors, and an observer follows it', asy
   expect(observer.clocksAhead().size).toBe(seats);
   expect(nodes.flatMap((node) => node.unknownVote() ?? [])).toEqual([]);
   expect(complaints).toEqual([]);
-}, 200_000);
+});

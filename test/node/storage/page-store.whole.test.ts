@@ -173,57 +173,47 @@ test.each([
   [undefined, null],
   ['files', expect.stringContaining('page lost')],
   ['leases', expect.stringContaining('confirmed page lost')],
-] as const)(
-  'crashes lose pages only if a flush is omitted: %s',
-  async (ignored, expected) => {
-    const directory = newFolder();
-    const all = pagesOf(0, 24);
-    let confirmed: readonly StoredPage[] = [];
-    const finish = recordCrashPoints(directory, () => confirmed, ignored);
-    const shelf = await shelfAt(directory);
-    for (const pages of [all.slice(0, 12), all.slice(12)]) {
-      await shelf.put(table, pages, { runMs: 0 });
-      const kept = [...confirmed, ...pages.filter((_, at) => at % 5 === 1)];
-      expect(await shelf.hold(table, names(kept))).toBe(true);
-      confirmed = kept;
-      await keepOnly(shelf, kept);
-    }
-    await shelf.close();
-    const points = finish();
-    expect(points.length).toBeGreaterThan(20);
-    expect(diskBytes(directory), 'files were collected').toBeLessThan(20 * 200);
-    expect(await firstViolation(points, all)).toEqual(expected);
-  },
-  60_000,
-);
+] as const)('crashes lose pages only if a flush is omitted: %s', async (ignored, expected) => {
+  const directory = newFolder();
+  const all = pagesOf(0, 24);
+  let confirmed: readonly StoredPage[] = [];
+  const finish = recordCrashPoints(directory, () => confirmed, ignored);
+  const shelf = await shelfAt(directory);
+  for (const pages of [all.slice(0, 12), all.slice(12)]) {
+    await shelf.put(table, pages, { runMs: 0 });
+    const kept = [...confirmed, ...pages.filter((_, at) => at % 5 === 1)];
+    expect(await shelf.hold(table, names(kept))).toBe(true);
+    confirmed = kept;
+    await keepOnly(shelf, kept);
+  }
+  await shelf.close();
+  const points = finish();
+  expect(points.length).toBeGreaterThan(20);
+  expect(diskBytes(directory), 'files were collected').toBeLessThan(20 * 200);
+  expect(await firstViolation(points, all)).toEqual(expected);
+});
 
-test.each([1, 2])(
-  'seed %i: files stay bounded, and readable during collection',
-  async (seed) => {
-    const random = chance(seed, 'pages');
-    const directory = newFolder();
-    let shelf = await shelfAt(directory);
-    let kept: StoredPage[] = [];
-    for (let turn = 0; turn < 40; turn++) {
-      const pages = pagesOf(random.below(300), random.below(20));
-      await shelf.put(table, [...pages, ...pages], { isHeld: true });
-      kept = [...kept, ...pages].filter(() => random.below(4) > 0);
-      let isDone = false;
-      const collected = keepOnly(shelf, kept).finally(() => (isDone = true));
-      while (!isDone && kept.length > 0) expect(await countLost(shelf, kept)).toBe(0);
-      await collected;
-      expect(diskBytes(directory)).toBeLessThanOrEqual(
-        1.5 * shelf.bytes(table).held + 2 * fileBytes,
-      );
-      if (random.below(8) === 0) shelf = await shelf.close().then(() => shelfAt(directory));
-    }
-    await shelf.drop(table);
-    await shelf.expire(0);
-    await shelf.close();
-    expect(diskBytes(directory)).toBe(0);
-  },
-  60_000,
-);
+test.each([1, 2])('seed %i: files stay bounded, and readable during collection', async (seed) => {
+  const random = chance(seed, 'pages');
+  const directory = newFolder();
+  let shelf = await shelfAt(directory);
+  let kept: StoredPage[] = [];
+  for (let turn = 0; turn < 40; turn++) {
+    const pages = pagesOf(random.below(300), random.below(20));
+    await shelf.put(table, [...pages, ...pages], { isHeld: true });
+    kept = [...kept, ...pages].filter(() => random.below(4) > 0);
+    let isDone = false;
+    const collected = keepOnly(shelf, kept).finally(() => (isDone = true));
+    while (!isDone && kept.length > 0) expect(await countLost(shelf, kept)).toBe(0);
+    await collected;
+    expect(diskBytes(directory)).toBeLessThanOrEqual(1.5 * shelf.bytes(table).held + 2 * fileBytes);
+    if (random.below(8) === 0) shelf = await shelf.close().then(() => shelfAt(directory));
+  }
+  await shelf.drop(table);
+  await shelf.expire(0);
+  await shelf.close();
+  expect(diskBytes(directory)).toBe(0);
+});
 
 test('damaged, truncated and deleted files lose only their own pages, which can be stored again', async () => {
   const directory = newFolder();
@@ -325,4 +315,4 @@ test('a released folder migrates, even after a full disk or a crash at any write
   expect(await firstViolation(points, pages)).toBeNull();
   expect(await legacyPages(directory)).toEqual([]);
   expect(diskBytes(directory)).toBe(pages.reduce((sum, { bytes }) => sum + bytes.length, 0));
-}, 60_000);
+});

@@ -179,7 +179,7 @@ test('a seat can be requested, transferred, rekeyed and given up', async () => {
   );
   const gone = await run('node leave --data-dir b --key-file other.key');
   expect([gone.exitCode, gone.err]).toEqual([3, expect.stringContaining('SEAT_UNKNOWN')]);
-}, 180_000);
+});
 
 test('a genesis seat is owned by its own key, and the last four seats cannot leave', async () => {
   const poor = await run('node leave --seat 0 --key-file seat0.key');
@@ -217,4 +217,4 @@ test('on a network with fixed seats, each seat command fails with SEATS_FIXED', 
     await fixed.api.stop();
     await fixed.network.stop();
   }
-}, 180_000);
+});

@@ -81,7 +81,7 @@ beforeAll(async () => {
   executor = await createExecutor({ readable: [readable], children: 1 });
   const client = createClient({ url: api.address, token, pauseMs: 10 });
   remote = await remoteGateway(client, { files, signal });
-}, 60_000);
+});
 afterAll(async () => {
   await api?.stop();
   await executor?.close();

@@ -38,7 +38,7 @@ beforeAll(async () => {
     return app.request(url, init);
   };
   node = createClient({ url: 'http://localhost', fetch });
-}, 60_000);
+});
 afterAll(() => machines?.remove());
 
 const bytesOf = (name: string): Uint8Array => readFileSync(bundledProgram(name));
@@ -68,7 +68,7 @@ test('reports each step of a job, and verifies its result', async () => {
   if (last.kind !== 'ended') return;
   expect(new TextDecoder().decode(last.result!)).toBe('{"be":2,"not":1,"or":1,"to":2}');
   expect(last.receipt!.length).toBeGreaterThan(1_000);
-}, 60_000);
+});
 
 test('takes parameters as a value, rejects invalid JSON, and works with an in-thread executor', async () => {
   const settings = { program: bytesOf('primes'), params: { from: 0, to: 1000 } };
@@ -79,7 +79,7 @@ test('takes parameters as a value, rejects invalid JSON, and works with an in-th
   await expect(eventsOf({ ...settings, params: '{' })).rejects.toMatchObject({
     code: 'PARAMETERS_NOT_JSON',
   });
-}, 60_000);
+});
 
 test('rejects an invalid job, or one that is certain to fail, without submitting it', async () => {
   asked.length = 0;

@@ -328,7 +328,7 @@ const cases = Object.entries(matrix).flatMap(([kind, named]) =>
   Object.entries(named).map(([name, row]) => ({ kind, name, row })),
 );
 
-describe.each(cases)('$kind: $name', { timeout: 120_000 }, ({ kind, row }) => {
+describe.each(cases)('$kind: $name', ({ kind, row }) => {
   test('is verified, and lists its assumptions and what was not compared', async () => {
     const found = await report(row.honest);
     expect(found).toMatchObject({ kind, verdict: 'verified', isDevelopment: true });
@@ -420,7 +420,7 @@ describe.each(cases)('$kind: $name', { timeout: 120_000 }, ({ kind, row }) => {
     });
 });
 
-describe('single cases', { timeout: 120_000 }, () => {
+describe('single cases', () => {
   const joined = (...input: { name: string; data: Uint8Array }[]) =>
     report([read('join.receipt'), { input }]);
   const statuses = ({ dependencies }: VerifyReport) =>

@@ -9,17 +9,13 @@ import { verify } from '../../../../node/client/index.ts';
 const read = (name: string): Uint8Array =>
   readFileSync(new URL(`../../../fixtures/python-receipts/${name}`, import.meta.url));
 
-test.each(['script', 'program'])(
-  'the stored receipt of a %s verifies',
-  { timeout: 300_000 },
-  async (kind) => {
-    const report = await verify(read(`${kind}.receipt`), {
-      trust: 'dev',
-      input: read('flights.csv'),
-      program: read(`${kind}.py`),
-      file: { name: 'limits.py', data: read('limits.py') },
-    });
-    expect(report).toMatchObject({ code: null, python: { kind, isBytecodeChecked: true } });
-    expect(new TextDecoder().decode(report.result!).trim()).toBe('2');
-  },
-);
+test.each(['script', 'program'])('the stored receipt of a %s verifies', async (kind) => {
+  const report = await verify(read(`${kind}.receipt`), {
+    trust: 'dev',
+    input: read('flights.csv'),
+    program: read(`${kind}.py`),
+    file: { name: 'limits.py', data: read('limits.py') },
+  });
+  expect(report).toMatchObject({ code: null, python: { kind, isBytecodeChecked: true } });
+  expect(new TextDecoder().decode(report.result!).trim()).toBe('2');
+});

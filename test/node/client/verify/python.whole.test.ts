@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { zipSync } from 'fflate';
-import { afterAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, describe, expect, test } from 'vitest';
 import { loadProgram } from '../../../../node/authoring/load-program.ts';
 import { enableMemo } from '../../../../node/cache/cache.ts';
 import { pythonOn } from '../../../../node/cli/job/python.ts';
@@ -56,8 +56,6 @@ import { lacksChromium, pageReports } from '../../../support/pages/audit-page.ts
 
 // Like the real commands, reuse the rewritten engine instead of rewriting it in every sandbox.
 await enableMemo();
-
-vi.setConfig({ testTimeout: 300_000 });
 
 const place = newPlace();
 const { directory } = place;

@@ -14,7 +14,6 @@ import { newPlace } from '../../../support/cli/anwansi-process.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 
 const { directory, remove } = newPlace();
-const slow = { timeout: 120_000 };
 let network: Embedded;
 const networks = {
   start: async () => ({ ...network, stop: async () => {} }),
@@ -46,7 +45,7 @@ beforeAll(async () => {
   await query('one', "select k, v, w from 'f.csv'", '--out', 'small.csv');
   await check('one --out result');
   put('changed.csv', readFileSync(join(directory, 'small.csv'), 'utf8').replace('9', '8'));
-}, slow.timeout);
+});
 afterAll(async () => {
   await network?.stop();
   remove();
@@ -58,7 +57,7 @@ test.for([
   ['s.json', false],
   ['s.jsonl.zst', false],
   ['s.parquet', false],
-] as const)('follows a result that was saved as %s', slow, async ([out, rawStrings]) => {
+] as const)('follows a result that was saved as %s', async ([out, rawStrings]) => {
   const context = { isTerminal: false, output: { warn: () => {}, json: false } };
   const present = await presenter({ query: '', out, format: undefined, rawStrings }, context);
   put(out, (await present(readFileSync(join(directory, 'result')), null)).shown);
@@ -67,7 +66,7 @@ test.for([
   expect(await codeOf(`one --output ${out}`)).toBeNull();
 });
 
-test('a changed cell or swapped column names break the chain', slow, async () => {
+test('a changed cell or swapped column names break the chain', async () => {
   put('swapped.csv', readFileSync(join(directory, 'small.csv'), 'utf8').replace('v,w', 'w,v'));
   for (const name of ['changed.csv', 'swapped.csv']) {
     await query(`${name}.receipt`, `select sum(v) from '${name}'`);
@@ -77,7 +76,7 @@ test('a changed cell or swapped column names break the chain', slow, async () =>
   }
 });
 
-test('follows a result into a join and out of it, and lists the other table', slow, async () => {
+test('follows a result into a join and out of it, and lists the other table', async () => {
   const joined = (name: string) =>
     `select name, v from '${name}' s join 'names.csv' n on s.k = n.k`;
   await query('join', joined('small.csv'), '--out', 'joined.parquet');
@@ -95,7 +94,7 @@ test('follows a result into a join and out of it, and lists the other table', sl
   expect(await codeOf('one --next join --input f.csv names.csv')).toBe('AUDIT_OTHER_INPUT');
 });
 
-test('follows a result into a program', slow, async () => {
+test('follows a result into a program', async () => {
   for (const name of ['small', 'changed'])
     await anwansi('run', 'wordcount', '--input', `${name}.csv`, '--receipt', name, '--unchecked');
   expect(await codeOf('one --next small')).toBeNull();

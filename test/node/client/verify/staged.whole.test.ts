@@ -49,27 +49,23 @@ for (const [name, content] of Object.entries({ ...files, receipt }))
 const anwansi = (...words: string[]) =>
   runWords([command], ['verify', 'receipt', '--trust', 'dev', ...words], { directory });
 
-test(
-  'both commands and the library give one document, with the fields of a single job',
-  slow,
-  async () => {
-    writeFileSync(at('verifier.mjs'), verifierText());
-    const words = [at('verifier.mjs'), at('receipt'), '--trust', 'dev', '--json'];
-    const { data } = (await anwansi('--json')).document;
-    expect(JSON.parse(`${spawnSync(process.execPath, words, slow).stdout}`).data).toEqual(data);
-    expect(JSON.parse(JSON.stringify(await verify(receipt, { trust: 'dev' })))).toEqual(data);
-    expect(data).toMatchObject({
-      kind: 'receipt',
-      verdict: 'verified',
-      job: data.sql.stages.at(-1).jobs[0],
-      result: { text: expect.stringContaining('["Accra",25]') },
-      question: { input: { ...data.sql.tables[0].scans[0], comparison: null } },
-      sql: { query, input: { name: 'sales.csv' }, linked: [], rowOrder: 'sorted' },
-    });
-  },
-);
+test('both commands and the library give one document, with the fields of a single job', async () => {
+  writeFileSync(at('verifier.mjs'), verifierText());
+  const words = [at('verifier.mjs'), at('receipt'), '--trust', 'dev', '--json'];
+  const { data } = (await anwansi('--json')).document;
+  expect(JSON.parse(`${spawnSync(process.execPath, words, slow).stdout}`).data).toEqual(data);
+  expect(JSON.parse(JSON.stringify(await verify(receipt, { trust: 'dev' })))).toEqual(data);
+  expect(data).toMatchObject({
+    kind: 'receipt',
+    verdict: 'verified',
+    job: data.sql.stages.at(-1).jobs[0],
+    result: { text: expect.stringContaining('["Accra",25]') },
+    question: { input: { ...data.sql.tables[0].scans[0], comparison: null } },
+    sql: { query, input: { name: 'sales.csv' }, linked: [], rowOrder: 'sorted' },
+  });
+});
 
-test('saves and compares the result, and says why other options do not apply', slow, async () => {
+test('saves and compares the result, and says why other options do not apply', async () => {
   await anwansi('--out', 'result');
   expect(readFileSync(at('result'), 'utf8')).toContain('["Tema",30]');
   expect((await anwansi('--output', 'result')).exitCode).toBe(0);
@@ -81,7 +77,6 @@ test('saves and compares the result, and says why other options do not apply', s
 // The page can only be tested where Chromium is installed.
 test.skipIf(lacksChromium)(
   'the audit page shows the query, tables, stages and result',
-  slow,
   async () => {
     const paths = ['receipt', ...Object.keys(files)].map(at);
     const [complete, partial] = await pageReports(paths, paths.slice(0, 2));
@@ -112,42 +107,34 @@ test.for<[string, Texts, string | null]>([
   ],
   ['a header without rows', { ...files, 'places.csv': 'zip,city\n' }, 'AUDIT_OTHER_INPUT'],
   ['a file that is not a table', { ...files, 'places.csv': 'PAR1\0\0' }, 'AUDIT_OTHER_INPUT'],
-])('compares %s', slow, async ([, given, code]) => {
+])('compares %s', async ([, given, code]) => {
   expect(await codeOf(receipt, given)).toBe(code);
 });
 
-test(
-  'compares an empty table, equal tables, and a long table in both row orders',
-  slow,
-  async () => {
-    const long = `n\n${`${'x'.repeat(999)}\n`.repeat(2_500)}`;
-    const tables = { a: long, b: 'n\n', c: sales, d: sales };
-    for (const order of [0, 1]) {
-      const bytes = await receiptOf('select count(*) from a, b, c, d', tables, () => order);
-      expect(await codeOf(bytes, { w: sales, x: 'n\n', y: long, z: sales })).toBeNull();
-      expect(await codeOf(bytes, { ...tables, a: `${long}y\n` })).toBe('AUDIT_OTHER_INPUT');
-      expect(await codeOf(bytes, { ...tables, b: 'n\ny\n' })).toBe('AUDIT_OTHER_INPUT');
-    }
-  },
-);
+test('compares an empty table, equal tables, and a long table in both row orders', async () => {
+  const long = `n\n${`${'x'.repeat(999)}\n`.repeat(2_500)}`;
+  const tables = { a: long, b: 'n\n', c: sales, d: sales };
+  for (const order of [0, 1]) {
+    const bytes = await receiptOf('select count(*) from a, b, c, d', tables, () => order);
+    expect(await codeOf(bytes, { w: sales, x: 'n\n', y: long, z: sales })).toBeNull();
+    expect(await codeOf(bytes, { ...tables, a: `${long}y\n` })).toBe('AUDIT_OTHER_INPUT');
+    expect(await codeOf(bytes, { ...tables, b: 'n\ny\n' })).toBe('AUDIT_OTHER_INPUT');
+  }
+});
 
-test.for(['./t.csv', 'x/../t.csv', 'T.csv'])(
-  't.csv and %s must have one root',
-  slow,
-  async (other) => {
-    const text = `select count(*) from 't.csv' a, '${other}' b`;
-    const same = await receiptOf(text, { 't.csv': sales, [other]: sales });
-    const tables = { 't.csv': sales, [other]: `${sales}9,9,9\n` };
-    const different = await receiptOf(text, tables);
-    expect(await codeOf(same)).toBeNull();
-    expect(await codeOf(different)).toBe('AUDIT_INPUT_NEEDED');
-    expect(await codeOf(different, { 't.csv': sales })).not.toBeNull();
-    if (other === 'T.csv') expect(await codeOf(different, tables)).toBeNull();
-    else expect(await codeOf(same, { 't.csv': sales })).toBeNull();
-  },
-);
+test.for(['./t.csv', 'x/../t.csv', 'T.csv'])('t.csv and %s must have one root', async (other) => {
+  const text = `select count(*) from 't.csv' a, '${other}' b`;
+  const same = await receiptOf(text, { 't.csv': sales, [other]: sales });
+  const tables = { 't.csv': sales, [other]: `${sales}9,9,9\n` };
+  const different = await receiptOf(text, tables);
+  expect(await codeOf(same)).toBeNull();
+  expect(await codeOf(different)).toBe('AUDIT_INPUT_NEEDED');
+  expect(await codeOf(different, { 't.csv': sales })).not.toBeNull();
+  if (other === 'T.csv') expect(await codeOf(different, tables)).toBeNull();
+  else expect(await codeOf(same, { 't.csv': sales })).toBeNull();
+});
 
-test('a result that is named but never read does not link a chain', slow, async () => {
+test('a result that is named but never read does not link a chain', async () => {
   const tables = { r: 'city,sum(total)\nAccra,25\nTema,30\n', p: places };
   const chained = async (source: string) => {
     const next = await receiptOf(
@@ -159,7 +146,7 @@ test('a result that is named but never read does not link a chain', slow, async 
   expect([await chained('x'), await chained('y')]).toEqual([null, 'AUDIT_OTHER_INPUT']);
 });
 
-test('the receipt of the last job alone shows no query, and warns', slow, async () => {
+test('the receipt of the last job alone shows no query, and warns', async () => {
   const { stages, program } = stagedCodec.decode(receipt);
   const last = receiptCodec.encode({ ...receiptCodec.decode(stages.at(-1)![0]!), program });
   expect(await verify(last, { trust: 'dev' })).toMatchObject({

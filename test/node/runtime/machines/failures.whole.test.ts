@@ -48,9 +48,7 @@ const dialogue: readonly (readonly [message: string, answer: string])[] = [
   ['@machine.admin edit {"key":"count","text":null}', '9007199254740993'],
 ];
 
-test('each kind of failure returns its code and leaves the state unchanged', {
-  timeout: 240_000,
-}, async () => {
+test('each kind of failure returns its code and leaves the state unchanged', async () => {
   const { directory, remove } = newPlace();
   onTestFinished(remove);
   const run = async (line: string): Promise<void> => {

@@ -54,22 +54,18 @@ test.each([
   "select sum(fee::int), max(booked - date '2000-01-01'), max(date - booked) from 'flights.parquet'",
   "select max(month(booked)) from read_csv('local.csv', delim = ';', header = true, dateformat = '%d/%m/%Y')",
   "select sum(a) from read_parquet('flights.parquet') as f(a)",
-])(
-  '%s',
-  async (query) => {
-    const expected = await ask(query);
-    const { rows, program, parameters } = await queryFiles(query, files);
-    expect(firstDifference(rows, expected)).toBeNull();
-    expect(sqlQuestionOf(program, parameters)?.query).toBe(query);
-    const tables = await Promise.all(
-      parseQuery(query).tables.map((name) =>
-        scannedFile(query, name, memoryFile(name, files[name]!)),
-      ),
-    );
-    expect(firstDifference(verified(await runAdvised(query, tables)).rows, expected)).toBeNull();
-  },
-  60_000,
-);
+])('%s', async (query) => {
+  const expected = await ask(query);
+  const { rows, program, parameters } = await queryFiles(query, files);
+  expect(firstDifference(rows, expected)).toBeNull();
+  expect(sqlQuestionOf(program, parameters)?.query).toBe(query);
+  const tables = await Promise.all(
+    parseQuery(query).tables.map((name) =>
+      scannedFile(query, name, memoryFile(name, files[name]!)),
+    ),
+  );
+  expect(firstDifference(verified(await runAdvised(query, tables)).rows, expected)).toBeNull();
+});
 
 test('twin: integer division differs from DuckDB, with a warning', async () => {
   const query = "select sum(case when delay > 15 then 1 else 0 end) / count(*) from 'flights.csv'";

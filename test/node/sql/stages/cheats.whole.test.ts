@@ -296,7 +296,7 @@ function pythonExitCode(bytes: Uint8Array): number | null {
     .status;
 }
 
-test.for(receipts)('%s', slow, ([, make, reason]) => {
+test.for(receipts)('%s', ([, make, reason]) => {
   const bytes = make();
   const { verdict, findings, result } = conclusionOf(bytes);
   expect(verdict).toBe(reason === null ? 'verified' : 'refuted');
@@ -344,7 +344,7 @@ test('a damaged claim gives a fault, never an error', () => {
   }
 });
 
-test('shows no query for a program that is not the stage engine', slow, async () => {
+test('shows no query for a program that is not the stage engine', async () => {
   for (const program of [await sqlEngine(), stageProgram(await sqlEngine(1)), utf8('x')]) {
     const report = await verify(stagedReceipt(plan.claim, honest, { program: { program } }), {
       trust: 'dev',
@@ -353,13 +353,13 @@ test('shows no query for a program that is not the stage engine', slow, async ()
   }
 });
 
-test('losses that each meet the policy can exceed it together', slow, () => {
+test('losses that each meet the policy can exceed it together', () => {
   const bytes = stagedReceipt(plan.claim, honest, { job: { lossExponent: 1 } });
   expect(conclusionOf(bytes).code).toBe('AUDIT_POLICY');
   if (hasPython) expect(pythonExitCode(bytes)).toBe(5);
 });
 
-test("rows that are added to every scan are found with the reader's files", slow, async () => {
+test("rows that are added to every scan are found with the reader's files", async () => {
   const input = Object.entries(files).map(([name, text]) => ({ name, data: utf8(text) }));
   const codeWith = async (extra: Uint8Array) => {
     const bytes = ran({
@@ -371,45 +371,41 @@ test("rows that are added to every scan are found with the reader's files", slow
   expect(await codeWith(utf8('5\t99\n'))).toBe('AUDIT_OTHER_INPUT');
 });
 
-test(
-  'forged cells and lengths inside a piece cannot change the sum that was read',
-  slow,
-  async () => {
-    const grouped = await plannedQuery(
-      'select name, sum(v), max(name), count(distinct v) from a join b using (k) group by k, name',
-      files,
-      partitioningAll,
-    );
-    const firstItems = new Map<Stage, OpenItem>();
-    const jobs = runPlanned(grouped, {
-      pack: ([item], stage) => stage.partitionsRead > 1 && firstItems.set(stage, item!),
-    });
-    // One stage reads rows, and the other reads partial groups.
-    expect(firstItems.size).toBe(2);
-    const { below } = stream(hash('dev', 'forged lengths'));
-    const sumOf = (pieces: Uint8Array[]) => addSums(pieces.map((piece) => elementSum(1, piece)));
-    for (const [stage, item] of firstItems) {
-      const { parameters } = jobs[grouped.stages.indexOf(stage)]![0]!;
-      const untouched = mapStage(parameters, closeItem(item));
-      expect(isSameSum(sumsOf(untouched)!.written, sumOf(piecesIn(untouched)))).toBe(true);
-      let survived = 0;
-      for (let round = 0; round < 150; round++) {
-        const own = item.own.map((piece) => piece.slice());
-        const piece = own[below(own.length)]!;
-        const at = pieceHeadBytes + below(piece.length - pieceHeadBytes - 4);
-        // The tags of strings and blobs, in groups and in rows.
-        piece[at] = [3, 4, 17, 18, 127, below(256)][below(6)]!;
-        if (below(3) > 0) setWord(piece, at + 1, (below(2) === 0 ? 1 : -1) * below(2 ** below(20)));
-        const value = await (async () =>
-          mapStage(parameters, closeItem({ ...item, own }), 10n ** 8n))().catch(() => null);
-        if (value === null) continue;
-        survived++;
-        expect(isSameSum(sumsOf(value)!.read, addSums([sumOf(own), partitionsSum(1)]))).toBe(true);
-      }
-      expect(survived).toBeGreaterThan(10);
+test('forged cells and lengths inside a piece cannot change the sum that was read', async () => {
+  const grouped = await plannedQuery(
+    'select name, sum(v), max(name), count(distinct v) from a join b using (k) group by k, name',
+    files,
+    partitioningAll,
+  );
+  const firstItems = new Map<Stage, OpenItem>();
+  const jobs = runPlanned(grouped, {
+    pack: ([item], stage) => stage.partitionsRead > 1 && firstItems.set(stage, item!),
+  });
+  // One stage reads rows, and the other reads partial groups.
+  expect(firstItems.size).toBe(2);
+  const { below } = stream(hash('dev', 'forged lengths'));
+  const sumOf = (pieces: Uint8Array[]) => addSums(pieces.map((piece) => elementSum(1, piece)));
+  for (const [stage, item] of firstItems) {
+    const { parameters } = jobs[grouped.stages.indexOf(stage)]![0]!;
+    const untouched = mapStage(parameters, closeItem(item));
+    expect(isSameSum(sumsOf(untouched)!.written, sumOf(piecesIn(untouched)))).toBe(true);
+    let survived = 0;
+    for (let round = 0; round < 150; round++) {
+      const own = item.own.map((piece) => piece.slice());
+      const piece = own[below(own.length)]!;
+      const at = pieceHeadBytes + below(piece.length - pieceHeadBytes - 4);
+      // The tags of strings and blobs, in groups and in rows.
+      piece[at] = [3, 4, 17, 18, 127, below(256)][below(6)]!;
+      if (below(3) > 0) setWord(piece, at + 1, (below(2) === 0 ? 1 : -1) * below(2 ** below(20)));
+      const value = await (async () =>
+        mapStage(parameters, closeItem({ ...item, own }), 10n ** 8n))().catch(() => null);
+      if (value === null) continue;
+      survived++;
+      expect(isSameSum(sumsOf(value)!.read, addSums([sumOf(own), partitionsSum(1)]))).toBe(true);
     }
-  },
-);
+    expect(survived).toBeGreaterThan(10);
+  }
+});
 
 test('the compiler gave one function enough locals to hold the sum that was read', () => {
   const module = new Reader(readFileSync(join(packageRoot, 'programs/sql/side.wasm')).subarray(8));
@@ -444,7 +440,7 @@ test('in file order, pieces cannot be swapped, and a table cannot be several ite
     expect(() => runPlanned(ordered, deviation)).toThrow('out of order');
 });
 
-test('refutes an item whose rows did not fit into its value', slow, async () => {
+test('refutes an item whose rows did not fit into its value', async () => {
   const faultFor = async (bytes: number) => {
     const wide = await plannedQuery(
       `select max(length(x)) from (select printf('%.${bytes}c', k) x from a union all select 'y')`,
@@ -472,7 +468,7 @@ test.for([
   'select distinct case v % 3 when 0 then 0 when 1 then 0.0 else -0.0 end from a join b using (k)',
   'select x from (select iif(v % 2, 1, 1.0) x from a join b using (k) limit 3), (select 1 from b limit 1)',
   'select count(distinct v), count(distinct name), count(*) from a, b where not exists (select 1 from a c where c.v = b.k * 2)',
-])('no choice and no accepted packing changes the result of: %s', slow, async (text) => {
+])('no choice and no accepted packing changes the result of: %s', async (text) => {
   const expected = resultOf(runPlanned(await plannedQuery(text, files)));
   const { below } = stream(hash('dev', 'packing', text));
   const pack = (items: OpenItem[], { kind, partitionsRead }: Stage): void => {

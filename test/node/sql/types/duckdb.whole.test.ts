@@ -125,14 +125,10 @@ test.each([
   ["format json, array true, dateformat '%d.%m.%Y'", 5],
   ['format parquet', 6],
   ['format parquet, compression zstd, parquet_version v2', 7],
-])(
-  '%s',
-  async (options, seed) => {
-    expect(await differences(options, seed, 2)).toEqual([]);
-  },
-  60_000,
-);
+])('%s', async (options, seed) => {
+  expect(await differences(options, seed, 2)).toEqual([]);
+});
 
 test('twin: version 1 disagrees', async () => {
   expect((await differences('format csv', 1, 1)).length).toBeGreaterThan(20);
-}, 60_000);
+});
