@@ -6,17 +6,27 @@ groups:
         expr: up{job="anwansi"} == 0
         for: 2m
         annotations:
-          summary: The node does not run. Its log has the reason.
+          summary: The node is not running. Its log has the reason.
       - alert: AnwansiNoFinalBlock
         expr: time() - anwansi_chain_head_timestamp_seconds > 60
         for: 1m
         annotations:
           summary: No new final block for a minute, or chain time is catching up. See `anwansi node status`.
+      - alert: AnwansiNoSpareValidator
+        expr: anwansi_validators_online <= anwansi_validators_quorum
+        for: 2m
+        annotations:
+          summary: The network cannot lose another validator. `anwansi node status` shows which are offline.
+      - alert: AnwansiValidatorOffline
+        expr: anwansi_validators_online < anwansi_validators
+        for: 15m
+        annotations:
+          summary: A validator is offline. `anwansi node status` shows which one.
       - alert: AnwansiNotSynced
         expr: anwansi_sync_state < 2
         for: 10m
         annotations:
-          summary: The node does not catch up with the chain. See `anwansi node status`.
+          summary: The node is not catching up with the chain. See `anwansi node status`.
       - alert: AnwansiFewPeers
         expr: sum without (transport) (anwansi_peers) < 2
         for: 5m
@@ -30,7 +40,7 @@ groups:
       - alert: AnwansiRestarts
         expr: changes(anwansi_node_start_time_seconds[1h]) > 3
         annotations:
-          summary: The node restarts again and again. Its log has the reason.
+          summary: The node keeps restarting. Its log has the reason.
       - alert: AnwansiPagesUnderreplicated
         expr: anwansi_table_pages_underreplicated > 0
         for: 30m

@@ -9,7 +9,7 @@ import { type App, guardedApp } from './app.ts';
 import type { ApiEvent, ApiLog } from './dependencies.ts';
 import type { GuardOptions } from './request-guard.ts';
 import { route } from './route.ts';
-import { statusOf } from './status-view.ts';
+import { hearingOf, statusOf } from './status-view.ts';
 
 /** A gauge whose value is read on every scrape. */
 export type Measure = {
@@ -90,6 +90,18 @@ function describeNode({ node, software, peers }: MetricsParts, registry: Registr
   gauge('anwansi_epoch', 'Number of the epoch.', () => node.rules.epoch);
   gauge('anwansi_seated', '1 if the node votes with a seat, 0 if it only observes.', () =>
     node.seat === null ? 0 : 1,
+  );
+  const hearing = () => hearingOf(node, Date.now());
+  gauge('anwansi_validators', 'Validators in this epoch.', () => node.rules.seats.length);
+  gauge(
+    'anwansi_validators_online',
+    'Validators that were recently active.',
+    () => hearing().heard.length,
+  );
+  gauge(
+    'anwansi_validators_quorum',
+    'Validators needed to finalize a block.',
+    () => hearing().needed,
   );
   gauge(
     'anwansi_collector_support_seats',

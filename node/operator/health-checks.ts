@@ -14,7 +14,7 @@ import { readinessTexts } from '../api-schema/readiness-text.ts';
 import type { Finding, Peer } from '../api-schema/schemas.ts';
 import { codeEntry } from '../codes.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
-import { awaitedQuorum, spanText } from '../text.ts';
+import { awaitedQuorum, seatsText, spanText } from '../text.ts';
 import { freeBytes, freeBytesLow, freeBytesMin } from './disk-space.ts';
 import { reasonCode, reasonText } from './log.ts';
 
@@ -185,7 +185,7 @@ function peersFinding({ node, peers }: FindingParts): Finding {
     `${connected} peers are connected.` +
     (first === undefined
       ? ''
-      : ` ${missing.length} are not; ${first.addresses[0] ?? first.id}: ${first.reason ?? ''}`);
+      : ` ${missing.length} ${missing.length === 1 ? 'is' : 'are'} not; ${first.addresses[0] ?? first.id}: ${first.reason ?? ''}`);
   if (connected === 0)
     return {
       name,
@@ -214,11 +214,19 @@ function peersFinding({ node, peers }: FindingParts): Finding {
 function quorumFinding({ node }: FindingParts): Finding {
   const { heard, needed, missing, stalled } = hearingOf(node, Date.now());
   const enough = heard.length >= needed;
+  if (heard.length === needed && missing.length > 0)
+    return {
+      name: 'quorum',
+      state: 'warning',
+      cause: `${heard.length} validators are online, with none to spare; missing ${seatsText(missing)}.`,
+      consequence: 'The network will halt if one more validator goes offline.',
+      remedy: 'Ask the operators of the missing seats.',
+    };
   return {
     name: 'quorum',
     state: enough ? 'ok' : stalled ? 'failed' : 'warning',
     cause: enough
-      ? `${heard.length} seats were heard lately, ${needed} are needed.`
+      ? `${heard.length} validators are online, and ${needed} are needed.`
       : `The node is waiting for ${awaitedQuorum(heard.length, needed, missing)}.`,
     consequence: enough ? 'Blocks become final.' : 'No block can become final meanwhile.',
     remedy: enough ? 'Nothing to do.' : 'Ask the operators of the missing seats.',

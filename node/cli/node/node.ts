@@ -89,10 +89,10 @@ export const nodeStatus = defineCommand({
       const lines = [
         ...statusLines(status, client.url),
         ...nameLines(names),
-        ...(epoch === null ? [] : epochLines(epoch)),
         ...(dissent === null ? [] : dissentTexts(dissent)).map(
           (text, at) => `${(at === 0 ? 'dissent' : '').padEnd(10)}${plainText(text, 160)}`,
         ),
+        ...(epoch === null ? [] : epochLines(epoch)),
       ];
       const now = epoch === null ? {} : { epoch: { ...epoch, state: ownState(epoch).state } };
       output.result({ api: client.url, ...status, ...now, dissent, names }, lines.join('\n'));
@@ -301,10 +301,10 @@ export const nodeDoctor = defineCommand({
 function distinctFindings(findings: readonly Finding[]): readonly Finding[] {
   return findings.filter(
     ({ name, state }) =>
-      state !== 'ok' ||
-      !findings.some(
-        (other) =>
-          name === `node ${other.name}` || (other.name === `node ${name}` && other.state !== 'ok'),
+      !findings.some((other) =>
+        state === 'ok'
+          ? name === `node ${other.name}` || (other.name === `node ${name}` && other.state !== 'ok')
+          : name === 'node quorum' && other.name === 'quorum' && other.state === state,
       ),
   );
 }

@@ -241,6 +241,7 @@ test('binds only to loopback unless remote access is enabled and a token is set'
   open.push(metrics);
   const text = await (await fetch(`${metrics.address}/metrics`)).text();
   expect(text).toContain('anwansi_sync_state 1');
+  expect(text).toMatch(/validators 4\n.*validators_online [01]\n.*validators_quorum 3\n/s);
   await expect(start(metricsApp, '0.0.0.0', true)).rejects.toMatchObject({
     code: 'API_REMOTE_OPEN',
   });

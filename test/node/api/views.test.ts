@@ -232,6 +232,20 @@ describe('health', () => {
     expect(health.findings.at(-1)).toMatchObject({ name: 'sync' });
   });
 
+  test.each([
+    [[0, 1, 2, 3], 'ok'],
+    [[0, 1, 3], 'warning'],
+  ])(
+    'with the validators %j online, the quorum is %s and the node is ready',
+    async (heard, state) => {
+      const node = viewNode({ rules, chain: tip, heard });
+      const found = await findingsOf({ node, peers: () => [], directory: '/' });
+      const quorum = found.filter(({ name }) => name === 'quorum');
+      expect(quorum).toMatchObject([{ state }]);
+      expect(healthStatus(healthOf(synced, quorum))).toBe(200);
+    },
+  );
+
   test('a node that stopped on an error is unready, whatever its last state', async () => {
     const reason = new StorageError({ code: 'BLOB_NO_SPACE', directory: 'x', bytes: 1 });
     const node = viewNode({ rules, chain: tip, failure: { reason } });
