@@ -79,7 +79,7 @@ function bodyLines(report: VerifyReport, out: string | null, output: Output): re
     ...facts,
     ...(result === null ? [] : resultLines(result, out, proved!.rows)),
     ...(proved?.hashesOnly ? [proved.hashesOnly, ...hashesHint(out, outputs, output)] : []),
-    ...outputs.flatMap(outputLines).map(withoutVerdict),
+    ...outputs.flatMap((one) => outputLines(one, proved?.hasFiles === false)).map(withoutVerdict),
   ];
 }
 
@@ -112,13 +112,12 @@ function hashesHint(
 /** Maximum number of paths printed for each kind. The JSON document lists all of them. */
 const shownPathCountMax = 10;
 
-function outputLines({
-  name,
-  proved,
-  missing,
-  changed,
-  foreign,
-}: ComparedOutput): readonly string[] {
+function outputLines(
+  { name, proved, missing, changed, foreign }: ComparedOutput,
+  isSingleResult: boolean,
+): readonly string[] {
+  if (isSingleResult && proved.length === 1 && foreign.length === 0)
+    return [row('output', `${oneLine(name)} contains the job’s result`)];
   const listed = (what: string, paths: readonly string[]): readonly string[] => {
     const more = paths.length - shownPathCountMax;
     const shown = paths.slice(0, shownPathCountMax).map((path) => `${what}: ${oneLine(path)}`);

@@ -1,4 +1,5 @@
 /** The code shared by `anwansi verify` and `anwansi-verify`: reads the user's files and prints the report. */
+
 import { readFile, stat } from 'node:fs/promises';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { largeProgramBytesMax } from '../../../protocol/params.ts';
@@ -14,6 +15,7 @@ import { type VerifyReport, verifyFile } from '../../client/verify/verify.ts';
 import { checkFolder } from '../../outputs/folder.ts';
 import { findFiles, findLinkedFiles } from '../../program/find-files.ts';
 import { hasFiles } from '../../program/output.ts';
+import { shellWord } from '../../text.ts';
 import { usageError } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
@@ -83,11 +85,21 @@ export async function verifyAndPrint(
   const job = report.kind === 'chain' ? report.steps[0]! : report;
   if ('outputs' in job) await saveProved(job, targets, output);
   printReport(report, targets.out, output);
+  if (request.copies.table === undefined) await mentionSideFile(request.name, output);
   // Version 0.2 reported these findings as errors, and scripts may still look for the error codes.
   const refusal = report.findings.find(({ check }) => check === sideFileCheck);
   if (refusal !== undefined && report.code === refusal.code)
     throw new TableError(refusal.code!, refusal.because);
   return report;
+}
+
+/** A receipt does not say that its job read a table, so the report alone would suggest `--input`. */
+async function mentionSideFile(receipt: string, output: Output): Promise<void> {
+  const path = `${receipt}.table`;
+  if ((await stat(path).catch(() => null)) === null) return;
+  output.note(
+    `To check which network table the job read, add --table ${shellWord(path)}. Pass an export of that table with --rows instead of --input.`,
+  );
 }
 
 /** Refuses a target that cannot be written, before a large input is read. */
@@ -118,6 +130,10 @@ async function saveProved(
   // The file names are untrusted, so they must not overwrite any of the user's files.
   else if (out !== null)
     await (proved!.hasFiles ? writeFolder(out, result!, false) : writeTarget(out, result!));
+  if (proved?.rows && /\.(csv|tsv|jsonl|parquet|xlsx)$/i.test(out ?? ''))
+    output.warn(
+      `${out} contains JSON, exactly as in the receipt; the audit page can save the result as CSV`,
+    );
   if (source === null) return;
   if (python?.source != null && verdict !== 'refuted')
     return writeTarget(source, utf8(python.source));

@@ -211,6 +211,11 @@ function withOutputs(job: JobEvidence, compared: readonly NamedComparison[]): Jo
 function judgeOutputs(compared: NamedComparison): CheckOutcome<true> {
   const { name, missing, changed, foreign } = compared;
   if (isFaultless(compared)) return holds(`${name} contains only outputs of the job`, true);
+  if (compared.proved.size + missing.length + changed.length === 0 && foreign.length === 1)
+    return untold(
+      'AUDIT_OTHER_OUTPUT',
+      `${name} is not identical to any output of the job; outputs are compared byte for byte, including line endings`,
+    );
   const counts = `${missing.length} missing, ${changed.length} changed, ${foreign.length} unexpected`;
   return untold(
     'AUDIT_OTHER_OUTPUT',

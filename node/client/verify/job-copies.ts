@@ -90,7 +90,7 @@ export async function compareJob(file: Uint8Array, request: VerifyRequest): Prom
     program,
     python,
     sql,
-    input: copy,
+    input: isExport ? { refusal: looksLikeExport } : copy,
     tables,
     linkedFiles,
     fromPrevious: [...results.keys()],
@@ -110,11 +110,12 @@ export async function hasExport(files: readonly InputFile[]): Promise<boolean> {
   return false;
 }
 
+const looksLikeExport =
+  'that looks like the export of a table; if the job read one, give RECEIPT.table as the table and the export as its rows';
+
 /** A receipt does not say that its job read a table, and a job does not read a table as it is exported. */
 export function sideFileNeeded(copy: string): CopyComparison {
-  const reason =
-    'that looks like the export of a table; if the job read one, give RECEIPT.table as the table and the export as its rows';
-  return mismatch(copy, false, reason);
+  return mismatch(copy, false, looksLikeExport);
 }
 
 async function compareTables(

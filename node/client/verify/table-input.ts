@@ -48,6 +48,7 @@ export async function sideFileEvidence(
   if (saved === null)
     return refused(fails('TABLE_PROOF_MALFORMED', 'the .table file is truncated or damaged'));
   const versions: SavedVersion[] = [];
+  const owners: string[] = [];
   const parts: SignedPart[] = [];
   const bounds: ErrorBound[] = [];
   for (const { proof, list } of saved) {
@@ -61,12 +62,13 @@ export async function sideFileEvidence(
         value: null,
       });
     }
-    const { name, version, root } = proved.kind === 'row' ? proved.head : proved.record;
+    const { name, owner, version, root } = proved.kind === 'row' ? proved.head : proved.record;
     if (verifyListBlob(root, list) === null)
       return refused(
         fails('TABLE_PROOF_MALFORMED', "the list of pages does not match the table's root hash"),
       );
     versions.push({ table: proved.table, name, version, root, pages: pagesOfList(root, list) });
+    owners.push(hex(owner));
     const table = `the table ${oneLine(JSON.stringify(name))}`;
     // A query names its tables without their owners, and ignores case.
     parts.push({
@@ -79,9 +81,9 @@ export async function sideFileEvidence(
   }
   const exported = await readExports(versions, request);
   if (exported.value === null) return refused(exported);
-  const tables = versions.map((version) => ({
+  const tables = versions.map((version, at) => ({
     ...version,
-    label: `${versionText(version)} (${hex(version.table)}, root ${idText(version.root)})`,
+    label: `${versionText(version)} (${hex(version.table)}, owner ${owners[at]}, root ${idText(version.root)})`,
     page: exported.value!.get(version) ?? fetchedPages(version, request),
   }));
   return { findings: [], tables, parts, bounds };

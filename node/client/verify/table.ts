@@ -176,6 +176,6 @@ function tableOutcome(
   const hasFailed = proved.record.outcome.kind === 'failed';
   const summary = hasFailed
     ? 'The transition failed, so the table did not change.'
-    : 'The network applied this batch to the table atomically.';
+    : `The network applied this batch to the table atomically, which created version ${proved.record.version + 1}.`;
   return { title: `transition ${proved.record.number}`, summary, hasFailed, facts };
 }

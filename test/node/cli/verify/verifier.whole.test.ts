@@ -122,3 +122,15 @@ test('both packages have the same version', () => {
   );
   expect(one).toBe(other);
 });
+
+test.each([
+  ['tables.receipt', 'add --table', true],
+  ['pages.receipt --table pages.receipt.table', 'add --table', false],
+  ['join.receipt', 'add --table', false],
+  ['join.receipt --out result.csv', 'contains JSON', true],
+  ['join.receipt --out result.json', 'contains JSON', false],
+])('verify %s says "%s": %s', async (line, advice, isGiven) => {
+  const words = `verify ${line} --trust renewed.json`.split(' ');
+  const { exitCode, err } = await runWords([verify], words, { directory });
+  expect([exitCode, err.includes(advice)], err).toEqual([0, isGiven]);
+});

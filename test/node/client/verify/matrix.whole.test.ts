@@ -475,7 +475,8 @@ describe('single cases', () => {
 
   test('a table export is not reported as different, and the side file is requested', async () => {
     for (const name of ['pages.receipt', 'tables.receipt']) {
-      const { facts } = await report([read(name), { input: rows[0]! }]);
+      const { facts, reason } = await report([read(name), { input: rows[0]! }]);
+      expect(reason).toContain('RECEIPT.table');
       expect(facts.find((fact) => fact.name === 'input')!.text).toMatch(
         /^not confirmed.*RECEIPT\.table/,
       );
