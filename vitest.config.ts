@@ -32,7 +32,9 @@ const shared = {
 
 const networks = {
   ...shared,
-  // These limits only detect hangs. Four networks share the cores of a runner that may be slow.
+  // A network keeps producing blocks while it waits for a core, so more workers add work.
+  maxWorkers: 3,
+  // These limits only detect hangs. Several networks share the cores of a runner that may be slow.
   testTimeout: 900_000,
   hookTimeout: 900_000,
   // Node runs the sources itself. Under Vite, every use of an import calls a getter.
@@ -62,6 +64,7 @@ export default defineConfig({
           include: [whole],
           exclude: large,
           ...networks,
+          sequence: { groupOrder: 1 },
         },
       },
       {
@@ -70,7 +73,7 @@ export default defineConfig({
           include: large,
           ...networks,
           maxWorkers: 2,
-          sequence: { groupOrder: 1 },
+          sequence: { groupOrder: 2 },
         },
       },
       { test: { name: 'apart', include: [apart], ...limits, maxWorkers: 1 } },
