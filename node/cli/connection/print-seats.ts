@@ -51,7 +51,7 @@ export function epochLines(view: EpochView): readonly string[] {
   const { text } = ownState(view);
   const risk =
     BigInt(stake.tokens) === 0n
-      ? 'some have no bond, so they could do it without risking any tokens'
+      ? 'some have no bond (normal for founding validators), so you rely on their operators’ honesty'
       : `together they have at least ${stake.tokens} tokens at stake`;
   const listed = seats.filter(
     ({ key, joins, leaves }) =>

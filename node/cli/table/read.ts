@@ -196,7 +196,7 @@ export function tableLines(view: TableView): readonly string[] {
 }
 
 function holdingLine({ seat, due, held }: TableHoldingView): string {
-  const has = held === null ? 'does not answer for' : `has ${held} of`;
+  const has = held === null ? 'did not respond when asked about' : `has ${held} of`;
   return `holder   seat ${seat} ${has} its ${howMany(due, 'page')}`;
 }
 

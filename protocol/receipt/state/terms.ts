@@ -19,9 +19,12 @@ const lossOf = ({ lossExponent }: StateTerms): Ratio => ratio(1n, 10n ** BigInt(
 /** The bound with its assumption, as a sentence without an initial capital or a final period. */
 export function termsSentence(terms: StateTerms): string {
   const { adversary, subject } = terms;
-  const share = adversary === 'max' ? 'fewer than a third' : `at most ${adversary}`;
+  const share =
+    adversary === 'max'
+      ? 'fewer than a third of the validators collude'
+      : `at most ${adversary} of the validators collude (rounded up, but fewer than a third)`;
   const loss = formatRatio(lossOf(terms));
-  return `if ${share} of the validators collude, there is a probability of at most ${loss} that ${subject} is wrong`;
+  return `if ${share}, there is a probability of at most ${loss} that ${subject} is wrong`;
 }
 
 /**
