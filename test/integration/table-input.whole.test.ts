@@ -188,6 +188,14 @@ test('the batch of a transition is compared with a file, regardless of its forma
   });
 });
 
+test('a row proof that is replaced is kept', async () => {
+  expect((await done('table get bank a1 --proof closing')).err).not.toContain('previous');
+  const first = readFileSync(path('closing'));
+  expect((await done('table get bank new --proof closing')).err).toContain('closing.previous');
+  expect(readFileSync(path('closing.previous'))).toEqual(first);
+  expect(readFileSync(path('closing'))).not.toEqual(first);
+});
+
 test('offline, a job is checked against the page list, and a query against an export', async () => {
   await stop();
   expect((await done('verify words --trust dev --table words.table')).out).toContain('version 2');

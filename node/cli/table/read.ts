@@ -1,7 +1,7 @@
 /** The read-only `table` commands. */
 
 import { createWriteStream } from 'node:fs';
-import { rename, rm } from 'node:fs/promises';
+import { readFile, rename, rm, stat } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { TableHoldingView, TableView, TransitionView } from '../../api-schema/table-views.ts';
@@ -19,6 +19,7 @@ import {
 import { everyPage, shortened } from '../connection/connect.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
+import type { Output } from '../frame/output.ts';
 import { checkTarget, unwritable, writeTarget } from '../frame/write-files.ts';
 import { tableAudit } from './audit.ts';
 import {
@@ -43,6 +44,18 @@ function parseAt(at: string | undefined): number | 'before' | undefined {
   throw usageError(`--at ${at} is not a version`, 'Give a number, or the word before.');
 }
 
+/** Keeps the file that it replaces, because a proof of an earlier version cannot be requested again. */
+async function saveProof(path: string, proof: Uint8Array, output: Output): Promise<void> {
+  const found = await stat(path).catch(() => null);
+  if (found?.isFile() && found.size > 0) {
+    await writeTarget(`${path}.previous`, await readFile(path));
+    output.note(
+      `Kept the existing file as ${path}.previous. Use a new name for each proof that you need later.`,
+    );
+  }
+  await writeTarget(path, proof);
+}
+
 const get = defineCommand({
   name: 'table get',
   summary: 'Print a row after checking its proof; null if there is none.',
@@ -51,7 +64,11 @@ const get = defineCommand({
     ['anwansi table get bank acct-0001 --at 6', 'As it was in version 6.'],
   ],
   arguments: { table, key: { kind: 'text', describe: 'Key of the row.' } },
-  options: { ...provingOptions, at: atOption, proof: fileOption('Output file for the proof.') },
+  options: {
+    ...provingOptions,
+    at: atOption,
+    proof: fileOption('Output file for the proof. An existing file is kept as FILE.previous.'),
+  },
   run: (context, values) => {
     const at = parseAt(values.at);
     if (at !== undefined && values.proof !== undefined)
@@ -66,7 +83,7 @@ const get = defineCommand({
       }
       if (values.proof !== undefined) await checkTarget(values.proof);
       const { proof, ...row } = await tables.get(table, values.key);
-      if (values.proof !== undefined) await writeTarget(values.proof, proof);
+      if (values.proof !== undefined) await saveProof(values.proof, proof, context.output);
       printResult(context, { key: values.key, ...row }, [JSON.stringify(row.value)]);
     });
   },
@@ -94,7 +111,10 @@ const exportRows = defineCommand({
   options: {
     ...provingOptions,
     at: atOption,
-    out: { ...fileOption('Output file; it appears only when it is complete.'), orOutput: true },
+    out: {
+      ...fileOption('Output file. It is created or replaced once the export is complete.'),
+      orOutput: true,
+    },
   },
   run: (context, values) => {
     const { out = '-' } = values;
