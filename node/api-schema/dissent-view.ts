@@ -64,8 +64,10 @@ export function dissentTexts({ sinceHeight, all, seats, programs }: DissentView)
     const lines = found.slice(0, namedMax).map((one) => `${name(one)}: ${rateText(one)}`);
     return found.length > namedMax ? [...lines, 'and more'] : lines;
   };
+  const total =
+    all.answers > 0 && all.dissents === 0 ? `0 of ${all.answers} answers` : rateText(all);
   return [
-    `${rateText(all)}${sinceHeight === null ? '' : `, counted since height ${sinceHeight}`}`,
+    `${total}${sinceHeight === null ? '' : `, counted since height ${sinceHeight}`}`,
     ...worst(seats, ({ seat }) => `seat ${seat}`),
     ...worst(programs, ({ program }) => `program …${program.slice(-12)}`),
   ];

@@ -266,10 +266,10 @@ async function engine(): Promise<Finding> {
     const executor = await createExecutor({ children: 1, readable: [] });
     await executor.close();
     const { picosecondsPerFuel } = (await engineReport())!;
+    const percent = Math.ceil((100 * picosecondsPerFuel) / Number(guardPicosecondsPerFuel));
     return ok(
       'engine',
-      `Node ${process.version} runs programs as specified and fast enough; a unit of fuel takes up to ${picosecondsPerFuel} ` +
-        `picoseconds (limit: ${guardPicosecondsPerFuel})`,
+      `Node ${process.version} runs programs as specified and fast enough; the slowest instruction needs ${percent}% of the time allowed`,
     );
   } catch (error) {
     return {

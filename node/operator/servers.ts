@@ -98,13 +98,13 @@ function peersOf(network: ServerParts['network']): readonly Peer[] {
   }));
 }
 
-/** Logs refusals and unexpected errors; successes only at debug level. */
+/** Logs refusals and unexpected errors; successes and 404s, which polling causes, only at debug level. */
 function logAnswer(log: Log, event: ApiEvent): void {
   const facts = { module: 'api', ...event };
   if (event.kind === 'unexpected') log.error(facts, 'a request failed');
   else if (
     event.kind === 'connection-refused' ||
-    (event.kind === 'answered' && event.status >= 400)
+    (event.kind === 'answered' && event.status >= 400 && event.status !== 404)
   )
     log.info(facts, 'refused');
   else log.debug(facts, event.kind);

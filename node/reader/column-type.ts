@@ -124,7 +124,7 @@ function numberType(
     return blocked(
       'code',
       code,
-      `which may be a code, so the column is text: for numbers, add ${asNumbers}; for codes, put quotes around the values in the query, and add --type ${shellWord(name)}=text`,
+      `which may be a code, so the column is text: for numbers, add ${asNumbers}; for codes, put quotes around the values in the query (--type ${shellWord(name)}=text turns this check off)`,
     );
   if (otherCurrency && given === undefined)
     return blocked(

@@ -223,7 +223,7 @@ async function explainingSaved<T>(
     .join(', ');
   output.detail(`using ${text}`);
   return run().catch((error: unknown) => {
-    output.note(`saved settings in use: ${text}`);
+    output.note(`default options in effect: ${text}`);
     throw error;
   });
 }

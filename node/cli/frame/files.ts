@@ -103,7 +103,7 @@ export async function checkApart(
       throw new CliError({
         code: 'OUTPUT_SHARED',
         message: `${other} and ${what} are the same file, ${path}: ${what} would overwrite it`,
-        hint: 'Use different files.',
+        hint: 'Use different paths.',
         exitCode: exitCodes.usage,
       });
     seen.set(identity, what);

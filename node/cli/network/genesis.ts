@@ -216,7 +216,7 @@ function checkAdmits(rules: number, hasEpochs: boolean): void {
 function admissionNotes({ seats, accounts, leastBond }: Genesis): readonly string[] {
   const funded = new Set(accounts.filter(({ tokens }) => tokens > 0n).map(({ key }) => hex(key)));
   const poor =
-    '`node admit` costs a validator a few tokens, and some have none: before you admit a newcomer, fund them with `account send`';
+    '`node admit` costs a validator a few tokens, and some have none: fund those validators with `account send` before the first admission';
   return [
     `a newcomer can join once ${quorum(seats.length)} seats have admitted it, and stakes ${leastBond} tokens; --least-bond sets that`,
     ...(seats.every(({ publicKey }) => funded.has(hex(publicKey))) ? [] : [poor]),

@@ -118,6 +118,8 @@ function outputLines(
 ): readonly string[] {
   if (isSingleResult && proved.length === 1 && foreign.length === 0)
     return [row('output', `${oneLine(name)} contains the job’s result`)];
+  if (proved.length + missing.length + changed.length === 0 && foreign.length === 1)
+    return [row('output', `${oneLine(name)} differs from the job’s output`)];
   const listed = (what: string, paths: readonly string[]): readonly string[] => {
     const more = paths.length - shownPathCountMax;
     const shown = paths.slice(0, shownPathCountMax).map((path) => `${what}: ${oneLine(path)}`);

@@ -27,8 +27,12 @@ export async function programCopy(
   { resolvePath, output, signal }: Context,
 ): Promise<FileContent> {
   const folder = resolvePath(name);
-  if (programOrigin(ran) !== null && (await isFile(folder)))
-    return { name, bytes: asRun(await readCommand(folder, name)) };
+  if (programOrigin(ran) !== null && (await isFile(folder))) {
+    const command = await readCommand(folder, name);
+    if (!sameBytes(command.subarray(0, 4), ran.subarray(0, 4)))
+      output.warn(`${name} is not WebAssembly: pass the compiled .wasm file to --program`);
+    return { name, bytes: asRun(command) };
+  }
   if (!existsSync(join(folder, projectFile))) {
     const { bytes, bundled } = await loadProgram(name, resolvePath);
     return { name, bytes: bundled && isSameExample(bytes, ran) ? ran : asRun(bytes) };

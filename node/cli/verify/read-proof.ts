@@ -38,8 +38,11 @@ export async function readProof(file: string): Promise<Uint8Array> {
   if (found.size > proofFileBytesMax)
     throw other(`is too large to be a receipt or a proof (${found.size} bytes)`);
   const bytes = new Uint8Array(await readFile(file));
-  if (fileKindOf(bytes) === null) throw other('is neither a receipt nor a state proof');
-  return bytes;
+  if (fileKindOf(bytes) !== null) return bytes;
+  const { isSideFile } = await import('../../client/tables/input.ts');
+  if (isSideFile(bytes))
+    throw other('only accompanies a receipt: verify the receipt, and pass this file with --table');
+  throw other('is neither a receipt nor a state proof');
 }
 
 /** Loads a trust file, or the built-in trust for `dev`. @throws CliError TRUST_NOT_FOUND; TrustError */

@@ -134,3 +134,14 @@ test.each([
   const { exitCode, err } = await runWords([verify], words, { directory });
   expect([exitCode, err.includes(advice)], err).toEqual([0, isGiven]);
 });
+
+test.each([
+  ['tables.receipt.table', 2, 'pass this file with --table'],
+  ['exec.receipt --program hamlet.txt', 5, 'is not WebAssembly'],
+])('verify %s explains the mistake', async (line, exitCode, advice) => {
+  const words = `verify ${line} --trust renewed.json`.split(' ');
+  expect(await runWords([verify], words, { directory })).toMatchObject({
+    exitCode,
+    err: expect.stringContaining(advice),
+  });
+});
