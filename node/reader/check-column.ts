@@ -130,6 +130,11 @@ function warningsOf(column: DecidedColumn, demands: readonly ColumnDemand[]): Ce
       examples.doubtedPoint,
       'which is read with three decimals, although another column has commas; if it has none, add --decimal comma',
     );
+  if (isTemporal(type) && demands.includes('spelling'))
+    add(
+      examples.localDate,
+      'which LIKE and string functions see exactly as written; for the ISO format, apply date(), time() or datetime() first',
+    );
   if (isTemporal(type) && isCompared) {
     add(examples.shortYear, 'whose year has two digits and is taken to be from 1969 to 2068');
     if (examples.offset)

@@ -151,7 +151,7 @@ function numberLiteral(digits: string, text: string): TypedExpr {
     : computed('constant', text, { exactText: stringLiteral(digits) });
 }
 
-function otherExpr(expr: Expr, { typeOf, print }: QueryTyper): TypedExpr {
+function otherExpr(expr: Expr, { demand, typeOf, print }: QueryTyper): TypedExpr {
   const operands = operandsOf(expr);
   const values = operands.map(typeOf);
   const [first] = values;
@@ -161,6 +161,7 @@ function otherExpr(expr: Expr, { typeOf, print }: QueryTyper): TypedExpr {
     return { ...first!, text: written([first!.text]) };
   if (expr.type === 'IsNullExpr' || expr.type === 'NotNullExpr')
     return computed('integer', written([first!.text]));
+  if (expr.type === 'LikeExpr' && first!.kind === 'moment') demand(first!, 'spelling');
   if (expr.type !== 'CollateExpr')
     return computed(
       expr.type === 'LikeExpr' ? 'integer' : 'unknown',

@@ -338,3 +338,16 @@ test('a table of one row passes an untrusted value to a query', async () => {
   expect(await answer("N'Djamena")).toBe('1');
   expect(await answer("' or 1 = 1 --")).toBe('');
 });
+
+test.each([
+  ["d like '2024-01%'", '01/31/2024', true],
+  ["d glob '2024-01*'", '2024/01/31 10:00', true],
+  ['substr(d, 1, 4)', 'Jan 31 2024', true],
+  ['left(d, 4)', '31.01.2024', true],
+  ["date(d) like '2024-01%'", '01/31/2024', false],
+  ['substr(date(d), 1, 4)', '01/31/2024', false],
+  ["d like '2024-01%'", '2024-01-31', false],
+])('%s warns about the spelling %s: %s', async (value, cell, warns) => {
+  const { notes } = await ask(value, `d\n${cell}\n`);
+  expect(`${notes}`.includes('exactly as written')).toBe(warns);
+});
