@@ -128,7 +128,10 @@ async function checkTargets(
 ): Promise<void> {
   const out = outputs === undefined ? values.out : undefined;
   if (out?.endsWith('/'))
-    throw unwritable(out, 'it names a folder, but the result of this job is a single file');
+    throw unwritable(
+      out,
+      'it names a folder, but the result of this job is a single file; for one output per input file, use exec or python with --each',
+    );
   const named = values.receipt ?? since;
   if (named === undefined) await checkReceiptFolder(resolvePath('.'));
   for (const file of [named, out]) if (file !== undefined) await checkTarget(file);

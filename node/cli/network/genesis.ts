@@ -233,7 +233,7 @@ function readTime(text: string | undefined): number {
 }
 
 function policyText({ loss, adversary }: { loss: string; adversary: string }): string {
-  return `it limits the chance of a wrong result to ${loss} if ${adversary} of the validators collude; edit it to be stricter`;
+  return `it limits the chance of a wrong result to ${loss} if ${adversary} of the validators collude; you can make these limits stricter`;
 }
 
 type EpochValues = {

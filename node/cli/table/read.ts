@@ -257,6 +257,10 @@ const list = defineCommand({
         (one) =>
           `${one.address}  ${one.name}  ${versionText(one)}${values.all ? `  owner ${one.owner}` : ''}`,
       );
+      if (lines.length === 0 && !values.all)
+        context.output.note(
+          'Only tables that this account owns are listed. Add --all for the others.',
+        );
       printResult(context, { tables }, lines.length === 0 ? ['no tables'] : lines);
     }),
 });

@@ -281,7 +281,7 @@ const apply = defineCommand({
       context.onExit(() => {
         if (isReported || tickets.file() === '') return;
         output.warn(
-          `run the same command again to learn whether the batch was applied: while ${tickets.file()} exists, it is not applied twice`,
+          `run the same command again to learn whether the batch was applied: while ${tickets.file()} exists, the batch cannot be applied twice`,
         );
       });
       const finish = async (receipt: Uint8Array, print: () => void): Promise<void> => {

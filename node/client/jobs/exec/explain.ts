@@ -14,7 +14,7 @@ export function explainCommand(fault: JobFault): Explanation {
   if (status !== undefined) {
     const message = `the command failed${whereText(fault)}: ${trapOf(said) ?? said}`;
     const hint =
-      'The command can open only the files that you give with --each or --file. With --each, write outputs next to the input, such as {.}.txt; they are saved in --out.';
+      'The command can open only the files that you give with --each or --file. With --each, the input is at {}, without the folder that you named. Write outputs next to the input, such as {.}.txt; they are saved in --out.';
     const isFileMissing = /no such file|not found|open/i.test(said!);
     return {
       instead: { code, message, ...(isFileMissing && { hint }) },
