@@ -20,7 +20,7 @@ const large = [
 ];
 const setupFiles = 'test/support/setup.ts';
 const limits = { testTimeout: 60_000, hookTimeout: 60_000, setupFiles };
-const long = { testTimeout: 3_900_000, setupFiles };
+const long = { testTimeout: 3_600_000, setupFiles };
 
 const shared = {
   ...limits,
