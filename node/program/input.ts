@@ -299,7 +299,7 @@ export type InputData = Uint8Array | Blob | AsyncIterable<Uint8Array>;
 
 export function memoryFile(name: string, data: InputData): InputFile {
   if (!(data instanceof Uint8Array || data instanceof Blob))
-    return { path: name, name, bytes: null, open: () => encodedChunks(data) };
+    return { path: name, name, bytes: null, open: () => byteChunks(name, data) };
   const bytes = data instanceof Blob ? data.size : data.length;
   const slice = async (start: number, end: number): Promise<Uint8Array> =>
     data instanceof Blob
@@ -311,12 +311,17 @@ export function memoryFile(name: string, data: InputData): InputFile {
   return { path: name, name, bytes, open, slice };
 }
 
-/** A Node stream with an encoding yields strings, although its type does not say so. */
-async function* encodedChunks(
+/** Rejects strings instead of encoding them: those from `readline` have lost their line breaks. */
+async function* byteChunks(
+  path: string,
   stream: AsyncIterable<Uint8Array | string>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  for await (const chunk of stream)
-    yield typeof chunk === 'string' ? new TextEncoder().encode(chunk) : chunk;
+  const reason = 'the stream yields strings; pass a stream of bytes, without an encoding';
+  for await (const chunk of stream) {
+    if (typeof chunk === 'string')
+      throw new ClientError({ code: 'INPUT_UNREADABLE', path, reason });
+    yield chunk;
+  }
 }
 
 /** Checks that parameters are JSON; they are never parsed for the program. @throws ClientError */
