@@ -1,8 +1,10 @@
 /** Finds the values whose NULLs would fill the top of `ORDER BY … LIMIT`, where DuckDB sorts them last. */
+
 import type { AstNode, Select } from 'sqlite3-parser';
 import { functionName } from '../allowed-functions.ts';
 import type { SqlNames, SqlOrigin } from '../names.ts';
 import { argumentsOf, childrenOf, findNode, isCall } from '../syntax.ts';
+import { isWrittenAggregate } from './dialect-functions.ts';
 
 export type LeadingNulls = {
   /** File columns whose missing values would sort first. */
@@ -36,10 +38,17 @@ export function leadingNulls(select: Select, names: SqlNames): LeadingNulls {
 
 /** The parts of an expression that make it NULL if they are; for an aggregate, in all rows of a group. */
 function nullableParts(node: AstNode): readonly AstNode[] {
-  const isArithmetic = isCall(node)
-    ? /^(round|abs|avg|mean|sum|min|max|median)$/.test(functionName(node))
+  const isNullable = isCall(node)
+    ? propagatesNull(functionName(node))
     : node.type === 'BinaryExpr'
       ? /^(Add|Subtract|Multiply|Divide)$/.test(node.op)
       : /^(Unary|Parenthesized|Cast|Collate)Expr$/.test(node.type);
-  return isArithmetic ? childrenOf(node).flatMap(nullableParts) : [node];
+  return isNullable ? childrenOf(node).flatMap(nullableParts) : [node];
+}
+
+function propagatesNull(name: string): boolean {
+  // Counts, `total` and the JSON aggregates have a value even if all their inputs are NULL.
+  return isWrittenAggregate(name, false)
+    ? !/count|^total$|^json/.test(name)
+    : /^(round|abs)$/.test(name);
 }
