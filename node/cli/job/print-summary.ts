@@ -50,6 +50,6 @@ export function receiptLine(command: string, readsTables = false): string {
 /** A receipt does not contain the rows of the network tables that its job read. */
 export function checkAdvice(command: string, readsTables: boolean): string {
   return readsTables
-    ? `Checking it needs the table's rows, from a node or from a \`table export\` that you save now and pass as --rows: ${command}`
+    ? `Checking it may need the table's rows, from a node or from a \`table export\` that you save now and pass as --rows: ${command}`
     : `To check it offline: ${command}`;
 }
