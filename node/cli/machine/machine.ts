@@ -32,7 +32,8 @@ import { catalogued, orderActions } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { parseFor, parseLoss } from '../frame/options.ts';
-import { checkAbsent, checkTarget, writeTarget } from '../frame/write-files.ts';
+import { proofOption, saveProof } from '../frame/proof-file.ts';
+import { checkAbsent, checkTarget } from '../frame/write-files.ts';
 import { proved } from '../state/state.ts';
 import { chosenTrust } from '../verify/choose-trust.ts';
 import { adapterOptions, chosenAdapter } from './adapter.ts';
@@ -45,11 +46,6 @@ const text = (placeholder: string, describe: string) =>
 const trust = {
   ...text('FILE|dev', 'Trust file for the proofs (default: fetched from the node).'),
   orSource: true,
-} as const;
-const proof = {
-  kind: 'target',
-  placeholder: 'FILE',
-  describe: 'Output file for the proof.',
 } as const;
 const name = {
   kind: 'text',
@@ -255,7 +251,7 @@ const ask = defineCommand({
   summary: 'Call a machine locally on verified state. This is free and changes nothing.',
   examples: [['anwansi machine ask counter tell', 'Prints the count.']],
   arguments: message,
-  options: { ...accountOptions, trust, proof },
+  options: { ...accountOptions, trust, proof: proofOption },
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
       if (values.proof !== undefined) await checkTarget(values.proof);
@@ -265,7 +261,7 @@ const ask = defineCommand({
         parseValue(values.value),
         { capabilities: 'any', ...(await askOptions(client, values.trust, context)) },
       );
-      if (values.proof !== undefined) await writeTarget(values.proof, bytes);
+      if (values.proof !== undefined) await saveProof(values.proof, bytes, context.output);
       if (response.changes) context.output.warn('nothing was changed: use machine send for that');
       return [response, sentJson(response.answer)];
     }),
@@ -276,7 +272,7 @@ const get = defineCommand({
   summary: 'Show an entry of a machine, and save a proof of it or of its absence.',
   examples: [['anwansi machine get counter count --proof count.proof', 'For `anwansi verify`.']],
   arguments: { name, key: { kind: 'text', describe: 'Key of the entry.' } },
-  options: { ...accountOptions, trust, proof },
+  options: { ...accountOptions, trust, proof: proofOption },
   ignoresSaved: ({ proof }) => (proof === undefined ? ['trust'] : []),
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {

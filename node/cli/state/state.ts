@@ -12,7 +12,8 @@ import { nativeSuite } from '../../crypto.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
-import { checkTarget, writeTarget } from '../frame/write-files.ts';
+import { proofOption, saveProof } from '../frame/proof-file.ts';
+import { checkTarget } from '../frame/write-files.ts';
 import { chosenTrust, trustWord } from '../verify/choose-trust.ts';
 
 export const stateGet = defineCommand({
@@ -33,7 +34,7 @@ export const stateGet = defineCommand({
   },
   options: {
     ...nodeOptions,
-    proof: { kind: 'target', placeholder: 'FILE', describe: 'Output file for the proof.' },
+    proof: proofOption,
     trust: {
       kind: 'text',
       placeholder: 'FILE|dev',
@@ -127,7 +128,7 @@ export async function proved(
   }
   if (!sameBytes(entry.key, key))
     throw refuted('CLIENT_PROOF_OTHER', `it is for ${formatStateKey(entry.key)}`);
-  await writeTarget(file, bytes);
+  await saveProof(file, bytes, output);
   const again = `anwansi verify ${file} --trust ${trustWord(trust, trustName)}`;
   output.note(`proof ${file}, height ${entry.height}; check it offline: ${again}`);
   output.result(

@@ -1,7 +1,7 @@
 /** The read-only `table` commands. */
 
 import { createWriteStream } from 'node:fs';
-import { readFile, rename, rm, stat } from 'node:fs/promises';
+import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { TableHoldingView, TableView, TransitionView } from '../../api-schema/table-views.ts';
@@ -19,7 +19,7 @@ import {
 import { everyPage, shortened } from '../connection/connect.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import type { Output } from '../frame/output.ts';
+import { proofOption, saveProof } from '../frame/proof-file.ts';
 import { checkTarget, unwritable, writeTarget } from '../frame/write-files.ts';
 import { tableAudit } from './audit.ts';
 import {
@@ -44,18 +44,6 @@ function parseAt(at: string | undefined): number | 'before' | undefined {
   throw usageError(`--at ${at} is not a version`, 'Give a number, or the word before.');
 }
 
-/** Keeps the file that it replaces, because a proof of an earlier version cannot be requested again. */
-async function saveProof(path: string, proof: Uint8Array, output: Output): Promise<void> {
-  const found = await stat(path).catch(() => null);
-  if (found?.isFile() && found.size > 0) {
-    await writeTarget(`${path}.previous`, await readFile(path));
-    output.note(
-      `Kept the existing file as ${path}.previous. Use a new name for each proof that you need later.`,
-    );
-  }
-  await writeTarget(path, proof);
-}
-
 const get = defineCommand({
   name: 'table get',
   summary: 'Print a row after checking its proof; null if there is none.',
@@ -67,7 +55,7 @@ const get = defineCommand({
   options: {
     ...provingOptions,
     at: atOption,
-    proof: fileOption('Output file for the proof. An existing file is kept as FILE.previous.'),
+    proof: proofOption,
   },
   run: (context, values) => {
     const at = parseAt(values.at);

@@ -393,6 +393,11 @@ describe('commands', () => {
       directory: scratch,
     });
     expect(verified.out, verified.err).toContain(`VERIFIED job/${job}`);
+    await words('state get seat/0 --proof job.proof --trust dev');
+    const kept = await runWords(commands, ['verify', 'job.proof.previous', '--trust', 'dev'], {
+      directory: scratch,
+    });
+    expect(kept.out, kept.err).toContain(`VERIFIED job/${job}`);
   });
 
   test('node status, peers, duties and doctor work, and doctor reports problems', async () => {
