@@ -54,7 +54,8 @@ test('the interrupted transition completes once, and a new node applies all bloc
     await newcomer.ended;
   });
   const heightAt = async (url: string) => (await createClient({ url }).status()).final.height;
-  const [url, height] = [`http://127.0.0.1:${port}`, await heightAt(api)];
+  const url = `http://127.0.0.1:${port}`;
+  const height = await heightAt(api);
   await until('it has caught up', async () => (await heightAt(url).catch(() => 0)) >= height);
   // The new node's only peer holds only some of the pages.
   const exported = (from: string) => run(words(`table export bank --out rows.jsonl --api ${from}`));

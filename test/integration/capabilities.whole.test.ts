@@ -113,7 +113,8 @@ test('a restarted adapter with no state unseals its own contexts and skips the o
   await expect
     .poll(async () => (await fleet.client(0).inbox(owner.address)).data.length, slow)
     .toBe(1);
-  const [web, restarted] = [holder.send('web', 'hello'), await accountOf(7)];
+  const web = holder.send('web', 'hello');
+  const restarted = await accountOf(7);
   for (const name of ['web', 'mail'])
     await restarted.listen(name, ({ context }: Delivery) => [name, context], { count: 1 });
   expect(await web).toEqual(['web', { route: 'web' }]);

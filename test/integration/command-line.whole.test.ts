@@ -37,20 +37,21 @@ function place(): Place {
   return made;
 }
 /** The directories that hold the receipts of the first two jobs. */
-const [counted, texts] = [place(), place()];
+const counted = place();
+const wordPlace = place();
 let primesJob: Promise<Ended>;
 let wordsJob: Promise<Ended>;
 
 beforeAll(() => {
-  writeFileSync(join(texts.directory, 'hamlet.txt'), text);
+  writeFileSync(join(wordPlace.directory, 'hamlet.txt'), text);
   // Two concurrent networks with the same seed must not interfere with each other.
   primesJob = anwansi(['run', ...primes, '--json', '--seed', 'one'], { place: counted });
   const files = ['--input', 'hamlet.txt', '--out', 'words.json', '--receipt', 'words.receipt'];
   wordsJob = anwansi(['run', 'wordcount', ...files, '--seed', 'one'], {
-    place: texts,
+    place: wordPlace,
     // As under npm, the process runs in the package directory while the caller is somewhere else.
     directory: packageRoot,
-    environment: { INIT_CWD: texts.directory },
+    environment: { INIT_CWD: wordPlace.directory },
   });
 });
 afterAll(async () => {
@@ -127,16 +128,16 @@ describe('run', () => {
   test('resolves paths against the directory of the caller, even when run through npm', async () => {
     const ended = await wordsJob;
     expect(ended.exitCode, ended.err).toBe(0);
-    expect(readdirSync(texts.directory).sort()).toEqual([
+    expect(readdirSync(wordPlace.directory).sort()).toEqual([
       'hamlet.txt',
       'words.json',
       'words.receipt',
     ]);
-    expect(readFileSync(join(texts.directory, 'words.json'), 'utf8')).toBe(words);
+    expect(readFileSync(join(wordPlace.directory, 'words.json'), 'utf8')).toBe(words);
     expect(textOf(ended), 'where it is, instead of the result').toBe(
-      `result ${join(texts.directory, 'words.json')}\n`,
+      `result ${join(wordPlace.directory, 'words.json')}\n`,
     );
-    expect(readdirSync(texts.temporary)).toEqual([]);
+    expect(readdirSync(wordPlace.temporary)).toEqual([]);
   });
 
   test('finishes and cleans up even if standard output is closed', async () => {
@@ -205,13 +206,19 @@ describe('verify', () => {
 
   test('re-executes subtasks only if the matching input is supplied', async () => {
     await wordsJob;
-    const given = [join(texts.directory, 'words.receipt'), '--trust', 'dev', '--reexecute', '1'];
-    const other = join(texts.directory, 'other.txt');
+    const given = [
+      join(wordPlace.directory, 'words.receipt'),
+      '--trust',
+      'dev',
+      '--reexecute',
+      '1',
+    ];
+    const other = join(wordPlace.directory, 'other.txt');
     writeFileSync(other, `${text}?`);
     // The same text, as Windows would save it.
-    const saved = join(texts.directory, 'saved.txt');
+    const saved = join(wordPlace.directory, 'saved.txt');
     writeFileSync(saved, `\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le');
-    const packed = join(texts.directory, 'packed.gz');
+    const packed = join(wordPlace.directory, 'packed.gz');
     writeFileSync(packed, gzipSync(gzipSync(text)));
     const [good, wrong, unread, none] = await Promise.all([
       verify([...given, '--input', saved]),

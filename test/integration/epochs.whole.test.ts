@@ -33,7 +33,10 @@ test('after a seat leaves, nodes prove the handover to the new set of seats', as
   const leaver = nativeKeys(devSeatSeed(4));
   machines = await createMachines(5, {
     changes: {
-      ...{ version: 2, leastFee: 0n, epochMs: 3_000, leastBond: 100n },
+      version: 2,
+      leastFee: 0n,
+      epochMs: 3_000,
+      leastBond: 100n,
       accounts: [leaver, devAccount(0)].map(({ publicKey: key }) => ({
         key,
         tokens: 1_000_000n,
@@ -44,7 +47,8 @@ test('after a seat leaves, nodes prove the handover to the new set of seats', as
   const epochOf = (node: AnwansiNode): number => node.state().final.header.epoch;
   await until('there are final blocks', () => first!.state().final.header.height > 0);
   const leave = signedTransfer(leaver, leaver.publicKey, first!.state().final, {
-    ...{ price: 1n, actions: [{ kind: 'leave', key: leaver.publicKey }] },
+    price: 1n,
+    actions: [{ kind: 'leave', key: leaver.publicKey }],
   });
   expect(first!.submitTransaction(leave).verdict).toBe('accept');
   await until('the third epoch', () => epochOf(first!) >= 3);

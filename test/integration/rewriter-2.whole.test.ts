@@ -92,7 +92,8 @@ test('a 20 MB command runs under rules 4, and its receipt verifies only with the
   copyFileSync(at('r'), at('alone'));
   expect(run('verify alone --trust dev --program big.wasm')).toEqual(needed);
 
-  const [bytes, program] = [readFileSync(at('r')), readFileSync(at('r.wasm'))];
+  const bytes = readFileSync(at('r'));
+  const program = readFileSync(at('r.wasm'));
   const receipt = receiptCodec.decode(new Uint8Array(bytes));
   expect(receipt.job.job).toMatchObject({
     version: 2,

@@ -30,7 +30,7 @@ import {
 import { testApi } from '../support/nodes/api.ts';
 import { createMachines, type Machines, primesJob } from '../support/nodes/in-process.ts';
 
-const patient = { timeout: 120_000 };
+const polling = { timeout: 120_000 };
 const place = newPlace();
 let machines: Machines;
 let nodes: Awaited<ReturnType<Machines['start']>>;
@@ -164,13 +164,13 @@ test('a cut is paid once; a forged, a repeated and a renumbered list are not', a
 
 test('two nodes and the client agree on result and root, and a lying or lagging node is named', async () => {
   const [a, b] = clients as [Client, Client];
-  await expect.poll(async () => (await a.status()).final.height, patient).toBeGreaterThan(1);
+  await expect.poll(async () => (await a.status()).final.height, polling).toBeGreaterThan(1);
   const old = await a.stateProof(stateKeys.open());
   const signed = await primesJob(machines, nodes[0]!, 1_000);
   const job = hex(jobId(signed.job));
   await a.submit(signed);
   for (const client of clients)
-    await expect.poll(async () => (await client.job(job)).state, patient).toBe('settled');
+    await expect.poll(async () => (await client.job(job)).state, polling).toBe('settled');
   const words = ['node', 'compare', '--api', a.url, '--api', b.url, '--job', job, '--json'];
   const ended = await anwansi([...words, '--trust', 'dev'], { place });
   expect(ended.exitCode, ended.err).toBe(0);
@@ -202,7 +202,7 @@ test('each node records dissent only for the faulty seat, and keeps it across a 
   const dissent = await clients[0]!.dissent();
   expect(dissent.seats.map(({ dissents }) => dissents > 0)).toEqual([false, false, false, true]);
   expect(dissent.programs).toHaveLength(1);
-  await expect.poll(() => clients[1]!.dissent(), patient).toEqual(dissent);
+  await expect.poll(() => clients[1]!.dissent(), polling).toEqual(dissent);
   const { out } = await anwansi(['node', 'status', '--api', clients[0]!.url], { place });
   expect(new TextDecoder().decode(out)).toMatch(/^dissent {3}\d+ of .*\n {10}seat 3: /m);
   await machines.stop();

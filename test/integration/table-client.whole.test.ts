@@ -141,7 +141,8 @@ test('a request that cannot succeed is refused before anything is paid', async (
 });
 
 test('a retry with the ticket applies nothing twice, even if the node hides the record', async () => {
-  const [tickets, lost] = [new Map<string, BatchTicket>(), new Error('the answer is lost')];
+  const tickets = new Map<string, BatchTicket>();
+  const lost = new Error('the answer is lost');
   const submitTransaction: Client['submitTransaction'] = (signed) =>
     node.submitTransaction(signed).then(() => Promise.reject(lost));
   const messages = [pay('k1', 'k2', 100)];

@@ -56,7 +56,10 @@ async function seatsOf(count: number, changes: Partial<Genesis> = {}) {
     nonce: _,
     ...dev
   } = devGenesis({
-    ...{ seats: count, nonce: new Uint8Array(32), timeMs: Date.now(), version: 4 },
+    seats: count,
+    nonce: new Uint8Array(32),
+    timeMs: Date.now(),
+    version: 4,
   });
   const quick = { ...parameters, stepMinMs: 20, heartbeatMs: 500, commitWindowMs: 1_000 };
   const machines = await createMachines(count, {
@@ -77,8 +80,12 @@ async function seatsOf(count: number, changes: Partial<Genesis> = {}) {
     Promise.all(
       seats.map(async (seat) => {
         const options = {
-          ...{ genesis, seat, keys: nativeKeys(devSeatSeed(seat)), executor },
-          ...{ network: networks.create(`${seat}.${starts++}`), directory: directoryOf(seat) },
+          genesis,
+          seat,
+          keys: nativeKeys(devSeatSeed(seat)),
+          executor,
+          network: networks.create(`${seat}.${starts++}`),
+          directory: directoryOf(seat),
           blobQuotaBytes: 256 * 1024 * 1024,
         };
         nodes[seat] = await startNode(change(options));
@@ -313,7 +320,9 @@ test('when a seat leaves, it keeps its pages until all their new holders have th
   const share = heldBy([4]);
   isServing = false;
   const leave = signedTransfer(leaver, leaver.publicKey, node.state().final, {
-    ...{ price: 1n, priceMax: 10_000n, actions: [{ kind: 'leave', key: leaver.publicKey }] },
+    price: 1n,
+    priceMax: 10_000n,
+    actions: [{ kind: 'leave', key: leaver.publicKey }],
   });
   expect(node.submitTransaction(leave).verdict).toBe('accept');
   await until('it has left', () => nodes[4]!.seat === null);

@@ -208,7 +208,8 @@ test('a peer of the second release syncs a charter, and is told what it does not
     outfile: file,
   });
   const released: typeof import('../../../node/collections/index.ts') = await import(file);
-  const [peer, oldPeer] = [testPeer(), released.openPeer()];
+  const peer = testPeer();
+  const oldPeer = released.openPeer();
   onTestFinished(oldPeer.close);
   const terms = { order: await peer.publicKey() };
   const [owner, old] = [peer, oldPeer].map((one) => one.collection('c', latest, terms));
