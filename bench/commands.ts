@@ -2,9 +2,9 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { removeTemporaryFolder, temporaryFolder } from '../node/base/temporary.ts';
 import { createExecutor } from '../node/executor/pool.ts';
 import { mapItem, openProgram } from '../node/executor/program.ts';
-import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
 import { commandProgram } from '../node/wasi/command.ts';
 import { commandParameters, memoryMiBRange } from '../node/wasi/origin.ts';
 import { sameBytes, utf8 } from '../protocol/bytes.ts';

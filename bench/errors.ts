@@ -1,5 +1,5 @@
 /** Measure how often wrong results are accepted, by the seats of a lane and the kind of their errors. */
-import { nativeSha256 } from '../node/crypto.ts';
+import { nativeSha256 } from '../node/base/crypto.ts';
 import { hash, installSha256 } from '../protocol/crypto/hash.ts';
 import { stream } from '../protocol/crypto/stream.ts';
 import { type Ratio, ratio } from '../protocol/ratio.ts';

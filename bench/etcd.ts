@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { wait } from '../node/async.ts';
+import { wait } from '../node/base/async.ts';
 import { freePort } from '../node/operator/dev-network.ts';
 
 const program = '/usr/bin/etcd';

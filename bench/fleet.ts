@@ -2,10 +2,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { wait } from '../node/async.ts';
+import { wait } from '../node/base/async.ts';
+import type { Executor } from '../node/base/interfaces.ts';
 import { createExecutor } from '../node/executor/pool.ts';
 import { type Fleet, type FleetOptions, openFleet } from '../node/fleet/fleet.ts';
-import type { Executor } from '../node/interfaces.ts';
 import { encodePlaces } from '../node/object-store/places.ts';
 import { readWorkerSettings } from '../node/operator/fleet-worker.ts';
 import { installHashes } from '../node/runtime/hashes.ts';

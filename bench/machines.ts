@@ -1,7 +1,7 @@
 /** Measure how long messages to machines take, against jobs of the same network. */
 
+import { nativeKeys } from '../node/base/crypto.ts';
 import { type MachineAccount, openAccount } from '../node/client/machines/machines.ts';
-import { nativeKeys } from '../node/crypto.ts';
 import { localNode } from '../node/embedded/local-node.ts';
 import { devAccountSeed } from '../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules } from '../protocol/versions.ts';

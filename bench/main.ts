@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { tuneHeap } from '../node/heap.ts';
+import { tuneHeap } from '../node/base/heap.ts';
 import { type Benchmark, type Figures, fullEffort, quickEffort } from './benchmark.ts';
 import { describeHost, type Host, load, watchOthers } from './host.ts';
 import { formatTable } from './table.ts';

@@ -1,9 +1,9 @@
 /** Runs a development network in this process, optionally with delayed messages. */
 
 import { randomBytes } from 'node:crypto';
-import { wait } from '../node/async.ts';
+import { wait } from '../node/base/async.ts';
+import type { Network } from '../node/base/interfaces.ts';
 import type { ChildPool } from '../node/executor/pool.ts';
-import type { Network } from '../node/interfaces.ts';
 import { startEmbedded } from '../node/runtime/dev-network.ts';
 import type { AnwansiNode } from '../node/runtime/node.ts';
 import { defaultRules } from '../protocol/versions.ts';

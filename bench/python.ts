@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
+import { removeTemporaryFolder, temporaryFolder } from '../node/base/temporary.ts';
 import { type PythonSandbox, pythonSandbox } from '../test/support/python-sandbox.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { interleave, paired, processor, take, wall } from './measure.ts';

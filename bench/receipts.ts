@@ -1,6 +1,6 @@
 /** Measure receipts: their bytes, and how long an auditor takes, as subtasks grow. */
 import { sha256 as portableSha256 } from '@noble/hashes/sha2.js';
-import { nativeSha256, nativeSuite } from '../node/crypto.ts';
+import { nativeSha256, nativeSuite } from '../node/base/crypto.ts';
 import { installSha256 } from '../protocol/crypto/hash.ts';
 import { portableSuite } from '../protocol/crypto/signature.ts';
 import type { CryptoSuite } from '../protocol/crypto/suite.ts';

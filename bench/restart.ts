@@ -1,7 +1,7 @@
 /** Measure a start from disk, and how fast a node catches up. */
 import { appendFile } from 'node:fs/promises';
-import { wait } from '../node/async.ts';
-import { nativeSha256 } from '../node/crypto.ts';
+import { wait } from '../node/base/async.ts';
+import { nativeSha256 } from '../node/base/crypto.ts';
 import { openLevelStore } from '../node/storage/level.ts';
 import { readKept } from '../node/storage/recovery.ts';
 import { utf8 } from '../protocol/bytes.ts';

@@ -1,5 +1,5 @@
 /** Measure the default rules under stress: a silent seat, many open jobs, outages, a flood of jobs. */
-import { nativeSha256 } from '../node/crypto.ts';
+import { nativeSha256 } from '../node/base/crypto.ts';
 import { installSha256 } from '../protocol/crypto/hash.ts';
 import { StateCursor } from '../protocol/ledger/state.ts';
 import { applyBlock } from '../protocol/ledger/transition.ts';

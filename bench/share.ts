@@ -1,6 +1,6 @@
 /** Measure the useful share of all executed items: sampled lanes against full replication. */
 
-import type { ItemSource } from '../node/interfaces.ts';
+import type { ItemSource } from '../node/base/interfaces.ts';
 import { runLane } from '../node/runtime/lanes/execute.ts';
 import { hash } from '../protocol/crypto/hash.ts';
 import { jobId } from '../protocol/job/job.ts';

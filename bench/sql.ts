@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { removeTemporaryFolder, temporaryFolder } from '../node/base/temporary.ts';
 import type { CallResult } from '../node/executor/instance.ts';
 import {
   combine,
@@ -12,11 +13,10 @@ import {
 } from '../node/executor/program.ts';
 import { sqlEngine } from '../node/sql/engine.ts';
 import { withTables } from '../node/sql/linked-tables.ts';
-import { parseQuery } from '../node/sql/parse.ts';
-import { planQuery } from '../node/sql/plan.ts';
+import { parseQuery } from '../node/sql/planner/parse.ts';
+import { planQuery } from '../node/sql/planner/plan.ts';
 import { readSqlResult } from '../node/sql/result.ts';
 import type { LinkedTable, SqlType } from '../node/sql/table.ts';
-import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
 import { utf8 } from '../protocol/bytes.ts';
 import { fuelCallMax, itemBytesTarget } from '../protocol/params.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';

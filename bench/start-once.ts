@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { immediate } from '../node/async.ts';
+import { immediate } from '../node/base/async.ts';
 
 export type StartFigures = {
   readonly ms: number;

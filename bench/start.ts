@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
+import { removeTemporaryFolder, temporaryFolder } from '../node/base/temporary.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { adder, linesOf } from './items.ts';
 import { paired, take } from './measure.ts';

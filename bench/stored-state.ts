@@ -2,8 +2,8 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { nativeSuite } from '../node/crypto.ts';
-import type { Store } from '../node/interfaces.ts';
+import { nativeSuite } from '../node/base/crypto.ts';
+import type { Store } from '../node/base/interfaces.ts';
 import { createKeeper } from '../node/runtime/driver.ts';
 import { type LevelStoreOptions, openLevelStore } from '../node/storage/level.ts';
 import {

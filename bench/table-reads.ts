@@ -1,10 +1,10 @@
 /** Measures the latency of reading rows that other nodes hold, with each node in its own process. */
 import { fees } from '../contracts-sim/fees.ts';
-import { poll, wait } from '../node/async.ts';
+import { poll, wait } from '../node/base/async.ts';
+import { nativeSuite } from '../node/base/crypto.ts';
 import { tableEndpoints } from '../node/client/tables/endpoints.ts';
 import { openVersion } from '../node/client/tables/read.ts';
 import { openTables } from '../node/client/tables/tables.ts';
-import { nativeSuite } from '../node/crypto.ts';
 import { ledgerRules } from '../protocol/ledger/chain.ts';
 import { tableHolders } from '../protocol/ledger/tables/storing.ts';
 import { parseCid } from '../protocol/merkle/cid.ts';

@@ -2,10 +2,10 @@
 
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { semaphore } from '../node/async.ts';
+import { semaphore } from '../node/base/async.ts';
+import { removeTemporaryFolder, temporaryFolder } from '../node/base/temporary.ts';
 import { createExecutor } from '../node/executor/pool.ts';
 import { driveTable, TableBlobs } from '../node/program/local-table.ts';
-import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
 import { hex, utf8 } from '../protocol/bytes.ts';
 import { textEnd } from '../protocol/json.ts';
 import { emptyMap, mapRoot, mapUpdate, type StateMap } from '../protocol/merkle/map.ts';

@@ -14,7 +14,7 @@ export type TransitionCost = {
 const load = (path: string) => import(pathToFileURL(join(process.argv[2]!, path)).href);
 const [rows, ...counts] = process.argv.slice(3).map(Number) as [number, ...number[]];
 
-(await load('node/heap.ts')).tuneHeap();
+(await load('node/base/heap.ts')).tuneHeap();
 await (await load('node/runtime/hashes.ts')).installHashes();
 const checkout: typeof import('./table-network.ts') = await load('bench/table-network.ts');
 

@@ -2,12 +2,12 @@
  * Workers whose tasks only wait, each with one core and a connection of its own.
  * `node waiting-workers.ts MS --config FILE --cores WORKERS`
  */
-import { wait } from '../node/async.ts';
+import { wait } from '../node/base/async.ts';
+import type { Executor } from '../node/base/interfaces.ts';
+import { temporaryFolder } from '../node/base/temporary.ts';
 import { runWorker } from '../node/fleet/worker.ts';
-import type { Executor } from '../node/interfaces.ts';
 import { readWorkerSettings } from '../node/operator/fleet-worker.ts';
 import { openBlobStore } from '../node/storage/blobs.ts';
-import { temporaryFolder } from '../node/temporary.ts';
 import { outcomeOf, quiet } from '../test/support/fleet/scene.ts';
 
 const [ms, , file, , count] = process.argv.slice(2) as [string, '', string, '', string];

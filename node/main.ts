@@ -2,10 +2,10 @@
 
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { tuneHeap, tuneHeapForStreaming } from './base/heap.ts';
+import { resolveImportsDirectly } from './base/module-paths.ts';
 import { commandsFor, usesCache } from './cli/commands.ts';
 import { runProcess } from './cli/frame/frame.ts';
-import { tuneHeap, tuneHeapForStreaming } from './heap.ts';
-import { resolveImportsDirectly } from './module-paths.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));

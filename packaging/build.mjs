@@ -66,8 +66,8 @@ async function build() {
   const tsc = [compiler, '-p', at('packaging/tsconfig.json')];
   execFileSync(process.execPath, tsc, { stdio: 'inherit' });
   const isRead = (path) =>
-    path !== at('programs/python/pins.ts') &&
-    !['', 'wasi/', 'outputs/', 'python/'].some(
+    path !== at('programs/runtime/python/pins.ts') &&
+    !['', 'runtime/wasi/', 'runtime/outputs/', 'runtime/python/'].some(
       (folder) => path === at(`programs/${folder}build.ts`),
     );
   for (const path of data)

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { type BuildOptions, buildSync } from 'esbuild';
-import { codeCatalogue } from '../node/codes.ts';
+import { codeCatalogue } from '../node/base/codes.ts';
 import { sqlEngine } from '../node/sql/engine.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -45,9 +45,9 @@ export function verifierText(): string {
         Object.fromEntries(verdictCodes.map(({ code, exitCode }) => [code, exitCode])),
       ),
       workerSource: quoted(workerText()),
-      keeperText: quoted(readFileSync(`${root}/programs/outputs/keeper-1.wasm`, 'base64')),
-      shim1Text: quoted(readFileSync(`${root}/programs/wasi/shim-1.wasm`, 'base64')),
-      shim2Text: quoted(readFileSync(`${root}/programs/wasi/shim-2.wasm`, 'base64')),
+      keeperText: quoted(readFileSync(`${root}/programs/runtime/outputs/keeper-1.wasm`, 'base64')),
+      shim1Text: quoted(readFileSync(`${root}/programs/runtime/wasi/shim-1.wasm`, 'base64')),
+      shim2Text: quoted(readFileSync(`${root}/programs/runtime/wasi/shim-2.wasm`, 'base64')),
     },
   });
 }

@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type BuildSettings, buildProgram as build } from '../node/authoring/build.ts';
 import { hasClang } from '../node/authoring/languages/c.ts';
-import { buildRowKernel, rowKernelPath } from './rows/build.ts';
-import { buildSqlSide, sqlSidePath } from './sql/build.ts';
+import { buildRowKernel, rowKernelPath } from './runtime/rows/build.ts';
+import { buildSqlSide, sqlSidePath } from './runtime/sql/build.ts';
 
 export { hasClang };
 

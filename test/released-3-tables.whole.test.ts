@@ -5,8 +5,8 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { nativeKeys } from '../node/crypto.ts';
-import type { Network } from '../node/interfaces.ts';
+import { nativeKeys } from '../node/base/crypto.ts';
+import type { Network } from '../node/base/interfaces.ts';
 import { type AnwansiNode, startNode } from '../node/runtime/node.ts';
 import { devGenesis, devSeatSeed } from '../protocol/receipt/trust/dev-keys.ts';
 import { createMemoryNetworks } from './support/network/memory-network.ts';

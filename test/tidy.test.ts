@@ -147,7 +147,7 @@ function rowOf(path: string): number {
   return protocolRows.findIndex((rooms) => rooms.includes(roomOf(path)));
 }
 
-/** Returns `api` for `node/api/app.ts`, and an empty string for `node/text.ts`. */
+/** Returns `api` for `node/api/app.ts`, and an empty string for `node/base/text.ts`. */
 function nodeFolder(path: string): string {
   return path.split('/').slice(1, -1)[0] ?? '';
 }
@@ -471,12 +471,12 @@ const twins: readonly (readonly [keyof typeof rules, string, string, string])[] 
     'imports point down',
     'protocol/job/a.ts',
     "import('../../node/interfaces.ts')",
-    'node/interfaces.ts',
+    'node/base/interfaces.ts',
   ],
   ['imports point down', 'protocol/poetry/a.ts', "import '../assert.ts';", 'poetry is no room'],
   ['imports point down', 'contracts-sim/a.ts', "from '../protocol/ledger/state.ts'", 'state.ts'],
   ['imports point down', 'node/a.ts', "from '../test/lines.ts'", 'lines.ts'],
-  ['imports point down', 'node/text.ts', "from './storage/level.ts'", 'level.ts'],
+  ['imports point down', 'node/base/text.ts', "from './storage/level.ts'", 'level.ts'],
   ['imports point down', 'node/network/a.ts', "from '../program/b.ts'", 'program/b.ts'],
   ['imports point down', 'node/poetry/a.ts', "from '../text.ts'", 'poetry is no folder'],
   ...(

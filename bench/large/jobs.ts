@@ -1,5 +1,5 @@
 /** Takes a job through a simulated network, with the real node inside or outside its lanes. */
-import { nativeKeys } from '../../node/crypto.ts';
+import { nativeKeys } from '../../node/base/crypto.ts';
 import { type LaneParts, runLane } from '../../node/runtime/lanes/execute.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';

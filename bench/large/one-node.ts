@@ -2,8 +2,8 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { wait } from '../../node/async.ts';
-import { nativeKeys, nativeSuite } from '../../node/crypto.ts';
+import { wait } from '../../node/base/async.ts';
+import { nativeKeys, nativeSuite } from '../../node/base/crypto.ts';
 import { createExecutor } from '../../node/executor/pool.ts';
 import { openBlobStore } from '../../node/storage/blobs.ts';
 import { signedTransactionCodec } from '../../protocol/account/transaction.ts';

@@ -1,9 +1,9 @@
 /** Measures whole networks of real processes: a block, and jobs of a given length. */
 import { readFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
-import { wait } from '../../node/async.ts';
+import { wait } from '../../node/base/async.ts';
+import { nativeKeys } from '../../node/base/crypto.ts';
 import { run } from '../../node/client/index.ts';
-import { nativeKeys } from '../../node/crypto.ts';
 import { transactionMessage } from '../../protocol/account/transaction.ts';
 import { networkId } from '../../protocol/ledger/genesis.ts';
 import { auditReceipt } from '../../protocol/receipt/job/audit.ts';

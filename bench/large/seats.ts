@@ -1,5 +1,5 @@
 /** Plays all seats but one in consensus: signs their blocks, votes, certificates and announcements. */
-import { wait } from '../../node/async.ts';
+import { wait } from '../../node/base/async.ts';
 import { hex } from '../../protocol/bytes.ts';
 import {
   type Certificate,

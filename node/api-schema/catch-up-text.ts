@@ -1,5 +1,5 @@
 /** Describes chain time that is catching up, for the status, the doctor, the console and waiting clients. */
-import { spanText } from '../text.ts';
+import { spanText } from '../base/text.ts';
 import type { Status } from './schemas.ts';
 
 export function catchUpText({ behindMs, remainingMs }: NonNullable<Status['catchUp']>): string {

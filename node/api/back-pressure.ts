@@ -6,7 +6,7 @@ import { StateCursor } from '../../protocol/ledger/state.ts';
 import { openJobs } from '../../protocol/replica/block-content.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { heldMsMax } from '../api-schema/routes/declaration.ts';
-import { poll } from '../async.ts';
+import { poll } from '../base/async.ts';
 import { ApiServerError } from './error.ts';
 
 /**

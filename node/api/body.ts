@@ -1,5 +1,5 @@
 /** Reads request bodies, with limits on size and time. */
-import { withTimeout } from '../async.ts';
+import { withTimeout } from '../base/async.ts';
 import { ApiServerError } from './error.ts';
 
 /** Limits of one body. */

@@ -3,7 +3,7 @@
 import type { SignedName } from '../../protocol/account/validator-name.ts';
 import type { DutyView } from '../api-schema/duty-view.ts';
 import type { Finding, Peer } from '../api-schema/schemas.ts';
-import type { Executor } from '../interfaces.ts';
+import type { Executor } from '../base/interfaces.ts';
 import type { AddressDirectory } from '../network/directory.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 

@@ -1,6 +1,6 @@
 /** The errors of the API: refused requests, and an API that cannot start. */
 import { type DetailOf, messageOf, ProtocolError, type Verdict } from '../../protocol/errors.ts';
-import { codeEntry } from '../codes.ts';
+import { codeEntry } from '../base/codes.ts';
 
 const messages = {
   API_HOST_REFUSED: (detail: { host: string }) =>

@@ -13,10 +13,10 @@ import {
   type ProvisionalJob,
 } from '../../protocol/replica/job-progress.ts';
 import type { JobView } from '../api-schema/schemas.ts';
+import { plainText, seatsText } from '../base/text.ts';
 import type { JobLabel } from '../runtime/job-label.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { HistoryError } from '../storage/history-limit.ts';
-import { plainText, seatsText } from '../text.ts';
 import { ApiServerError } from './error.ts';
 import { nextLeader, reasonOf, stallText } from './status-view.ts';
 

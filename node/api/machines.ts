@@ -16,7 +16,7 @@ import type {
   TurnView,
   WaitingView,
 } from '../api-schema/schemas.ts';
-import { wait } from '../async.ts';
+import { wait } from '../base/async.ts';
 import { machineOf } from '../program/machine.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';

@@ -4,7 +4,7 @@ import type { Context } from 'hono';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { binary, type RouteDeclaration } from '../api-schema/routes/declaration.ts';
 import { type Problem, problemSchema } from '../api-schema/schemas.ts';
-import { codeEntry } from '../codes.ts';
+import { codeEntry } from '../base/codes.ts';
 import { bodyPaces, checkBody, inTime, readBody } from './body.ts';
 import { ApiServerError, type ApiServerErrorDetail, apiStatuses, RulingError } from './error.ts';
 

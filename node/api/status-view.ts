@@ -14,10 +14,10 @@ import {
   type Status,
   stallMs,
 } from '../api-schema/schemas.ts';
-import { codeEntry } from '../codes.ts';
+import { codeEntry } from '../base/codes.ts';
+import { awaitedQuorum, spanText } from '../base/text.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { type ClockComparison, clockWord } from '../runtime/stats/clocks.ts';
-import { awaitedQuorum, spanText } from '../text.ts';
 import { rulesAheadText } from './readiness-view.ts';
 
 /**

@@ -1,8 +1,8 @@
 /** Reads the API token from a file, for the server and for commands. */
 
 import { readFile, stat } from 'node:fs/promises';
-import { savedText } from '../saved-text.ts';
-import { systemReason } from '../system-error.ts';
+import { savedText } from '../base/saved-text.ts';
+import { systemReason } from '../base/system-error.ts';
 import { ApiServerError } from './error.ts';
 
 /** Minimum and maximum length of a token. */

@@ -2,8 +2,8 @@
 
 import { statSync } from 'node:fs';
 import { defaultRules } from '../../protocol/versions.ts';
+import type { FailureClass } from '../base/interfaces.ts';
 import { placeStates } from '../executor/task.ts';
-import type { FailureClass } from '../interfaces.ts';
 import type { FailingLines, ItemPlace } from '../program/failure.ts';
 import type { FuelLimits } from '../program/fuel.ts';
 import { evenIndices, type JobItems, linesOf, placeOf } from '../program/measure.ts';

@@ -3,11 +3,11 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { packForm } from '../../protocol/input/form.ts';
 import { type Manifest, packProgram } from '../../protocol/wasm/manifest.ts';
+import { removeTemporaryFolder, temporaryFolder } from '../base/temporary.ts';
 import { judgeForAny } from '../executor/program.ts';
 import { rejected } from '../program/error.ts';
 import { packTableMark } from '../program/kind.ts';
 import { programOutput } from '../program/output.ts';
-import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
 import type { BuildOptions, ProgramSources } from './languages/compiler.ts';
 import { type Language, languages } from './languages/languages.ts';
 

@@ -8,12 +8,12 @@ import { fileURLToPath } from 'node:url';
 import { largeRewriterVersion } from '../../protocol/params.ts';
 import { limitBytes } from '../../protocol/wasm/admit.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
+import { systemReason } from '../base/system-error.ts';
+import { nearestWord } from '../base/text.ts';
 import { admittedParts } from '../program/admitted.ts';
 import { ClientError, rejected } from '../program/error.ts';
 import { pythonUnsupported } from '../program/kind.ts';
 import type { Program } from '../program/program.ts';
-import { systemReason } from '../system-error.ts';
-import { nearestWord } from '../text.ts';
 import type { BuildOptions } from './languages/compiler.ts';
 import { isFile, projectAbove, projectFile } from './project-folder.ts';
 

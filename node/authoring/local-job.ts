@@ -1,7 +1,7 @@
 /** Runs a whole job in the local sandbox, in several orders, as different seats would. */
 import { hash } from 'node:crypto';
 import { foldPlan } from '../../protocol/algebra/execution-order.ts';
-import type { CallOutcome } from '../interfaces.ts';
+import type { CallOutcome } from '../base/interfaces.ts';
 import { seededStream } from '../program/laws/generate.ts';
 import { type ComputedValue, type Items, ofSubtask, sameMade } from '../program/laws/runner.ts';
 import type { SandboxedProgram } from '../program/program.ts';

@@ -15,7 +15,8 @@ import { Unexpected } from '../../protocol/machine/json.ts';
 import { emptyUpdate, jsonValue } from '../../protocol/machine/value.ts';
 import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';
 import { devGenesis } from '../../protocol/receipt/trust/dev-keys.ts';
-import { nativeSuite } from '../crypto.ts';
+import { nativeSuite } from '../base/crypto.ts';
+import { savedText } from '../base/saved-text.ts';
 import {
   dataOf,
   driveTurn,
@@ -26,7 +27,6 @@ import {
 } from '../program/machine.ts';
 import { sentJson, typedValue } from '../program/machine-json.ts';
 import type { SandboxedProgram } from '../program/program.ts';
-import { savedText } from '../saved-text.ts';
 import { localAccount } from './local-account.ts';
 import type { Case } from './project.ts';
 import { differenceText, type TestedCase } from './test-case.ts';

@@ -25,11 +25,11 @@ import {
 } from '../../protocol/input/form.ts';
 import { itemBytesMax } from '../../protocol/params.ts';
 import { type CutRule, programNameMax, programVersionMax } from '../../protocol/wasm/manifest.ts';
-import { makeFolder } from '../folders.ts';
+import { makeFolder } from '../base/folders.ts';
+import { nearestWord } from '../base/text.ts';
 import { AuthoringError } from '../program/error.ts';
 import { pythonUnsupported } from '../program/kind.ts';
 import { nameKey } from '../reader/column-names.ts';
-import { nearestWord } from '../text.ts';
 import type { BuildSettings } from './build.ts';
 import { type Language, languageNames, languages } from './languages/languages.ts';
 import { isFile, projectAbove, projectFile } from './project-folder.ts';

@@ -27,6 +27,7 @@ import {
   valueText,
 } from '../../protocol/table/row.ts';
 import { runTransition } from '../../protocol/table/table.ts';
+import { savedText } from '../base/saved-text.ts';
 import { AuthoringError } from '../program/error.ts';
 import {
   driveTable,
@@ -34,7 +35,6 @@ import {
   TableHostError,
   type TableSandbox,
 } from '../program/local-table.ts';
-import { savedText } from '../saved-text.ts';
 import type { Case } from './project.ts';
 import type { TestedCase } from './test-case.ts';
 

@@ -5,8 +5,9 @@ import { programForm } from '../../protocol/input/form.ts';
 import { linesOfFile } from '../../protocol/input/input.ts';
 import type { DrawPlan } from '../../protocol/sampling/plan.ts';
 import { featuresOf } from '../../protocol/versions.ts';
+import type { Files } from '../base/interfaces.ts';
+import { removeTemporaryFolder, temporaryFolder } from '../base/temporary.ts';
 import { createExecutor } from '../executor/pool.ts';
-import type { Files } from '../interfaces.ts';
 import { ClientError } from '../program/error.ts';
 import { sharedAmongWorkers } from '../program/expected-workers.ts';
 import { folderFiles } from '../program/files.ts';
@@ -28,7 +29,6 @@ import { type PaidTerms, paidTerms } from '../program/paid-combines.ts';
 import type { Program, SandboxedProgram } from '../program/program.ts';
 import { itemParts } from '../program/smaller-cut.ts';
 import { programInput } from '../reader/program-input.ts';
-import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
 import { loadProgram } from './load-program.ts';
 
 /** The required parts of a command's context. */

@@ -3,8 +3,8 @@ import { itemFailureClasses } from '../../protocol/algebra/result.ts';
 import type { StepFailureClass } from '../../protocol/execution/evaluate.ts';
 import { openingFuel, wallGuardMs } from '../../protocol/execution/fuel.ts';
 import { valueBytesMax } from '../../protocol/params.ts';
-import { withTimeout } from '../async.ts';
-import type { CallOutcome, Executor } from '../interfaces.ts';
+import { withTimeout } from '../base/async.ts';
+import type { CallOutcome, Executor } from '../base/interfaces.ts';
 import type { WorkerAnswer, WorkerTask } from './worker.ts';
 
 /** The settings for running a program in a web worker. */

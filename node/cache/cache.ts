@@ -15,7 +15,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { enableCompileCache } from 'node:module';
 import { extname, isAbsolute, join } from 'node:path';
-import { makeFolder } from '../folders.ts';
+import { makeFolder } from '../base/folders.ts';
 import { digest, entryPath, folderMemo, isPrivate, readEntry, writeEntry } from './entries.ts';
 import { type CacheKey, installMemo } from './memo.ts';
 

@@ -37,8 +37,12 @@ export {
   type TransactionRequest,
   transact,
 } from './accounts/transaction.ts';
+export { type ExecOptions, exec } from './engines/exec/library.ts';
+export { type ProgramOptions, run } from './engines/program/library.ts';
+export { type PythonOptions, python } from './engines/python/library.ts';
+export { runSql, type SqlEvent, type SqlRequest, sqlEngine } from './engines/sql/generator.ts';
+export { type QueryOptions, type QueryResult, type QueryRow, sql } from './engines/sql/library.ts';
 export * from './http/http.ts';
-export { type ExecOptions, exec } from './jobs/exec/library.ts';
 export {
   type JobOutcome,
   type JobRequest,
@@ -48,10 +52,6 @@ export {
 } from './jobs/generator.ts';
 export type { CallOptions, JobUpdate, VerifiedResult } from './jobs/library.ts';
 export type { JobFile } from './jobs/open-files.ts';
-export { type ProgramOptions, run } from './jobs/program/library.ts';
-export { type PythonOptions, python } from './jobs/python/library.ts';
-export { runSql, type SqlEvent, type SqlRequest, sqlEngine } from './jobs/sql/generator.ts';
-export { type QueryOptions, type QueryResult, type QueryRow, sql } from './jobs/sql/library.ts';
 export { type MachineAccount, openAccount } from './machines/machines.ts';
 export type {
   AppliedBatch,

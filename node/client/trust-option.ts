@@ -1,7 +1,7 @@
 /** Reads the `trust` option, which every function of the library accepts in the same forms. */
 import { TrustError } from '../../protocol/receipt/error.ts';
 import { devTrust, parseTrust, type Trust } from '../../protocol/receipt/trust/trust.ts';
-import { savedText } from '../saved-text.ts';
+import { savedText } from '../base/saved-text.ts';
 
 /** The content of a trust file as text, bytes or JSON; the result of `parseTrust`; or `'dev'`. */
 export type TrustOption = string | Uint8Array | Trust | { readonly schema: string };

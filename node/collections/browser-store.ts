@@ -1,7 +1,7 @@
 /** A peer's store in IndexedDB, which tabs share through a Web Lock and a BroadcastChannel. */
 import { type IDBPDatabase, openDB } from 'idb';
 import { CollectionError } from '../../protocol/collections/error.ts';
-import type { Store } from '../interfaces.ts';
+import type { Store } from '../base/interfaces.ts';
 import { type PeerStore, randomBytes, recordsOn } from './store.ts';
 
 /** Browser globals that Node's type definitions lack. */

@@ -5,7 +5,7 @@ import type { Definition } from '../../protocol/collections/entry.ts';
 import { CollectionError } from '../../protocol/collections/error.ts';
 import type { PeerMessage } from '../../protocol/collections/message.ts';
 import { zeroDigest } from '../../protocol/crypto/hash.ts';
-import { abortable, jitter, wait } from '../async.ts';
+import { abortable, jitter, wait } from '../base/async.ts';
 import { type ByteDuplex, PeerLink } from './link.ts';
 import type { Replicator, ReplicatorHost } from './replicator.ts';
 import type { Dialer } from './transports.ts';

@@ -1,6 +1,6 @@
 /** Entry point of `anwansi/replicate/gossip`: exchanges entries with one random server per round. */
 import { CollectionError } from '../../protocol/collections/error.ts';
-import { wait } from '../async.ts';
+import { wait } from '../base/async.ts';
 import type { PeerConnection } from './connections.ts';
 import type { LocalPeer } from './peer.ts';
 import type { Dialer } from './transports.ts';

@@ -4,7 +4,7 @@ import { latest, suppliedAlgebras } from '../../protocol/collections/algebras.ts
 import type { Definition } from '../../protocol/collections/entry.ts';
 import { CollectionError } from '../../protocol/collections/error.ts';
 import { readTokenFile } from '../api/token-file.ts';
-import { poll } from '../async.ts';
+import { poll } from '../base/async.ts';
 import type { OperatorPaths } from '../operator/paths.ts';
 import type { ServerStart } from '../operator/start.ts';
 import type { Collection } from './collection.ts';

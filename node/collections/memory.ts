@@ -2,7 +2,7 @@
 import type { CollectionScope, EntryDraft } from '../../protocol/collections/collection.ts';
 import { type EntryBody, heapBytesOf, weightOf } from '../../protocol/collections/entry.ts';
 import { CollectionError } from '../../protocol/collections/error.ts';
-import { peerMemoryBytesMin } from '../defaults.ts';
+import { peerMemoryBytesMin } from '../base/defaults.ts';
 import type { PeerStore } from './store.ts';
 
 const heapBytesOfWrite = ({ key, bytes = 0 }: EntryDraft): number =>

@@ -1,6 +1,6 @@
 /** A peer in Node. */
 import { installSha256 } from '../../protocol/crypto/hash.ts';
-import { nativeKeys, nativeSha256, nativeSuite } from '../crypto.ts';
+import { nativeKeys, nativeSha256, nativeSuite } from '../base/crypto.ts';
 import { type LocalPeer, openPeer, type PeerOptions } from './peer.ts';
 
 /** Like `openPeer`, but with the host's native cryptography, which is many times faster. */

@@ -33,8 +33,8 @@ import {
   verifySignature,
 } from '../../protocol/crypto/signature.ts';
 import type { CryptoSuite } from '../../protocol/crypto/suite.ts';
-import { semaphore } from '../async.ts';
-import { checkNodeVersion } from '../node-version.ts';
+import { semaphore } from '../base/async.ts';
+import { checkNodeVersion } from '../base/node-version.ts';
 import { type Collection, collectionOn, isPublicKey } from './collection.ts';
 import { canReplicate, openConnections, type PeerConnection } from './connections.ts';
 import type { ByteDuplex } from './link.ts';

@@ -13,7 +13,7 @@ import type { PeerMessage } from '../../protocol/collections/message.ts';
 import { answerPeer, helloOf, newsOf, PullQueue } from '../../protocol/collections/reconcile.ts';
 import { RecordDraft, type RecordWork, recordKey } from '../../protocol/collections/records.ts';
 import type { HeldEntry } from '../../protocol/collections/seal.ts';
-import { abortable } from '../async.ts';
+import { abortable } from '../base/async.ts';
 import { frameOf, type PeerLink } from './link.ts';
 import type { MemoryCap } from './memory.ts';
 import { perform, type Records } from './store.ts';

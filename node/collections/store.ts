@@ -8,7 +8,7 @@ import {
   recordKey,
 } from '../../protocol/collections/records.ts';
 import { recent } from '../../protocol/lru.ts';
-import type { Store } from '../interfaces.ts';
+import type { Store } from '../base/interfaces.ts';
 
 /** The records of one collection. */
 export type Records = {

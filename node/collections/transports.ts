@@ -1,6 +1,6 @@
 /** Byte streams between peers: WebSockets, libp2p streams, and pipes within one program. */
 import { CollectionError } from '../../protocol/collections/error.ts';
-import { poll } from '../async.ts';
+import { poll } from '../base/async.ts';
 import type { ByteDuplex } from './link.ts';
 
 /** Opens a connection. A peer calls it again whenever the connection ends. */

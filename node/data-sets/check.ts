@@ -1,7 +1,7 @@
 /** Summarizes the manifests of a data set, and checks the data that seats would fetch against them. */
 import { hex } from '../../protocol/bytes.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
-import { boundedWork } from '../async.ts';
+import { boundedWork } from '../base/async.ts';
 import type { DataSet } from './data-set.ts';
 import { DataError } from './error.ts';
 import { type OpenDataSet, rangeOf } from './items.ts';

@@ -4,10 +4,10 @@ import { hex, utf8 } from '../../protocol/bytes.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { itemBytesMax, itemCountMax } from '../../protocol/params.ts';
-import { groupBy } from '../group-by.ts';
+import { groupBy } from '../base/group-by.ts';
+import { utf8Text } from '../base/text.ts';
 import { headBytesMax } from '../object-store/places.ts';
 import type { FileCutter, InputFile, InputOf, JobInput, ReadInput } from '../program/input.ts';
-import { utf8Text } from '../text.ts';
 import { changedError, type DataSet, type DataStores } from './data-set.ts';
 import {
   appendEntry,

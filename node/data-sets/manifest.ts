@@ -2,9 +2,9 @@
 import { createHash } from 'node:crypto';
 import { appendFile, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeWhole } from '../files.ts';
+import { writeWhole } from '../base/files.ts';
+import { isMissing } from '../base/system-error.ts';
 import type { FileCutter } from '../program/input.ts';
-import { isMissing } from '../system-error.ts';
 import type { DataFile } from './data-set.ts';
 import { entriesOf } from './registry.ts';
 

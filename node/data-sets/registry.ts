@@ -2,9 +2,9 @@
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { writeOnce, writeWhole } from '../files.ts';
-import { isMissing } from '../system-error.ts';
-import { nearestWord } from '../text.ts';
+import { writeOnce, writeWhole } from '../base/files.ts';
+import { isMissing } from '../base/system-error.ts';
+import { nearestWord } from '../base/text.ts';
 import type { DataSet } from './data-set.ts';
 import { DataError } from './error.ts';
 

@@ -12,10 +12,10 @@
  */
 import { randomBytes } from 'node:crypto';
 import { defaultRules, isKnownVersion, latestRules } from '../../protocol/versions.ts';
+import { defaultSeatCount } from '../base/defaults.ts';
+import { checkNodeVersion } from '../base/node-version.ts';
 import type { Client } from '../client/http/http.ts';
-import { defaultSeatCount } from '../defaults.ts';
 import type { FiledExecutor } from '../executor/thread.ts';
-import { checkNodeVersion } from '../node-version.ts';
 import { folderFiles } from '../program/files.ts';
 import { startEmbedded } from '../runtime/dev-network.ts';
 import { localNode } from './local-node.ts';

@@ -4,7 +4,7 @@ import type { StepFailureClass } from '../../protocol/execution/evaluate.ts';
 import { fuelAtStart } from '../../protocol/execution/fuel.ts';
 import { depthExport, fuelExport, startExport } from '../../protocol/wasm/abi.ts';
 import { depthLimit, runOutcome } from '../../protocol/wasm/outcome.ts';
-import type { LocalFailureClass } from '../interfaces.ts';
+import type { LocalFailureClass } from '../base/interfaces.ts';
 import { type Exports, engine, type Global, type Memory, type Module } from './engine.ts';
 import { renewalOf } from './instance-reset.ts';
 import { failureMessage } from './trap-message.ts';

@@ -9,8 +9,8 @@ import type {
   LocalFailureClass,
   SubtaskOutcome,
   SubtaskRun,
-} from '../interfaces.ts';
-import { plainText } from '../text.ts';
+} from '../base/interfaces.ts';
+import { plainText } from '../base/text.ts';
 import {
   type CallTask,
   callLimits,

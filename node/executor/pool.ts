@@ -1,7 +1,7 @@
 /**
  * The executor: runs untrusted programs in sandboxed child processes.
  *
- * It implements the `Executor` interface of `node/interfaces.ts`. A *task* (`task.ts`) is a group of
+ * It implements the `Executor` interface of `node/base/interfaces.ts`. A *task* (`task.ts`) is a group of
  * subtasks, one call of a program, or all steps of a machine for a job. In this file, a *turn* is the
  * scheduling key of a task: it names the job that the task belongs to.
  *
@@ -26,8 +26,8 @@ import { recent } from '../../protocol/lru.ts';
 import { laneFuelUsedMax } from '../../protocol/machine/shared-lane.ts';
 import { batchFuelMax } from '../../protocol/machine/turn.ts';
 import { largeProgramBytesMax } from '../../protocol/params.ts';
-import { rotation } from '../fair-queue.ts';
-import type { Executor, TurnRun } from '../interfaces.ts';
+import { rotation } from '../base/fair-queue.ts';
+import type { Executor, TurnRun } from '../base/interfaces.ts';
 import { childEntry } from './child-bundle.ts';
 import { callOutcome, executorCalls, subtaskOutcomes, subtaskTask } from './outcome.ts';
 import { type SandboxProcess, startError, startProcess } from './process.ts';

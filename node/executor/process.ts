@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { ProtocolError } from '../../protocol/errors.ts';
-import { immediate } from '../async.ts';
+import { immediate } from '../base/async.ts';
 import { serveEntries } from './entry-channel.ts';
 import { answers } from './outcome.ts';
 import type { ChildCommand } from './sandbox.ts';

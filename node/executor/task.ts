@@ -4,7 +4,7 @@ import { combineLimit, type FoldFuel } from '../../protocol/execution/evaluate.t
 import type { SharedTurn } from '../../protocol/machine/shared-lane.ts';
 import type { Owner } from '../../protocol/machine/update.ts';
 import type { OwnedEntry } from '../../protocol/machine/value.ts';
-import type { FailureClass, ItemSource, LocalFailureClass } from '../interfaces.ts';
+import type { FailureClass, ItemSource, LocalFailureClass } from '../base/interfaces.ts';
 import type { EngineReport, EngineVectors } from './engine-vectors.ts';
 
 /** Subtasks of one job. Numbers and bytes are packed: a subtask may have 2^20 items. */

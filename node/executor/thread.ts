@@ -2,7 +2,7 @@
 import { assert } from '../../protocol/assert.ts';
 import { concatBytes } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
-import type { Executor, Files } from '../interfaces.ts';
+import type { Executor, Files } from '../base/interfaces.ts';
 import { HostFailure } from './instance.ts';
 import { callOutcome, executorCalls, subtaskOutcomes, subtaskTask } from './outcome.ts';
 import { type OpenedProgram, openProgram } from './program.ts';

@@ -6,8 +6,8 @@ import {
   type NatsConnection,
   type Subscription,
 } from '@nats-io/transport-node';
-import { wait } from '../async.ts';
-import { plainText } from '../text.ts';
+import { wait } from '../base/async.ts';
+import { plainText } from '../base/text.ts';
 import { FleetError } from './error.ts';
 import { messageBytesMax } from './messages.ts';
 

@@ -26,8 +26,8 @@
  */
 import { createHash } from 'node:crypto';
 import { hex } from '../../protocol/bytes.ts';
-import { semaphore } from '../async.ts';
-import type { Executor, SubtaskOutcome, SubtaskRun } from '../interfaces.ts';
+import { semaphore } from '../base/async.ts';
+import type { Executor, SubtaskOutcome, SubtaskRun } from '../base/interfaces.ts';
 import type { DoneOutcome } from '../storage/lane-journal.ts';
 import type { FleetLog, FleetLogin } from './connection.ts';
 import { type FleetStatus, firstOutcomes, type LocalOutcome, valueHashOf } from './messages.ts';

@@ -29,9 +29,9 @@ import {
   smallBlobBytesMax,
   valueBytesMax,
 } from '../../protocol/params.ts';
-import { nativeSha256 } from '../crypto.ts';
+import { nativeSha256 } from '../base/crypto.ts';
+import type { SubtaskOutcome, SubtaskRun } from '../base/interfaces.ts';
 import { answers, subtaskOutcomes, subtaskTask } from '../executor/outcome.ts';
-import type { SubtaskOutcome, SubtaskRun } from '../interfaces.ts';
 import type { DoneOutcome } from '../storage/lane-journal.ts';
 
 /** These must match between a seat and its workers. Increase `messages` when a codec below changes. */

@@ -4,9 +4,9 @@ import type { JetStreamManager } from '@nats-io/jetstream';
 import type { Msg, NatsConnection } from '@nats-io/transport-node';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { formatCid } from '../../protocol/merkle/cid.ts';
-import { abortable, wait } from '../async.ts';
-import type { SubtaskOutcome } from '../interfaces.ts';
-import { plainText } from '../text.ts';
+import { abortable, wait } from '../base/async.ts';
+import type { SubtaskOutcome } from '../base/interfaces.ts';
+import { plainText } from '../base/text.ts';
 import {
   type FleetLog,
   type FleetLogin,

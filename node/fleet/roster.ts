@@ -1,5 +1,5 @@
 /** Tracks a seat's workers: which are alive, what they have done, and which are ignored. */
-import { awakeClock } from '../async.ts';
+import { awakeClock } from '../base/async.ts';
 import type { FleetLog } from './connection.ts';
 import type { FleetStatus } from './messages.ts';
 

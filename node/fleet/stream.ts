@@ -9,7 +9,7 @@ import {
   type StreamInfo,
 } from '@nats-io/jetstream';
 import { type NatsConnection, nanos } from '@nats-io/transport-node';
-import { plainText } from '../text.ts';
+import { plainText } from '../base/text.ts';
 import { checkPayload, consumerName, type FleetLog, requestMs, streamName } from './connection.ts';
 import { FleetError } from './error.ts';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import { smallBlobBytesMax } from '../../protocol/params.ts';
-import type { FileSource, ItemSource, SubtaskRun } from '../interfaces.ts';
+import type { FileSource, ItemSource, SubtaskRun } from '../base/interfaces.ts';
 import { blockBytes, type FleetItem, type FleetTask, taskCodec } from './messages.ts';
 
 /** Maximum bytes of small items that are inlined in one task, which saves a request for each. */

@@ -4,8 +4,8 @@ import { hostname } from 'node:os';
 import type { Msg, NatsConnection } from '@nats-io/transport-node';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
-import { abortable, fired, turns, wait, withTimeout } from '../async.ts';
-import type { Executor, SubtaskOutcome } from '../interfaces.ts';
+import { abortable, fired, turns, wait, withTimeout } from '../base/async.ts';
+import type { Executor, SubtaskOutcome } from '../base/interfaces.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import {
   checkPayload,

@@ -17,9 +17,9 @@
 import { rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
+import { nativeSha256 } from '../base/crypto.ts';
+import { readBounded, writeWhole } from '../base/files.ts';
 import type { HostOptions, JobHost } from '../client/jobs/host.ts';
-import { nativeSha256 } from '../crypto.ts';
-import { readBounded, writeWhole } from '../files.ts';
 import { type FileSink, isPrefix } from '../outputs/files.ts';
 import { checkFolder, folderSink } from '../outputs/folder.ts';
 import { findFiles, findLinkedFiles } from '../program/find-files.ts';

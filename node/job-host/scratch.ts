@@ -4,10 +4,10 @@ import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { assert } from '../../protocol/assert.ts';
+import { systemReason } from '../base/system-error.ts';
+import { removeTemporaryFolder, temporaryFolder } from '../base/temporary.ts';
 import type { Scratch } from '../client/jobs/host.ts';
 import { JobError } from '../program/job-error.ts';
-import { systemReason } from '../system-error.ts';
-import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
 
 /** @throws TEMPORARY_FOLDER, also from `store` if the disk is full */
 export async function openScratch(): Promise<Scratch> {

@@ -5,8 +5,8 @@ import { CodecError } from '../../protocol/codec/error.ts';
 import { type Cid, cidCodec, cidDigest, rawCid } from '../../protocol/merkle/blob.ts';
 import { rawCodec } from '../../protocol/merkle/cid.ts';
 import { digestBytes, smallBlobBytesMax } from '../../protocol/params.ts';
-import { nativeSha256 } from '../crypto.ts';
-import type { Network } from '../interfaces.ts';
+import { nativeSha256 } from '../base/crypto.ts';
+import type { Network } from '../base/interfaces.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { isRoute } from './route.ts';
 

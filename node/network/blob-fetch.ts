@@ -14,8 +14,8 @@ import {
 } from '../../protocol/merkle/blob.ts';
 import { listCodec, manifestBlockCodec } from '../../protocol/merkle/cid.ts';
 import { blobBlockBytes } from '../../protocol/params.ts';
-import { abortable, unhurried } from '../async.ts';
-import type { Network } from '../interfaces.ts';
+import { abortable, unhurried } from '../base/async.ts';
+import type { Network } from '../base/interfaces.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { StorageError } from '../storage/error.ts';
 import { answerBatch, isBatchRequest } from './blob-batch.ts';

@@ -22,8 +22,8 @@ import { bytesUpTo, fixedBytes, struct, uint } from '../../protocol/codec/schema
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { recent } from '../../protocol/lru.ts';
 import { digestBytes } from '../../protocol/params.ts';
-import { nativeSuite } from '../crypto.ts';
-import type { Network } from '../interfaces.ts';
+import { nativeSuite } from '../base/crypto.ts';
+import type { Network } from '../base/interfaces.ts';
 import { answerCountMax, connectionCountMax } from './limits.ts';
 
 /** Number of peers that a request starts with, maximum hops per path, and milliseconds per hop. */

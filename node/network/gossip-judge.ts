@@ -8,7 +8,7 @@ import {
   judgeGossip,
   readGossip,
 } from '../../protocol/replica/validate-gossip.ts';
-import type { Topic } from '../interfaces.ts';
+import type { Topic } from '../base/interfaces.ts';
 
 /** Maximum number of remembered certificate subjects. */
 const subjectCountMax = 4_096;

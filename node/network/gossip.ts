@@ -13,7 +13,7 @@ import type { PeerId } from '@libp2p/interface';
 import { mark } from '../../protocol/assert.ts';
 import { reject, type Verdict } from '../../protocol/errors.ts';
 import { gossipBytesMax } from '../../protocol/params.ts';
-import type { NetworkHandlers, Topic } from '../interfaces.ts';
+import type { NetworkHandlers, Topic } from '../base/interfaces.ts';
 import { NetworkError } from './error.ts';
 import { gossipDirectly } from './gossip-direct.ts';
 import { type GossipInternals, repairGossip } from './gossip-patches.ts';

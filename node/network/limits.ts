@@ -7,7 +7,7 @@ import {
   gossipBytesMax,
   protocolName,
 } from '../../protocol/params.ts';
-import type { StreamProtocol, Topic } from '../interfaces.ts';
+import type { StreamProtocol, Topic } from '../base/interfaces.ts';
 import type { NetworkError } from './error.ts';
 
 /** Bytes of the tick at the start of every gossip message. */

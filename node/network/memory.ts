@@ -1,6 +1,6 @@
 /** Connects the nodes of one process directly, without sockets, encryption or relaying. */
-import { abortable, immediate } from '../async.ts';
-import type { Network, NetworkHandlers } from '../interfaces.ts';
+import { abortable, immediate } from '../base/async.ts';
+import type { Network, NetworkHandlers } from '../base/interfaces.ts';
 import { NetworkError } from './error.ts';
 
 /** Every started member is a peer of all others. Members share the bytes, so none may change them. */

@@ -13,8 +13,8 @@ import { sha256 } from '../../protocol/crypto/hash.ts';
 import type { Signer } from '../../protocol/crypto/signature.ts';
 import type { Seat } from '../../protocol/ledger/genesis.ts';
 import { timeMsMax } from '../../protocol/params.ts';
-import { nativeSuite } from '../crypto.ts';
-import type { Network } from '../interfaces.ts';
+import { nativeSuite } from '../base/crypto.ts';
+import type { Network } from '../base/interfaces.ts';
 
 /** Milliseconds between two rounds, before the same peer is asked again, and for its response. */
 export const nameRoundMs = 2_000;

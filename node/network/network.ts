@@ -1,7 +1,7 @@
 /**
  * The network of a node, on libp2p: TCP, Noise, Yamux, gossipsub, and request streams.
  *
- * It implements the interface `Network` of `node/interfaces.ts`: publish on a topic, send a request to a
+ * It implements the interface `Network` of `node/base/interfaces.ts`: publish on a topic, send a request to a
  * peer, and answer requests.
  *
  * - *Gossip* (`gossip.ts`) has six topics: jobs, proposals, votes, statements, rules, presence. Each
@@ -27,7 +27,7 @@ import type { IdentifyResult, PeerId, PrivateKey } from '@libp2p/interface';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { assert, mark } from '../../protocol/assert.ts';
-import type { Network, NetworkHandlers, Topic } from '../interfaces.ts';
+import type { Network, NetworkHandlers, Topic } from '../base/interfaces.ts';
 import { hangUp, startWatchdog, type Watchdog } from './ban-and-repair.ts';
 import {
   createRedial,

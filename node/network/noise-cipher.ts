@@ -1,6 +1,6 @@
 /** Runs Noise's ChaCha20-Poly1305 in libsodium, because Node creates a cipher object for each packet. */
 import type { ConnectionEncrypter } from '@libp2p/interface';
-import { requireSodium } from '../sodium.ts';
+import { requireSodium } from '../base/sodium.ts';
 
 const tagBytes = 16;
 

@@ -2,8 +2,8 @@
 import { mark } from '../../protocol/assert.ts';
 import type { Hex } from '../../protocol/bytes.ts';
 import { recent } from '../../protocol/lru.ts';
-import { backoffMs, poll, withTimeout } from '../async.ts';
-import type { Network } from '../interfaces.ts';
+import { backoffMs, poll, withTimeout } from '../base/async.ts';
+import type { Network } from '../base/interfaces.ts';
 import {
   encodeDeltaRequest,
   encodePageRequest,

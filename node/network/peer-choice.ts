@@ -4,7 +4,7 @@
 import { mark } from '../../protocol/assert.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { recent } from '../../protocol/lru.ts';
-import { backoffMs, wait, withTimeout } from '../async.ts';
+import { backoffMs, wait, withTimeout } from '../base/async.ts';
 
 /** The result of asking one peer: the data, `absent` if it has none, or `lie` for invalid data. */
 export type Attempt<T> = { readonly got: T } | 'absent' | 'lie';

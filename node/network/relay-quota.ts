@@ -6,7 +6,7 @@
  * @see spec/protocol/network.md W71
  */
 import { blobBlockBytes } from '../../protocol/params.ts';
-import type { StreamProtocol } from '../interfaces.ts';
+import type { StreamProtocol } from '../base/interfaces.ts';
 import { isBatchRequest } from './blob-batch.ts';
 import { NetworkError } from './error.ts';
 import { answerCountMax, answerCountPerPeerMax } from './limits.ts';

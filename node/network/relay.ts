@@ -12,8 +12,8 @@
 import { mark } from '../../protocol/assert.ts';
 import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 import { CodecError } from '../../protocol/codec/error.ts';
-import { type Semaphore, semaphore } from '../async.ts';
-import type { Network, NetworkHandlers, StreamProtocol } from '../interfaces.ts';
+import { type Semaphore, semaphore } from '../base/async.ts';
+import type { Network, NetworkHandlers, StreamProtocol } from '../base/interfaces.ts';
 import { NetworkError } from './error.ts';
 import { connectionCountMax } from './limits.ts';
 import { answerBytesMax, forwardCountPerPeerMax, relayQuota } from './relay-quota.ts';

@@ -2,8 +2,8 @@
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { type LengthPrefixedStream, lpStream } from '@libp2p/utils';
 import { mark } from '../../protocol/assert.ts';
-import { type Semaphore, semaphore } from '../async.ts';
-import type { StreamProtocol } from '../interfaces.ts';
+import { type Semaphore, semaphore } from '../base/async.ts';
+import type { StreamProtocol } from '../base/interfaces.ts';
 import { NetworkError } from './error.ts';
 import {
   idleAskerMs,

@@ -2,8 +2,8 @@
 import type { Libp2p, Stream } from '@libp2p/interface';
 import { mark } from '../../protocol/assert.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
-import { abortable, type Deadline, deadline, type Semaphore, semaphore } from '../async.ts';
-import type { NetworkHandlers, StreamProtocol } from '../interfaces.ts';
+import { abortable, type Deadline, deadline, type Semaphore, semaphore } from '../base/async.ts';
+import type { NetworkHandlers, StreamProtocol } from '../base/interfaces.ts';
 import {
   answerCountMax,
   answerCountPerPeerMax,

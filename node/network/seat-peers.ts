@@ -7,8 +7,8 @@ import { signedMessage } from '../../protocol/crypto/signature.ts';
 import type { CryptoSuite, SeatKeys } from '../../protocol/crypto/suite.ts';
 import { recent } from '../../protocol/lru.ts';
 import { publicKeyBytes, signatureBytes } from '../../protocol/params.ts';
-import { withTimeout } from '../async.ts';
-import type { Network } from '../interfaces.ts';
+import { withTimeout } from '../base/async.ts';
+import type { Network } from '../base/interfaces.ts';
 import { seatRequest } from './page-requests.ts';
 import { targetOf } from './route.ts';
 

@@ -1,7 +1,7 @@
 /** The stores that an operator has allowed: their settings, and which store an object name selects. */
 import { resolve } from 'node:path';
 import { z } from 'zod';
-import { bareDigits } from '../saved-text.ts';
+import { bareDigits } from '../base/saved-text.ts';
 import type { StoreAccess } from './access.ts';
 import { fileKeys } from './credentials.ts';
 import { StoreError } from './error.ts';

@@ -1,7 +1,7 @@
 /** Reads S3 keys from files, and never requests them from a server. */
 import { readFile, stat } from 'node:fs/promises';
-import { savedText } from '../saved-text.ts';
-import { isMissing, systemReason } from '../system-error.ts';
+import { savedText } from '../base/saved-text.ts';
+import { isMissing, systemReason } from '../base/system-error.ts';
 import { StoreError } from './error.ts';
 
 export type StoreKeys = {

@@ -1,6 +1,6 @@
 /** The errors of object stores. */
 import { ProtocolError } from '../../protocol/errors.ts';
-import { plainText } from '../text.ts';
+import { plainText } from '../base/text.ts';
 
 const codes = [
   'OBJECT_ANSWER',

@@ -15,7 +15,7 @@ import {
   uint,
 } from '../../protocol/codec/schema.ts';
 import { cidBytes, digestBytes, itemBytesMax } from '../../protocol/params.ts';
-import type { StoredPlace } from '../interfaces.ts';
+import type { StoredPlace } from '../base/interfaces.ts';
 
 /** Places per page; the last page has the remainder. A lane holds only a few pages in memory. */
 export const pagePlaceCount = 1_024;

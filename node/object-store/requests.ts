@@ -3,9 +3,9 @@
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { AwsV4Signer } from 'aws4fetch';
-import { backoffMs, jitter, retry, wait } from '../async.ts';
-import { systemCode } from '../system-error.ts';
-import { spanText } from '../text.ts';
+import { backoffMs, jitter, retry, wait } from '../base/async.ts';
+import { systemCode } from '../base/system-error.ts';
+import { spanText } from '../base/text.ts';
 import type { StoreRetryPolicy } from './access.ts';
 import type { KeySource, StoreEnvironment } from './credentials.ts';
 import { StoreError, shownUrl } from './error.ts';

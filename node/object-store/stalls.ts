@@ -1,5 +1,5 @@
 /** Detects a store that sends nothing, even if each request is cancelled before its own timeout. */
-import { spanText } from '../text.ts';
+import { spanText } from '../base/text.ts';
 import type { SelectedStore, StoreAccess } from './allowed.ts';
 import { StoreError } from './error.ts';
 import { type RangeRequest, readRange } from './requests.ts';

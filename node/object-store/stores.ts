@@ -21,7 +21,7 @@ import { promisify } from 'node:util';
 import { zstdDecompress } from 'node:zlib';
 import { sameBytes } from '../../protocol/bytes.ts';
 import { itemBytesMax } from '../../protocol/params.ts';
-import { type Semaphore, semaphore } from '../async.ts';
+import { type Semaphore, semaphore } from '../base/async.ts';
 import type {
   Executor,
   ItemSource,
@@ -29,9 +29,9 @@ import type {
   StoredSource,
   SubtaskOutcome,
   SubtaskRun,
-} from '../interfaces.ts';
+} from '../base/interfaces.ts';
+import { systemRefusal } from '../base/system-error.ts';
 import { nameBlob } from '../storage/blob-files.ts';
-import { systemRefusal } from '../system-error.ts';
 import { type StoreAccess, selectStore } from './allowed.ts';
 import { errorReason, StoreError } from './error.ts';
 import { placedBytes, rangeBytesMax } from './places.ts';

@@ -14,11 +14,11 @@ import {
   defaultPorts,
   defaultScrubIntervalMs,
   peerMemoryBytesMin,
-} from '../defaults.ts';
-import { readBounded } from '../files.ts';
+} from '../base/defaults.ts';
+import { readBounded } from '../base/files.ts';
+import { savedText } from '../base/saved-text.ts';
+import { nearestWord } from '../base/text.ts';
 import { type StoreSettings, seatStoresSchema } from '../object-store/allowed.ts';
-import { savedText } from '../saved-text.ts';
-import { nearestWord } from '../text.ts';
 import { OperatorError } from './error.ts';
 import type { OperatorPaths } from './paths.ts';
 

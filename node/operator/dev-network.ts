@@ -22,9 +22,9 @@ import {
   parseTrust,
 } from '../../protocol/receipt/trust/trust.ts';
 import { defaultRules, latestRules } from '../../protocol/versions.ts';
-import { abortable } from '../async.ts';
-import { defaultSeatCount } from '../defaults.ts';
-import { makeFolder, writeSecretOnce, writeWhole } from '../files.ts';
+import { abortable } from '../base/async.ts';
+import { defaultSeatCount } from '../base/defaults.ts';
+import { makeFolder, writeSecretOnce, writeWhole } from '../base/files.ts';
 import { peerIdOf } from '../network/dial-peers.ts';
 import { withRelays } from '../network/relay.ts';
 import { allowedStores, type StoreSettings, storesSchema } from '../object-store/allowed.ts';

@@ -7,6 +7,10 @@ import { concatBytes, unhex } from '../../protocol/bytes.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { guardPicosecondsPerFuel } from '../../protocol/params.ts';
 import { catchUpText } from '../api-schema/catch-up-text.ts';
+import { codeEntry } from '../base/codes.ts';
+import { isThisMachine } from '../base/loopback.ts';
+import { systemCode, systemReason } from '../base/system-error.ts';
+import { seatsText } from '../base/text.ts';
 import {
   type Client,
   createClient,
@@ -14,12 +18,8 @@ import {
   type Health,
   type Status,
 } from '../client/http/http.ts';
-import { codeEntry } from '../codes.ts';
 import { createExecutor } from '../executor/pool.ts';
 import { engineReport } from '../executor/self-test.ts';
-import { isThisMachine } from '../loopback.ts';
-import { systemCode, systemReason } from '../system-error.ts';
-import { seatsText } from '../text.ts';
 import { freeBytes, freeBytesAdvised, freeBytesMin } from './disk-space.ts';
 import { OperatorError } from './error.ts';
 import { genesisOf } from './genesis.ts';

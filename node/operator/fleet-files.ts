@@ -7,12 +7,12 @@ import { readFile, rename, rm } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { poll } from '../async.ts';
-import { FileError, makeFolder, writeOnce, writeSecretOnce } from '../files.ts';
+import { poll } from '../base/async.ts';
+import { FileError, makeFolder, writeOnce, writeSecretOnce } from '../base/files.ts';
+import { systemCode } from '../base/system-error.ts';
+import { oneLine } from '../base/text.ts';
 import { seatUser, workerRights } from '../fleet/connection.ts';
 import { FleetError } from '../fleet/error.ts';
-import { systemCode } from '../system-error.ts';
-import { oneLine } from '../text.ts';
 import { readToml } from './config.ts';
 
 const certificateDays = 3_650;

@@ -2,8 +2,9 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
+import { makeFolder } from '../base/files.ts';
+import { removeTemporaryFolder, temporaryFolder } from '../base/temporary.ts';
 import { createExecutor } from '../executor/pool.ts';
-import { makeFolder } from '../files.ts';
 import type { FleetLogin } from '../fleet/connection.ts';
 import { runWorker, type WorkerParts } from '../fleet/worker.ts';
 import {
@@ -14,7 +15,6 @@ import {
 } from '../object-store/stores.ts';
 import { installHashes } from '../runtime/hashes.ts';
 import { openBlobStore } from '../storage/blobs.ts';
-import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
 import { fleetUrl, knownValues, readToml } from './config.ts';
 import { OperatorError } from './error.ts';
 import { workerNameFault } from './fleet-files.ts';

@@ -27,12 +27,12 @@ import {
 } from '../../protocol/params.ts';
 import { checkpointOf, formatTrust, type Policy } from '../../protocol/receipt/trust/trust.ts';
 import { featuresOf, isKnownVersion, rulesVersions } from '../../protocol/versions.ts';
-import { nativeKeys, nativeSuite } from '../crypto.ts';
-import { defaultLoss } from '../defaults.ts';
-import { readBounded, writeWhole } from '../files.ts';
+import { nativeKeys, nativeSuite } from '../base/crypto.ts';
+import { defaultLoss } from '../base/defaults.ts';
+import { readBounded, writeWhole } from '../base/files.ts';
+import { savedBytes, savedText } from '../base/saved-text.ts';
+import { nearestWord } from '../base/text.ts';
 import { defaultFee } from '../program/fuel.ts';
-import { savedBytes, savedText } from '../saved-text.ts';
-import { nearestWord } from '../text.ts';
 import { readToml } from './config.ts';
 import { OperatorError } from './error.ts';
 import type { OperatorPaths } from './paths.ts';

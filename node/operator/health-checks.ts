@@ -12,9 +12,9 @@ import {
 } from '../api/status-view.ts';
 import { readinessTexts } from '../api-schema/readiness-text.ts';
 import type { Finding, Peer } from '../api-schema/schemas.ts';
-import { codeEntry } from '../codes.ts';
+import { codeEntry } from '../base/codes.ts';
+import { awaitedQuorum, seatsText, spanText } from '../base/text.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
-import { awaitedQuorum, seatsText, spanText } from '../text.ts';
 import { freeBytes, freeBytesLow, freeBytesMin } from './disk-space.ts';
 import { reasonCode, reasonText } from './log.ts';
 

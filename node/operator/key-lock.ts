@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import { concatBytes, hex, utf8 } from '../../protocol/bytes.ts';
-import { nativeSha256 } from '../crypto.ts';
-import { makeFolder } from '../files.ts';
+import { nativeSha256 } from '../base/crypto.ts';
+import { makeFolder } from '../base/files.ts';
+import { systemCode } from '../base/system-error.ts';
 import { StorageError } from '../storage/error.ts';
 import { openLevelStore } from '../storage/level.ts';
-import { systemCode } from '../system-error.ts';
 import { OperatorError } from './error.ts';
 import { operatorPaths } from './paths.ts';
 

@@ -2,9 +2,9 @@
 import { randomBytes } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { hex } from '../../protocol/bytes.ts';
-import { fileError, makeFolder, readBounded, writeSecretOnce } from '../files.ts';
-import { bareDigits, savedBytes, savedText } from '../saved-text.ts';
-import { shellWord } from '../text.ts';
+import { fileError, makeFolder, readBounded, writeSecretOnce } from '../base/files.ts';
+import { bareDigits, savedBytes, savedText } from '../base/saved-text.ts';
+import { shellWord } from '../base/text.ts';
 import { OperatorError } from './error.ts';
 import type { OperatorPaths } from './paths.ts';
 

@@ -1,7 +1,7 @@
 /** Reads the API address and token of a local node from its settings. */
 
 import { readTokenFile } from '../api/token-file.ts';
-import { isLoopback } from '../loopback.ts';
+import { isLoopback } from '../base/loopback.ts';
 import { type Config, settleConfig, tokenFileOf } from './config.ts';
 import { operatorPaths } from './paths.ts';
 

@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import { MIMEType } from 'node:util';
 import { concatBytes, hex, utf8 } from '../../protocol/bytes.ts';
 import { textBytesMax } from '../../protocol/machine/value.ts';
-import { writeWhole } from '../files.ts';
-import { flushFolder, makeFolder } from '../folders.ts';
+import { writeWhole } from '../base/files.ts';
+import { flushFolder, makeFolder } from '../base/folders.ts';
+import { isMissing } from '../base/system-error.ts';
 import { type Adapter, MachineError } from '../program/machine.ts';
 import { sentJson } from '../program/machine-json.ts';
-import { isMissing } from '../system-error.ts';
 
 /** The request timeout. Later messages wait while a request is in progress. */
 const requestMsMax = 10_000;

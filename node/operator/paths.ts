@@ -1,6 +1,6 @@
 /** The paths of a node's files, in its data directory or in the user's standard folders. */
 import { isAbsolute, join } from 'node:path';
-import { defaultConfigFile } from '../defaults.ts';
+import { defaultConfigFile } from '../base/defaults.ts';
 import { OperatorError } from './error.ts';
 
 /** The paths of all files of a node. They are absolute if the directory is. */

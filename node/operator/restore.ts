@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { nextRestoreWait, type RestoreWait, restoreStart } from '../../protocol/replica/restore.ts';
-import { fileError, removeWhole, writeWhole } from '../files.ts';
+import { fileError, removeWhole, writeWhole } from '../base/files.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { storeDirectoryOf } from '../runtime/resources.ts';
 import { StorageError } from '../storage/error.ts';

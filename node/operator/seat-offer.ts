@@ -3,7 +3,7 @@ import { consentMessage } from '../../protocol/account/seat.ts';
 import { hex, sameBytes } from '../../protocol/bytes.ts';
 import type { Seat } from '../../protocol/ledger/genesis.ts';
 import { digestBytes, publicKeyBytes, signatureBytes } from '../../protocol/params.ts';
-import { nativeSuite } from '../crypto.ts';
+import { nativeSuite } from '../base/crypto.ts';
 import { OperatorError } from './error.ts';
 import { readPublicFile, seatFields } from './genesis.ts';
 

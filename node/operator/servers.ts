@@ -6,7 +6,7 @@ import { createMetrics, createMetricsApp, type Metrics } from '../api/metrics.ts
 import { startApi } from '../api/server.ts';
 import { readTokenFile } from '../api/token-file.ts';
 import type { Peer } from '../api-schema/schemas.ts';
-import { isLoopback } from '../loopback.ts';
+import { isLoopback } from '../base/loopback.ts';
 import { tokenFileOf } from './config.ts';
 import { freeBytes } from './disk-space.ts';
 import { findingsOf } from './health-checks.ts';

@@ -13,10 +13,10 @@ import {
   parseTrust,
   type Trust,
 } from '../../protocol/receipt/trust/trust.ts';
-import { writeWhole } from '../files.ts';
+import { writeWhole } from '../base/files.ts';
+import { savedText } from '../base/saved-text.ts';
+import { isMissing } from '../base/system-error.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
-import { savedText } from '../saved-text.ts';
-import { isMissing } from '../system-error.ts';
 import type { Log } from './log.ts';
 
 /** The trust file of a data directory; without one, trust in the genesis alone. @throws TrustError */

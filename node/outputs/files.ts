@@ -1,10 +1,10 @@
 /** The files of a result, and the path at which each is written. */
 import { type Hex, hex } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
+import { withoutControls } from '../base/text.ts';
 import { JobError } from '../program/job-error.ts';
 import { type SummedFile, summedFiles } from '../program/kept-outputs.ts';
 import { listedFiles } from '../program/output.ts';
-import { withoutControls } from '../text.ts';
 
 export type OutputFile = SummedFile & {
   /** Its path relative to the output folder. */

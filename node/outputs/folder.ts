@@ -3,9 +3,9 @@ import { constants, lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } 
 import { access, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { valueBytesMax } from '../../protocol/params.ts';
-import { makeFolder } from '../folders.ts';
+import { makeFolder } from '../base/folders.ts';
+import { isMissing, systemCode, systemReason } from '../base/system-error.ts';
 import { JobError } from '../program/job-error.ts';
-import { isMissing, systemCode, systemReason } from '../system-error.ts';
 import type { FileSink } from './files.ts';
 import { digestOf, isPlainPath, type OutputFile, unwritten } from './files.ts';
 

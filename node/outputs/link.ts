@@ -1,7 +1,7 @@
 /**
  * Output files: lets the items of a job produce more than the 16 MiB that a result can hold.
  *
- * The *keeper* (`programs/outputs/`) is linked into a program whose result is a listing of files. It
+ * The *keeper* (`programs/runtime/outputs/`) is linked into a program whose result is a listing of files. It
  * hashes each file, and drops the contents from a value that would be too large. A small result is
  * therefore a listing, and a large one has only the SHA-256 and path of each file. The contents are then
  * in the values of the subtasks, which seats store (`../storage/kept-outputs.ts`) and serve once the job

@@ -1,7 +1,7 @@
 /** Reads and writes output files under a prefix of an object store, with the user's credentials. */
 import { buffer } from 'node:stream/consumers';
 import { valueBytesMax } from '../../protocol/params.ts';
-import { mapLimit } from '../async.ts';
+import { mapLimit } from '../base/async.ts';
 import { type ObjectStore, openStore } from '../object-store/client.ts';
 import { EmptyPrefixError } from '../object-store/error.ts';
 import type { InputFile } from '../program/input.ts';

@@ -11,7 +11,7 @@ import {
   type FoldOutcome,
 } from '../../protocol/receipt/job/audit.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
-import type { CallOutcome, Executor, Files } from '../interfaces.ts';
+import type { CallOutcome, Executor, Files } from '../base/interfaces.ts';
 
 export type SettledReceipt = {
   readonly audit: Audit;

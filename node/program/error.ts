@@ -2,7 +2,7 @@
 import { type DetailOf, messageOf, ProtocolError } from '../../protocol/errors.ts';
 import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
 import { type RequestErrorDetail, requestMessages } from '../api-schema/request-errors.ts';
-import { awaitedQuorum, shellWord } from '../text.ts';
+import { awaitedQuorum, shellWord } from '../base/text.ts';
 import type { PredictedFailure } from './failure.ts';
 
 const authoringMessages = {

@@ -1,6 +1,6 @@
 /** Adapts a job's subtasks and deadlines to the number of workers that the submitter expects per seat. */
 import { subtaskCountMax } from '../../protocol/params.ts';
-import { defaultSubtaskCount } from '../defaults.ts';
+import { defaultSubtaskCount } from '../base/defaults.ts';
 
 /** Subtasks per worker, so that few workers are idle while the last subtasks run. */
 const perWorkerCount = 4;

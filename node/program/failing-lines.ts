@@ -3,7 +3,7 @@ import { concatBytes } from '../../protocol/bytes.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
 import { programForm } from '../../protocol/input/form.ts';
 import { linesOfFile, titleBytes } from '../../protocol/input/input.ts';
-import type { FailureClass } from '../interfaces.ts';
+import type { FailureClass } from '../base/interfaces.ts';
 import type { FailingLines } from './failure.ts';
 import type { SandboxedProgram } from './program.ts';
 import { splitReport } from './traceback.ts';

@@ -1,5 +1,5 @@
 /** The failures that a measurement can find before a job is submitted. */
-import type { FailureClass } from '../interfaces.ts';
+import type { FailureClass } from '../base/interfaces.ts';
 
 /** A failure on this computer that will also occur on every other computer. */
 export type PredictedFailure = {

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Files } from '../interfaces.ts';
+import type { Files } from '../base/interfaces.ts';
 
 /** Files in a folder that an executor can read; the caller removes the folder. */
 export function folderFiles(folder: string): Files {

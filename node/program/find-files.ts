@@ -5,7 +5,7 @@ import { access, open, readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join, relative, sep } from 'node:path';
 import { InputError } from '../../protocol/input/error.ts';
 import { itemCountMax } from '../../protocol/params.ts';
-import { isMissing, systemReason } from '../system-error.ts';
+import { isMissing, systemReason } from '../base/system-error.ts';
 import { ClientError } from './error.ts';
 import { type InputFile, pathsOf } from './input.ts';
 

@@ -1,9 +1,9 @@
-/** The values and results of a program whose outputs are kept by the seats (programs/outputs/keeper.c). */
+/** The values and results of a program whose outputs are kept by the seats (programs/runtime/outputs/keeper.c). */
 import { mark } from '../../protocol/assert.ts';
 import { type Hex, hex, utf8 } from '../../protocol/bytes.ts';
 import { subtaskItems } from '../../protocol/job/split.ts';
 import { subtaskCountMax } from '../../protocol/params.ts';
-import { utf8Text } from '../text.ts';
+import { utf8Text } from '../base/text.ts';
 import type { JobItems, Measured } from './measure.ts';
 import { programOutput } from './output.ts';
 

@@ -5,14 +5,14 @@ export type Shims = Readonly<Record<1 | 2, Uint8Array>>;
 
 export async function readShims(): Promise<Shims> {
   return {
-    1: await readPackaged(new URL('../../programs/wasi/shim-1.wasm', import.meta.url)),
-    2: await readPackaged(new URL('../../programs/wasi/shim-2.wasm', import.meta.url)),
+    1: await readPackaged(new URL('../../programs/runtime/wasi/shim-1.wasm', import.meta.url)),
+    2: await readPackaged(new URL('../../programs/runtime/wasi/shim-2.wasm', import.meta.url)),
   };
 }
 
 /** The module that hashes the output files of a program. */
 export function readKeeper(): Promise<Uint8Array> {
-  return readPackaged(new URL('../../programs/outputs/keeper-1.wasm', import.meta.url));
+  return readPackaged(new URL('../../programs/runtime/outputs/keeper-1.wasm', import.meta.url));
 }
 
 /** The modules that `exec` and output files link into a program. */

@@ -3,7 +3,7 @@ import { hex } from '../../protocol/bytes.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../protocol/merkle/blob.ts';
 import type { TableReply, TableRequest, TableWork } from '../../protocol/table/host.ts';
 import { emptyTableList } from '../../protocol/table/page.ts';
-import type { CallOutcome } from '../interfaces.ts';
+import type { CallOutcome } from '../base/interfaces.ts';
 import type { SandboxedProgram } from './program.ts';
 
 export type TableSandbox = Pick<SandboxedProgram, 'executor' | 'programPath' | 'signal'>;

@@ -1,6 +1,6 @@
 /** The error class for all operations on machines. */
 import { ProtocolError } from '../../protocol/errors.ts';
-import { plainText } from '../text.ts';
+import { plainText } from '../base/text.ts';
 
 /** Where a message failed, and how it got there. */
 export type Blame = {

@@ -19,7 +19,7 @@ import {
   type Update,
 } from '../../protocol/machine/value.ts';
 import { type Cid, formatCid, parseCid } from '../../protocol/merkle/cid.ts';
-import type { CallOutcome, Executor, Files } from '../interfaces.ts';
+import type { CallOutcome, Executor, Files } from '../base/interfaces.ts';
 import { type Blame, MachineError } from './machine-error.ts';
 import { receivedValue, sentJson } from './machine-json.ts';
 import type { SandboxedProgram } from './program.ts';

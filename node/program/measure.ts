@@ -1,7 +1,7 @@
 /** Measures a job: runs a few items, then combines and renders their values. */
 import { placeStates } from '../../protocol/execution/evaluate.ts';
 import { fuelCallMax, itemCountMax, slowItemMsMax } from '../../protocol/params.ts';
-import type { FailureClass, Files, ItemSource, LocalFailureClass } from '../interfaces.ts';
+import type { FailureClass, Files, ItemSource, LocalFailureClass } from '../base/interfaces.ts';
 import { ClientError } from './error.ts';
 import { failingLines } from './failing-lines.ts';
 import type { FailingLines, ItemPlace } from './failure.ts';

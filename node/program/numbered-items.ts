@@ -7,7 +7,7 @@ import { RowCutter, sameHeader } from '../../protocol/input/row-cutter.ts';
 import { lineEnds, textEncoding } from '../../protocol/input/text.ts';
 import { itemBytesMax, itemBytesTarget } from '../../protocol/params.ts';
 import type { CutRule } from '../../protocol/wasm/manifest.ts';
-import { plainText } from '../text.ts';
+import { plainText } from '../base/text.ts';
 import { compressionOf, peeked } from './decompress.ts';
 
 /** How an item with a repeated header row relates to the bytes of its file. */

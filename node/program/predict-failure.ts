@@ -1,6 +1,6 @@
 /** Predicts from a measurement whether a job will fail, before it is submitted. */
 import { valueBytesMax } from '../../protocol/params.ts';
-import type { FailureClass } from '../interfaces.ts';
+import type { FailureClass } from '../base/interfaces.ts';
 import { ClientError } from './error.ts';
 import type { FailingLines, PredictedFailure } from './failure.ts';
 import { type FuelLimits, formatFuel } from './fuel.ts';

@@ -15,7 +15,7 @@
  */
 import type { ProgramExports } from '../../protocol/wasm/abi.ts';
 import type { Manifest } from '../../protocol/wasm/manifest.ts';
-import type { Executor, Files } from '../interfaces.ts';
+import type { Executor, Files } from '../base/interfaces.ts';
 
 export type SandboxedProgram = {
   readonly program: {

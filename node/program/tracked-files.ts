@@ -1,5 +1,5 @@
 /** Remembers the files that one operation writes for a shared executor, so that it can remove them. */
-import type { Files } from '../interfaces.ts';
+import type { Files } from '../base/interfaces.ts';
 
 export function trackedFiles(shared: Files): Files & { readonly removeAll: () => Promise<void> } {
   const written: Promise<string>[] = [];

@@ -4,9 +4,9 @@ import { zipSync } from 'fflate';
 import { utf8 } from '../../protocol/bytes.ts';
 import { fuelCallMax } from '../../protocol/params.ts';
 import { packProgram } from '../../protocol/wasm/manifest.ts';
+import { plainText } from '../base/text.ts';
 import { cached } from '../cache/cache.ts';
 import { threadExecutor } from '../executor/thread.ts';
-import { plainText } from '../text.ts';
 import type { SideFile } from '../wasi/origin.ts';
 import { type PythonBuildOptions, programEngine } from './engine.ts';
 import { PythonError } from './error.ts';
@@ -42,7 +42,9 @@ export async function compileSources(
   if (sources.length === 0) return compiled;
   const prefix = folder.replace(/[^/]$/, '$&/');
   const request = utf8(JSON.stringify(sources.map(({ name, text }) => [prefix + name, text])));
-  const compiler = await readFile(new URL('../../programs/python/compile.py', import.meta.url));
+  const compiler = await readFile(
+    new URL('../../programs/runtime/python/compile.py', import.meta.url),
+  );
   const output = await cached('python-bytecode', [pythonRelease.command, compiler, request], () =>
     runCompiler(compiler, request, options),
   );

@@ -1,8 +1,8 @@
 /** Turns added modules, package folders and wheels into the files that Python imports from. */
 import { sameBytes } from '../../protocol/bytes.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
+import { cutText, oneLine } from '../base/text.ts';
 import { listZip, type ZipEntry } from '../reader/workbook/zip.ts';
-import { cutText, oneLine } from '../text.ts';
 import type { SideFile } from '../wasi/origin.ts';
 import { PythonError } from './error.ts';
 

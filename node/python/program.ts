@@ -13,7 +13,7 @@ import { PythonError } from './error.ts';
 import { unpackModules } from './modules.ts';
 import { type PythonSources, packRecipe, recipeSources } from './recipe.ts';
 
-const runtimeFile = new URL('../../programs/python/program.py', import.meta.url);
+const runtimeFile = new URL('../../programs/runtime/python/program.py', import.meta.url);
 
 /** The entry file is imported under this name, because its own may not be that of a module. */
 const entryModule = '__program__';

@@ -1,4 +1,4 @@
-/** Identifies the Python engine of this release. `build.ts` and then `pins.ts` in programs/python/ update its pins. */
+/** Identifies the Python engine of this release. `build.ts` and then `pins.ts` in programs/runtime/python/ update its pins. */
 export const pythonRelease = {
   python: '3.14.2',
   pyodide: '314.0.8',

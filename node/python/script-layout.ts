@@ -11,10 +11,10 @@ import { bytesUpTo, list, type Shape, struct, text } from '../../protocol/codec/
 import { largeProgramBytesMax } from '../../protocol/params.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
 import { moduleMagic, readModule } from '../../protocol/wasm/sections.ts';
+import { oneLine } from '../base/text.ts';
 import { withKeeper } from '../outputs/link.ts';
 import type { LinkedModules } from '../program/linked-modules.ts';
 import { programOutput } from '../program/output.ts';
-import { oneLine } from '../text.ts';
 import { tooLarge } from '../wasi/error.ts';
 import { linkCommand, linkedFiles } from '../wasi/link.ts';
 import { unsigned } from '../wasi/module.ts';

@@ -1,6 +1,6 @@
 /** Decodes Python source files as editors save them. */
 import { createSinglebyteDecoder } from '@exodus/bytes/single-byte.js';
-import { oneLine } from '../text.ts';
+import { oneLine } from '../base/text.ts';
 import { PythonError } from './error.ts';
 
 /** PEP 263: a comment in line 1, or in line 2 if line 1 has no code. */

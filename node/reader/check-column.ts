@@ -1,5 +1,5 @@
 /** Decides whether a column can be used in a certain way, or whether the user must settle it first. */
-import { shellWord } from '../text.ts';
+import { shellWord } from '../base/text.ts';
 import type { DecidedColumn } from './column-type.ts';
 import { SqlError } from './error.ts';
 import { cellKinds, type ExampleCell, isNumeric, isTemporal } from './tally.ts';

@@ -1,7 +1,7 @@
 /** Decides the type and the notation of a column, from the evidence about its own cells. */
 
 import type { DecimalSign } from '../../protocol/input/decimal.ts';
-import { shellWord } from '../text.ts';
+import { shellWord } from '../base/text.ts';
 import { type ColumnType, type DateOrder, dateOrders } from './options.ts';
 import {
   type CellTrait,

@@ -1,4 +1,4 @@
-/** Calls the loops of programs/rows/, which use SIMD. A view of their memory is valid until the next call. */
+/** Calls the loops of programs/runtime/rows/, which use SIMD. A view of their memory is valid until the next call. */
 import type { TextSurvey } from '../../protocol/input/text.ts';
 import { engine } from '../executor/engine.ts';
 import { kernelBase64 } from './kernel-bytes.ts';

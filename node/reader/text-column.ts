@@ -1,5 +1,5 @@
 /** Decides which uses of a string column would give a wrong answer, because its cells are meant as values. */
-import { shellWord } from '../text.ts';
+import { shellWord } from '../base/text.ts';
 import type { DecidedColumn } from './column-type.ts';
 import { cellKinds, type ExampleCell } from './tally.ts';
 

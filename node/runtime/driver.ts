@@ -9,7 +9,7 @@ import type { Effect } from '../../protocol/replica/effect.ts';
 import type { Input } from '../../protocol/replica/input.ts';
 import { type Stepped, step } from '../../protocol/replica/replica.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
-import type { Clock, Store, StoreChange } from '../interfaces.ts';
+import type { Clock, Store, StoreChange } from '../base/interfaces.ts';
 import { mustBeDurable } from '../storage/durability.ts';
 import { handoverChanges } from '../storage/handovers.ts';
 import { appendHashes } from '../storage/history.ts';

@@ -1,8 +1,13 @@
 /** Selects the fastest hash and signature implementations available on this host. */
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { installPairHasher } from '../../protocol/merkle/map-node.ts';
-import { type CurveLibrary, hostLibrary, installCurveLibrary, nativeSha256 } from '../crypto.ts';
-import { openSodium } from '../sodium.ts';
+import {
+  type CurveLibrary,
+  hostLibrary,
+  installCurveLibrary,
+  nativeSha256,
+} from '../base/crypto.ts';
+import { openSodium } from '../base/sodium.ts';
 
 let library: CurveLibrary | undefined;
 

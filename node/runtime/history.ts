@@ -1,7 +1,7 @@
 /** The history of a running node: where it starts, when it is pruned, and the snapshots around it. */
 
 import type { ChainState, LedgerRules } from '../../protocol/ledger/chain.ts';
-import type { Network, Store } from '../interfaces.ts';
+import type { Network, Store } from '../base/interfaces.ts';
 import type { AdminLog } from '../storage/admin-log.ts';
 import { pruneHistory, readHistoryStart } from '../storage/history-limit.ts';
 import { type SnapshotCatchUp, type SnapshotHost, snapshotCatchUp } from './snapshots/catch-up.ts';

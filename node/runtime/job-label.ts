@@ -2,7 +2,7 @@
 import { hex } from '../../protocol/bytes.ts';
 import { type Recent, recent } from '../../protocol/lru.ts';
 import { programManifest } from '../../protocol/wasm/manifest.ts';
-import type { Store } from '../interfaces.ts';
+import type { Store } from '../base/interfaces.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { readJobName, readSignedJob, readSubmission } from '../storage/jobs.ts';
 

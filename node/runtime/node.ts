@@ -42,7 +42,7 @@ import { routeReviewMs } from '../../protocol/replica/routes.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { judgeRules, readGossip } from '../../protocol/replica/validate-gossip.ts';
 import { featuresOf, latestRules, versionAt } from '../../protocol/versions.ts';
-import type { NetworkHandlers, StoreChange, Topic } from '../interfaces.ts';
+import type { NetworkHandlers, StoreChange, Topic } from '../base/interfaces.ts';
 import { answerBlob } from '../network/blob-fetch.ts';
 import { judging } from '../network/gossip-judge.ts';
 import { isTableRequest } from '../network/page-requests.ts';

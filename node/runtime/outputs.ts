@@ -15,8 +15,8 @@ import {
   rawCodec,
 } from '../../protocol/merkle/cid.ts';
 import { digestBytes, valueBytesMax } from '../../protocol/params.ts';
-import { nativeSha256 } from '../crypto.ts';
-import type { Network, Store } from '../interfaces.ts';
+import { nativeSha256 } from '../base/crypto.ts';
+import type { Network, Store } from '../base/interfaces.ts';
 import { blobRequestCodec, decodeBlobAnswer } from '../network/blob-codec.ts';
 import { fetchBlob } from '../network/blob-fetch.ts';
 import { isRoute, relayOf } from '../network/route.ts';

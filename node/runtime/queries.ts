@@ -11,7 +11,7 @@ import { ReceiptError } from '../../protocol/receipt/error.ts';
 import { jobFault } from '../../protocol/replica/block-content.ts';
 import { knownSeats } from '../../protocol/replica/epoch.ts';
 import { pooledJobCountMax } from '../../protocol/replica/mempool.ts';
-import { withTimeout } from '../async.ts';
+import { withTimeout } from '../base/async.ts';
 import { selectStore } from '../object-store/allowed.ts';
 import { StoreError } from '../object-store/error.ts';
 import {

@@ -15,7 +15,7 @@ import {
 } from '../../protocol/replica/routes.ts';
 import type { ReplicaRules } from '../../protocol/replica/state.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
-import type { Network, NetworkHandlers } from '../interfaces.ts';
+import type { Network, NetworkHandlers } from '../base/interfaces.ts';
 import { isRoute } from '../network/route.ts';
 import { provedKey, seatProof } from '../network/seat-peers.ts';
 import { budgetOfPeers } from './gossip-admission.ts';

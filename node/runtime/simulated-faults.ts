@@ -14,7 +14,7 @@ import {
 } from '../../protocol/ledger/header.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
 import { ballotCodec, syncRequestCodec, syncResponseCodec } from '../../protocol/replica/wire.ts';
-import type { Network, NetworkHandlers } from '../interfaces.ts';
+import type { Network, NetworkHandlers } from '../base/interfaces.ts';
 
 /**
  * silent: sends nothing. wrong-result: reports wrong results. equivocate: sends conflicting

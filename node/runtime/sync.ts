@@ -14,7 +14,7 @@ import {
   syncRequestCodec,
   syncResponseCodec,
 } from '../../protocol/replica/wire.ts';
-import type { Network, Store } from '../interfaces.ts';
+import type { Network, Store } from '../base/interfaces.ts';
 import { shuffled } from '../network/relay.ts';
 import { isRoute } from '../network/route.ts';
 import { HistoryError, readHistoryStart } from '../storage/history-limit.ts';

@@ -16,7 +16,7 @@ import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import { devGenesis } from '../../protocol/receipt/trust/dev-keys.ts';
 import { latestRules } from '../../protocol/versions.ts';
 import { localAccount } from '../authoring/local-account.ts';
-import { nativeSuite } from '../crypto.ts';
+import { nativeSuite } from '../base/crypto.ts';
 import {
   blameOf,
   dataOf,

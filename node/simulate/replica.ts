@@ -15,7 +15,7 @@ import { answerPeer, helloOf, newsOf, PullQueue } from '../../protocol/collectio
 import { RecordDraft, type RecordWork } from '../../protocol/collections/records.ts';
 import { addDraft, putDraft } from '../../protocol/collections/verbs.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
-import { nativeKeys, nativeSuite, rememberingSuite } from '../crypto.ts';
+import { nativeKeys, nativeSuite, rememberingSuite } from '../base/crypto.ts';
 import { demand } from './error.ts';
 
 /** Like a collection of `anwansi/replicate`, but synchronous. */

@@ -5,10 +5,10 @@ import { SqlError } from '../reader/error.ts';
 import { checkTables, disclosureWarning, noRows, readingLine } from './job.ts';
 import { withTables } from './linked-tables.ts';
 import type { LoadedTable } from './load-tables.ts';
-import { lowerQuery } from './lower.ts';
-import { planQuery, type SqlPlan } from './plan.ts';
-import { oneItemBytesMax } from './stages/one-item.ts';
-import { stagePlanner } from './stages/plan.ts';
+import { lowerQuery } from './planner/lower.ts';
+import { planQuery, type SqlPlan } from './planner/plan.ts';
+import { oneItemBytesMax } from './planner/stages/one-item.ts';
+import { stagePlanner } from './planner/stages/plan.ts';
 import type { SqlTable } from './table.ts';
 import type { VersionedQuery } from './versions.ts';
 

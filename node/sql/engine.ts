@@ -1,4 +1,4 @@
-/** The SQL engine as a program: SQLite from its npm package, linked to programs/sql/side.wasm. */
+/** The SQL engine as a program: SQLite from its npm package, linked to programs/runtime/sql/side.wasm. */
 import { packForm } from '../../protocol/input/form.ts';
 import { packProgram } from '../../protocol/wasm/manifest.ts';
 import { remembered } from '../cache/memo.ts';
@@ -21,7 +21,9 @@ async function makeEngine(version: SqlVersion): Promise<Uint8Array> {
   const [sqlite, side] = await Promise.all([
     readFile(resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm')),
     readFile(
-      resolve(`../../programs/sql/${version === legacySqlVersion ? 'side-1' : 'side'}.wasm`),
+      resolve(
+        `../../programs/runtime/sql/${version === legacySqlVersion ? 'side-1' : 'side'}.wasm`,
+      ),
     ),
   ]);
   const linked = await remembered('sql', [sqlite, side], async () =>

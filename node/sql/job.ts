@@ -22,8 +22,8 @@ import {
 import { nameKey } from '../reader/column-names.ts';
 import { SqlError } from '../reader/error.ts';
 import { withTables } from './linked-tables.ts';
-import type { SqlQuery } from './parse.ts';
-import { checkNames, planQuery, type SqlPlan } from './plan.ts';
+import type { SqlQuery } from './planner/parse.ts';
+import { checkNames, planQuery, type SqlPlan } from './planner/plan.ts';
 import { currentSqlVersion, type LinkedTable, legacySqlVersion, type SqlTable } from './table.ts';
 import type { KeepRows, QueryReading, QueryTableReader } from './table-reader.ts';
 import { knownEngine, openReader, type VersionedQuery } from './versions.ts';

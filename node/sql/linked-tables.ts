@@ -11,7 +11,7 @@ import { memoryPagesMax } from '../../protocol/wasm/limits.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { SqlError } from '../reader/error.ts';
-import { columnCode, columnOfCode } from './planned-table.ts';
+import { columnCode, columnOfCode } from './planner/planned-table.ts';
 import { type LinkedTable, type SqlTable, sqlTypes } from './table.ts';
 
 /** Pages of the engine's memory: enough for an item and a few groups. */

@@ -1,6 +1,6 @@
 /** Reads each table of a query once, before it is known whether the query runs as one job or in stages. */
 
-import { boundedWork } from '../async.ts';
+import { boundedWork } from '../base/async.ts';
 import {
   cutterInput,
   type FileCutter,
@@ -10,7 +10,7 @@ import {
 } from '../program/input.ts';
 import { surveyText } from '../reader/kernel.ts';
 import type { ReadTable, SqlSource, TableSummary } from './job.ts';
-import { checkNames } from './plan.ts';
+import { checkNames } from './planner/plan.ts';
 import type { ScannedTable } from './stages/run.ts';
 import type { SqlTable } from './table.ts';
 import { openReader, type VersionedQuery } from './versions.ts';

@@ -4,10 +4,10 @@ import { sha256 } from '../../protocol/crypto/hash.ts';
 import { parameterBytesMax, programBytesMax } from '../../protocol/params.ts';
 import { markersOf, writersMarkers } from '../reader/columns.ts';
 import { withoutTables } from './linked-tables.ts';
-import type { SqlParameters } from './parameters.ts';
-import { parseQuery } from './parse.ts';
-import { planQuery } from './plan.ts';
-import { tableOfPlan } from './planned-table.ts';
+import type { SqlParameters } from './planner/parameters.ts';
+import { parseQuery } from './planner/parse.ts';
+import { planQuery } from './planner/plan.ts';
+import { tableOfPlan } from './planner/planned-table.ts';
 import {
   type LinkedTable,
   legacySqlVersion,

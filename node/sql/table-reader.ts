@@ -11,9 +11,9 @@ import { pathColumns } from '../reader/path-columns.ts';
 import { readFile } from '../reader/read-file.ts';
 import { cutItems } from '../reader/rows.ts';
 import { tableFiles } from '../reader/table-files.ts';
-import { fileName, joinBits, joinType, type SqlColumnUse } from './names.ts';
-import type { SqlQuery } from './parse.ts';
-import { findNode } from './syntax.ts';
+import { fileName, joinBits, joinType, type SqlColumnUse } from './planner/names.ts';
+import type { SqlQuery } from './planner/parse.ts';
+import { findNode } from './planner/syntax.ts';
 import type { SqlTable } from './table.ts';
 
 /** The options of reading, as the parameters of a job record them. */

@@ -4,7 +4,7 @@ import { formatCid } from '../../protocol/merkle/cid.ts';
 import { SqlError } from '../reader/error.ts';
 import { pickReadOptions } from '../reader/options.ts';
 import { firstReader, type TableOptions } from './legacy/read-table.ts';
-import type { SqlQuery } from './parse.ts';
+import type { SqlQuery } from './planner/parse.ts';
 import { legacySqlVersion, type SqlType, type SqlVersion, sqlTypes } from './table.ts';
 import { type QueryReading, type QueryTableReader, tableReader } from './table-reader.ts';
 

@@ -7,7 +7,7 @@ import { parseJson } from '../../protocol/json.ts';
 import type { LedgerEvent } from '../../protocol/ledger/events.ts';
 import type { Header } from '../../protocol/ledger/header.ts';
 import { heightMax } from '../../protocol/params.ts';
-import type { Store, StoreChange } from '../interfaces.ts';
+import type { Store, StoreChange } from '../base/interfaces.ts';
 import { pages } from './records.ts';
 
 type AdminLogEntry = {

@@ -30,10 +30,10 @@ import {
 } from '../../protocol/merkle/blob.ts';
 import { cidCodec, listCodec } from '../../protocol/merkle/cid.ts';
 import { blobBlockBytes } from '../../protocol/params.ts';
-import { unhurried } from '../async.ts';
-import { nativeSha256 } from '../crypto.ts';
-import { flushFolder, makeFolder } from '../folders.ts';
-import { systemCode } from '../system-error.ts';
+import { unhurried } from '../base/async.ts';
+import { nativeSha256 } from '../base/crypto.ts';
+import { flushFolder, makeFolder } from '../base/folders.ts';
+import { systemCode } from '../base/system-error.ts';
 import { isFull, StorageError } from './error.ts';
 import { packCid } from './packs.ts';
 

@@ -14,9 +14,9 @@ import {
   pushBlock,
 } from '../../protocol/merkle/blob.ts';
 import { blobBlockBytes } from '../../protocol/params.ts';
-import { type Turns, turns, unhurried } from '../async.ts';
-import { nativeSha256 } from '../crypto.ts';
-import { systemCode } from '../system-error.ts';
+import { type Turns, turns, unhurried } from '../base/async.ts';
+import { nativeSha256 } from '../base/crypto.ts';
+import { systemCode } from '../base/system-error.ts';
 import {
   type BlobChecks,
   type BlobFolder,

@@ -1,6 +1,6 @@
 /** Disk errors: what failed, and what the operator can do about it. */
 import { ProtocolError } from '../../protocol/errors.ts';
-import { systemCode } from '../system-error.ts';
+import { systemCode } from '../base/system-error.ts';
 
 export type StorageErrorDetail = Readonly<
   | { code: 'STORE_LOCKED'; directory: string; processId: number | null }

@@ -3,7 +3,7 @@ import { mark } from '../../protocol/assert.ts';
 import { uint64 } from '../../protocol/crypto/hash.ts';
 import { isClosed } from '../../protocol/ledger/epochs/epoch-change.ts';
 import { type Handover, handoverCodec, proveHandover } from '../../protocol/receipt/handover.ts';
-import type { Store, StoreChange } from '../interfaces.ts';
+import type { Store, StoreChange } from '../base/interfaces.ts';
 import { type CertifiedChain, pages } from './records.ts';
 
 /**

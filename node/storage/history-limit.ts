@@ -11,7 +11,7 @@ import { StateCursor } from '../../protocol/ledger/state.ts';
 import { taskStore } from '../../protocol/ledger/tasks/store.ts';
 import { sealedBlockCodec } from '../../protocol/replica/wire.ts';
 import { firstHeightOf, firstNeededHeight } from '../../protocol/snapshot/recent-blocks.ts';
-import type { Bucket, Store, StoreChange } from '../interfaces.ts';
+import type { Bucket, Store, StoreChange } from '../base/interfaces.ts';
 import { obsoleteHistory } from './history.ts';
 import { readEnded, submissionOf } from './jobs.ts';
 import { keyAfterPrefix, pages, readBlock, readUint64 } from './records.ts';

@@ -11,7 +11,7 @@ import {
   type HistoryPosition,
   peakPositions,
 } from '../../protocol/snapshot/history-base.ts';
-import type { Store, StoreChange } from '../interfaces.ts';
+import type { Store, StoreChange } from '../base/interfaces.ts';
 import { pages } from './records.ts';
 
 /** Level of the header hashes themselves; the other numbers are levels of the tree. */

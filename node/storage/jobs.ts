@@ -11,7 +11,7 @@ import type { EndedJob, ProvedEnd } from '../../protocol/ledger/jobs/end.ts';
 import { mapProofShape } from '../../protocol/merkle/proof.ts';
 import { digestBytes } from '../../protocol/params.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
-import type { Store, StoreChange } from '../interfaces.ts';
+import type { Store, StoreChange } from '../base/interfaces.ts';
 import { pages } from './records.ts';
 
 /** A job that was submitted to this node, stored durably before it was acknowledged. */

@@ -10,8 +10,8 @@ import { mark } from '../../protocol/assert.ts';
 import { concatBytes, type Hex, hex, utf8 } from '../../protocol/bytes.ts';
 import { isCid } from '../../protocol/merkle/cid.ts';
 import { cidBytes, digestBytes } from '../../protocol/params.ts';
-import { nativeSha256 } from '../crypto.ts';
-import { makeFolder } from '../folders.ts';
+import { nativeSha256 } from '../base/crypto.ts';
+import { makeFolder } from '../base/folders.ts';
 import type { Blobs } from './blobs.ts';
 
 /** Milliseconds for which a job's outputs are kept, unless another job needs the space. */

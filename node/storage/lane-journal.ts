@@ -12,8 +12,8 @@ import { deserialize, serialize } from 'node:v8';
 import { mark } from '../../protocol/assert.ts';
 import { type Hex, hex } from '../../protocol/bytes.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
-import { makeFolder } from '../folders.ts';
-import type { SubtaskOutcome } from '../interfaces.ts';
+import { makeFolder } from '../base/folders.ts';
+import type { SubtaskOutcome } from '../base/interfaces.ts';
 
 /** Size limit for all journals of a node. Beyond it, lanes keep running but stop journaling. */
 const defaultJournalBytes = 512 * 1024 * 1024;

@@ -1,7 +1,7 @@
 /**
  * The database of a node: an ordered key-value store (LevelDB) with atomic, durable batches.
  *
- * It implements the interface `Store` of `node/interfaces.ts`. Keys are grouped in *buckets*: state,
+ * It implements the interface `Store` of `node/base/interfaces.ts`. Keys are grouped in *buckets*: state,
  * blocks, votes, jobs and others. A *batch* is written completely or not at all, and flushed to
  * disk where the caller asks for it. One process at a time can open a store, for one network.
  *
@@ -24,9 +24,9 @@ import { assert, mark } from '../../protocol/assert.ts';
 import { compareBytes, concatBytes, hex } from '../../protocol/bytes.ts';
 import { uint64 } from '../../protocol/crypto/hash.ts';
 import { digestBytes } from '../../protocol/params.ts';
-import { makeFolder } from '../folders.ts';
-import { type Bucket, buckets, type Store, type StoreChange } from '../interfaces.ts';
-import { systemCode } from '../system-error.ts';
+import { makeFolder } from '../base/folders.ts';
+import { type Bucket, buckets, type Store, type StoreChange } from '../base/interfaces.ts';
+import { systemCode } from '../base/system-error.ts';
 import { commonMark, ownMarkBytes, type Seal, sealWith } from './checksum.ts';
 import { isFull, StorageError } from './error.ts';
 

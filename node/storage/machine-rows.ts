@@ -1,7 +1,7 @@
 /** The persistent part of the machine index: rows under state keys, and the block that they belong to. */
 import { concatBytes, sameBytes } from '../../protocol/bytes.ts';
 import type { MapChange } from '../../protocol/merkle/map.ts';
-import type { Store, StoreChange } from '../interfaces.ts';
+import type { Store, StoreChange } from '../base/interfaces.ts';
 import { pages } from './records.ts';
 
 /** The key of the block's hash, which is also the prefix of each row's key. */

@@ -8,8 +8,8 @@ import { closeSync, existsSync, openSync, read, readSync } from 'node:fs';
 import { type FileHandle, open, readdir, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { flushFolder, makeFolder } from '../folders.ts';
-import { systemCode } from '../system-error.ts';
+import { flushFolder, makeFolder } from '../base/folders.ts';
+import { systemCode } from '../base/system-error.ts';
 
 /** Pages that are at most this many bytes apart are read with one system call. */
 const gapBytesMax = 4 * 1024;

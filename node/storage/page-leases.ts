@@ -6,7 +6,7 @@ import { codec, tryDecode } from '../../protocol/codec/codec.ts';
 import { bool, nullable, struct, uint } from '../../protocol/codec/schema.ts';
 import { isCid } from '../../protocol/merkle/blob.ts';
 import { digestBytes } from '../../protocol/params.ts';
-import { makeFolder } from '../folders.ts';
+import { makeFolder } from '../base/folders.ts';
 import type { Blobs } from './blobs.ts';
 import type { PageExtent } from './page-files.ts';
 

@@ -11,7 +11,7 @@
 import { join } from 'node:path';
 import { mark } from '../../protocol/assert.ts';
 import { type Hex, unhex } from '../../protocol/bytes.ts';
-import { turns } from '../async.ts';
+import { turns } from '../base/async.ts';
 import type { Blobs } from './blobs.ts';
 import { isFull, StorageError } from './error.ts';
 import { PageFiles } from './page-files.ts';

@@ -17,7 +17,7 @@ import {
   sealedBlockCodec,
   syncResponseCodec,
 } from '../../protocol/replica/wire.ts';
-import type { Bucket, Store, StoreChange } from '../interfaces.ts';
+import type { Bucket, Store, StoreChange } from '../base/interfaces.ts';
 
 const voteKinds = ['notar', 'skip', 'final'] as const;
 

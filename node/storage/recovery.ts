@@ -22,7 +22,7 @@ import { leafKey } from '../../protocol/merkle/map-node.ts';
 import { type Kept, nothingKept } from '../../protocol/replica/boot.ts';
 import { openDrawHeights } from '../../protocol/replica/duty.ts';
 import { type SealedBlock, sealedBlockCodec } from '../../protocol/replica/wire.ts';
-import type { Bucket, Store } from '../interfaces.ts';
+import type { Bucket, Store } from '../base/interfaces.ts';
 import { StorageError } from './error.ts';
 import { readFrontier } from './history.ts';
 import {

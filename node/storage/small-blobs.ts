@@ -9,8 +9,8 @@ import {
   rawCid,
 } from '../../protocol/merkle/blob.ts';
 import { smallBlobBytesMax } from '../../protocol/params.ts';
-import { nativeSha256 } from '../crypto.ts';
-import type { BlobStore, FileSource } from '../interfaces.ts';
+import { nativeSha256 } from '../base/crypto.ts';
+import type { BlobStore, FileSource } from '../base/interfaces.ts';
 import { nameBlob, pinName } from './blob-files.ts';
 import { StorageError } from './error.ts';
 import {

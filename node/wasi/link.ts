@@ -1,7 +1,7 @@
 /**
  * Turns an unmodified command, a module for WASI preview 1, into a program.
  *
- * A program has no imports, so the *shim* (`programs/wasi/`) is linked into the command, the *guest*.
+ * A program has no imports, so the *shim* (`programs/runtime/wasi/`) is linked into the command, the *guest*.
  * The shim implements the WASI calls on in-memory files, and the functions of the ABI: `anw_map` runs
  * the guest on one item, and `anw_combine` is the *combiner* that the user chose.
  *
@@ -139,7 +139,7 @@ export function linkedFiles(program: Uint8Array, { files }: CommandOrigin): Side
   return backwards.reverse();
 }
 
-/** The `Setting` of programs/wasi/source/shim.h. */
+/** The `Setting` of programs/runtime/wasi/source/shim.h. */
 function settingBytes(guest: Guest, setting: CommandSetting, files: readonly SideFile[]) {
   const out = new Writer();
   const word = (value: number): void => out.op(value, value >> 8, value >> 16, value >> 24);

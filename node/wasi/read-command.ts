@@ -1,7 +1,7 @@
 /** Reads the module of a WASI command from disk. */
 import { readFile, stat } from 'node:fs/promises';
+import { systemReason } from '../base/system-error.ts';
 import { ClientError } from '../program/error.ts';
-import { systemReason } from '../system-error.ts';
 import { tooLarge } from './error.ts';
 import { moduleBytesMax } from './module.ts';
 

@@ -1,5 +1,5 @@
 /** Describes the command that a receipt's job ran, for `verify` and the web pages. */
-import { oneLine, shellWord } from '../text.ts';
+import { oneLine, shellWord } from '../base/text.ts';
 import { type CommandSetting, commandCall, programOrigin } from './origin.ts';
 
 export type CommandRow = {

@@ -4,6 +4,8 @@ import { readdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Worker as Thread } from 'node:worker_threads';
+import { nativeSuite } from '../../node/base/crypto.ts';
+import { systemRefusal } from '../../node/base/system-error.ts';
 import type { PageWorker } from '../../node/browser/executor.ts';
 import { CliError, type ExitCode, exitCodes, usageError } from '../../node/cli/frame/error.ts';
 import { type Output, openOutput } from '../../node/cli/frame/output.ts';
@@ -17,9 +19,7 @@ import {
 } from '../../node/cli/verify/verify-files.ts';
 import { workerHost } from '../../node/client/verify/host.ts';
 import type { FileContent, ProgramSource } from '../../node/client/verify/request.ts';
-import { nativeSuite } from '../../node/crypto.ts';
 import { findFiles } from '../../node/program/find-files.ts';
-import { systemRefusal } from '../../node/system-error.ts';
 import { programOrigin } from '../../node/wasi/origin.ts';
 import { readCommand } from '../../node/wasi/read-command.ts';
 import { ProtocolError } from '../../protocol/errors.ts';

@@ -4,7 +4,7 @@ import { OpenAPIHono } from '@hono/zod-openapi';
 import { bodyProblems, commonProblems, documentOf, problemType } from '../../node/api/route.ts';
 import type { RouteDeclaration } from '../../node/api-schema/routes/declaration.ts';
 import { routes } from '../../node/api-schema/routes/routes.ts';
-import { defaultHost, defaultPorts } from '../../node/defaults.ts';
+import { defaultHost, defaultPorts } from '../../node/base/defaults.ts';
 import type { FieldComments } from './field-comments.ts';
 import {
   type DescribeField,

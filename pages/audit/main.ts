@@ -9,13 +9,13 @@
  * descriptions of the error codes.
  */
 
+import { savedText } from '../../node/base/saved-text.ts';
 import { workerHost } from '../../node/client/verify/host.ts';
 import { fileKindOf } from '../../node/client/verify/kinds.ts';
 import { type VerifyReport, verifyFile } from '../../node/client/verify/verify.ts';
-import { savedText } from '../../node/saved-text.ts';
-import keeper from '../../programs/outputs/keeper-1.wasm';
-import shim1 from '../../programs/wasi/shim-1.wasm';
-import shim2 from '../../programs/wasi/shim-2.wasm';
+import keeper from '../../programs/runtime/outputs/keeper-1.wasm';
+import shim1 from '../../programs/runtime/wasi/shim-1.wasm';
+import shim2 from '../../programs/runtime/wasi/shim-2.wasm';
 import { hex, utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { TrustError } from '../../protocol/receipt/error.ts';

@@ -1,7 +1,8 @@
 /** Shows a verified result as a table, a number, a JSON tree, text or bytes, and saves it to a file. */
+
+import { utf8Text } from '../../node/base/text.ts';
 import { formatResult } from '../../node/sql/format.ts';
 import type { SqlResult } from '../../node/sql/result.ts';
-import { utf8Text } from '../../node/text.ts';
 import { count, element, visible } from '../elements.ts';
 import { tableView } from './table.ts';
 

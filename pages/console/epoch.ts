@@ -1,7 +1,7 @@
 /** Shows the epoch, and which seats are joining or leaving. */
 import { readinessTexts } from '../../node/api-schema/readiness-text.ts';
+import { spanText } from '../../node/base/text.ts';
 import type { EpochSeat, EpochView } from '../../node/client/http/http.ts';
-import { spanText } from '../../node/text.ts';
 import { byId } from '../elements.ts';
 import { say, showLines } from './overview.ts';
 

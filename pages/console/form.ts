@@ -1,8 +1,8 @@
 /** The form that runs a query or a program on the reader's files. */
 
+import { jobNameMax } from '../../node/base/interfaces.ts';
+import { plainText } from '../../node/base/text.ts';
 import type { RunEvent } from '../../node/client/jobs/generator.ts';
-import { jobNameMax } from '../../node/interfaces.ts';
-import { plainText } from '../../node/text.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import { seedBytes } from '../../protocol/crypto/signature.ts';
 import { largeProgramBytesMax } from '../../protocol/params.ts';

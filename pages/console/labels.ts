@@ -1,7 +1,8 @@
 /** Display text for what a node reports: job states, errors and times. */
+
+import { jobNameMax } from '../../node/base/interfaces.ts';
+import { plainText } from '../../node/base/text.ts';
 import type { JobView } from '../../node/client/http/http.ts';
-import { jobNameMax } from '../../node/interfaces.ts';
-import { plainText } from '../../node/text.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { visible } from '../elements.ts';
 

@@ -1,6 +1,7 @@
 /** Lists the lanes of a running job: how many seats agree, and what each lane waits for. */
+
+import { seatsText } from '../../node/base/text.ts';
 import type { JobView } from '../../node/client/http/http.ts';
-import { seatsText } from '../../node/text.ts';
 import { count, element } from '../elements.ts';
 import { clockText } from './labels.ts';
 

@@ -1,8 +1,8 @@
 /** Lists machines and shows one's state, inbox, turns and holders, as reported by the node (unverified). */
 
+import { cutText } from '../../node/base/text.ts';
 import type { Client, EntryView, MachineView } from '../../node/client/http/http.ts';
 import { capabilityText, short } from '../../node/client/machines/capability-text.ts';
-import { cutText } from '../../node/text.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import { byId, count, element, visible } from '../elements.ts';
 import { listed, lookingAt, renew } from './panel.ts';

@@ -1,7 +1,7 @@
 /** Polls a network through the node that served this page, while the page is visible. */
 
 import type { NameView } from '../../node/api-schema/name-view.ts';
-import { wait } from '../../node/async.ts';
+import { wait } from '../../node/base/async.ts';
 import {
   ApiError,
   type BlockView,

@@ -3,8 +3,8 @@
 import { catchUpText } from '../../node/api-schema/catch-up-text.ts';
 import { dissentTexts } from '../../node/api-schema/dissent-view.ts';
 import type { NameView } from '../../node/api-schema/name-view.ts';
+import { seatsText, validatorText } from '../../node/base/text.ts';
 import type { BlockView, DissentView, Status } from '../../node/client/http/http.ts';
-import { seatsText, validatorText } from '../../node/text.ts';
 import { arrange, byId, count, element, visible } from '../elements.ts';
 import { clockText } from './labels.ts';
 

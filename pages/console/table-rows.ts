@@ -1,6 +1,7 @@
 /** Shows the first rows of a table, or the row with a given key. */
+
+import { cutText } from '../../node/base/text.ts';
 import type { TableVersion } from '../../node/client/tables/read.ts';
-import { cutText } from '../../node/text.ts';
 import { rowInPage } from '../../protocol/table/page.ts';
 import { linesOfBytes, pathOf } from '../../protocol/table/row.ts';
 import { element, visible } from '../elements.ts';

@@ -1,9 +1,9 @@
 /** The web worker of the console: runs jobs, audits receipts, and folds provisional results. */
 
+import { queryEvents, type SqlRequest } from '../../node/client/engines/sql/generator.ts';
+import { isSameTable } from '../../node/client/engines/sql/table-sources.ts';
 import { type RunEvent, runJob } from '../../node/client/jobs/generator.ts';
 import { fetchProgram } from '../../node/client/jobs/named-program.ts';
-import { queryEvents, type SqlRequest } from '../../node/client/jobs/sql/generator.ts';
-import { isSameTable } from '../../node/client/jobs/sql/table-sources.ts';
 import { executorHost } from '../../node/client/verify/host.ts';
 import { type VerifyReport, verifyFile } from '../../node/client/verify/verify.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';
@@ -11,7 +11,7 @@ import { foldWork } from '../../node/program/audit-result.ts';
 import { memoryFile } from '../../node/program/input.ts';
 import { SqlError } from '../../node/reader/error.ts';
 import { filesNamed } from '../../node/sql/match-files.ts';
-import { parseQuery } from '../../node/sql/parse.ts';
+import { parseQuery } from '../../node/sql/planner/parse.ts';
 import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 import { portableKeys } from '../../protocol/crypto/signature.ts';
 import { ProtocolError } from '../../protocol/errors.ts';

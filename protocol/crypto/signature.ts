@@ -6,7 +6,7 @@
  * - A seat has one *seed* of 32 bytes. Its signing key, its VRF key and its salt key are derived from
  *   it.
  * - A *suite* (`suite.ts`) is the cryptography that a host injects. `portableSuite` below is plain
- *   JavaScript and runs anywhere; a node uses the native library (`node/crypto.ts`).
+ *   JavaScript and runs anywhere; a node uses the native library (`node/base/crypto.ts`).
  *
  * Libraries disagree on unusual keys and signatures, and consensus must not. So the rule here is
  * exact: keys are canonical and of prime order, S is below the group order, R is compared byte for

@@ -45,7 +45,7 @@ export const placeStates = [
 
 /**
  * The outcome of a subtask, in packed form because it may have 2^20 items.
- * @see SubtaskOutcome in node/interfaces.ts
+ * @see SubtaskOutcome in node/base/interfaces.ts
  */
 export type Evaluation = {
   /** One of {@link placeStates} for each item; `skipped` only above the lowest failing one. */

@@ -13,7 +13,7 @@ import type { BuildOptions } from 'esbuild';
 import fc from 'fast-check';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, type TestContext, test } from 'vitest';
-import { nativeSuite } from '../../node/crypto.ts';
+import { nativeSuite } from '../../node/base/crypto.ts';
 import { type ChildPool, createExecutor } from '../../node/executor/pool.ts';
 import { foldWork } from '../../node/program/audit-result.ts';
 import { folderFiles } from '../../node/program/files.ts';

@@ -4,6 +4,7 @@
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { nativeKeys } from '../../node/base/crypto.ts';
 import { addressCommands } from '../../node/cli/account/address.ts';
 import { machineCommands } from '../../node/cli/machine/machine.ts';
 import { machineSeal } from '../../node/cli/machine/seal.ts';
@@ -16,7 +17,6 @@ import {
 } from '../../node/client/index.ts';
 import { parseInvitation } from '../../node/client/machines/invitation.ts';
 import { peerWatch } from '../../node/client/machines/peer-watch.ts';
-import { nativeKeys } from '../../node/crypto.ts';
 import { endpointOf } from '../../node/program/machine.ts';
 import { hex, utf8 } from '../../protocol/bytes.ts';
 import { emptyUpdate, jsonValue } from '../../protocol/machine/value.ts';

@@ -3,7 +3,7 @@
 // Method: run five nodes with real disks. One is offline while its seat leaves, and then returns.
 import { rename, rm } from 'node:fs/promises';
 import { afterAll, expect, test } from 'vitest';
-import { nativeKeys, nativeSuite } from '../../node/crypto.ts';
+import { nativeKeys, nativeSuite } from '../../node/base/crypto.ts';
 import type { AnwansiNode } from '../../node/runtime/node.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { jobId } from '../../protocol/job/job.ts';

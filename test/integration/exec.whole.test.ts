@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { buildCmark, buildTally, hasCmark, hasWasiC, markdown } from '../../bench/real-commands.ts';
 import { verifierText } from '../../packaging/bundle.ts';
-import { buildShim } from '../../programs/wasi/build.ts';
+import { buildShim } from '../../programs/runtime/wasi/build.ts';
 import {
   anwansi,
   documentOf,
@@ -161,7 +161,7 @@ test.runIf(hasWasiC() && clang.includes('version 14.0.6'))(
   'the committed shim matches a build from its source',
   async () => {
     for (const version of [1, 2] as const) {
-      const kept = readFileSync(join(packageRoot, `programs/wasi/shim-${version}.wasm`));
+      const kept = readFileSync(join(packageRoot, `programs/runtime/wasi/shim-${version}.wasm`));
       expect(kept.equals(await buildShim(version))).toBe(true);
     }
   },

@@ -2,9 +2,9 @@
 // Method: run a network of four in this process, and fail the first batch request to each peer.
 import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
+import type { Network } from '../../node/base/interfaces.ts';
 import { runJob } from '../../node/client/jobs/generator.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
-import type { Network } from '../../node/interfaces.ts';
 import { isBatchRequest } from '../../node/network/blob-batch.ts';
 import { startEmbedded } from '../../node/runtime/dev-network.ts';
 import { eightByteProgram } from '../fixtures/programs/lawless.ts';

@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
+import { nativeKeys } from '../../node/base/crypto.ts';
 import {
   type Client,
   createClient,
@@ -13,7 +14,6 @@ import {
   openAccount,
 } from '../../node/client/index.ts';
 import { verify } from '../../node/client/verify/library.ts';
-import { nativeKeys } from '../../node/crypto.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';
 import { draftUpdate, endpointOf } from '../../node/program/machine.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/dev-network.ts';

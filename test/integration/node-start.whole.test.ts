@@ -7,7 +7,7 @@ import { chmodSync, cpSync, existsSync, readFileSync, writeFileSync } from 'node
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { wait } from '../../node/async.ts';
+import { wait } from '../../node/base/async.ts';
 import { genesisNew } from '../../node/cli/network/genesis.ts';
 import { nodeInit } from '../../node/cli/node/node.ts';
 import {

@@ -7,11 +7,11 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { defaultPorts } from '../../node/base/defaults.ts';
 import type { Interruption } from '../../node/cli/frame/frame.ts';
 import { genesisNew } from '../../node/cli/network/genesis.ts';
 import { nodeInit } from '../../node/cli/node/node.ts';
 import { nodeStart } from '../../node/cli/node/start.ts';
-import { defaultPorts } from '../../node/defaults.ts';
 import { newPlace, packageRoot, script } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
 

@@ -7,14 +7,14 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { hasWasiC } from '../../bench/real-commands.ts';
+import type { Network } from '../../node/base/interfaces.ts';
 import { execOn } from '../../node/cli/job/exec.ts';
 import { runOn } from '../../node/cli/job/run.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
-import type { Network } from '../../node/interfaces.ts';
 import { blobRequestCodec, encodeBlobAnswer } from '../../node/network/blob-codec.ts';
 import { type Embedded, seatDirectory, startEmbedded } from '../../node/runtime/dev-network.ts';
 import { verifierText } from '../../packaging/bundle.ts';
-import { buildKeeper } from '../../programs/outputs/build.ts';
+import { buildKeeper } from '../../programs/runtime/outputs/build.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { cidCodec, rawCid, rawCodec } from '../../protocol/merkle/cid.ts';
@@ -61,7 +61,7 @@ const clang = spawnSync('/usr/bin/clang', ['--version'], { encoding: 'utf8' }).s
 test.runIf(hasWasiC() && clang.includes('version 14.0.6'))(
   'the committed keeper matches a build from its source',
   () => {
-    const kept = readFileSync(join(packageRoot, 'programs/outputs/keeper-1.wasm'));
+    const kept = readFileSync(join(packageRoot, 'programs/runtime/outputs/keeper-1.wasm'));
     expect(kept.equals(buildKeeper())).toBe(true);
   },
 );

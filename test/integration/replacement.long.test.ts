@@ -4,11 +4,11 @@
 // new keys. The rest leave after a new one has joined. Fetch each job's receipt as it settles.
 import { readFile } from 'node:fs/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { wait } from '../../node/async.ts';
+import { wait } from '../../node/base/async.ts';
+import { nativeSuite } from '../../node/base/crypto.ts';
 import { accountSend } from '../../node/cli/account/account.ts';
 import { nodeInit } from '../../node/cli/node/node.ts';
 import { nodeJoin, nodeLeave } from '../../node/cli/node/seat.ts';
-import { nativeSuite } from '../../node/crypto.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { auditReceipt, concludeAudit, parseReceipt, parseTrust } from '../../protocol/verify.ts';
 import { runWords } from '../support/cli/command-line.ts';

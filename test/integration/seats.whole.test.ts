@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { wait } from '../../node/async.ts';
+import { wait } from '../../node/base/async.ts';
 import { accountSend, accountShow } from '../../node/cli/account/account.ts';
 import { nodeInit, nodeStatus } from '../../node/cli/node/node.ts';
 import {

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { appendFile, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { poll } from '../../node/async.ts';
+import { poll } from '../../node/base/async.ts';
 import { allCommands } from '../../node/cli/commands.ts';
 import { createLibp2pNetwork } from '../../node/network/network.ts';
 import { hex } from '../../protocol/bytes.ts';

@@ -4,10 +4,10 @@
 // is repeated on the single-job receipt of `runSql`, where it must be found.
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { runSql, type SqlRequest } from '../../node/client/engines/sql/generator.ts';
+import { type QueryOptions, sql } from '../../node/client/engines/sql/library.ts';
+import { auditStaged } from '../../node/client/engines/sql/verify/staged-audit.ts';
 import type { Client } from '../../node/client/http/http.ts';
-import { runSql, type SqlRequest } from '../../node/client/jobs/sql/generator.ts';
-import { type QueryOptions, sql } from '../../node/client/jobs/sql/library.ts';
-import { auditStaged } from '../../node/client/verify/staged-audit.ts';
 import { type EmbeddedNetwork, startNetwork } from '../../node/embedded/embedded.ts';
 import { hex, utf8 } from '../../protocol/bytes.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';

@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { wait } from '../../node/async.ts';
+import { wait } from '../../node/base/async.ts';
 import { createClient } from '../../node/client/http/http.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';

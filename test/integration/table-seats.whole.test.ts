@@ -6,10 +6,10 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { wait } from '../../node/async.ts';
 import { loadProgram } from '../../node/authoring/load-program.ts';
-import { nativeKeys } from '../../node/crypto.ts';
-import type { Executor } from '../../node/interfaces.ts';
+import { wait } from '../../node/base/async.ts';
+import { nativeKeys } from '../../node/base/crypto.ts';
+import type { Executor } from '../../node/base/interfaces.ts';
 import { requestedPageCount } from '../../node/network/page-requests.ts';
 import { driveTable, TableBlobs } from '../../node/program/local-table.ts';
 import { type AnwansiNode, type NodeOptions, startNode } from '../../node/runtime/node.ts';

@@ -2,9 +2,9 @@
 // Method: scale 0.01 on an embedded network, with size targets so small that it is partitioned like a
 // larger scale; and one query at scale 0.1 on separate processes.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { verify } from '../../node/client/verify/library.ts';
 import { type EmbeddedNetwork, startNetwork } from '../../node/embedded/embedded.ts';
-import { removeTemporaryFolder, temporaryFolder } from '../../node/temporary.ts';
 import { isStaged } from '../../protocol/receipt/job/staged.ts';
 import { devTrust } from '../../protocol/receipt/trust/trust.ts';
 import { sqlInStages } from '../support/programs/forced-stages.ts';

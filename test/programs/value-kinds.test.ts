@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 
 const kit = ['machine', 'kinds']
   .map((name) =>
-    readFileSync(new URL(`../../programs/javascript/${name}.js`, import.meta.url), 'utf8'),
+    readFileSync(new URL(`../../programs/runtime/javascript/${name}.js`, import.meta.url), 'utf8'),
   )
   .join('')
   .replace(/^export /gm, '');

@@ -4,7 +4,7 @@
 // deliberate decision.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
-import { nativeSha256 } from '../../node/crypto.ts';
+import { nativeSha256 } from '../../node/base/crypto.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { makeSpecVectors } from '../support/spec/vectors.ts';
 

@@ -1,6 +1,6 @@
 /** Runs a single replica in a test harness that holds the keys of every seat. */
 
-import { nativeSha256 } from '../../node/crypto.ts';
+import { nativeSha256 } from '../../node/base/crypto.ts';
 import { hex } from '../../protocol/bytes.ts';
 import {
   type Certificate,

@@ -4,8 +4,8 @@
 import crypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { nativeSha256 } from '../../node/crypto.ts';
-import type { Executor } from '../../node/interfaces.ts';
+import { nativeSha256 } from '../../node/base/crypto.ts';
+import type { Executor } from '../../node/base/interfaces.ts';
 import { jobBytesPerSecondMax, judgeByChain } from '../../node/runtime/gossip-admission.ts';
 import { type LaneParts, runLane } from '../../node/runtime/lanes/execute.ts';
 import { hex } from '../../protocol/bytes.ts';

@@ -1,7 +1,7 @@
 // Goal: the laws of peers.whole.test.ts hold for many more seeds.
 // Method: 20,000 further seeds. A failure names its seed.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../node/crypto.ts';
+import { nativeSha256 } from '../../node/base/crypto.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { violationsOf } from './peer-laws.ts';
 

@@ -3,7 +3,7 @@
 // Method: seeded worlds with 30% loss, duplicates, reordering, overlapping partitions, wrong clocks,
 // wiped and cloned disks, and a liar. Each planted bug must break its law.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../node/crypto.ts';
+import { nativeSha256 } from '../../node/base/crypto.ts';
 import { putDraft } from '../../protocol/collections/verbs.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { violationsOf } from './peer-laws.ts';

@@ -3,7 +3,7 @@
 // which is pruned and serves the snapshots. Without snapshots, a node must stay behind.
 
 import { expect, test } from 'vitest';
-import type { StoreChange } from '../../node/interfaces.ts';
+import type { StoreChange } from '../../node/base/interfaces.ts';
 import { assemble } from '../../node/runtime/snapshots/assemble.ts';
 import { checkSuccessor } from '../../node/runtime/snapshots/catch-up.ts';
 import { pruneHistory } from '../../node/storage/history-limit.ts';

@@ -1,5 +1,5 @@
 /** Runs replicas in virtual time over an unreliable network, deterministically from one seed. */
-import { nativeSha256 } from '../../node/crypto.ts';
+import { nativeSha256 } from '../../node/base/crypto.ts';
 import { queue } from '../../node/simulate/queue.ts';
 import type { SignedTransaction } from '../../protocol/account/transaction.ts';
 import { type Hex, hex } from '../../protocol/bytes.ts';

@@ -1,11 +1,11 @@
 /** Runs a Python script on one item in a real sandbox, without a network. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { createExecutor } from '../../node/executor/pool.ts';
 import { sourceVariable } from '../../node/python/release.ts';
 import { scriptProgram } from '../../node/python/script.ts';
 import { scriptVariants } from '../../node/python/script-layout.ts';
-import { removeTemporaryFolder, temporaryFolder } from '../../node/temporary.ts';
 import { commandParameters, type SideFile } from '../../node/wasi/origin.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';

@@ -1,5 +1,5 @@
 /** Waits for a condition that other processes bring about. */
-import { wait } from '../../node/async.ts';
+import { wait } from '../../node/base/async.ts';
 
 export async function until(what: string, isSo: () => Promise<boolean> | boolean): Promise<void> {
   for (const end = Date.now() + 150_000; !(await isSo()); await wait(50))

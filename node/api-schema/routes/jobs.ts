@@ -1,7 +1,7 @@
 /** Declares the routes for jobs, their results and their output files. */
 import { z } from '@hono/zod-openapi';
 import { gossipBytesMax } from '../../../protocol/params.ts';
-import { jobNameMax } from '../../interfaces.ts';
+import { jobNameMax } from '../../base/interfaces.ts';
 import {
   acceptedJobSchema,
   cborType,

@@ -48,8 +48,8 @@ export async function bundle(source: string, entry: string, isTable = false): Pr
   return rebundle({ folder, start: startOf(contents, folder) });
 }
 
-const machineLibrary = new URL('../../../programs/javascript/machine.js', import.meta.url);
-const kindsLibrary = new URL('../../../programs/javascript/kinds.js', import.meta.url);
+const machineLibrary = new URL('../../../programs/runtime/javascript/machine.js', import.meta.url);
+const kindsLibrary = new URL('../../../programs/runtime/javascript/kinds.js', import.meta.url);
 
 function startOf(contents: string, folder: string): BundleStart {
   return { stdin: { contents, resolveDir: folder, sourcefile: 'anwansi' } };

@@ -70,7 +70,7 @@ const intrinsics = [
 const nowTitle = 'program.js';
 const laterTitle = 'later.js';
 
-const prelude = new URL('../../../programs/javascript/prelude.js', import.meta.url);
+const prelude = new URL('../../../programs/runtime/javascript/prelude.js', import.meta.url);
 
 type EngineFunction = (...values: number[]) => number;
 

@@ -7,7 +7,7 @@
  * 1. `bundle.ts` bundles the author's files into one script with esbuild, which also strips types.
  * 2. `engine.ts` opens the published engine. `node/linker/` replaces its imports with a few
  *    instructions, and makes its functions fit the limits for programs.
- * 3. `evaluate.ts` starts the engine, evaluates the prelude (`programs/javascript/prelude.js`) and the
+ * 3. `evaluate.ts` starts the engine, evaluates the prelude (`programs/runtime/javascript/prelude.js`) and the
  *    script, and snapshots the memory. A call therefore does not start an engine or parse source code;
  *    it continues where the build stopped.
  * 4. `glue.ts` adds the functions of the ABI. They pass strings to the prelude, which calls the
@@ -16,7 +16,7 @@
  * `module.ts` performs steps 2 to 4. Before the script, it adds the web APIs (`polyfills.ts`) that the
  * script mentions (`names.ts`).
  *
- * A script that has only a `map` turns files into files, and `programs/javascript/files.js` supplies
+ * A script that has only a `map` turns files into files, and `programs/runtime/javascript/files.js` supplies
  * the rest. Similarly, `noise.js` supports a script that encodes its items, and `table.js` supports
  * the step of a table.
  *

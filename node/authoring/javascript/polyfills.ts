@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
-/** Files of `programs/javascript/`, and the globals that each defines. */
+/** Files of `programs/runtime/javascript/`, and the globals that each defines. */
 const polyfills = {
   // First, so that it finds the engine's Map and Set.
   'clone.js': ['structuredClone'],
@@ -13,7 +13,7 @@ const polyfills = {
 
 export const polyfillNames: readonly string[] = Object.values(polyfills).flat();
 
-const folder = fileURLToPath(new URL('../../../programs/javascript/', import.meta.url));
+const folder = fileURLToPath(new URL('../../../programs/runtime/javascript/', import.meta.url));
 
 /** A script that defines each of these names that has a polyfill; empty if none has one. */
 export async function polyfillScript(names: ReadonlySet<string>): Promise<string> {

@@ -5,7 +5,7 @@
  * 2. `outline.ts` finds the functions of the entry file. A plain script is refused here, before the
  *    engine is needed.
  * 3. `node/python/program.ts` compiles the files and adds them to CPython, together with
- *    `programs/python/program.py`, which calls the author's functions.
+ *    `programs/runtime/python/program.py`, which calls the author's functions.
  *
  * Unlike a JavaScript build, this runs none of the author's code, so that a verifier can repeat it from
  * the sources in a receipt. Top-level statements run at the start of each call instead.
@@ -13,10 +13,10 @@
 import { writeFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { defaultManifest, programNameMax } from '../../../protocol/wasm/manifest.ts';
+import { shellWord } from '../../base/text.ts';
 import { PythonError } from '../../python/error.ts';
 import { programFromRecipe, sourcesModule } from '../../python/program.ts';
 import { type PythonSources, packRecipe, packSources } from '../../python/recipe.ts';
-import { shellWord } from '../../text.ts';
 import type { BuildOptions, Compiler } from '../languages/compiler.ts';
 import { type Outline, outline } from './outline.ts';
 import { fileSources, folderSources } from './sources.ts';

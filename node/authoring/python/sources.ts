@@ -1,6 +1,7 @@
 /** Reads the sources of a Python program: a project's source folder, or a file and what it imports. */
 import { readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join, relative, sep } from 'node:path';
+import { systemReason } from '../../base/system-error.ts';
 import { PythonError } from '../../python/error.ts';
 import {
   type PythonSources,
@@ -8,7 +9,6 @@ import {
   sourceCountMax,
   sourceNameBytesMax,
 } from '../../python/recipe.ts';
-import { systemReason } from '../../system-error.ts';
 import { sourceless } from '../languages/compiler.ts';
 import { isFile } from '../project-folder.ts';
 import { sourceFiles } from '../source-files.ts';

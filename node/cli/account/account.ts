@@ -1,8 +1,8 @@
 /** The commands under `account`: new, key, show, send. */
 
 import { hex } from '../../../protocol/bytes.ts';
+import { shellWord } from '../../base/text.ts';
 import { makeKey } from '../../operator/keys.ts';
-import { shellWord } from '../../text.ts';
 import { askNode, nodeOptions, shortened } from '../connection/connect.ts';
 import { bondText, turnText } from '../connection/print-seats.ts';
 import { catalogued, costText, orderActions } from '../connection/transaction.ts';

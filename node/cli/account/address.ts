@@ -1,6 +1,6 @@
 /** The commands under `address`. */
 import { hex, unhex } from '../../../protocol/bytes.ts';
-import { plainText, withoutControls } from '../../text.ts';
+import { plainText, withoutControls } from '../../base/text.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { defineCommand } from '../frame/command.ts';

@@ -4,7 +4,8 @@ import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { isAbsolute, relative, resolve, sep } from 'node:path';
 import type { CollectionError } from '../../../protocol/collections/error.ts';
-import { wait } from '../../async.ts';
+import { wait } from '../../base/async.ts';
+import { nearestWord, withoutControls } from '../../base/text.ts';
 import type { Collection } from '../../collections/collection.ts';
 import { checkPresent, makeOwnFolder } from '../../collections/folder/files.ts';
 import type { FolderEvent } from '../../collections/folder/folder.ts';
@@ -14,7 +15,6 @@ import {
   restoreFiles,
   type StoredVersion,
 } from '../../collections/folder/history.ts';
-import { nearestWord, withoutControls } from '../../text.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand, type OptionValues } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';

@@ -2,9 +2,9 @@
 
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { loadProgram } from '../../authoring/load-program.ts';
+import { defaultLoss } from '../../base/defaults.ts';
 import type { Client } from '../../client/http/http.ts';
 import { makeCut, type Sequencer } from '../../collections/cuts.ts';
-import { defaultLoss } from '../../defaults.ts';
 import { keyFile, ownKeys } from '../account/keys.ts';
 import { askNode, nodeOptions, openClient, shortened, toldError } from '../connection/connect.ts';
 import { findNode } from '../connection/find-node.ts';

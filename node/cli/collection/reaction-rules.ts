@@ -16,8 +16,8 @@ import {
   type NamedRule,
   type StatedFact,
 } from '../../../protocol/collections/rules.ts';
-import { systemReason } from '../../system-error.ts';
-import { withoutControls } from '../../text.ts';
+import { systemReason } from '../../base/system-error.ts';
+import { withoutControls } from '../../base/text.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';

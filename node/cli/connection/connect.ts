@@ -2,15 +2,15 @@
 
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { readTokenFile } from '../../api/token-file.ts';
+import { codeEntry } from '../../base/codes.ts';
+import { nativeSha256 } from '../../base/crypto.ts';
+import { defaultHost, defaultPorts } from '../../base/defaults.ts';
+import { isThisMachine } from '../../base/loopback.ts';
+import { removeTemporaryFolder, temporaryFolder } from '../../base/temporary.ts';
+import { spanText } from '../../base/text.ts';
 import { ApiError } from '../../client/http/error.ts';
 import type { Client, Page } from '../../client/http/http.ts';
 import type { Retrier } from '../../client/http/retry.ts';
-import { codeEntry } from '../../codes.ts';
-import { nativeSha256 } from '../../crypto.ts';
-import { defaultHost, defaultPorts } from '../../defaults.ts';
-import { isThisMachine } from '../../loopback.ts';
-import { removeTemporaryFolder, temporaryFolder } from '../../temporary.ts';
-import { spanText } from '../../text.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { CliError, type ExitCode, exitCodes } from '../frame/error.ts';
 import { dataDirectory } from './data-directory.ts';

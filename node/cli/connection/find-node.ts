@@ -1,6 +1,6 @@
 /** Finds a running node on this machine, and waits for a slow one. */
 
-import { wait } from '../../async.ts';
+import { wait } from '../../base/async.ts';
 import { ApiError, isTransient } from '../../client/http/error.ts';
 import type { Client } from '../../client/http/http.ts';
 import { acceptsConnections } from '../../operator/port-probe.ts';

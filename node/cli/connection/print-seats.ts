@@ -2,8 +2,8 @@
 
 import { readinessTexts } from '../../api-schema/readiness-text.ts';
 import type { BondView } from '../../api-schema/schemas.ts';
+import { spanText } from '../../base/text.ts';
 import type { EpochSeat, EpochView } from '../../client/http/http.ts';
-import { spanText } from '../../text.ts';
 import { table } from '../frame/output.ts';
 import { shortened } from './connect.ts';
 

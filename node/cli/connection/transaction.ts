@@ -2,9 +2,9 @@
 import type { Action } from '../../../protocol/account/transaction.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
+import { codeEntry } from '../../base/codes.ts';
 import type { TransactionOutcome } from '../../client/accounts/transaction.ts';
 import type { Client } from '../../client/http/http.ts';
-import { codeEntry } from '../../codes.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { shortened, waitNotes } from './connect.ts';

@@ -1,5 +1,6 @@
 /** The implementation and output of the data set commands. */
 
+import { oneLine } from '../../base/text.ts';
 import { checkItems, formsOf } from '../../data-sets/check.ts';
 import {
   changesOf,
@@ -21,7 +22,6 @@ import {
 import { isPlaceable, isStoreUrl } from '../../object-store/client.ts';
 import { shownUrl } from '../../object-store/error.ts';
 import { installHashes } from '../../runtime/hashes.ts';
-import { oneLine } from '../../text.ts';
 import type { Context } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';

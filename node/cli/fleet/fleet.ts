@@ -1,10 +1,10 @@
 /** The commands `fleet init`, `fleet add`, `fleet status` and `worker start`. */
 
 import { availableParallelism } from 'node:os';
-import { FileError } from '../../files.ts';
+import { FileError } from '../../base/files.ts';
+import { plainText, shellWord } from '../../base/text.ts';
 import type { FleetStatus } from '../../fleet/messages.ts';
 import { operatorPaths } from '../../operator/paths.ts';
-import { plainText, shellWord } from '../../text.ts';
 import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';

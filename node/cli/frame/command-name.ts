@@ -1,6 +1,6 @@
 /** Detects how this program was invoked, so that messages show commands that users can copy and run. */
 import { basename, delimiter, dirname, relative, sep } from 'node:path';
-import { shellWord } from '../../text.ts';
+import { shellWord } from '../../base/text.ts';
 
 /** How this process was started, which determines how the user can start it again. */
 export type Call = {

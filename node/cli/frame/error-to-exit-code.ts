@@ -1,8 +1,8 @@
 /** Decides the exit code and the hint with which a command reports an error. */
 import { ProtocolError } from '../../../protocol/errors.ts';
-import { codeEntry } from '../../codes.ts';
+import { codeEntry } from '../../base/codes.ts';
+import { systemRefusal } from '../../base/system-error.ts';
 import { JobError } from '../../program/job-error.ts';
-import { systemRefusal } from '../../system-error.ts';
 import { CliError, type ExitCode, exitCodes } from './error.ts';
 
 /** Converts errors of the operating system to errors with a code; returns others unchanged. */

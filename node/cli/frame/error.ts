@@ -1,6 +1,6 @@
 /** The exit codes, and the error class that carries an exit code. */
 import { ProtocolError } from '../../../protocol/errors.ts';
-import { type ExitCode, exitCodes } from '../../exit-codes.ts';
+import { type ExitCode, exitCodes } from '../../base/exit-codes.ts';
 
 export { type ExitCode, exitCodes };
 

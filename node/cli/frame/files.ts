@@ -5,7 +5,7 @@ import { Socket } from 'node:net';
 import { basename, dirname, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { isatty, ReadStream } from 'node:tty';
-import { removeTemporaryFolder, temporaryFolder } from '../../temporary.ts';
+import { removeTemporaryFolder, temporaryFolder } from '../../base/temporary.ts';
 import type { Context } from './context.ts';
 import { CliError, exitCodes, usageError } from './error.ts';
 

@@ -1,7 +1,7 @@
 /** The output of a command: its result on standard output, everything else on standard error. */
 import { styleText } from 'node:util';
+import { spanText, withoutControls } from '../../base/text.ts';
 import type { Blame } from '../../program/machine-error.ts';
-import { spanText, withoutControls } from '../../text.ts';
 import { asCalled } from './command-name.ts';
 
 /** An output stream: `process.stdout`, or a stand-in for tests. */

@@ -3,7 +3,7 @@
 import { constants } from 'node:fs';
 import { access, lstat, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { systemCode, systemReason } from '../../system-error.ts';
+import { systemCode, systemReason } from '../../base/system-error.ts';
 import { CliError, exitCodes } from './error.ts';
 
 /** Checks that an output file is writable, before the work starts. @throws CliError */

@@ -1,6 +1,6 @@
 /** The command `explain`: describes an error code or a status code. */
-import { type CodeEntry, codeCatalogue, codeEntry } from '../../codes.ts';
-import { editDistance } from '../../text.ts';
+import { type CodeEntry, codeCatalogue, codeEntry } from '../../base/codes.ts';
+import { editDistance } from '../../base/text.ts';
 import { defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { table } from '../frame/output.ts';

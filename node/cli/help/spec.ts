@@ -1,6 +1,6 @@
 /** The command `spec`: prints a page of spec/desiderata/. */
 import { readdirSync, readFileSync } from 'node:fs';
-import { nearestWord } from '../../text.ts';
+import { nearestWord } from '../../base/text.ts';
 import { defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { table } from '../frame/output.ts';

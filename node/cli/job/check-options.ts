@@ -8,11 +8,11 @@ import {
 } from '../../../protocol/job/job.ts';
 import { faultyMax } from '../../../protocol/params.ts';
 import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
-import { defaultSeatCount } from '../../defaults.ts';
-import { jobNameMax } from '../../interfaces.ts';
+import { defaultSeatCount } from '../../base/defaults.ts';
+import { jobNameMax } from '../../base/interfaces.ts';
+import { isMissing } from '../../base/system-error.ts';
+import { plainText } from '../../base/text.ts';
 import { type FaultName, faultNames } from '../../runtime/simulated-faults.ts';
-import { isMissing } from '../../system-error.ts';
-import { plainText } from '../../text.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, usageError } from '../frame/error.ts';
 import { parseAdversary } from '../frame/options.ts';

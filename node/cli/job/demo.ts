@@ -7,8 +7,8 @@ import { assert } from '../../../protocol/assert.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
+import { defaultLossExponent } from '../../base/defaults.ts';
 import type { JobOptions } from '../../client/jobs/prepare.ts';
-import { defaultLossExponent } from '../../defaults.ts';
 import { openHost } from '../../job-host/host.ts';
 import { findFiles } from '../../program/find-files.ts';
 import { defaultFee } from '../../program/fuel.ts';
@@ -103,7 +103,7 @@ async function rainJob(): Promise<Pick<JobOptions, 'program' | 'parameters' | 'i
   const { admittedProgram } = await import('../../program/admitted.ts');
   const { sqlEngine } = await import('../../sql/engine.ts');
   const { sqlJob } = await import('../../sql/job.ts');
-  const { parseQuery } = await import('../../sql/parse.ts');
+  const { parseQuery } = await import('../../sql/planner/parse.ts');
   const weather = { name: 'weather', files: await findFiles([fileURLToPath(weatherFile)]) };
   const { program, input } = await sqlJob(await sqlEngine(), parseQuery(rainQuery), [weather], {});
   return { program: admittedProgram(program), parameters: '', input };

@@ -1,7 +1,7 @@
 /** The options of `exec`. */
 
 import { itemBytesTarget } from '../../../protocol/params.ts';
-import { defaultSubtaskCount } from '../../defaults.ts';
+import { defaultSubtaskCount } from '../../base/defaults.ts';
 import { growingSubtasks } from '../../program/kept-outputs.ts';
 import { combiners, memoryMiBRange } from '../../wasi/origin.ts';
 import { jobOptions } from './job-options.ts';

@@ -1,8 +1,8 @@
 /** Converts the options of `exec` and `python` to requests for their engines, and runs them. */
 import { existsSync } from 'node:fs';
+import { commandWork, type InvocationRequest } from '../../client/engines/exec/work.ts';
+import { scriptWork } from '../../client/engines/python/work.ts';
 import type { EngineContext } from '../../client/jobs/engine.ts';
-import { commandWork, type InvocationRequest } from '../../client/jobs/exec/work.ts';
-import { scriptWork } from '../../client/jobs/python/work.ts';
 import { memoryMiBRange } from '../../wasi/origin.ts';
 import type { Context, Values } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';

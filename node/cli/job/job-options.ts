@@ -1,13 +1,13 @@
 /** The options that `run`, `sql` and `exec` share, and the ways in which they get a network. */
 import { spareCountMax } from '../../../protocol/params.ts';
 import { defaultRules, latestRules } from '../../../protocol/versions.ts';
-import type { Client } from '../../client/http/http.ts';
 import {
   defaultFeeFactor,
   defaultLoss,
   defaultSeatCount,
   defaultSubtaskCount,
-} from '../../defaults.ts';
+} from '../../base/defaults.ts';
+import type { Client } from '../../client/http/http.ts';
 import type { Embedded } from '../../runtime/dev-network.ts';
 import { faultNames } from '../../runtime/simulated-faults.ts';
 import { defaultApi, type NodeValues, nodeOptions } from '../connection/connect.ts';

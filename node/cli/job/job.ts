@@ -1,6 +1,7 @@
 /** The commands under `job`: list, show, watch, result, receipt, cancel. */
 
 import { jobStates } from '../../../protocol/ledger/job-record.ts';
+import { plainText } from '../../base/text.ts';
 import type { Client, JobEvent, JobView } from '../../client/http/http.ts';
 import { retryStreamWhileDown } from '../../client/http/retry.ts';
 import { isEnd, seenJob } from '../../client/jobs/gateway.ts';
@@ -8,7 +9,6 @@ import { refusePrefix } from '../../client/jobs/outputs.ts';
 import { receiptFiles } from '../../client/jobs/receipt-file.ts';
 import { resultDocument } from '../../client/verify/document.ts';
 import { hasFiles } from '../../program/output.ts';
-import { plainText } from '../../text.ts';
 import { agoText, askNode, nodeOptions, shortened, toldAway } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';

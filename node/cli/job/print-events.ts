@@ -2,13 +2,13 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import { faultyMax } from '../../../protocol/params.ts';
+import { codeEntry } from '../../base/codes.ts';
 import type { JobWork } from '../../client/jobs/engine.ts';
 import type { Emit, PipelineEvent } from '../../client/jobs/events.ts';
 import { explainRefusal } from '../../client/jobs/explain-failure.ts';
 import type { Renewal } from '../../client/jobs/follow.ts';
 import type { PreparedJob } from '../../client/jobs/prepare.ts';
 import { cutRemedy } from '../../client/jobs/submit.ts';
-import { codeEntry } from '../../codes.ts';
 import { ClientError } from '../../program/error.ts';
 import { limitsOf } from '../../program/fuel.ts';
 import { JobError } from '../../program/job-error.ts';

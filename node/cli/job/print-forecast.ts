@@ -1,6 +1,7 @@
 /** Prints why a job is expected to fail, and how to submit it anyway. */
 
 import { programsPage } from '../../authoring/load-program.ts';
+import { shellWord } from '../../base/text.ts';
 import type { Explanation } from '../../client/jobs/engine.ts';
 import { ClientError } from '../../program/error.ts';
 import type { FailingLines, PredictedFailure } from '../../program/failure.ts';
@@ -21,7 +22,6 @@ import {
   trapHint,
 } from '../../program/predict-failure.ts';
 import type { Program } from '../../program/program.ts';
-import { shellWord } from '../../text.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 
 /** A job as given on the command line. */

@@ -1,11 +1,11 @@
 /** Writes the files of a job's result to `--out`, and prints the progress and how to resume. */
 import { hex, utf8 } from '../../../protocol/bytes.ts';
+import { shellWord } from '../../base/text.ts';
 import type { Emit } from '../../client/jobs/events.ts';
 import { type OutputsOfJob, writeOutputs } from '../../client/jobs/outputs.ts';
 import { openHost } from '../../job-host/host.ts';
 import { filesFor } from '../../outputs/files.ts';
 import { JobError } from '../../program/job-error.ts';
-import { shellWord } from '../../text.ts';
 import { toldAway } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { shownCount } from '../frame/print-work.ts';

@@ -1,9 +1,9 @@
 /** Prints the progress of work that runs in stages, and the error that stops it. */
 import { hex } from '../../../protocol/bytes.ts';
+import { codeEntry } from '../../base/codes.ts';
+import { oneLine } from '../../base/text.ts';
 import type { PipelineEvent } from '../../client/jobs/events.ts';
-import { codeEntry } from '../../codes.ts';
 import type { JobError } from '../../program/job-error.ts';
-import { oneLine } from '../../text.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import type { Output, Progress } from '../frame/output.ts';

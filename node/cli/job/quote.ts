@@ -13,7 +13,7 @@ import {
 } from '../../../protocol/sampling/plan.ts';
 import { defaultRules, isKnownVersion, rulesVersions } from '../../../protocol/versions.ts';
 import type { Estimate } from '../../authoring/workspace.ts';
-import { defaultLoss } from '../../defaults.ts';
+import { defaultLoss } from '../../base/defaults.ts';
 import { defaultFee, formatFuel } from '../../program/fuel.ts';
 import { type Context, defineCommand, flagOf } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';

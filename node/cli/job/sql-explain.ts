@@ -1,16 +1,16 @@
 /** Answers `sql --explain`: shows how a query would run, and estimates its cost. */
 import { planOf } from '../../../protocol/ledger/jobs/draw.ts';
 import { segmentLossDigits } from '../../../protocol/receipt/job/bundle.ts';
-import { obstacleToStages } from '../../client/jobs/sql/arrange.ts';
-import { estimateQuery, type QueryEstimate } from '../../client/jobs/sql/estimate.ts';
-import { localTables } from '../../client/jobs/sql/local.ts';
-import { openQuery } from '../../client/jobs/sql/open-query.ts';
-import { defaultSeatCount } from '../../defaults.ts';
+import { defaultSeatCount } from '../../base/defaults.ts';
+import { oneLine } from '../../base/text.ts';
+import { obstacleToStages } from '../../client/engines/sql/arrange.ts';
+import { estimateQuery, type QueryEstimate } from '../../client/engines/sql/estimate.ts';
+import { localTables } from '../../client/engines/sql/local.ts';
+import { openQuery } from '../../client/engines/sql/open-query.ts';
 import { defaultFee, formatFuel, priceOf } from '../../program/fuel.ts';
 import { SqlError } from '../../reader/error.ts';
 import { privateJob, singleJob, stagedPlan } from '../../sql/choose-run.ts';
 import { tooLargeForOneJob } from '../../sql/job.ts';
-import { oneLine } from '../../text.ts';
 import type { Context } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
 import { parseTier } from '../frame/options.ts';

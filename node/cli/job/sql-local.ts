@@ -1,9 +1,9 @@
 /** Answers `sql --local` and DESCRIBE on this computer, without a job or a receipt. */
 import { availableParallelism } from 'node:os';
+import { type LocalSession, localTables, runLocally } from '../../client/engines/sql/local.ts';
+import { openQuery, type QueryRequest } from '../../client/engines/sql/open-query.ts';
+import { readReported } from '../../client/engines/sql/upload-tables.ts';
 import type { EngineContext } from '../../client/jobs/engine.ts';
-import { type LocalSession, localTables, runLocally } from '../../client/jobs/sql/local.ts';
-import { openQuery, type QueryRequest } from '../../client/jobs/sql/open-query.ts';
-import { readReported } from '../../client/jobs/sql/upload-tables.ts';
 import { resultDocument } from '../../client/verify/document.ts';
 import { createExecutor } from '../../executor/pool.ts';
 import { folderFiles } from '../../program/files.ts';

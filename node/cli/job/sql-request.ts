@@ -2,12 +2,12 @@
 
 import { stat } from 'node:fs/promises';
 import { parameterBytesMax } from '../../../protocol/params.ts';
+import { readBounded } from '../../base/files.ts';
+import { savedText } from '../../base/saved-text.ts';
+import type { QueryRequest } from '../../client/engines/sql/open-query.ts';
+import { queryWork } from '../../client/engines/sql/work.ts';
 import type { EngineContext } from '../../client/jobs/engine.ts';
-import type { QueryRequest } from '../../client/jobs/sql/open-query.ts';
-import { queryWork } from '../../client/jobs/sql/work.ts';
-import { readBounded } from '../../files.ts';
 import { ClientError } from '../../program/error.ts';
-import { savedText } from '../../saved-text.ts';
 import { describedQuery } from '../../sql/describe.ts';
 import { toldError } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';

@@ -1,6 +1,6 @@
 /** Finds the files of the tables that the command `sql` reads. */
 
-import { isSameTable } from '../../client/jobs/sql/table-sources.ts';
+import { isSameTable } from '../../client/engines/sql/table-sources.ts';
 import { findTable, isS3Name } from '../../job-host/find-table.ts';
 import type { SqlSource } from '../../sql/job.ts';
 import type { Context } from '../frame/command.ts';

@@ -1,12 +1,12 @@
 /** Creates, reads and displays invitations in their text form on the command line. */
 
 import { hex } from '../../../protocol/bytes.ts';
+import { nativeKeys } from '../../base/crypto.ts';
+import { savedText } from '../../base/saved-text.ts';
 import type { Client } from '../../client/http/http.ts';
 import { capabilityText } from '../../client/machines/capability-text.ts';
 import { giftOf, parseInvitation } from '../../client/machines/invitation.ts';
 import type { GiveOptions, MachineAccount } from '../../client/machines/machines.ts';
-import { nativeKeys } from '../../crypto.ts';
-import { savedText } from '../../saved-text.ts';
 import type { Context } from '../frame/command.ts';
 import { standardInput } from '../frame/files.ts';
 

@@ -7,15 +7,15 @@ import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
 import { depositBytes } from '../../../protocol/machine/update.ts';
 import { loadStepProgram } from '../../authoring/load-program.ts';
+import { nativeKeys } from '../../base/crypto.ts';
+import { defaultBudgetFactor, defaultLoss } from '../../base/defaults.ts';
+import { cutText, plainText, withoutControls } from '../../base/text.ts';
 import type { Client, EntryView, Page } from '../../client/http/http.ts';
 import { capabilityText } from '../../client/machines/capability-text.ts';
 import type { MachineAccount } from '../../client/machines/machines.ts';
-import { nativeKeys } from '../../crypto.ts';
-import { defaultBudgetFactor, defaultLoss } from '../../defaults.ts';
 import { machineProgram } from '../../program/admitted.ts';
 import { type Adapter, dataOf } from '../../program/machine.ts';
 import { sentJson, typedValue } from '../../program/machine-json.ts';
-import { cutText, plainText, withoutControls } from '../../text.ts';
 import {
   type AccountValues,
   accountKey,

@@ -8,12 +8,12 @@ import {
   formatTrust,
   parseTrust,
 } from '../../../protocol/receipt/trust/trust.ts';
+import { nativeSuite } from '../../base/crypto.ts';
+import { writeWhole } from '../../base/files.ts';
+import { plainText, quotedName } from '../../base/text.ts';
 import { malformed } from '../../client/http/error.ts';
 import type { Client } from '../../client/http/http.ts';
 import { type ReviewedName, reviewNames } from '../../client/verify/name-review.ts';
-import { nativeSuite } from '../../crypto.ts';
-import { writeWhole } from '../../files.ts';
-import { plainText, quotedName } from '../../text.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';

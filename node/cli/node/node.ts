@@ -4,16 +4,16 @@ import { hex } from '../../../protocol/bytes.ts';
 import { catchUpText } from '../../api-schema/catch-up-text.ts';
 import { dissentTexts } from '../../api-schema/dissent-view.ts';
 import type { NameView } from '../../api-schema/name-view.ts';
+import { defaultConfigFile, defaultPorts } from '../../base/defaults.ts';
+import { writeOnce, writeWhole } from '../../base/files.ts';
+import { plainText, seatsText, shellWord, validatorText } from '../../base/text.ts';
 import { ApiError } from '../../client/http/error.ts';
 import type { Client, DutyView, Finding, Peer, Status } from '../../client/http/http.ts';
-import { defaultConfigFile, defaultPorts } from '../../defaults.ts';
-import { writeOnce, writeWhole } from '../../files.ts';
 import { configTemplate } from '../../operator/config.ts';
 import { formatValidator, seatOf } from '../../operator/genesis.ts';
 import { makeKeys, readKey } from '../../operator/keys.ts';
 import { settledApi } from '../../operator/local-settings.ts';
 import { operatorPaths } from '../../operator/paths.ts';
-import { plainText, seatsText, shellWord, validatorText } from '../../text.ts';
 import {
   agoText,
   askNode,

@@ -3,9 +3,9 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { readinessTexts } from '../../api-schema/readiness-text.ts';
-import { poll } from '../../async.ts';
+import { poll } from '../../base/async.ts';
+import { nativeKeys } from '../../base/crypto.ts';
 import type { Client, EpochView } from '../../client/http/http.ts';
-import { nativeKeys } from '../../crypto.ts';
 import { genesisOf } from '../../operator/genesis.ts';
 import { readKey } from '../../operator/keys.ts';
 import { settledApi } from '../../operator/local-settings.ts';

@@ -1,12 +1,12 @@
 /** The commands `node start` and `node restore`, which run a node until it is stopped. */
 
 import { hex } from '../../../protocol/bytes.ts';
-import { fired } from '../../async.ts';
-import { defaultConfigFile, defaultPorts } from '../../defaults.ts';
+import { fired } from '../../base/async.ts';
+import { defaultConfigFile, defaultPorts } from '../../base/defaults.ts';
+import { shellWord } from '../../base/text.ts';
 import { settleConfig } from '../../operator/config.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 import type { Validator, ValidatorOptions } from '../../operator/start.ts';
-import { shellWord } from '../../text.ts';
 import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { type Context, defineCommand, type OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';

@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { estimateItems, openItems, sandboxProgram, sizedItems } from '../../authoring/workspace.ts';
+import { shellWord } from '../../base/text.ts';
 import type { PredictedFailure } from '../../program/failure.ts';
 import { isTableProgram } from '../../program/kind.ts';
 import { checkLaws } from '../../program/laws/check.ts';
@@ -15,7 +16,6 @@ import {
 } from '../../program/laws/text.ts';
 import { foreseenCode, foreseenSentence } from '../../program/predict-failure.ts';
 import type { Program } from '../../program/program.ts';
-import { shellWord } from '../../text.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { programArgument } from '../frame/options.ts';

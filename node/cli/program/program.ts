@@ -25,11 +25,11 @@ import { beginProject, openProject, readCases } from '../../authoring/project.ts
 import { testTable } from '../../authoring/table-test.ts';
 import { type TestedCase, testCase } from '../../authoring/test-case.ts';
 import { sandboxProgram } from '../../authoring/workspace.ts';
+import { makeFolder } from '../../base/folders.ts';
+import { systemReason } from '../../base/system-error.ts';
+import { plainText, shellWord } from '../../base/text.ts';
 import { resultDocument } from '../../client/verify/document.ts';
-import { makeFolder } from '../../folders.ts';
 import { pythonUnsupported } from '../../program/kind.ts';
-import { systemReason } from '../../system-error.ts';
-import { plainText, shellWord } from '../../text.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { unwritable, writeTarget } from '../frame/write-files.ts';

@@ -5,9 +5,9 @@ import { openProject, readCases } from '../../authoring/project.ts';
 import { isFile, projectFile } from '../../authoring/project-folder.ts';
 import { checkTable } from '../../authoring/table-check.ts';
 import { readBatches } from '../../authoring/table-test.ts';
+import { plainText } from '../../base/text.ts';
 import { findFiles } from '../../program/find-files.ts';
 import type { SandboxedProgram } from '../../program/program.ts';
-import { plainText } from '../../text.ts';
 import type { Context } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 

@@ -2,10 +2,10 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { cutText, plainText, withoutControls } from '../../base/text.ts';
 import type { ChangedRows } from '../../client/tables/changed-rows.ts';
 import { TableError } from '../../client/tables/error.ts';
 import type { TableAccount } from '../../client/tables/tables.ts';
-import { cutText, plainText, withoutControls } from '../../text.ts';
 import { accountKey, keyFile, keysOf } from '../account/keys.ts';
 import { askNode, nodeOptions, shortened, waitNotes } from '../connection/connect.ts';
 import { dataDirOption } from '../connection/data-directory.ts';

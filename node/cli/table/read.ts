@@ -5,10 +5,10 @@ import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { TableHoldingView, TableView, TransitionView } from '../../api-schema/table-views.ts';
+import { systemCode, systemReason } from '../../base/system-error.ts';
+import { withoutControls } from '../../base/text.ts';
 import type { TableRow } from '../../client/tables/batch.ts';
 import { batchText, endText, howMany, stageText, versionText } from '../../client/tables/text.ts';
-import { systemCode, systemReason } from '../../system-error.ts';
-import { withoutControls } from '../../text.ts';
 import {
   type AdminChanges,
   adminChangeLine,

@@ -2,12 +2,12 @@
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { flushFolder, makeFolder } from '../../base/folders.ts';
+import { systemCode } from '../../base/system-error.ts';
 import { parseJson } from '../../client/http/transport.ts';
 import type { TicketKeeper } from '../../client/tables/apply.ts';
 import { TableError } from '../../client/tables/error.ts';
-import { flushFolder, makeFolder } from '../../folders.ts';
 import { operatorPaths } from '../../operator/paths.ts';
-import { systemCode } from '../../system-error.ts';
 
 const ticketSchema = z.object({
   table: z.string().regex(/^[0-9a-f]{64}$/),

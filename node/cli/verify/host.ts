@@ -3,12 +3,12 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
+import { nativeSha256, nativeSuite } from '../../base/crypto.ts';
 import type { SavedVersion } from '../../client/tables/input.ts';
 import type { TableVersion } from '../../client/tables/read.ts';
 import { executorHost } from '../../client/verify/host.ts';
 import { reexecute } from '../../client/verify/reexecute.ts';
 import type { Reexecution, VerifyHost } from '../../client/verify/request.ts';
-import { nativeSha256, nativeSuite } from '../../crypto.ts';
 import type { FiledExecutor } from '../../executor/thread.ts';
 import { type HashedFile, hashedFile, type OutputCopy } from '../../outputs/compare.ts';
 import { isPlainPath, isPrefix } from '../../outputs/files.ts';

@@ -4,6 +4,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { developmentSentence } from '../../../protocol/receipt/signers.ts';
 import type { AuditVerdict } from '../../../protocol/receipt/verdict.ts';
+import { oneLine } from '../../base/text.ts';
 import { reportDocument } from '../../client/verify/document.ts';
 import type { Fact, ReportFinding } from '../../client/verify/evidence.ts';
 import { inputNoiseText } from '../../client/verify/input-noise.ts';
@@ -12,7 +13,6 @@ import { remainingWarnings } from '../../client/verify/report.ts';
 import type { VerifyReport } from '../../client/verify/verify.ts';
 import { tableLines } from '../../sql/format.ts';
 import type { SqlResult } from '../../sql/result.ts';
-import { oneLine } from '../../text.ts';
 import { exitCodes } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
 

@@ -8,9 +8,9 @@ import {
   type Trust,
   trustTextLengthMax,
 } from '../../../protocol/receipt/trust/trust.ts';
+import { savedText } from '../../base/saved-text.ts';
+import { isMissing } from '../../base/system-error.ts';
 import { fileKindOf } from '../../client/verify/kinds.ts';
-import { savedText } from '../../saved-text.ts';
-import { isMissing } from '../../system-error.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 

@@ -6,9 +6,9 @@ import {
   type SignedHistory,
 } from '../../../protocol/receipt/trust/renewal.ts';
 import { type Checkpoint, formatTrust } from '../../../protocol/receipt/trust/trust.ts';
+import { writeWhole } from '../../base/files.ts';
 import type { FileContent, InputSource, ProgramSource } from '../../client/verify/request.ts';
 import type { VerifyReport } from '../../client/verify/verify.ts';
-import { writeWhole } from '../../files.ts';
 import { findFiles } from '../../program/find-files.ts';
 import type { GivenFile } from '../../sql/match-files.ts';
 import { nodeOptions } from '../connection/connect.ts';

@@ -14,7 +14,7 @@
 import { type SignedTransaction, transactionId } from '../../../protocol/account/transaction.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import { awakeTimer, wait } from '../../async.ts';
+import { awakeTimer, wait } from '../../base/async.ts';
 import { ClientError } from '../../program/error.ts';
 import { awaitChainTime } from '../http/catch-up.ts';
 import { ApiError, isOverload } from '../http/error.ts';

@@ -13,7 +13,7 @@ import {
 } from '../../../protocol/merkle/blob.ts';
 import { listCodec } from '../../../protocol/merkle/cid.ts';
 import { blobBlockBytes } from '../../../protocol/params.ts';
-import { type AwakeTimer, awakeTimer } from '../../async.ts';
+import { type AwakeTimer, awakeTimer } from '../../base/async.ts';
 import { ClientError } from '../../program/error.ts';
 
 /** The content of a blob: bytes in memory, or a stream that is read once. */

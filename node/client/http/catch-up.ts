@@ -3,9 +3,9 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import { catchUpText } from '../../api-schema/catch-up-text.ts';
-import { wait } from '../../async.ts';
+import { wait } from '../../base/async.ts';
+import { spanText } from '../../base/text.ts';
 import { ClientError } from '../../program/error.ts';
-import { spanText } from '../../text.ts';
 import type { Client, Status } from './http.ts';
 import { type Retrier, retryWhileDown } from './retry.ts';
 

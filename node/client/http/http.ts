@@ -54,8 +54,8 @@ import {
   type TurnView,
   type WaitingView,
 } from '../../api-schema/schemas.ts';
+import { plainText } from '../../base/text.ts';
 import { ClientError, type ClientErrorDetail } from '../../program/error.ts';
-import { plainText } from '../../text.ts';
 import { type BlobSource, checkedBlob, mismatch, startUpload } from './blob-transfer.ts';
 import { ApiError, type ApiErrorDetail, isNotFound, isTransient, malformed } from './error.ts';
 import {

@@ -11,8 +11,8 @@ import {
 } from '../../api-schema/routes/declaration.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { eventsType, type JobEvent, jobSchema } from '../../api-schema/schemas.ts';
+import { plainText } from '../../base/text.ts';
 import { ClientError } from '../../program/error.ts';
-import { plainText } from '../../text.ts';
 import { isTransient, malformed } from './error.ts';
 import { type Asking, parseJson, type Request, type Transport, triesAfter } from './transport.ts';
 

@@ -1,5 +1,5 @@
 /** Queues and retries jobs and transactions while a node is overloaded. */
-import { type AwakeTimer, awakeTimer, retry, semaphore } from '../../async.ts';
+import { type AwakeTimer, awakeTimer, retry, semaphore } from '../../base/async.ts';
 import type { ApiError } from './error.ts';
 import { isOverload } from './error.ts';
 import { awayMsMax } from './retry.ts';

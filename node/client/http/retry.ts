@@ -1,5 +1,5 @@
 /** Retries requests while a node is unreachable, as during its restart. */
-import { type AwakeTimer, awakeTimer, retry } from '../../async.ts';
+import { type AwakeTimer, awakeTimer, retry } from '../../base/async.ts';
 import { ClientError } from '../../program/error.ts';
 import { isTransient } from './error.ts';
 

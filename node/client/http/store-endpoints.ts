@@ -3,7 +3,7 @@ import { concatBytes, hex, utf8 } from '../../../protocol/bytes.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { askedCountMax, type StoreFailureView } from '../../api-schema/store-views.ts';
-import { plainText } from '../../text.ts';
+import { plainText } from '../../base/text.ts';
 import { isNotFound } from './error.ts';
 import { call, checkedId } from './json-request.ts';
 import type { Asking, Transport } from './transport.ts';

@@ -10,9 +10,9 @@ import {
   jitter,
   retry,
   wait,
-} from '../../async.ts';
+} from '../../base/async.ts';
+import { plainText } from '../../base/text.ts';
 import { ClientError } from '../../program/error.ts';
-import { plainText } from '../../text.ts';
 import { ApiError, isTransient } from './error.ts';
 
 /** The runtime's `fetch`. Tests and web pages may supply their own. */

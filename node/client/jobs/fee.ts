@@ -1,7 +1,7 @@
 /** Chooses the fee that a job offers, up to the submitter's maximum. */
 
 import { jobLifeMsMax } from '../../../protocol/params.ts';
-import { defaultFeeFactor } from '../../defaults.ts';
+import { defaultFeeFactor } from '../../base/defaults.ts';
 import { ClientError } from '../../program/error.ts';
 import type { Anchor, Gateway } from './gateway.ts';
 

@@ -5,7 +5,7 @@ import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
 import { jobLifeMsMax } from '../../../protocol/params.ts';
 import { stallMs } from '../../api-schema/schemas.ts';
-import { awakeClock, wait } from '../../async.ts';
+import { awakeClock, wait } from '../../base/async.ts';
 import { ClientError } from '../../program/error.ts';
 import { noQuorum } from '../http/catch-up.ts';
 import { ApiError } from '../http/error.ts';

@@ -2,7 +2,7 @@
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { smallBlobBytesMax } from '../../../protocol/params.ts';
 import { blobSetCountMax } from '../../api-schema/blob-set.ts';
-import { boundedWork } from '../../async.ts';
+import { boundedWork } from '../../base/async.ts';
 import type { Gateway } from './gateway.ts';
 
 /** Bytes of small items that are uploaded together. */

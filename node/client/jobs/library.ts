@@ -8,7 +8,7 @@ import { formatRatio } from '../../../protocol/ratio.ts';
 import type { Audit } from '../../../protocol/receipt/job/audit.ts';
 import { failureSentence } from '../../../protocol/receipt/job/audit.ts';
 import { omitsProgram } from '../../../protocol/receipt/job/named-program.ts';
-import { abortable } from '../../async.ts';
+import { abortable } from '../../base/async.ts';
 import { threadExecutor } from '../../executor/thread.ts';
 import { checkLimits, type FuelLimits, fuelNames } from '../../program/fuel.ts';
 import { invalidOptions, JobError, type JobErrorDetail } from '../../program/job-error.ts';

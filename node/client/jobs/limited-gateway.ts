@@ -1,5 +1,5 @@
 /** Shares a gateway among concurrent jobs, within the number of requests that a node serves at once. */
-import { semaphore } from '../../async.ts';
+import { semaphore } from '../../base/async.ts';
 import type { Gateway } from './gateway.ts';
 
 /** Runs work once fewer than `countMax` other calls are running. */

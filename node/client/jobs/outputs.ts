@@ -2,6 +2,7 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { largeRewriterVersion, rewriterVersion } from '../../../protocol/params.ts';
 import type { Audit } from '../../../protocol/receipt/job/audit.ts';
+import { oneLine } from '../../base/text.ts';
 import { judgeProgram } from '../../executor/program.ts';
 import { filesFor, isPrefix, type OutputFile, unwritten } from '../../outputs/files.ts';
 import { withKeeper } from '../../outputs/link.ts';
@@ -10,7 +11,6 @@ import { growingSubtasks } from '../../program/kept-outputs.ts';
 import { readKeeper } from '../../program/linked-modules.ts';
 import { hasFiles, programOutput } from '../../program/output.ts';
 import type { Program } from '../../program/program.ts';
-import { oneLine } from '../../text.ts';
 import type { Client } from '../http/http.ts';
 import type { EngineContext, JobWork } from './engine.ts';
 import { deliver, type FileDelivery } from './fetch-outputs.ts';

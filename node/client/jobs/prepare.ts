@@ -22,7 +22,7 @@ import {
 } from '../../../protocol/params.ts';
 import { planFor, tolerableSeats } from '../../../protocol/sampling/plan.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
-import type { Executor, Files } from '../../interfaces.ts';
+import type { Executor, Files } from '../../base/interfaces.ts';
 import { rewriterFields } from '../../program/admitted.ts';
 import { ClientError } from '../../program/error.ts';
 import { sharedAmongWorkers } from '../../program/expected-workers.ts';

@@ -11,7 +11,7 @@ import { lossExponentMax, lossExponentMin } from '../../../protocol/params.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis, parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
-import { defaultLoss } from '../../defaults.ts';
+import { defaultLoss } from '../../base/defaults.ts';
 import { type FiledExecutor, threadExecutor } from '../../executor/thread.ts';
 import { ClientError } from '../../program/error.ts';
 import { defaultFee } from '../../program/fuel.ts';

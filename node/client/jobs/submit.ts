@@ -2,7 +2,7 @@
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
-import type { Executor } from '../../interfaces.ts';
+import type { Executor } from '../../base/interfaces.ts';
 import { type SettledReceipt, settleReceipt } from '../../program/audit-result.ts';
 import { limitsOf } from '../../program/fuel.ts';
 import { JobError } from '../../program/job-error.ts';

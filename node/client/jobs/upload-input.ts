@@ -2,7 +2,7 @@
 
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { smallBlobBytesMax } from '../../../protocol/params.ts';
-import type { Files, StoredPlace } from '../../interfaces.ts';
+import type { Files, StoredPlace } from '../../base/interfaces.ts';
 import type { InputOf, JobInput, ReadInput } from '../../program/input.ts';
 import { type JobItems, measuredCountMax } from '../../program/measure.ts';
 import type { Gateway } from './gateway.ts';

@@ -2,7 +2,7 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { builtInAddress } from '../../../protocol/machine/capability.ts';
 import type { EntryView } from '../../api-schema/schemas.ts';
-import { plainText } from '../../text.ts';
+import { plainText } from '../../base/text.ts';
 
 export const short = (address: string): string => address.slice(0, 12);
 

@@ -2,7 +2,7 @@
 import { deletedKeyCountMax } from '../../../protocol/ledger/machines/built-in.ts';
 import { valueCapabilityCountMax } from '../../../protocol/machine/value.ts';
 import type { EntryView } from '../../api-schema/schemas.ts';
-import { awakeTimer, poll } from '../../async.ts';
+import { awakeTimer, poll } from '../../base/async.ts';
 import { MachineError } from '../../program/machine.ts';
 import type { Client } from '../http/http.ts';
 

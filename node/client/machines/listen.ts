@@ -12,7 +12,7 @@ import {
   textBytesMax,
   type Update,
 } from '../../../protocol/machine/value.ts';
-import { retry, wait } from '../../async.ts';
+import { retry, wait } from '../../base/async.ts';
 import {
   type Adapter,
   type Delivery,

@@ -16,8 +16,8 @@ import {
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
-import { abortable, type Semaphore, semaphore } from '../../async.ts';
-import { defaultBudgetFactor } from '../../defaults.ts';
+import { abortable, type Semaphore, semaphore } from '../../base/async.ts';
+import { defaultBudgetFactor } from '../../base/defaults.ts';
 import { threadExecutor } from '../../executor/thread.ts';
 import {
   dataOf,

@@ -2,7 +2,7 @@
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { emptyUpdate, messageCodec, type Update } from '../../../protocol/machine/value.ts';
 import { actionCountMax, ledgerValueBytesMax } from '../../../protocol/params.ts';
-import { immediate } from '../../async.ts';
+import { immediate } from '../../base/async.ts';
 import { MachineError } from '../../program/machine.ts';
 import { type TransactionRequest, transactOn } from '../accounts/transaction.ts';
 import { ApiError } from '../http/error.ts';

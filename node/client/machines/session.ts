@@ -15,7 +15,7 @@ import {
 } from '../../../protocol/machine/value.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
-import { awakeTimer } from '../../async.ts';
+import { awakeTimer } from '../../base/async.ts';
 import { MachineError, publicAddress, type ReadEntry, unpacking } from '../../program/machine.ts';
 import type { TransactionRequest } from '../accounts/transaction.ts';
 import { retryPolicyOf } from '../accounts/transaction.ts';

@@ -1,7 +1,7 @@
 /** The error type of table operations. */
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { TransitionCostView, TransitionView } from '../../api-schema/table-views.ts';
-import { cutText, plainText, withoutControls } from '../../text.ts';
+import { cutText, plainText, withoutControls } from '../../base/text.ts';
 
 /** The tokens that a batch cost its writer, as reported by the node. `total` is the sum of the rest. */
 export type BatchCost = TransitionCostView & {

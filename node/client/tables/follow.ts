@@ -10,7 +10,7 @@ import {
 import { emptyMap, mapUpdate } from '../../../protocol/merkle/map.ts';
 import { auditStateProof, type ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
-import { awakeTimer, poll } from '../../async.ts';
+import { awakeTimer, poll } from '../../base/async.ts';
 import { retryWhileDown } from '../http/retry.ts';
 import { TableError } from './error.ts';
 import { type ProvedRecord, provedRecord, wrongAnswer } from './read.ts';

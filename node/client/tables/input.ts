@@ -33,9 +33,9 @@ import {
   parseJsonText,
   valueText,
 } from '../../../protocol/table/row.ts';
+import { oneLine } from '../../base/text.ts';
 import type { InputFile } from '../../program/input.ts';
 import { driveTable, TableBlobs } from '../../program/local-table.ts';
-import { oneLine } from '../../text.ts';
 import { TableError } from './error.ts';
 import { type PageSource, pagesOf } from './pages.ts';
 

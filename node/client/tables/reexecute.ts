@@ -12,7 +12,7 @@ import {
   type TransitionResult,
 } from '../../../protocol/table/table.ts';
 import { cidView } from '../../api-schema/table-views.ts';
-import type { Executor, Files } from '../../interfaces.ts';
+import type { Executor, Files } from '../../base/interfaces.ts';
 import { ClientError } from '../../program/error.ts';
 import {
   driveTable,

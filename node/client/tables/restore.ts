@@ -4,7 +4,7 @@ import { blobCid, listBlob } from '../../../protocol/merkle/blob.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { pageCodec } from '../../../protocol/table/page.ts';
 import { bytesOfLines, compareKeys, pathOf } from '../../../protocol/table/row.ts';
-import { boundedWork } from '../../async.ts';
+import { boundedWork } from '../../base/async.ts';
 import { checkedKey, checkedValue, type Streamed, type TableRow } from './batch.ts';
 import { TableError } from './error.ts';
 import { versionOfRows } from './input.ts';

@@ -4,6 +4,8 @@
  * Stored rows are final, and any program may use them in any way. So a column that has several readings is
  * refused, even where a query would only get a warning.
  */
+
+import { shellWord } from '../../base/text.ts';
 import { resemblesDate } from '../../reader/cells/dates.ts';
 import { readNumber } from '../../reader/cells/numbers.ts';
 import type { DecidedColumn } from '../../reader/column-type.ts';
@@ -11,7 +13,6 @@ import type { ReadOptions } from '../../reader/options.ts';
 import { emptyString, unescapeCell } from '../../reader/rows.ts';
 import { type ExampleCell, isNumeric, isTemporal } from '../../reader/tally.ts';
 import { cellValue } from '../../reader/values.ts';
-import { shellWord } from '../../text.ts';
 import { quoted, TableError } from './error.ts';
 import { keepsDigits } from './exact-number.ts';
 

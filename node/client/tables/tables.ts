@@ -26,7 +26,7 @@ import {
   type TransitionView,
   transitionView,
 } from '../../api-schema/table-views.ts';
-import { defaultLossExponent } from '../../defaults.ts';
+import { defaultLossExponent } from '../../base/defaults.ts';
 import { type FiledExecutor, threadExecutor } from '../../executor/thread.ts';
 import { checkRecipient } from '../accounts/identifiers.ts';
 import type { TransactionRequest } from '../accounts/transaction.ts';

@@ -1,6 +1,6 @@
 /** Formats tables and their transitions for the command line and the console. */
 import type { TableView, TransitionView } from '../../api-schema/table-views.ts';
-import { cutText } from '../../text.ts';
+import { cutText } from '../../base/text.ts';
 
 export function howMany(count: number, one: string, many = `${one}s`): string {
   return `${count.toLocaleString('en')} ${count === 1 ? one : many}`;

@@ -13,8 +13,8 @@ import {
 import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import type { StateTerms } from '../../../protocol/receipt/state/terms.ts';
 import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/verdict.ts';
+import { oneLine } from '../../base/text.ts';
 import { MachineError } from '../../program/machine-error.ts';
-import { oneLine } from '../../text.ts';
 import {
   type EpochEntry,
   machineIn,

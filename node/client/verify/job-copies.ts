@@ -9,14 +9,14 @@ import { readEnvelope } from '../../python/receipt/envelope.ts';
 import { programInput } from '../../reader/program-input.ts';
 import { type SqlQuestion, sqlQuestionOf } from '../../sql/question.ts';
 import type { SqlTable } from '../../sql/table.ts';
+import { type PythonJob, pythonJob } from '../engines/python/verify/python.ts';
+import { type PythonFacts, pythonFacts } from '../engines/python/verify/python-facts.ts';
+import type { ComparedQuery, QueryCopies } from '../engines/sql/verify/query-input.ts';
 import { inputTableCountMax, isExportStart, pageFiles } from '../tables/input.ts';
 import { type CopyComparison, type Dependency, notCompared, reportFinding } from './evidence.ts';
 import { type ClaimedWork, claimedWork, compareInput, compareItems, mismatch } from './input.ts';
 import { linkedFileRows } from './linked-files.ts';
 import { type JobProgram, jobProgram } from './program.ts';
-import { type PythonJob, pythonJob } from './python.ts';
-import { type PythonFacts, pythonFacts } from './python-facts.ts';
-import type { ComparedQuery, QueryCopies } from './query-input.ts';
 import type { VerifyRequest } from './request.ts';
 import {
   noSideFile,
@@ -75,7 +75,11 @@ export async function compareJob(file: Uint8Array, request: VerifyRequest): Prom
   const sql = sqlQuestionOf(work.program, work.parameters);
   const results: QueryCopies['results'] =
     sql && request.previous
-      ? await (await import('./query-input.ts')).tablesFromResult(sql, request.previous, work)
+      ? await (await import('../engines/sql/verify/query-input.ts')).tablesFromResult(
+          sql,
+          request.previous,
+          work,
+        )
       : new Map();
   const given = { name: copies.input?.name ?? '', files, tables: side.tables, results };
   const isGiven = copies.input !== undefined || side.tables.length + results.size > 0;
@@ -124,7 +128,8 @@ async function compareTables(
   work: ClaimedWork,
 ): Promise<ComparedQuery> {
   // Loaded on demand: it brings the readers of all file formats.
-  if (sql !== null) return (await import('./query-input.ts')).compareQuery(sql, copies, work);
+  if (sql !== null)
+    return (await import('../engines/sql/verify/query-input.ts')).compareQuery(sql, copies, work);
   const { tables } = copies;
   const name = [...tables.map(({ label }) => label), copies.name].filter(Boolean).join(', ');
   const compared = (input: CopyComparison, copy: InputCopy | undefined): ComparedQuery => ({

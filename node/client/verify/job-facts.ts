@@ -2,18 +2,18 @@
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
 import type { Audit } from '../../../protocol/receipt/job/audit.ts';
 import type { Question } from '../../../protocol/receipt/job/question.ts';
-import { oneLine } from '../../text.ts';
+import { oneLine } from '../../base/text.ts';
 import { commandRows } from '../../wasi/rows.ts';
-import type { CopyComparison, Dependency, Fact } from './evidence.ts';
-import type { JobComparison } from './job-copies.ts';
-import { compareProgramCopy, programDependency } from './program.ts';
 import {
   columnsRow,
   copyToGive,
   linkedTableRows,
   queryRows,
   queryWarnings,
-} from './query-facts.ts';
+} from '../engines/sql/verify/query-facts.ts';
+import type { CopyComparison, Dependency, Fact } from './evidence.ts';
+import type { JobComparison } from './job-copies.ts';
+import { compareProgramCopy, programDependency } from './program.ts';
 import { dateText } from './text.ts';
 
 export function questionRows(

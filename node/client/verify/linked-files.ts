@@ -2,9 +2,9 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { ProgramError } from '../../../protocol/wasm/error.ts';
+import { oneLine, shellWord } from '../../base/text.ts';
 import { type HashedFile, hashedFile } from '../../outputs/compare.ts';
 import type { InputFile } from '../../program/input.ts';
-import { oneLine, shellWord } from '../../text.ts';
 import { linkedFiles } from '../../wasi/link.ts';
 import { type CommandOrigin, programOrigin, type SideFile } from '../../wasi/origin.ts';
 import { type CopyComparison, type Dependency, notCompared } from './evidence.ts';

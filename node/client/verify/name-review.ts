@@ -1,7 +1,7 @@
 /** Compares the names that validators declare with those in a trust file, and finds look-alikes. */
 import { mark } from '../../../protocol/assert.ts';
 import type { AcceptedName } from '../../../protocol/receipt/trust/trust.ts';
-import { validatorText } from '../../text.ts';
+import { validatorText } from '../../base/text.ts';
 
 export type ReviewedName = AcceptedName & {
   readonly state: 'accepted' | 'new' | 'suspect';

@@ -12,8 +12,8 @@ import {
   sameResult,
 } from '../../../protocol/receipt/job/reexecution.ts';
 import { readModule } from '../../../protocol/wasm/sections.ts';
-import { unhurried } from '../../async.ts';
-import type { Executor, Files, ItemSource } from '../../interfaces.ts';
+import { unhurried } from '../../base/async.ts';
+import type { Executor, Files, ItemSource } from '../../base/interfaces.ts';
 
 type ReexecutionParts = {
   readonly executor: Executor;

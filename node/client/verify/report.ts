@@ -21,7 +21,7 @@ import {
 import { isOneSuccession, renewalOf } from '../../../protocol/receipt/trust/renewal.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { type AuditVerdict, fails, untold, verdictOf } from '../../../protocol/receipt/verdict.ts';
-import { oneLine } from '../../text.ts';
+import { oneLine } from '../../base/text.ts';
 import { boundSentences, checkBound } from './bounds.ts';
 import { confidenceSentences, validatorWarnings } from './confidence.ts';
 import {

@@ -10,6 +10,6 @@ export async function resultEvidence(
 ): Promise<FileEvidence<JobFields>> {
   // Loaded on demand: it brings the planner of stages.
   return isStaged(bytes)
-    ? (await import('./staged.ts')).stagedEvidence(bytes, request)
+    ? (await import('../engines/sql/verify/staged.ts')).stagedEvidence(bytes, request)
     : jobEvidence(bytes, request);
 }

@@ -1,7 +1,7 @@
 /** Describes a state entry, for people and for programs. */
 import { hex } from '../../../protocol/bytes.ts';
 import { readStateEntry, type StateReading } from '../../../protocol/ledger/state-entry.ts';
-import { oneLine } from '../../text.ts';
+import { oneLine } from '../../base/text.ts';
 
 /** Number of bytes that are shown of an unknown value. */
 const shownBytesMax = 32;

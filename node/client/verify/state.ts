@@ -6,7 +6,7 @@ import {
   type ProvedEntry,
   type StateAudit,
 } from '../../../protocol/receipt/state/audit.ts';
-import { oneLine } from '../../text.ts';
+import { oneLine } from '../../base/text.ts';
 import type { Dependency, FileEvidence, ProvedOutcome, SignedPart } from './evidence.ts';
 import type { VerifyRequest } from './request.ts';
 import { entryWords } from './state-entry.ts';

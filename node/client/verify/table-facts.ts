@@ -4,7 +4,7 @@ import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts'
 import { formatCid, isCid } from '../../../protocol/merkle/cid.ts';
 import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import type { ProvedOfTable } from '../../../protocol/receipt/table/audit.ts';
-import { oneLine } from '../../text.ts';
+import { oneLine } from '../../base/text.ts';
 import type { Fact } from './evidence.ts';
 import { counted, dateText } from './text.ts';
 

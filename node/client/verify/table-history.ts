@@ -8,7 +8,7 @@ import {
   type TableHistoryAudit,
   versionRangeText,
 } from '../../../protocol/receipt/table/history.ts';
-import { oneLine } from '../../text.ts';
+import { oneLine } from '../../base/text.ts';
 import type { CopyComparison, Dependency, FileEvidence, ProvedOutcome } from './evidence.ts';
 import type { VerifyRequest } from './request.ts';
 import { stateParts } from './state.ts';

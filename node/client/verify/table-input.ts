@@ -4,7 +4,7 @@ import { verifyListBlob } from '../../../protocol/merkle/blob.ts';
 import { auditTableProof, tableTerms } from '../../../protocol/receipt/table/audit.ts';
 import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/verdict.ts';
 import { pagesOfList } from '../../../protocol/table/page.ts';
-import { oneLine } from '../../text.ts';
+import { oneLine } from '../../base/text.ts';
 import { TableError } from '../tables/error.ts';
 import {
   type InputVersion,

@@ -1,8 +1,8 @@
 /** Small pieces of text that the reports of several kinds share. */
 import type { ProgramIdentity } from '../../../protocol/receipt/job/question.ts';
+import { oneLine } from '../../base/text.ts';
 import type { InputFile } from '../../program/input.ts';
 import { rootOf } from '../../sql/match-files.ts';
-import { oneLine } from '../../text.ts';
 
 export function capitalized(text: string): string {
   return text.replace(/^./, (first) => first.toUpperCase());

@@ -3,7 +3,7 @@ import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { genesisCodec } from '../../../protocol/ledger/genesis.ts';
 import { seatSetsOf } from '../../../protocol/receipt/handover.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
-import { quotedName, validatorText } from '../../text.ts';
+import { quotedName, validatorText } from '../../base/text.ts';
 import type { Fact, SignedPart } from './evidence.ts';
 import { capitalized } from './text.ts';
 

@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { lstat, readdir, readFile, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeWhole } from '../../files.ts';
-import { makeFolder } from '../../folders.ts';
+import { writeWhole } from '../../base/files.ts';
+import { makeFolder } from '../../base/folders.ts';
 import { type FolderListing, ownFolder, removeOldDrafts } from './files.ts';
 
 /** Paths are spelled as on disk. A folder's path ends with a slash. */

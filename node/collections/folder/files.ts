@@ -16,8 +16,8 @@ import {
 } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { CollectionError } from '../../../protocol/collections/error.ts';
-import { flushFolder, makeFolder } from '../../folders.ts';
-import { isMissing, systemCode, systemReason } from '../../system-error.ts';
+import { flushFolder, makeFolder } from '../../base/folders.ts';
+import { isMissing, systemCode, systemReason } from '../../base/system-error.ts';
 
 /** The subfolder that holds the sync state and temporary files (drafts). */
 export const ownFolder = '.anwansi';

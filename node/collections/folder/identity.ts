@@ -4,7 +4,7 @@ import { basename, join } from 'node:path';
 import { hex } from '../../../protocol/bytes.ts';
 import { collectionId, type Definition, keyOfAuthor } from '../../../protocol/collections/entry.ts';
 import { CollectionError } from '../../../protocol/collections/error.ts';
-import { writeWhole } from '../../files.ts';
+import { writeWhole } from '../../base/files.ts';
 import { blobId } from '../blobs.ts';
 import type { Collection } from '../collection.ts';
 import { openDefined } from '../host.ts';

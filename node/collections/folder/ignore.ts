@@ -2,7 +2,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import ignore from 'ignore';
-import { isMissing, systemReason } from '../../system-error.ts';
+import { isMissing, systemReason } from '../../base/system-error.ts';
 import { skipped } from './files.ts';
 
 /** This file is in the root of the folder, and is synchronized like any other file. */

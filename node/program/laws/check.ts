@@ -25,7 +25,7 @@ import type { Stream } from '../../../protocol/crypto/stream.ts';
 import { programForm } from '../../../protocol/input/form.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
 import { costTableVersion, rewriterVersion } from '../../../protocol/params.ts';
-import { nativeSha256 } from '../../crypto.ts';
+import { nativeSha256 } from '../../base/crypto.ts';
 import { nameBlob } from '../../storage/blob-files.ts';
 import { isPythonProgram } from '../kind.ts';
 import type { Program, SandboxedProgram } from '../program.ts';

@@ -3,7 +3,7 @@
 import { hex } from '../../../protocol/bytes.ts';
 import type { Stream } from '../../../protocol/crypto/stream.ts';
 import type { CutRule } from '../../../protocol/wasm/manifest.ts';
-import { utf8Text } from '../../text.ts';
+import { utf8Text } from '../../base/text.ts';
 
 /** The laws that apply to every program. */
 export const combineLaws = [

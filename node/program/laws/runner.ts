@@ -1,9 +1,9 @@
 /** Computes and combines values in the sandbox, and counts the fuel. */
 import { hash } from 'node:crypto';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
-import { semaphore } from '../../async.ts';
+import { semaphore } from '../../base/async.ts';
+import type { CallOutcome, ItemSource, SubtaskOutcome } from '../../base/interfaces.ts';
 import { placeStates } from '../../executor/task.ts';
-import type { CallOutcome, ItemSource, SubtaskOutcome } from '../../interfaces.ts';
 import type { SandboxedProgram } from '../program.ts';
 import { type Origin, originKey, type Statement, type Tree } from './property.ts';
 

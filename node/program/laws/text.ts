@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { hex } from '../../../protocol/bytes.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
-import { nativeSha256 } from '../../crypto.ts';
+import { nativeSha256 } from '../../base/crypto.ts';
 import type { SandboxedProgram } from '../program.ts';
 import type { Check } from './check.ts';
 import type { FailedOrigin } from './generate.ts';

@@ -2,7 +2,7 @@
  * Builds the Python engine from Pyodide's npm package, without a compiler.
  *
  * Pyodide is CPython compiled by Emscripten, and expects JavaScript to provide its system calls. Our
- * *system layer* (`programs/python/system/`) provides them over WASI instead. A *unit* is one of the
+ * *system layer* (`programs/runtime/python/system/`) provides them over WASI instead. A *unit* is one of the
  * modules that are linked: Pyodide's main module, or a side module such as the system layer. Native
  * extensions are side modules too, so the linker could take them.
  *
@@ -68,5 +68,5 @@ async function loadOwn(python: Interpreter, name: string): Promise<void> {
 }
 
 function readOwn(name: string): Promise<Buffer> {
-  return readFile(new URL(`../../../programs/python/${name}`, import.meta.url));
+  return readFile(new URL(`../../../programs/runtime/python/${name}`, import.meta.url));
 }

@@ -14,7 +14,7 @@ import { type ParsedModule, parseModule } from '../../../protocol/wasm/parse.ts'
 import { Reader } from '../../../protocol/wasm/reader.ts';
 import { walkBody } from '../../../protocol/wasm/scan.ts';
 import { Writer } from '../../../protocol/wasm/writer.ts';
-import { groupBy } from '../../group-by.ts';
+import { groupBy } from '../../base/group-by.ts';
 import { generous } from '../../linker/tree.ts';
 import { call, constant, type Instructions, unsigned } from '../../wasi/module.ts';
 import type { LinkedCode } from './link.ts';

@@ -1,4 +1,4 @@
-/** The released prefixes, by variant and setting size. `node programs/python/pins.ts` writes this file. */
+/** The released prefixes, by variant and setting size. `node programs/runtime/python/pins.ts` writes this file. */
 export const prefixPins: Readonly<Record<string, string>> = {
   'plain 1024': 'dc886acedb772762bb5376aade9f3796a99b6aa2af051d734c51e0e5b96baf34',
   'plain 65536': 'aa140a4144a4142745abaa32be0f92f53e2aa0fc9a84aa120038a67be59d873d',

@@ -11,7 +11,7 @@
  * - A `map`/`combine` program is built again from its sources, which needs the engine.
  *
  * `#python-tools` is `tools.ts` in Node and `no-tools.ts` elsewhere. The verifier's part is in
- * `node/client/verify/python.ts`, and the rules are in spec/protocol/receipt.md.
+ * `node/client/engines/python/verify/python.ts`, and the rules are in spec/protocol/receipt.md.
  */
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { codec, tryDecode } from '../../../protocol/codec/codec.ts';

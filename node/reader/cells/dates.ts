@@ -1,5 +1,5 @@
 /**
- * Recognizes dates, times and timestamps. The engine reads them in programs/sql/source/moment.c.
+ * Recognizes dates, times and timestamps. The engine reads them in programs/runtime/sql/source/moment.c.
  *
  * A *moment* is any of the three. Its *key* is `YYYY-MM-DD HH:MM:SS.fff` in UTC, without trailing zeros
  * in the fraction, and without the time at midnight. So keys sort as strings, and a date equals its

@@ -1,4 +1,4 @@
-/** Recognizes numbers with separators and currencies. The engine's side is programs/sql/source/notation.c. */
+/** Recognizes numbers with separators and currencies. The engine's side is programs/runtime/sql/source/notation.c. */
 import type { DecimalSign } from '../../../protocol/input/decimal.ts';
 
 export type WrittenNumber = {

@@ -17,7 +17,7 @@ export const infiniteWord = /^[+-]?inf(?:inity)?$/i;
 const trueWord = /^(?:true|yes|wahr|vrai|verdadero|verdadeiro|vero|waar|t|y|1)$/i;
 const falseWord = /^(?:false|no|falsch|faux|falso|onwaar|f|n|0)$/i;
 
-/** Null if the text is not a boolean. The engine has the same words, in programs/sql/source/notation.c. */
+/** Null if the text is not a boolean. The engine has the same words, in programs/runtime/sql/source/notation.c. */
 export function readBoolean(text: string): boolean | null {
   return trueWord.test(text) ? true : falseWord.test(text) ? false : null;
 }

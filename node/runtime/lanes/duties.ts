@@ -18,7 +18,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { Duty } from '../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../protocol/replica/input.ts';
-import { rotation } from '../../fair-queue.ts';
+import { rotation } from '../../base/fair-queue.ts';
 import { type LaneParts, runLane } from './execute.ts';
 
 /** Maximum concurrent lanes per node. Each may hold the trees of a million items in memory. */

@@ -10,9 +10,9 @@ import type { EndedJob } from '../../../protocol/ledger/jobs/end.ts';
 import { listBlobBytesMax, readListStretches } from '../../../protocol/merkle/blob.ts';
 import { listCid } from '../../../protocol/merkle/cid.ts';
 import type { Duty } from '../../../protocol/replica/effect.ts';
-import { unhurried } from '../../async.ts';
+import { unhurried } from '../../base/async.ts';
+import type { Executor, SubtaskOutcome } from '../../base/interfaces.ts';
 import type { Fleet, Testimony } from '../../fleet/fleet.ts';
-import type { Executor, SubtaskOutcome } from '../../interfaces.ts';
 import { type FleetLanes, fetch, laneParts, type Parts, tell } from '../resources.ts';
 import { runLane } from './execute.ts';
 

@@ -6,7 +6,7 @@ import { unpaidFuelMax } from '../../../protocol/execution/fuel.ts';
 import { foldFuelOf, paysCombines } from '../../../protocol/job/paid-fuel.ts';
 import { lesser } from '../../../protocol/machine/value.ts';
 import type { Duty } from '../../../protocol/replica/effect.ts';
-import type { Executor } from '../../interfaces.ts';
+import type { Executor } from '../../base/interfaces.ts';
 import type { DoneOutcome } from '../../storage/lane-journal.ts';
 import { Abstention } from './supply.ts';
 

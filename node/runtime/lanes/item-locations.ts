@@ -3,7 +3,7 @@ import { mark } from '../../../protocol/assert.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { type CodecOf, tryDecode } from '../../../protocol/codec/codec.ts';
 import { recent } from '../../../protocol/lru.ts';
-import type { Network, Store } from '../../interfaces.ts';
+import type { Network, Store } from '../../base/interfaces.ts';
 import type { StoreError, StoreErrorCode } from '../../object-store/error.ts';
 import {
   placesAnswerCodec,

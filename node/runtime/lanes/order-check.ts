@@ -2,7 +2,7 @@
 import { mark } from '../../../protocol/assert.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
 import type { Stream } from '../../../protocol/crypto/stream.ts';
-import type { CallOutcome } from '../../interfaces.ts';
+import type { CallOutcome } from '../../base/interfaces.ts';
 
 /** Maximum count and total size of the lane values that are folded again. */
 const keptCountMax = 16;

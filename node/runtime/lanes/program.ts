@@ -5,7 +5,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import type { Job } from '../../../protocol/job/job.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { largeProgramBytesMax, programBytesMax } from '../../../protocol/params.ts';
-import type { Executor } from '../../interfaces.ts';
+import type { Executor } from '../../base/interfaces.ts';
 import { Abstention } from './supply.ts';
 
 /** Content ids of programs admitted by rewriter 1, cached so that later lanes can skip that task. */

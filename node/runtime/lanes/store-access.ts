@@ -7,7 +7,7 @@ import { type Cid, cidCodec, isCid, verifyListBlob } from '../../../protocol/mer
 import { listCodec } from '../../../protocol/merkle/cid.ts';
 import { cidBytes } from '../../../protocol/params.ts';
 import type { Duty } from '../../../protocol/replica/effect.ts';
-import type { StoredPlace } from '../../interfaces.ts';
+import type { StoredPlace } from '../../base/interfaces.ts';
 import { type StoreAccess, selectStore } from '../../object-store/allowed.ts';
 import { StoreError } from '../../object-store/error.ts';
 import { decodePlaces, pagePlaceCount, placeBytesMax } from '../../object-store/places.ts';

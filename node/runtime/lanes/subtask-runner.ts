@@ -1,6 +1,6 @@
 /** Runs the subtasks of a lane on all cores of its executor, and yields their outcomes in order. */
 import { valueBytesMax } from '../../../protocol/params.ts';
-import type { Executor, SubtaskOutcome, SubtaskRun } from '../../interfaces.ts';
+import type { Executor, SubtaskOutcome, SubtaskRun } from '../../base/interfaces.ts';
 import { outcomeBytes } from '../../storage/lane-journal.ts';
 
 /** Number of items that are looked up together, and at which a group of small subtasks is full. */

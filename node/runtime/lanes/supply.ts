@@ -5,14 +5,14 @@ import type { PackedList } from '../../../protocol/merkle/blob.ts';
 import { type Cid, cidCodec, rawCodec } from '../../../protocol/merkle/cid.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
 import type { Duty } from '../../../protocol/replica/effect.ts';
-import { mapLimit, wait, withTimeout } from '../../async.ts';
+import { mapLimit, wait, withTimeout } from '../../base/async.ts';
 import type {
   Executor,
   FileSource,
   ItemSource,
   SubtaskOutcome,
   SubtaskRun,
-} from '../../interfaces.ts';
+} from '../../base/interfaces.ts';
 import { reasonError } from '../../object-store/error.ts';
 import type { BlobHold, Blobs } from '../../storage/blobs.ts';
 import {

@@ -26,9 +26,9 @@ import {
   type StateMap,
 } from '../../../protocol/merkle/map.ts';
 import { digestBytes } from '../../../protocol/params.ts';
-import type { Store, StoreChange } from '../../interfaces.ts';
+import type { Store, StoreChange } from '../../base/interfaces.ts';
+import { noteMember, SortedSet } from '../../base/sorted-set.ts';
 import { machineOf, serialOf } from '../../program/machine.ts';
-import { noteMember, SortedSet } from '../../sorted-set.ts';
 import { readRows, replaceRows, rowChanges } from '../../storage/machine-rows.ts';
 
 /** Addresses are hexadecimal. Each list is in ascending order and starts at `least`. */

@@ -21,7 +21,7 @@ import {
   pieceBytesTarget,
   type SnapshotRequest,
 } from '../../../protocol/snapshot/wire.ts';
-import { semaphore } from '../../async.ts';
+import { semaphore } from '../../base/async.ts';
 import { invalidSnapshot } from './error.ts';
 
 /** Finds bytes that `read` accepts by not returning null, or throws. */

@@ -15,8 +15,8 @@ import type { LedgerRules } from '../../../protocol/ledger/chain.ts';
 import { type Header, headerHash } from '../../../protocol/ledger/header.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { checkManifest, type ProvedManifest } from '../../../protocol/snapshot/manifest.ts';
-import { poll, withTimeout } from '../../async.ts';
-import type { Store } from '../../interfaces.ts';
+import { poll, withTimeout } from '../../base/async.ts';
+import type { Store } from '../../base/interfaces.ts';
 import { type AssembledSnapshot, assemble, downloadManifest } from './assemble.ts';
 import { unavailableSnapshot } from './error.ts';
 import {

@@ -11,7 +11,7 @@ import {
   snapshotManifestCodec,
 } from '../../../protocol/snapshot/manifest.ts';
 import { snapshotRequestCodec } from '../../../protocol/snapshot/wire.ts';
-import type { Store } from '../../interfaces.ts';
+import type { Store } from '../../base/interfaces.ts';
 import { readBlock } from '../../storage/records.ts';
 import { readFinalHeight } from '../../storage/recovery.ts';
 import { type AskSnapshot, assemble, downloadManifest } from './assemble.ts';

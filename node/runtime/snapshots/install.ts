@@ -9,7 +9,7 @@ import { eachMapChange, type StateMap } from '../../../protocol/merkle/map.ts';
 import { checkpointOf, devPolicy } from '../../../protocol/receipt/trust/trust.ts';
 import { ledgerJobs } from '../../../protocol/replica/finality.ts';
 import { checkManifest } from '../../../protocol/snapshot/manifest.ts';
-import type { Store, StoreChange } from '../../interfaces.ts';
+import type { Store, StoreChange } from '../../base/interfaces.ts';
 import { handoverChange, handoverChanges } from '../../storage/handovers.ts';
 import { appendHashes, historyBaseChanges } from '../../storage/history.ts';
 import { historyStartChange } from '../../storage/history-limit.ts';

@@ -3,8 +3,8 @@
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { syncRequestCodec } from '../../../protocol/replica/wire.ts';
 import { snapshotRequestCodec } from '../../../protocol/snapshot/wire.ts';
-import { backoffMs, deadline, wait } from '../../async.ts';
-import type { Network } from '../../interfaces.ts';
+import { backoffMs, deadline, wait } from '../../base/async.ts';
+import type { Network } from '../../base/interfaces.ts';
 import { NetworkError } from '../../network/error.ts';
 import { shuffled } from '../../network/relay.ts';
 import { isRoute } from '../../network/route.ts';

@@ -14,8 +14,8 @@ import {
   type SnapshotRequest,
   snapshotRequestCodec,
 } from '../../../protocol/snapshot/wire.ts';
-import { immediate, semaphore, wait } from '../../async.ts';
-import type { Store } from '../../interfaces.ts';
+import { immediate, semaphore, wait } from '../../base/async.ts';
+import type { Store } from '../../base/interfaces.ts';
 import { readHandovers } from '../../storage/handovers.ts';
 import { readHistoryBaseBytes } from '../../storage/history.ts';
 import { readBlock, readCertificate, readOverrun } from '../../storage/records.ts';

@@ -2,7 +2,7 @@
 import { concatBytes, utf8 } from '../../../protocol/bytes.ts';
 import { uint64 } from '../../../protocol/crypto/hash.ts';
 import type { PieceRequest } from '../../../protocol/snapshot/wire.ts';
-import type { Store } from '../../interfaces.ts';
+import type { Store } from '../../base/interfaces.ts';
 import type { PieceSource } from './assemble.ts';
 import { invalidSnapshot } from './error.ts';
 

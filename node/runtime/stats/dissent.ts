@@ -22,7 +22,7 @@ import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
 import { seatCountMax } from '../../../protocol/params.ts';
 import type { SealedBlock } from '../../../protocol/replica/wire.ts';
 import { type DissentView, dissentRate } from '../../api-schema/dissent-view.ts';
-import type { Store, StoreChange } from '../../interfaces.ts';
+import type { Store, StoreChange } from '../../base/interfaces.ts';
 import { readSignedJob } from '../../storage/jobs.ts';
 import { pages } from '../../storage/records.ts';
 import type { FinalStretch } from './duty-history.ts';

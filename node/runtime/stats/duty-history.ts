@@ -26,7 +26,7 @@ import { paidLegacySlots } from '../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { digestBytes } from '../../../protocol/params.ts';
 import type { DutyView } from '../../api-schema/duty-view.ts';
-import type { Store, StoreChange } from '../../interfaces.ts';
+import type { Store, StoreChange } from '../../base/interfaces.ts';
 import { dutyRows } from './duty-outcome.ts';
 import { type DutyRow, dutyRowCodec } from './duty-row.ts';
 import { legacyDutyRows } from './legacy-duty-outcome.ts';

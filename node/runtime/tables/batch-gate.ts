@@ -11,7 +11,7 @@ import { mark } from '../../../protocol/assert.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { isCid } from '../../../protocol/merkle/blob.ts';
 import { jobLifeMsMax, programBytesMax } from '../../../protocol/params.ts';
-import { type Semaphore, semaphore } from '../../async.ts';
+import { type Semaphore, semaphore } from '../../base/async.ts';
 import type { Blobs } from '../../storage/blobs.ts';
 
 export const batchMissingCode = 'TABLE_BATCH_MISSING';

@@ -4,7 +4,7 @@ import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { type TableStore, tableKeys, tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { emptyMap, mapChanges, type StateMap } from '../../../protocol/merkle/map.ts';
 import { digestBytes } from '../../../protocol/params.ts';
-import { noteMember, SortedSet } from '../../sorted-set.ts';
+import { noteMember, SortedSet } from '../../base/sorted-set.ts';
 
 export type ListedTable = {
   readonly address: Uint8Array;

@@ -9,7 +9,7 @@ import { mark } from '../../../protocol/assert.ts';
 import { type Hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { seatIndex } from '../../../protocol/replica/epoch.ts';
-import { wait } from '../../async.ts';
+import { wait } from '../../base/async.ts';
 import { askedPageCountMax } from '../../network/page-requests.ts';
 import type { TableIndex } from './catalog.ts';
 import { type AskSeat, classifyPages } from './copies.ts';

@@ -3,7 +3,7 @@ import { mark } from '../../../protocol/assert.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { blobCid, listBlobBytesMax, readListStretches } from '../../../protocol/merkle/blob.ts';
 import type { RestoreState } from '../../api-schema/table-views.ts';
-import { unhurried } from '../../async.ts';
+import { unhurried } from '../../base/async.ts';
 import type { Blobs } from '../../storage/blobs.ts';
 import { retiredMs } from '../../storage/page-store.ts';
 import type { HolderParts } from './holder.ts';

@@ -1,6 +1,6 @@
 /** Schedules a holder's work on tables. Each decision takes constant time, however many are queued. */
 import type { Hex } from '../../../protocol/bytes.ts';
-import { immediate } from '../../async.ts';
+import { immediate } from '../../base/async.ts';
 
 /** Maximum tables processed concurrently. Urgent tables have the same number of extra slots. */
 const tableCountMax = 4;

@@ -8,7 +8,7 @@ import { listBlobBytesMax, readListStretches } from '../../../protocol/merkle/bl
 import { type Resumable, stretchHashCount } from '../../../protocol/steps.ts';
 import { bucketOf } from '../../../protocol/table/holders.ts';
 import { emptyTableList, pageCodec, type TablePage } from '../../../protocol/table/page.ts';
-import { boundedWork, unhurried } from '../../async.ts';
+import { boundedWork, unhurried } from '../../base/async.ts';
 import type { PageFetch, PageFetcher } from '../../network/page-fetch.ts';
 import { askedPageCountMax, type PageBases } from '../../network/page-requests.ts';
 import type { Blobs } from '../../storage/blobs.ts';

@@ -1,7 +1,7 @@
 /** The options shared by the readers of all formats, and the cell writers for formats with typed values. */
 import { hex } from '../../../protocol/bytes.ts';
 import type { DecimalSign } from '../../../protocol/input/decimal.ts';
-import { utf8Text } from '../../text.ts';
+import { utf8Text } from '../../base/text.ts';
 import { type Columns, type ColumnTally, fits64Bits, missingWord } from './columns.ts';
 
 export type SourceOptions = {

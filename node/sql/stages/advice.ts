@@ -1,9 +1,14 @@
 /** Answers the planner's questions from estimated sizes. A poor answer costs time, but is never wrong. */
 import { unreachable } from '../../../protocol/assert.ts';
+import type {
+  JoinCandidate,
+  JoinMethod,
+  PlanQuestion,
+  Preview,
+} from '../planner/stages/choices.ts';
+import { partitionCountMax, type Stage, sourcesOf } from '../planner/stages/stage.ts';
 import { total } from './packing.ts';
-import type { JoinCandidate, JoinMethod, PlanQuestion, Preview } from './planner/choices.ts';
 import type { OutputEstimate } from './sample.ts';
-import { partitionCountMax, type Stage, sourcesOf } from './stage.ts';
 
 const mebibyte = 2 ** 20;
 

@@ -2,9 +2,17 @@
 import { mark } from '../../../protocol/assert.ts';
 import { type Hex, sameBytes } from '../../../protocol/bytes.ts';
 import { SqlError } from '../../reader/error.ts';
-import { parseQuery } from '../parse.ts';
+import { parseQuery } from '../planner/parse.ts';
+import { readClaim, type StagedClaim } from '../planner/stages/claim.ts';
+import { type StagePlan, stagePlanner } from '../planner/stages/plan.ts';
+import {
+  type RowOrder,
+  type Stage,
+  scannedTable,
+  sourcesOf,
+  stageParameters,
+} from '../planner/stages/stage.ts';
 import { tableReader } from '../table-reader.ts';
-import { readClaim, type StagedClaim } from './claim.ts';
 import {
   addSums,
   isSameSum,
@@ -14,8 +22,6 @@ import {
   sumDigest,
   sumsOf,
 } from './exchange.ts';
-import { type StagePlan, stagePlanner } from './plan.ts';
-import { type RowOrder, type Stage, scannedTable, sourcesOf, stageParameters } from './stage.ts';
 
 export type ScannedInput = { readonly root: Uint8Array; readonly items: number };
 

@@ -3,7 +3,7 @@
  *
  * A sum is a multiset hash (LtHash): each element is expanded to 1,024 words, which are added modulo
  * 2^32. So the same elements have the same sum, however they were packed into items.
- * programs/sql/source/pieces.c is the engine's side. All numbers are little-endian.
+ * programs/runtime/sql/source/pieces.c is the engine's side. All numbers are little-endian.
  *
  * @see spec/protocol/stages.md
  */

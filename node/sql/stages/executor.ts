@@ -3,6 +3,15 @@ import { type Hex, joinBytes } from '../../../protocol/bytes.ts';
 import { lineEnds } from '../../../protocol/input/text.ts';
 import { fuelCallMax, valueBytesMax } from '../../../protocol/params.ts';
 import { SqlError } from '../../reader/error.ts';
+import {
+  type RowOrder,
+  type Stage,
+  scannedTable,
+  scanSegments,
+  sourcesOf,
+  stageParameters,
+  stagesUpTo,
+} from '../planner/stages/stage.ts';
 import type { StageSizes } from './advice.ts';
 import {
   addSums,
@@ -28,15 +37,6 @@ import {
   total,
 } from './packing.ts';
 import { estimateOf, hasOverflowed, type OutputEstimate, spaced } from './sample.ts';
-import {
-  type RowOrder,
-  type Stage,
-  scannedTable,
-  scanSegments,
-  sourcesOf,
-  stageParameters,
-  stagesUpTo,
-} from './stage.ts';
 
 export type FinishedStage<Proof> = {
   readonly jobs: readonly Proof[];

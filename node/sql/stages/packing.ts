@@ -1,10 +1,10 @@
 /** Packs the pieces of earlier stages into the items of a stage. */
 
 import { itemBytesMax } from '../../../protocol/params.ts';
-import { groupBy } from '../../group-by.ts';
+import { groupBy } from '../../base/group-by.ts';
 import { SqlError } from '../../reader/error.ts';
+import { type ExchangedTable, type Stage, sourcesOf } from '../planner/stages/stage.ts';
 import { itemHead, type PieceRange } from './exchange.ts';
-import { type ExchangedTable, type Stage, sourcesOf } from './stage.ts';
 
 /** A value in the submitter's scratch space. */
 export type StoredValue = { read(target: Uint8Array, offset: number): void | Promise<void> };

@@ -1,11 +1,12 @@
 /** Runs a query in stages: plans it with the sizes that are known so far, and again when more are. */
+
+import type { Choose } from '../planner/stages/choices.ts';
+import type { StagePlan, StagePlanner } from '../planner/stages/plan.ts';
+import { jobCountMax, type Stage, sourcesOf, tooManyJobs } from '../planner/stages/stage.ts';
 import { advise, defaultSizes, type PlanKnowledge, type StageSizes } from './advice.ts';
 import { StageExecutor } from './executor.ts';
 import type { ScannedTable, StageHost } from './host.ts';
 import { bytesOf, OversizeError } from './packing.ts';
-import type { StagePlan, StagePlanner } from './plan.ts';
-import type { Choose } from './planner/choices.ts';
-import { jobCountMax, type Stage, sourcesOf, tooManyJobs } from './stage.ts';
 
 export type { ScannedTable, StageHost, StageJob } from './host.ts';
 

@@ -1,8 +1,8 @@
 /** Estimates the output of a stage from a few items that ran on this computer. */
 import { valueBytesMax } from '../../../protocol/params.ts';
+import type { Stage } from '../planner/stages/stage.ts';
 import { pieceCountMax, pieceHeadBytes, piecesOf, sumsOf } from './exchange.ts';
 import { bytesOf, partitionBytes, total } from './packing.ts';
-import type { Stage } from './stage.ts';
 
 export type SampledItem = {
   readonly value: Uint8Array;
@@ -86,7 +86,7 @@ function hashedRows(
   return { rows, rowCount };
 }
 
-/** See programs/sql/source/packed.h. */
+/** See programs/runtime/sql/source/packed.h. */
 function cellBytes(view: DataView, at: number): number {
   const tag = view.getUint8(at);
   if (tag === 0 || tag >= 128) return 1;

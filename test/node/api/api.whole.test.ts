@@ -10,7 +10,7 @@ import type { App } from '../../../node/api/app.ts';
 import { createMetrics, createMetricsApp } from '../../../node/api/metrics.ts';
 import { blobSetCountMax, joinBlobs } from '../../../node/api-schema/blob-set.ts';
 import { blobSchema, cborType, type JobView, jobSchema } from '../../../node/api-schema/schemas.ts';
-import { nativeSuite } from '../../../node/crypto.ts';
+import { nativeSuite } from '../../../node/base/crypto.ts';
 import { type Embedded, startEmbedded } from '../../../node/runtime/dev-network.ts';
 import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { jobId, type SignedJob, signedJobCodec } from '../../../protocol/job/job.ts';

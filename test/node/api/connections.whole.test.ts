@@ -8,7 +8,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { App } from '../../../node/api/app.ts';
 import { createMetrics, createMetricsApp } from '../../../node/api/metrics.ts';
 import { type Listening, type ServerLimits, startApi } from '../../../node/api/server.ts';
-import { wait } from '../../../node/async.ts';
+import { wait } from '../../../node/base/async.ts';
 import type { AnwansiNode } from '../../../node/runtime/node-interface.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { jobId } from '../../../protocol/job/job.ts';

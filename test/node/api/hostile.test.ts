@@ -11,7 +11,7 @@ import { type ApiEvent, boundedLog } from '../../../node/api/dependencies.ts';
 import { problemOf } from '../../../node/api/route.ts';
 import { readTokenFile } from '../../../node/api/token-file.ts';
 import { problemSchema, type Status } from '../../../node/api-schema/schemas.ts';
-import { wait } from '../../../node/async.ts';
+import { wait } from '../../../node/base/async.ts';
 import type { AnwansiNode } from '../../../node/runtime/node-interface.ts';
 import { StorageError } from '../../../node/storage/error.ts';
 import { hex } from '../../../protocol/bytes.ts';

@@ -16,11 +16,11 @@ import {
   stateEntrySchema,
   statusSchema,
 } from '../../../node/api-schema/schemas.ts';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
+import { seatsText } from '../../../node/base/text.ts';
 import { findingsOf } from '../../../node/operator/health-checks.ts';
 import type { AnwansiNode } from '../../../node/runtime/node-interface.ts';
 import { StorageError } from '../../../node/storage/error.ts';
-import { seatsText } from '../../../node/text.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';

@@ -13,7 +13,7 @@ import { manifestsIn } from '../../../node/data-sets/manifest.ts';
 import { findFiles } from '../../../node/program/find-files.ts';
 import { filesInput, type InputFile, type JobInput } from '../../../node/program/input.ts';
 import { sqlInput } from '../../../node/sql/job.ts';
-import { parseQuery } from '../../../node/sql/parse.ts';
+import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import { commandProgram } from '../../../node/wasi/command.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';

@@ -8,7 +8,8 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test, vi } from 'vitest';
-import { wait } from '../../../node/async.ts';
+import { wait } from '../../../node/base/async.ts';
+import type { SubtaskOutcome } from '../../../node/base/interfaces.ts';
 import { createExecutor, defaultHaltedBytesMax } from '../../../node/executor/pool.ts';
 import {
   childCommand,
@@ -17,7 +18,6 @@ import {
   probeHardening,
 } from '../../../node/executor/sandbox.ts';
 import { placeStates } from '../../../node/executor/task.ts';
-import type { SubtaskOutcome } from '../../../node/interfaces.ts';
 import { fuelCallMax, fuelFoldMax } from '../../../protocol/params.ts';
 import { i32, i64, op, program } from '../../fixtures/programs/assemble.ts';
 import { leftPlan } from '../../fixtures/programs/plan.ts';

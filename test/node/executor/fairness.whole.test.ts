@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, test } from 'vitest';
-import { wait } from '../../../node/async.ts';
+import { wait } from '../../../node/base/async.ts';
 import {
   type ChildPool,
   createExecutor,

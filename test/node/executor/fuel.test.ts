@@ -5,8 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { ItemSource, SubtaskOutcome } from '../../../node/base/interfaces.ts';
 import { type ChildPool, createExecutor } from '../../../node/executor/pool.ts';
-import type { ItemSource, SubtaskOutcome } from '../../../node/interfaces.ts';
 import { programPath } from '../../../programs/build.ts';
 import { fuelCallMax, fuelFoldMax } from '../../../protocol/params.ts';
 

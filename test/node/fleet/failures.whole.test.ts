@@ -7,12 +7,17 @@ import { statSync, writeFileSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { fired, wait } from '../../../node/async.ts';
+import { fired, wait } from '../../../node/base/async.ts';
+import type {
+  Executor,
+  FileSource,
+  SubtaskOutcome,
+  SubtaskRun,
+} from '../../../node/base/interfaces.ts';
 import { dial, listen, pullSubject } from '../../../node/fleet/connection.ts';
 import { openFleet } from '../../../node/fleet/fleet.ts';
 import { encodeAnswer, fleetVersions } from '../../../node/fleet/messages.ts';
 import { readSource } from '../../../node/fleet/task.ts';
-import type { Executor, FileSource, SubtaskOutcome, SubtaskRun } from '../../../node/interfaces.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { valueBytesMax } from '../../../protocol/params.ts';

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { fired } from '../../../node/async.ts';
+import { fired } from '../../../node/base/async.ts';
 import { dial } from '../../../node/fleet/connection.ts';
 import { messageBytesMax } from '../../../node/fleet/messages.ts';
 import { createStream } from '../../../node/fleet/stream.ts';

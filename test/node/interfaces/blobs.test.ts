@@ -5,7 +5,7 @@ import { mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { turns } from '../../../node/async.ts';
+import { turns } from '../../../node/base/async.ts';
 import { openBlobStore } from '../../../node/storage/blobs.ts';
 import { isFull } from '../../../node/storage/error.ts';
 import { formatCid } from '../../../protocol/merkle/blob.ts';

@@ -1,7 +1,7 @@
 // Goal: the in-memory network and the libp2p network give the same guarantees.
 // Method: run one suite against both. libp2p uses real sockets on loopback.
 import { hash } from 'node:crypto';
-import type { Network } from '../../../node/interfaces.ts';
+import type { Network } from '../../../node/base/interfaces.ts';
 import { topics } from '../../../node/network/limits.ts';
 import { createLibp2pNetwork, type Libp2pNetwork } from '../../../node/network/network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';

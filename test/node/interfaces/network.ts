@@ -1,7 +1,12 @@
 /** The conformance tests that every network must pass. */
 import { afterEach, describe, expect, test } from 'vitest';
-import { wait } from '../../../node/async.ts';
-import type { Network, NetworkHandlers, StreamProtocol, Topic } from '../../../node/interfaces.ts';
+import { wait } from '../../../node/base/async.ts';
+import type {
+  Network,
+  NetworkHandlers,
+  StreamProtocol,
+  Topic,
+} from '../../../node/base/interfaces.ts';
 import { requestBytesMax, responseBytesMax } from '../../../node/network/limits.ts';
 import { sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { accept, ignore, reject, type Verdict } from '../../../protocol/errors.ts';

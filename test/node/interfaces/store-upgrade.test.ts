@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Bucket, buckets } from '../../../node/interfaces.ts';
+import { type Bucket, buckets } from '../../../node/base/interfaces.ts';
 import { commonMark, sealWith } from '../../../node/storage/checksum.ts';
 import { openLevelStore } from '../../../node/storage/level.ts';
 import { concatBytes, hex, unhex, utf8 } from '../../../protocol/bytes.ts';

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ClassicLevel } from 'classic-level';
 import { afterEach, expect, test } from 'vitest';
-import type { Store } from '../../../node/interfaces.ts';
+import type { Store } from '../../../node/base/interfaces.ts';
 import { openLevelStore, storeSchema } from '../../../node/storage/level.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { openMemoryStore } from '../../support/storage/memory-store.ts';

@@ -1,7 +1,12 @@
 /** The conformance tests that every store must pass. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type Bucket, buckets, type Store, type StoreChange } from '../../../node/interfaces.ts';
+import {
+  type Bucket,
+  buckets,
+  type Store,
+  type StoreChange,
+} from '../../../node/base/interfaces.ts';
 import { compareBytes, hex, utf8 } from '../../../protocol/bytes.ts';
 
 /** Creates an empty store, and a function that removes it. */

@@ -3,7 +3,7 @@
 // Method: in-memory networks and stores; property tests of the request and its answer.
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { NetworkHandlers } from '../../../node/interfaces.ts';
+import type { NetworkHandlers } from '../../../node/base/interfaces.ts';
 import {
   answerBatch,
   batchCountMax,

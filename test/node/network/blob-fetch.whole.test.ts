@@ -3,8 +3,8 @@
 // Method: an in-memory network whose answers the test counts and corrupts; one test uses libp2p.
 import { hash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
-import type { Network, NetworkHandlers } from '../../../node/interfaces.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
+import type { Network, NetworkHandlers } from '../../../node/base/interfaces.ts';
 import {
   type BlobRequest,
   blobRequestCodec,

@@ -2,8 +2,8 @@
 // and expires permanently.
 // Method: in-memory directories on a seeded graph, with a fake clock; then real hosts.
 import { expect, test } from 'vitest';
+import { nativeKeys } from '../../../node/base/crypto.ts';
 import { addressOfKey } from '../../../node/client/accounts/addresses.ts';
-import { nativeKeys } from '../../../node/crypto.ts';
 import { addressCheckCountMax, addressDirectory } from '../../../node/network/directory.ts';
 import {
   type AddressRecord,

@@ -2,7 +2,7 @@
 // node that does not support lists does not cut any node off.
 // Method: real hosts on loopback, which count received messages before duplicates are dropped.
 import { expect, onTestFinished, test } from 'vitest';
-import { wait } from '../../../node/async.ts';
+import { wait } from '../../../node/base/async.ts';
 import { startGossip } from '../../../node/network/gossip.ts';
 import type { GossipInternals } from '../../../node/network/gossip-patches.ts';
 import { utf8 } from '../../../protocol/bytes.ts';

@@ -12,7 +12,7 @@ import { yamux } from '@libp2p/yamux';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { afterEach } from 'vitest';
-import type { NetworkHandlers } from '../../../node/interfaces.ts';
+import type { NetworkHandlers } from '../../../node/base/interfaces.ts';
 import type { NetworkEvent } from '../../../node/network/limits.ts';
 import { networkNames, topics } from '../../../node/network/limits.ts';
 import { createLibp2pNetwork, type Libp2pNetwork } from '../../../node/network/network.ts';

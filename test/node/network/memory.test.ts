@@ -1,7 +1,7 @@
 // Goal: the network of one process validates messages, and fails requests as the real one does.
 // Method: three members with recording handlers.
 import { expect, test } from 'vitest';
-import { immediate } from '../../../node/async.ts';
+import { immediate } from '../../../node/base/async.ts';
 import { memoryNetworks } from '../../../node/network/memory.ts';
 import { accept, reject } from '../../../protocol/errors.ts';
 

@@ -2,8 +2,8 @@
 // Method: connect exchanges in a line on a virtual clock, script hostile responses, and disguise names.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { nativeKeys } from '../../../node/base/crypto.ts';
 import { reviewNames } from '../../../node/client/verify/name-review.ts';
-import { nativeKeys } from '../../../node/crypto.ts';
 import { type NameExchange, nameExchange } from '../../../node/network/name-exchange.ts';
 import {
   isValidatorName,

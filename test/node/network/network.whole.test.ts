@@ -6,8 +6,8 @@ import { promisify } from 'node:util';
 import type { Connection, Stream } from '@libp2p/interface';
 import { lpStream } from '@libp2p/utils';
 import { describe, expect, test } from 'vitest';
-import { wait } from '../../../node/async.ts';
-import type { NetworkHandlers } from '../../../node/interfaces.ts';
+import { wait } from '../../../node/base/async.ts';
+import type { NetworkHandlers } from '../../../node/base/interfaces.ts';
 import { wrapMessage } from '../../../node/network/gossip.ts';
 import {
   gossipFrameBytesMax,

@@ -5,7 +5,7 @@
 import type { ConnectionEncrypter, MessageStream, StreamMuxerFactory } from '@libp2p/interface';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { immediate } from '../../../node/async.ts';
+import { immediate } from '../../../node/base/async.ts';
 import { batchBytesMax, heldCreditBytesMax } from '../../../node/network/limits.ts';
 import { batching, thrifty } from '../../../node/network/packets.ts';
 

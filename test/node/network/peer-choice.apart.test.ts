@@ -2,9 +2,9 @@
 // Method: real libp2p hosts, one of which misbehaves. The tests count requests instead of measuring
 // time. The control keeps no peer statistics between blobs and never hedges.
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { wait } from '../../../node/async.ts';
-import { nativeSha256 } from '../../../node/crypto.ts';
-import type { NetworkHandlers } from '../../../node/interfaces.ts';
+import { wait } from '../../../node/base/async.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
+import type { NetworkHandlers } from '../../../node/base/interfaces.ts';
 import { answerBlob, fetchBlob } from '../../../node/network/blob-fetch.ts';
 import { NetworkError } from '../../../node/network/error.ts';
 import {

@@ -2,7 +2,7 @@
 // forwards nothing else and enforces quotas.
 // Method: in-memory networks with chosen links; the periodic peer checks run on a fake clock.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { Network, NetworkHandlers } from '../../../node/interfaces.ts';
+import type { Network, NetworkHandlers } from '../../../node/base/interfaces.ts';
 import { fetchBatch } from '../../../node/network/blob-batch.ts';
 import { answerBlob, fetchBlob } from '../../../node/network/blob-fetch.ts';
 import { encodePageRequest } from '../../../node/network/page-requests.ts';

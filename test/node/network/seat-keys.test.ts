@@ -1,7 +1,7 @@
 // Goal: a node learns the key of a validator that had none when it was last asked, as during a restore.
 // Method: a stub peer starts to answer with a real proof.
 import { expect, test } from 'vitest';
-import { nativeKeys, nativeSuite } from '../../../node/crypto.ts';
+import { nativeKeys, nativeSuite } from '../../../node/base/crypto.ts';
 import { peerKeys, seatProof } from '../../../node/network/seat-peers.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';

@@ -7,7 +7,12 @@ import { join } from 'node:path';
 import { zstdCompressSync } from 'node:zlib';
 import fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import type { Executor, StoredPlace, StoredSource, SubtaskRun } from '../../../node/interfaces.ts';
+import type {
+  Executor,
+  StoredPlace,
+  StoredSource,
+  SubtaskRun,
+} from '../../../node/base/interfaces.ts';
 import {
   allowedStores,
   type StoreAccess,

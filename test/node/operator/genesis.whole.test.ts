@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { nativeKeys } from '../../../node/base/crypto.ts';
 import { genesisNew } from '../../../node/cli/network/genesis.ts';
 import { nodeInit } from '../../../node/cli/node/node.ts';
 import { nodeStart } from '../../../node/cli/node/start.ts';
-import { nativeKeys } from '../../../node/crypto.ts';
 import { OperatorError } from '../../../node/operator/error.ts';
 import {
   adoptGenesis,

@@ -17,7 +17,12 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { FileError, type FileErrorDetail, writeOnce, writeWhole } from '../../../node/files.ts';
+import {
+  FileError,
+  type FileErrorDetail,
+  writeOnce,
+  writeWhole,
+} from '../../../node/base/files.ts';
 import { peerIdOf } from '../../../node/network/dial-peers.ts';
 import { createLibp2pNetwork } from '../../../node/network/network.ts';
 import { OperatorError, type OperatorErrorDetail } from '../../../node/operator/error.ts';

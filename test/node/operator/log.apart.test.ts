@@ -2,9 +2,9 @@
 // Method: real log lines are collected in a list, driven by a fake clock, network and node.
 
 import { expect, test, vi } from 'vitest';
+import { nativeSuite } from '../../../node/base/crypto.ts';
 import { defineCommand } from '../../../node/cli/frame/command.ts';
 import { type Interruption, runCommandLine } from '../../../node/cli/frame/frame.ts';
-import { nativeSuite } from '../../../node/crypto.ts';
 import { NetworkError } from '../../../node/network/error.ts';
 import {
   failureLines,

@@ -5,6 +5,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { readTokenFile } from '../../../node/api/token-file.ts';
+import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
 import { accountNew, accountPublicKey } from '../../../node/cli/account/account.ts';
 import { settleConfig } from '../../../node/operator/config.ts';
 import {
@@ -14,7 +15,6 @@ import {
   seatOf,
 } from '../../../node/operator/genesis.ts';
 import { readAccountKey } from '../../../node/operator/keys.ts';
-import { removeTemporaryFolder, temporaryFolder } from '../../../node/temporary.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { genesisCodec } from '../../../protocol/ledger/genesis.ts';
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';

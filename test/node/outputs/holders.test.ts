@@ -3,7 +3,7 @@
 // Method: peers with real key proofs, whose behavior depends on their names. The honest peer answers
 // last.
 import { expect, test } from 'vitest';
-import { nativeKeys, nativeSha256, nativeSuite } from '../../../node/crypto.ts';
+import { nativeKeys, nativeSha256, nativeSuite } from '../../../node/base/crypto.ts';
 import { blobRequestCodec, encodeBlobAnswer } from '../../../node/network/blob-codec.ts';
 import { seatRequest } from '../../../node/network/page-requests.ts';
 import { targetOf } from '../../../node/network/route.ts';

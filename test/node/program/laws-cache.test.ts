@@ -5,7 +5,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { type ChildPool, createExecutor } from '../../../node/executor/pool.ts';
 import { rememberedIn } from '../../../node/program/laws/cache.ts';
 import { checkLaws, quickBounds } from '../../../node/program/laws/check.ts';

@@ -8,8 +8,8 @@ import { dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { sandboxProgram } from '../../../node/authoring/workspace.ts';
+import { codeEntry } from '../../../node/base/codes.ts';
 import { programCheck } from '../../../node/cli/program/check.ts';
-import { codeEntry } from '../../../node/codes.ts';
 import { type ChildPool, createExecutor } from '../../../node/executor/pool.ts';
 import { checkLaws } from '../../../node/program/laws/check.ts';
 import {

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { type ChildPool, createExecutor } from '../../../node/executor/pool.ts';
 import { checkLaws, quickBounds } from '../../../node/program/laws/check.ts';
 import { seededStream } from '../../../node/program/laws/generate.ts';

@@ -13,7 +13,7 @@ import { bytesPerUnit } from '../../../node/python/build/depth.ts';
 import { buildReleased, findPyodide, programEngine } from '../../../node/python/engine.ts';
 import { pythonRelease } from '../../../node/python/release.ts';
 import { linkedEngine } from '../../../node/python/script.ts';
-import { buildSystem } from '../../../programs/python/build.ts';
+import { buildSystem } from '../../../programs/runtime/python/build.ts';
 import { planCalls, summarize } from '../../../protocol/wasm/call-graph.ts';
 import { parseModule } from '../../../protocol/wasm/parse.ts';
 import { walkBody } from '../../../protocol/wasm/scan.ts';
@@ -69,7 +69,7 @@ describe('the build', () => {
 
   test('system.wasm is compiled from its source', async (context) => {
     if (!existsSync('/usr/bin/clang-14')) context.skip('clang 14 is not installed');
-    const shipped = readFileSync(join(packageRoot, 'programs/python/system.wasm'));
+    const shipped = readFileSync(join(packageRoot, 'programs/runtime/python/system.wasm'));
     expect(shipped.equals(await buildSystem())).toBe(true);
   });
 });

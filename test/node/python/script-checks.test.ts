@@ -2,11 +2,11 @@
 // Method: compare outputs that differ in known ways, and prepare a script with the host of web pages.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { invocationOf } from '../../../node/client/jobs/exec/library.ts';
+import { invocationOf } from '../../../node/client/engines/exec/library.ts';
+import { firstDifference, statisticIn } from '../../../node/client/engines/python/cut-check.ts';
+import { problemsOf } from '../../../node/client/engines/python/input-check.ts';
+import { clockWarning, scriptWork } from '../../../node/client/engines/python/work.ts';
 import { openHost } from '../../../node/client/jobs/page-host.ts';
-import { firstDifference, statisticIn } from '../../../node/client/jobs/python/cut-check.ts';
-import { problemsOf } from '../../../node/client/jobs/python/input-check.ts';
-import { clockWarning, scriptWork } from '../../../node/client/jobs/python/work.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 
 test('short outputs differ exactly if their text does', () => {

@@ -6,7 +6,7 @@ import { RecordSplitter } from '../../../node/reader/csv/records.ts';
 import { surveyText } from '../../../node/reader/kernel.ts';
 import { decodeText } from '../../../node/reader/rows.ts';
 import { hasClang } from '../../../programs/build.ts';
-import { buildRowKernel, rowKernelPath } from '../../../programs/rows/build.ts';
+import { buildRowKernel, rowKernelPath } from '../../../programs/runtime/rows/build.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { drawing, pick, some } from '../sql/generated.ts';
 

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { memoryFile } from '../../../node/program/input.ts';
 import { completeBytes, narrowed } from '../../../node/reader/narrow.ts';
 import { splitRows } from '../../../node/reader/rows.ts';
-import { parseQuery } from '../../../node/sql/parse.ts';
+import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import { tableReader } from '../../../node/sql/table-reader.ts';
 import { joinBytes, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { drawing, pick, some } from '../sql/generated.ts';

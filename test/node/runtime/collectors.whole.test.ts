@@ -4,7 +4,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Network } from '../../../node/interfaces.ts';
+import type { Network } from '../../../node/base/interfaces.ts';
 import type { NetworkEvent } from '../../../node/network/limits.ts';
 import { createLibp2pNetwork, type Libp2pNetwork } from '../../../node/network/network.ts';
 import { devPeerSeed } from '../../../node/runtime/dev-network.ts';

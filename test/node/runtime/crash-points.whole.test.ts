@@ -3,7 +3,7 @@
 // Method: four drivers with in-memory stores in virtual time. The invariants are checked on every prefix
 // of one node's writes, and that node is also stopped at some batches and restarted.
 import { expect, test } from 'vitest';
-import type { Bucket } from '../../../node/interfaces.ts';
+import type { Bucket } from '../../../node/base/interfaces.ts';
 import { crashFaults, crashRun, cutEverywhere } from '../../support/nodes/crash-run.ts';
 
 const plans = [

@@ -3,9 +3,9 @@
 // Method: a real replica, and a store that becomes full or slow at a given write.
 
 import { expect, test } from 'vitest';
-import { immediate } from '../../../node/async.ts';
-import { nativeKeys, nativeSha256 } from '../../../node/crypto.ts';
-import type { StoreChange } from '../../../node/interfaces.ts';
+import { immediate } from '../../../node/base/async.ts';
+import { nativeKeys, nativeSha256 } from '../../../node/base/crypto.ts';
+import type { StoreChange } from '../../../node/base/interfaces.ts';
 import { drive } from '../../../node/runtime/driver.ts';
 import { suite } from '../../../node/runtime/resources.ts';
 import { StorageError } from '../../../node/storage/error.ts';

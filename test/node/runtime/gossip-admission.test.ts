@@ -2,7 +2,7 @@
 // can order. Funded jobs pass, and no peer is penalized for messages that it only forwards.
 // Method: real signed jobs and a real replica state, with a fake clock.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { jobBytesPerSecondMax, judgeByChain } from '../../../node/runtime/gossip-admission.ts';
 import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';

@@ -5,8 +5,8 @@
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { healthSchema, statusSchema } from '../../../node/api-schema/schemas.ts';
-import { nativeKeys } from '../../../node/crypto.ts';
-import type { Network } from '../../../node/interfaces.ts';
+import { nativeKeys } from '../../../node/base/crypto.ts';
+import type { Network } from '../../../node/base/interfaces.ts';
 import { findingsOf } from '../../../node/operator/health-checks.ts';
 import { type AnwansiNode, startNode } from '../../../node/runtime/node.ts';
 import type { NodeEvent } from '../../../node/runtime/node-interface.ts';

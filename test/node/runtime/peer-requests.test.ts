@@ -2,8 +2,8 @@
 // fails.
 // Method: peers with scripted answers are asked many times, in random order.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
-import type { Network } from '../../../node/interfaces.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
+import type { Network } from '../../../node/base/interfaces.ts';
 import { NetworkError } from '../../../node/network/error.ts';
 import { askPeers, type RequestEffect } from '../../../node/runtime/sync.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';

@@ -3,8 +3,8 @@
 // Method: jobs that run for a thousand blocks on a bare ledger; stores with all, some or none of the job
 // log's rows; block reads are counted.
 import { beforeAll, describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
-import type { Store } from '../../../node/interfaces.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
+import type { Store } from '../../../node/base/interfaces.ts';
 import { makeReceipt } from '../../../node/runtime/receipts.ts';
 import { appendHashes } from '../../../node/storage/history.ts';
 import { endedChanges, jobLogChanges, readJobLog } from '../../../node/storage/jobs.ts';

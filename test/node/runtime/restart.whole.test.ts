@@ -2,8 +2,8 @@
 // are still known, and nothing is signed twice. A damaged disk is rejected.
 // Method: four real nodes with real stores and sandboxes, stopped and restarted on their directories.
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { nativeKeys, nativeSha256, nativeSuite } from '../../../node/crypto.ts';
-import type { Bucket } from '../../../node/interfaces.ts';
+import { nativeKeys, nativeSha256, nativeSuite } from '../../../node/base/crypto.ts';
+import type { Bucket } from '../../../node/base/interfaces.ts';
 import type { AnwansiNode } from '../../../node/runtime/node.ts';
 import { storeDirectoryOf } from '../../../node/runtime/resources.ts';
 import { openLevelStore } from '../../../node/storage/level.ts';

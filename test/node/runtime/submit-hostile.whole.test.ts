@@ -2,8 +2,8 @@
 // each final block. An acknowledged job stays acknowledged.
 // Method: one real node without peers, with a real store and correctly signed jobs.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { nativeKeys, nativeSha256 } from '../../../node/crypto.ts';
-import type { Store } from '../../../node/interfaces.ts';
+import { nativeKeys, nativeSha256 } from '../../../node/base/crypto.ts';
+import type { Store } from '../../../node/base/interfaces.ts';
 import type { AnwansiNode } from '../../../node/runtime/node-interface.ts';
 import type { Submission } from '../../../node/storage/jobs.ts';
 import { readSubmissionsSince, submissionChanges } from '../../../node/storage/jobs.ts';

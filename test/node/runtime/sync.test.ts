@@ -4,7 +4,7 @@
 // one.
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Store } from '../../../node/interfaces.ts';
+import type { Store } from '../../../node/base/interfaces.ts';
 import type { AnwansiNode } from '../../../node/runtime/node.ts';
 import { storeDirectoryOf } from '../../../node/runtime/resources.ts';
 import { answerSync } from '../../../node/runtime/sync.ts';

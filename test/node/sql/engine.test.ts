@@ -4,9 +4,9 @@
 // oracles.
 import { expect, test } from 'vitest';
 import { sqlEngine } from '../../../node/sql/engine.ts';
-import { wholeSteps, writeParameters } from '../../../node/sql/parameters.ts';
-import { parseQuery } from '../../../node/sql/parse.ts';
-import { planQuery } from '../../../node/sql/plan.ts';
+import { wholeSteps, writeParameters } from '../../../node/sql/planner/parameters.ts';
+import { parseQuery } from '../../../node/sql/planner/parse.ts';
+import { planQuery } from '../../../node/sql/planner/plan.ts';
 import { readSqlResult } from '../../../node/sql/result.ts';
 import { knownEngine } from '../../../node/sql/versions.ts';
 import { utf8 } from '../../../protocol/bytes.ts';

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { hasClang } from '../../../programs/build.ts';
-import { buildSqlSide, sqlSidePath } from '../../../programs/sql/build.ts';
+import { buildSqlSide, sqlSidePath } from '../../../programs/runtime/sql/build.ts';
 import { drawing, linkedTables, tryQuery } from './generated.ts';
 import { openEngine } from './run-query.ts';
 

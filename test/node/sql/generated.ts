@@ -1,9 +1,9 @@
 /** Generates tables and queries from a seed, and compares the engine with `node:sqlite` on them. */
 import { isDeepStrictEqual } from 'node:util';
 import type { OpenedProgram } from '../../../node/executor/program.ts';
-import { lowerQuery } from '../../../node/sql/lower.ts';
-import { parseQuery } from '../../../node/sql/parse.ts';
-import { planQuery } from '../../../node/sql/plan.ts';
+import { lowerQuery } from '../../../node/sql/planner/lower.ts';
+import { parseQuery } from '../../../node/sql/planner/parse.ts';
+import { planQuery } from '../../../node/sql/planner/plan.ts';
 import type { SqlResult, SqlValue } from '../../../node/sql/result.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { sqliteAnswer } from './oracle.ts';

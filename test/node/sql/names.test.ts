@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest';
 import type { InputFile } from '../../../node/program/input.ts';
 import { sqlInput } from '../../../node/sql/job.ts';
-import { parseQuery } from '../../../node/sql/parse.ts';
+import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { sqliteAnswer } from './oracle.ts';
 import { openEngine, runQuery, table } from './run-query.ts';

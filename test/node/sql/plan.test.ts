@@ -4,10 +4,10 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { SqlError } from '../../../node/reader/error.ts';
-import { allowedFunctions } from '../../../node/sql/allowed-functions.ts';
-import { parseQuery } from '../../../node/sql/parse.ts';
-import { planQuery, type SqlPlan } from '../../../node/sql/plan.ts';
-import { dialectFunctions } from '../../../node/sql/types/dialect-functions.ts';
+import { allowedFunctions } from '../../../node/sql/planner/allowed-functions.ts';
+import { parseQuery } from '../../../node/sql/planner/parse.ts';
+import { planQuery, type SqlPlan } from '../../../node/sql/planner/plan.ts';
+import { dialectFunctions } from '../../../node/sql/planner/types/dialect-functions.ts';
 import { hex, joinBytes } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { drawing, generatedPlan, linkedTables } from './generated.ts';

@@ -5,7 +5,7 @@ import type { ReadOptions } from '../../../node/reader/options.ts';
 import { sqlEngine } from '../../../node/sql/engine.ts';
 import { formatResult } from '../../../node/sql/format.ts';
 import { sqlJob } from '../../../node/sql/job.ts';
-import { parseQuery } from '../../../node/sql/parse.ts';
+import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import type { SqlVersion } from '../../../node/sql/table.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { runItems } from './run-query.ts';

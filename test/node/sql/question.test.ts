@@ -5,11 +5,11 @@
 
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { queryRows } from '../../../node/client/verify/query-facts.ts';
+import { queryRows } from '../../../node/client/engines/sql/verify/query-facts.ts';
 import { sqlEngine } from '../../../node/sql/engine.ts';
 import { withTables } from '../../../node/sql/linked-tables.ts';
-import { parseQuery } from '../../../node/sql/parse.ts';
-import { planQuery } from '../../../node/sql/plan.ts';
+import { parseQuery } from '../../../node/sql/planner/parse.ts';
+import { planQuery } from '../../../node/sql/planner/plan.ts';
 import { sqlQuestionOf } from '../../../node/sql/question.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { programBytesMax } from '../../../protocol/params.ts';

@@ -10,8 +10,8 @@ import {
 } from '../../../node/executor/program.ts';
 import { sqlEngine } from '../../../node/sql/engine.ts';
 import { withTables } from '../../../node/sql/linked-tables.ts';
-import { parseQuery } from '../../../node/sql/parse.ts';
-import { planQuery } from '../../../node/sql/plan.ts';
+import { parseQuery } from '../../../node/sql/planner/parse.ts';
+import { planQuery } from '../../../node/sql/planner/plan.ts';
 import { readSqlResult, type SqlResult, type SqlValue } from '../../../node/sql/result.ts';
 import type { LinkedTable, SqlTable, SqlType } from '../../../node/sql/table.ts';
 import { utf8 } from '../../../protocol/bytes.ts';

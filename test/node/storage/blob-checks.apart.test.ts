@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
 
 const counted = vi.hoisted(() => ({ blocks: 0, bytes: 0 }));
-vi.mock('../../../node/crypto.ts', async (original) => {
-  const real = await original<typeof import('../../../node/crypto.ts')>();
+vi.mock('../../../node/base/crypto.ts', async (original) => {
+  const real = await original<typeof import('../../../node/base/crypto.ts')>();
   const nativeSha256: typeof real.nativeSha256 = (...given) => {
     counted.blocks += 1;
     counted.bytes += given[0].length;
@@ -22,7 +22,7 @@ const { answerBlob, fetchBlob } = await import('../../../node/network/blob-fetch
 const { installSha256 } = await import('../../../protocol/crypto/hash.ts');
 const { blobCid, parseCid, formatCid } = await import('../../../protocol/merkle/blob.ts');
 const { blobBlockBytes } = await import('../../../protocol/params.ts');
-const { nativeSha256 } = await import('../../../node/crypto.ts');
+const { nativeSha256 } = await import('../../../node/base/crypto.ts');
 
 installSha256(nativeSha256);
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-checks-'));

@@ -8,13 +8,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
+import { systemError } from '../../../node/base/system-error.ts';
 import {
   type NamedPage,
   openTableShelf,
   retiredMs,
   type TableShelf,
 } from '../../../node/storage/page-store.ts';
-import { systemError } from '../../../node/system-error.ts';
 import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';

@@ -5,7 +5,7 @@
 // twice.
 import fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
-import { nativeKeys } from '../../../node/crypto.ts';
+import { nativeKeys } from '../../../node/base/crypto.ts';
 import type { AnwansiNode } from '../../../node/runtime/node-interface.ts';
 import type { Blobs } from '../../../node/storage/blobs.ts';
 import { StorageError } from '../../../node/storage/error.ts';

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { concatBytes, hex, sameBytes } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { installSha256, sha256, uint64 } from '../../../protocol/crypto/hash.ts';

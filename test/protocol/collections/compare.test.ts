@@ -3,7 +3,7 @@
 // Method: simulate peers whose messages go through the codec. Peers without these messages are the
 // control.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { type PeerMessage, peerFrameCodec } from '../../../protocol/collections/message.ts';
 import { openSeal } from '../../../protocol/collections/seal.ts';
 import { putDraft } from '../../../protocol/collections/verbs.ts';

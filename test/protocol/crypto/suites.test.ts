@@ -9,8 +9,8 @@ import { ed25519 } from '@noble/curves/ed25519.js';
 import { numberToBytesLE } from '@noble/curves/utils.js';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { hostLibrary, nativeKeys, nativeSha256, nativeSuite } from '../../../node/crypto.ts';
-import { openSodium } from '../../../node/sodium.ts';
+import { hostLibrary, nativeKeys, nativeSha256, nativeSuite } from '../../../node/base/crypto.ts';
+import { openSodium } from '../../../node/base/sodium.ts';
 import { concatBytes, hex, unhex, utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import {
@@ -43,7 +43,7 @@ const numberBytes = (number: bigint): Uint8Array => numberToBytesLE(number, 32);
 /** The field prime p. Coordinates are integers modulo p. */
 const fieldPrime = 2n ** 255n - 19n;
 
-/** `test/node/sodium.test.ts` checks that the addon is available. */
+/** `test/node/base/sodium.test.ts` checks that the addon is available. */
 const libraries = { host: hostLibrary, sodium: openSodium() ?? hostLibrary };
 
 /** The verdict of all real suites. Fails the calling test if they disagree. */

@@ -4,7 +4,7 @@
 // and copying seats choose their statements and in which of several blocks a wave is drawn.
 
 import { describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { slotVerdicts } from '../../../protocol/lane/votes.ts';

@@ -2,7 +2,7 @@
 // cases where they beat a loss of 1e-9 under rules 2.
 // Method: the same liars and seeds on the real ledger and auditor of both versions.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { concludeAudit } from '../../../protocol/receipt/job/audit.ts';
 import { playLateDraws } from '../../support/lane/late-draws.ts';

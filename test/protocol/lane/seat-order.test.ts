@@ -3,7 +3,7 @@
 // Method: run seeded ledgers with faulty seats, late statements, skipped views, spare seats and
 // offsets. The test computes the order from the header of h + 1. Under rules 2 the same law fails.
 import { describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { type JobRecord, recordCodec } from '../../../protocol/ledger/job-record.ts';

@@ -3,7 +3,7 @@
 // once.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';

@@ -3,7 +3,7 @@
 // Method: draft chains as leaders do, then change one field or one byte at a time.
 import { describe, expect, test } from 'vitest';
 import { fees } from '../../../contracts-sim/fees.ts';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';

@@ -2,7 +2,7 @@
 // lanes that are due together can stop the chain.
 // Method: run the same inputs with more seeds, and use a state whose agenda is already crowded.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { tickMs } from '../../../protocol/ledger/jobs/agenda.ts';

@@ -2,7 +2,7 @@
 // Method: seeded jobs, transactions, statements and lane results with each field at or beyond its limits,
 // on real blocks; each state is checked, and each block is applied again from bytes.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { runJobsAtLimits } from '../../support/ledger/job-limits.ts';
 import { playAtLimits } from '../../support/ledger/limits.ts';

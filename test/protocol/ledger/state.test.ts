@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { fees } from '../../../contracts-sim/fees.ts';
 import { none } from '../../../contracts-sim/none.ts';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
 import { genesisChain, type LedgerRules, ledgerRules } from '../../../protocol/ledger/chain.ts';

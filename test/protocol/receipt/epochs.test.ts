@@ -4,7 +4,7 @@
 // one thing at a time in the handovers that a receipt carries.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { nativeSuite } from '../../../node/crypto.ts';
+import { nativeSuite } from '../../../node/base/crypto.ts';
 import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { voteMessage } from '../../../protocol/consensus/message.ts';

@@ -5,8 +5,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { nativeSuite } from '../../../node/base/crypto.ts';
 import { verify } from '../../../node/cli/verify/verify.ts';
-import { nativeSuite } from '../../../node/crypto.ts';
 import {
   auditReceipt,
   auditStateProof,

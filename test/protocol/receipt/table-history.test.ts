@@ -3,7 +3,7 @@
 // Method: compare the decision with the known origins of versions in a real ledger, for every start and
 // every subset of its records. Then audit valid and forged files.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';

@@ -1,7 +1,7 @@
 // Goal: a higher fee is served first, and gets into a pool that others have filled.
 // Method: fill a pool with cheap jobs, and distinguish jobs only by their fees.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { genesisChain } from '../../../protocol/ledger/chain.ts';
 import { offeredItems } from '../../../protocol/replica/block-content.ts';

@@ -2,7 +2,7 @@
 // Method: run transitions in memory against a simple interpreter and at their limits. Run scenarios on
 // a bare ledger, and check genuine, forged and corrupted proofs.
 import { describe, expect, test } from 'vitest';
-import { nativeSha256, nativeSuite } from '../../../node/crypto.ts';
+import { nativeSha256, nativeSuite } from '../../../node/base/crypto.ts';
 import { publicSeat } from '../../../protocol/account/seat.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';

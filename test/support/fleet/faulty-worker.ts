@@ -2,9 +2,9 @@
  * A worker that logs each task, and whose sandbox misbehaves as the first argument specifies.
  * Usage: `node odd-worker.ts KIND --config FILE --cores N`
  */
-import { wait } from '../../../node/async.ts';
-import { nativeSha256 } from '../../../node/crypto.ts';
-import type { Executor, SubtaskOutcome } from '../../../node/interfaces.ts';
+import { wait } from '../../../node/base/async.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
+import type { Executor, SubtaskOutcome } from '../../../node/base/interfaces.ts';
 import { readWorkerSettings, startWorker } from '../../../node/operator/fleet-worker.ts';
 import { openLog } from '../../../node/operator/log.ts';
 

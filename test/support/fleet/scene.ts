@@ -1,11 +1,11 @@
 /** A seat's fleet and its workers in this process, with a real NATS server and fake sandboxes. */
 import { mkdtemp, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { nativeSha256 } from '../../../node/crypto.ts';
+import { nativeSha256 } from '../../../node/base/crypto.ts';
+import type { Executor, SubtaskOutcome, SubtaskRun } from '../../../node/base/interfaces.ts';
 import type { FleetLogin } from '../../../node/fleet/connection.ts';
 import { type Fleet, type FleetOptions, openFleet } from '../../../node/fleet/fleet.ts';
 import { runWorker } from '../../../node/fleet/worker.ts';
-import type { Executor, SubtaskOutcome, SubtaskRun } from '../../../node/interfaces.ts';
 import { readWorkerSettings } from '../../../node/operator/fleet-worker.ts';
 import { type Blobs, openBlobStore } from '../../../node/storage/blobs.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';

@@ -1,6 +1,6 @@
 /** Runs jobs on a bare ledger with real blocks and statements, but without consensus or a network. */
 
-import { nativeKeys, nativeSuite, rememberingSuite } from '../../../node/crypto.ts';
+import { nativeKeys, nativeSuite, rememberingSuite } from '../../../node/base/crypto.ts';
 import { foldPlan, noiseSeed, saltInput } from '../../../protocol/algebra/execution-order.ts';
 import {
   type ItemFailureClass,

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { type App, createApi } from '../../../node/api/app.ts';
 import type { ApiEvent, ApiParts } from '../../../node/api/dependencies.ts';
 import type { StreamLimits } from '../../../node/api/events.ts';
-import type { Executor } from '../../../node/interfaces.ts';
+import type { Executor } from '../../../node/base/interfaces.ts';
 import type { AnwansiNode } from '../../../node/runtime/node-interface.ts';
 
 type Lent = { node: AnwansiNode; executor: Executor; scratch: string };

@@ -1,6 +1,6 @@
 /** Checks what a node's disk must contain, whenever the power failed. */
 
-import type { Bucket, Store } from '../../../node/interfaces.ts';
+import type { Bucket, Store } from '../../../node/base/interfaces.ts';
 import { readSubmission } from '../../../node/storage/jobs.ts';
 import { readHeight } from '../../../node/storage/records.ts';
 import { readKept } from '../../../node/storage/recovery.ts';

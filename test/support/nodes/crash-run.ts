@@ -1,5 +1,5 @@
 /** Runs a crash world with two jobs, and checks the crash laws at every write batch of one machine. */
-import type { Bucket } from '../../../node/interfaces.ts';
+import type { Bucket } from '../../../node/base/interfaces.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { genesisChain } from '../../../protocol/ledger/chain.ts';
 import { simulatedJob } from '../../simulation/network.ts';

@@ -1,7 +1,7 @@
 /** Runs drivers with their stores in virtual time, and cuts the power of one at any write batch. */
 
-import { immediate } from '../../../node/async.ts';
-import type { Bucket, Clock, Store, StoreChange } from '../../../node/interfaces.ts';
+import { immediate } from '../../../node/base/async.ts';
+import type { Bucket, Clock, Store, StoreChange } from '../../../node/base/interfaces.ts';
 import { createKeeper, type Driver, drive } from '../../../node/runtime/driver.ts';
 import { answerSync } from '../../../node/runtime/sync.ts';
 import { queue } from '../../../node/simulate/queue.ts';

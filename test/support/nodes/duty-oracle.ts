@@ -1,7 +1,7 @@
 /** Checks a duty history against the blocks alone: what was drawn, stated and paid. */
 
 import type { DutyView } from '../../../node/api-schema/duty-view.ts';
-import type { Store } from '../../../node/interfaces.ts';
+import type { Store } from '../../../node/base/interfaces.ts';
 import { type dutyChanges, readDuties } from '../../../node/runtime/stats/duty-history.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';

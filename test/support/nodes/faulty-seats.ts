@@ -1,7 +1,7 @@
 /** Runs a network with faulty seats through the real command line, and checks how it reports them. */
 import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
-import { nativeSuite } from '../../../node/crypto.ts';
+import { nativeSuite } from '../../../node/base/crypto.ts';
 import { auditReceipt } from '../../../protocol/receipt/job/audit.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
 import {

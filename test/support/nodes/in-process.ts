@@ -4,10 +4,10 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { wait } from '../../../node/async.ts';
-import { nativeKeys } from '../../../node/crypto.ts';
+import { wait } from '../../../node/base/async.ts';
+import { nativeKeys } from '../../../node/base/crypto.ts';
+import type { Executor } from '../../../node/base/interfaces.ts';
 import { createExecutor } from '../../../node/executor/pool.ts';
-import type { Executor } from '../../../node/interfaces.ts';
 import {
   type AnwansiNode,
   blobDirectoryOf,

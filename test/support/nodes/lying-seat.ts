@@ -2,9 +2,9 @@
  * A seat of a development network that reports wrong results, as a process of its own.
  * Usage: `node lying-seat.ts GENESIS_HEX SEAT DIRECTORY PEER...`
  */
-import { nativeKeys } from '../../../node/crypto.ts';
+import { nativeKeys } from '../../../node/base/crypto.ts';
+import { makeFolder } from '../../../node/base/folders.ts';
 import { createExecutor } from '../../../node/executor/pool.ts';
-import { makeFolder } from '../../../node/folders.ts';
 import { createLibp2pNetwork } from '../../../node/network/network.ts';
 import { devPeerSeed } from '../../../node/runtime/dev-network.ts';
 import { startNode } from '../../../node/runtime/node.ts';

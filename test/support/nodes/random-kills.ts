@@ -1,6 +1,6 @@
 /** Kills processes of a fleet at random while jobs are submitted, and checks how each job ended. */
-import { wait } from '../../../node/async.ts';
-import { nativeSuite } from '../../../node/crypto.ts';
+import { wait } from '../../../node/base/async.ts';
+import { nativeSuite } from '../../../node/base/crypto.ts';
 import { auditReceipt } from '../../../protocol/receipt/job/audit.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { chance } from '../../simulation/random.ts';

@@ -1,8 +1,9 @@
 /** Runs a query like the library's `sql`, but always in stages, and with smaller items and partitions. */
+
+import type { QueryOptions } from '../../../node/client/engines/sql/library.ts';
+import { sourcesOf } from '../../../node/client/engines/sql/library-sources.ts';
+import { queryWork } from '../../../node/client/engines/sql/work.ts';
 import { runVerified, type VerifiedResult } from '../../../node/client/jobs/library.ts';
-import type { QueryOptions } from '../../../node/client/jobs/sql/library.ts';
-import { sourcesOf } from '../../../node/client/jobs/sql/library-sources.ts';
-import { queryWork } from '../../../node/client/jobs/sql/work.ts';
 import { readSqlResult, type SqlResult } from '../../../node/sql/result.ts';
 
 /** @param shrink - The factor by which size targets are divided. */

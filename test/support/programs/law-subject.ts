@@ -1,8 +1,8 @@
 /** Puts a program where a sandbox can read it, so that its laws can be checked. */
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Executor } from '../../../node/base/interfaces.ts';
 import { validateModule } from '../../../node/executor/engine.ts';
-import type { Executor } from '../../../node/interfaces.ts';
 import { folderFiles } from '../../../node/program/files.ts';
 import type { Items } from '../../../node/program/laws/runner.ts';
 import type { SandboxedProgram } from '../../../node/program/program.ts';

@@ -1,8 +1,9 @@
 // Runs the check of the laws as a job command does, and returns the lines about what was not tested.
+
+import type { Executor } from '../../../node/base/interfaces.ts';
 import { jobPrinter } from '../../../node/cli/job/print-events.ts';
 import { untestedLines } from '../../../node/cli/job/print-laws.ts';
 import type { Emit } from '../../../node/client/jobs/events.ts';
-import type { Executor } from '../../../node/interfaces.ts';
 import { openHost } from '../../../node/job-host/host.ts';
 import { folderFiles } from '../../../node/program/files.ts';
 

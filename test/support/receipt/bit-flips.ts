@@ -1,7 +1,7 @@
 /** Flips bits in a receipt from a real network, and checks whether the audit still accepts it. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { nativeSha256, nativeSuite } from '../../../node/crypto.ts';
+import { nativeSha256, nativeSuite } from '../../../node/base/crypto.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { auditReceipt, concludeAudit } from '../../../protocol/receipt/job/audit.ts';

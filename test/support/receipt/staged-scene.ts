@@ -3,7 +3,15 @@ import { combine, mapItem, openProgram } from '../../../node/executor/program.ts
 import { memoryFile } from '../../../node/program/input.ts';
 import { sqlEngine } from '../../../node/sql/engine.ts';
 import { readTable } from '../../../node/sql/job.ts';
-import { parseQuery } from '../../../node/sql/parse.ts';
+import { parseQuery } from '../../../node/sql/planner/parse.ts';
+import type { Choose } from '../../../node/sql/planner/stages/choices.ts';
+import { type StagePlan, stagePlanner } from '../../../node/sql/planner/stages/plan.ts';
+import {
+  type Stage,
+  scannedTable,
+  sourcesOf,
+  stageParameters,
+} from '../../../node/sql/planner/stages/stage.ts';
 import type { ProvedJob } from '../../../node/sql/stages/check.ts';
 import { stageProgram } from '../../../node/sql/stages/engine-program.ts';
 import {
@@ -13,14 +21,6 @@ import {
   sumDigest,
   sumsOf,
 } from '../../../node/sql/stages/exchange.ts';
-import { type StagePlan, stagePlanner } from '../../../node/sql/stages/plan.ts';
-import type { Choose } from '../../../node/sql/stages/planner/choices.ts';
-import {
-  type Stage,
-  scannedTable,
-  sourcesOf,
-  stageParameters,
-} from '../../../node/sql/stages/stage.ts';
 import { currentSqlVersion, type SqlTable } from '../../../node/sql/table.ts';
 import { type Hex, utf8 } from '../../../protocol/bytes.ts';
 import type { Job } from '../../../protocol/job/job.ts';

@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { wait } from '../../../node/async.ts';
+import { wait } from '../../../node/base/async.ts';
 import { dataPut } from '../../../node/cli/data/put-get.ts';
 import { explain } from '../../../node/cli/help/explain.ts';
 import {

@@ -1,5 +1,5 @@
 /** An in-memory store that simulates disk faults on demand. */
-import { type Bucket, buckets, type Store } from '../../../node/interfaces.ts';
+import { type Bucket, buckets, type Store } from '../../../node/base/interfaces.ts';
 import { StorageError } from '../../../node/storage/error.ts';
 import { checkChanges } from '../../../node/storage/level.ts';
 import { compareBytes, type Hex, hex } from '../../../protocol/bytes.ts';

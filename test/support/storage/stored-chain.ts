@@ -1,5 +1,5 @@
 /** Writes the chain of a ledger world to a store as a node would, and copies it through a snapshot. */
-import type { Store } from '../../../node/interfaces.ts';
+import type { Store } from '../../../node/base/interfaces.ts';
 import { createKeeper } from '../../../node/runtime/driver.ts';
 import {
   type AskSnapshot,

@@ -1,8 +1,8 @@
 /** Creates, changes and reads a table through an in-process node, without a client. */
 
 import { randomBytes } from 'node:crypto';
-import { wait } from '../../../node/async.ts';
-import { nativeKeys } from '../../../node/crypto.ts';
+import { wait } from '../../../node/base/async.ts';
+import { nativeKeys } from '../../../node/base/crypto.ts';
 import type { AnwansiNode } from '../../../node/runtime/node.ts';
 import { sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';

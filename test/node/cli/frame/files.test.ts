@@ -17,10 +17,10 @@ import {
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { afterAll, describe, expect, test, vi } from 'vitest';
+import { codeEntry } from '../../../../node/base/codes.ts';
+import { systemRefusal } from '../../../../node/base/system-error.ts';
 import { defineCommand } from '../../../../node/cli/frame/command.ts';
 import { readTrust } from '../../../../node/cli/verify/read-proof.ts';
-import { codeEntry } from '../../../../node/codes.ts';
-import { systemRefusal } from '../../../../node/system-error.ts';
 import {
   anwansi,
   newPlace,

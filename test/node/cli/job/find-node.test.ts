@@ -4,12 +4,12 @@
 // protocol, with short timeouts.
 import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
+import { codeEntry } from '../../../../node/base/codes.ts';
 import { findNode } from '../../../../node/cli/connection/find-node.ts';
 import type { Context } from '../../../../node/cli/frame/command.ts';
 import { defineCommand } from '../../../../node/cli/frame/command.ts';
 import { jobList } from '../../../../node/cli/job/job.ts';
 import { runOn } from '../../../../node/cli/job/run.ts';
-import { codeEntry } from '../../../../node/codes.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 import { status } from '../../../support/nodes/client-answers.ts';
 import {

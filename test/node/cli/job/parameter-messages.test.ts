@@ -3,9 +3,9 @@
 // Method: pass possible executor responses to the functions that count items, and check the code
 // catalog.
 import { expect, test } from 'vitest';
+import { codeEntry } from '../../../../node/base/codes.ts';
 import { flagOf } from '../../../../node/cli/job/job-options.ts';
 import { submitJob } from '../../../../node/client/jobs/submit.ts';
-import { codeEntry } from '../../../../node/codes.ts';
 import { countItems } from '../../../../node/program/measure.ts';
 import { bytes, never } from '../../../support/execution/sandbox.ts';
 

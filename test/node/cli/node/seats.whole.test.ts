@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../../../node/api/server.ts';
+import { nativeKeys } from '../../../../node/base/crypto.ts';
 import { accountSend, accountShow } from '../../../../node/cli/account/account.ts';
 import { nodeInit, nodeStatus } from '../../../../node/cli/node/node.ts';
 import {
@@ -17,7 +18,6 @@ import {
   nodeRekey,
 } from '../../../../node/cli/node/seat.ts';
 import type { EpochView } from '../../../../node/client/http/http.ts';
-import { nativeKeys } from '../../../../node/crypto.ts';
 import { createLibp2pNetwork } from '../../../../node/network/network.ts';
 import { readKey } from '../../../../node/operator/keys.ts';
 import { operatorPaths } from '../../../../node/operator/paths.ts';

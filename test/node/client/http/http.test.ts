@@ -5,9 +5,9 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { codeEntry } from '../../../../node/base/codes.ts';
+import { plainText } from '../../../../node/base/text.ts';
 import { ApiError, ClientError, createClient } from '../../../../node/client/http/http.ts';
-import { codeEntry } from '../../../../node/codes.ts';
-import { plainText } from '../../../../node/text.ts';
 import { codeOf, digest, problem, status } from '../../../support/nodes/client-answers.ts';
 import {
   gives,

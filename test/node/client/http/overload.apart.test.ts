@@ -2,7 +2,7 @@
 // eventually gives up.
 // Method: scripted responses in virtual time.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { awakeTimer } from '../../../../node/async.ts';
+import { awakeTimer } from '../../../../node/base/async.ts';
 import { transact } from '../../../../node/client/accounts/transaction.ts';
 import {
   ApiError,

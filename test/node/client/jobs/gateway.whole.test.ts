@@ -9,6 +9,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../../../node/api/server.ts';
 import { loadProgram } from '../../../../node/authoring/load-program.ts';
+import { nativeKeys, nativeSuite } from '../../../../node/base/crypto.ts';
+import type { Executor } from '../../../../node/base/interfaces.ts';
 import { dataGet, dataPut } from '../../../../node/cli/data/put-get.ts';
 import {
   jobCancel,
@@ -32,9 +34,7 @@ import {
   prepareJob,
 } from '../../../../node/client/jobs/prepare.ts';
 import { storeInput } from '../../../../node/client/jobs/upload-input.ts';
-import { nativeKeys, nativeSuite } from '../../../../node/crypto.ts';
 import { createExecutor } from '../../../../node/executor/pool.ts';
-import type { Executor } from '../../../../node/interfaces.ts';
 import { lockKey } from '../../../../node/operator/key-lock.ts';
 import { makeKeys, readKey } from '../../../../node/operator/keys.ts';
 import { operatorPaths } from '../../../../node/operator/paths.ts';

@@ -9,6 +9,7 @@ import { afterAll, beforeAll, expect, expectTypeOf, test } from 'vitest';
 import { loadProgram } from '../../../../node/authoring/load-program.ts';
 import { dataSetCommands } from '../../../../node/cli/data/data-set-commands.ts';
 import { sqlOn } from '../../../../node/cli/job/sql.ts';
+import { namedRows } from '../../../../node/client/engines/sql/library.ts';
 import {
   AnwansiError,
   type CallOptions,
@@ -20,7 +21,6 @@ import {
   sql,
   verify,
 } from '../../../../node/client/index.ts';
-import { namedRows } from '../../../../node/client/jobs/sql/library.ts';
 import { localNode } from '../../../../node/embedded/local-node.ts';
 import { folderFiles } from '../../../../node/program/files.ts';
 import { type Embedded, startEmbedded } from '../../../../node/runtime/dev-network.ts';

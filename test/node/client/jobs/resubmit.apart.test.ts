@@ -5,7 +5,8 @@
 
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { immediate } from '../../../../node/async.ts';
+import { immediate } from '../../../../node/base/async.ts';
+import { nativeKeys } from '../../../../node/base/crypto.ts';
 import { ApiError } from '../../../../node/client/http/error.ts';
 import {
   followJob,
@@ -16,7 +17,6 @@ import {
 } from '../../../../node/client/jobs/follow.ts';
 import type { Gateway, JobSnapshot } from '../../../../node/client/jobs/gateway.ts';
 import { type PreparedJob, renewJob } from '../../../../node/client/jobs/prepare.ts';
-import { nativeKeys } from '../../../../node/crypto.ts';
 import { ClientError } from '../../../../node/program/error.ts';
 import { limitsOf } from '../../../../node/program/fuel.ts';
 import { hex } from '../../../../protocol/bytes.ts';

@@ -4,10 +4,10 @@
 import { afterAll, describe, expect, test } from 'vitest';
 import { jobView } from '../../../../node/api/job-view.ts';
 import { loadProgram } from '../../../../node/authoring/load-program.ts';
+import { nativeKeys } from '../../../../node/base/crypto.ts';
 import { followJob, submitRenewing } from '../../../../node/client/jobs/follow.ts';
 import { remoteGateway } from '../../../../node/client/jobs/gateway.ts';
 import { type PreparedJob, prepareJob, renewJob } from '../../../../node/client/jobs/prepare.ts';
-import { nativeKeys } from '../../../../node/crypto.ts';
 import { localNode } from '../../../../node/embedded/local-node.ts';
 import { folderFiles } from '../../../../node/program/files.ts';
 import { blobDirectoryOf } from '../../../../node/runtime/resources.ts';

@@ -3,6 +3,7 @@
 // Method: every single edit of seeded invitations, sealers that differ in one input, and a lying node.
 
 import { expect, test } from 'vitest';
+import { nativeKeys } from '../../../../node/base/crypto.ts';
 import { addressOfKey, findAddress } from '../../../../node/client/accounts/addresses.ts';
 import { createClient } from '../../../../node/client/http/http.ts';
 import {
@@ -11,7 +12,6 @@ import {
   parseInvitation,
 } from '../../../../node/client/machines/invitation.ts';
 import { contextSealer } from '../../../../node/client/machines/sealed-context.ts';
-import { nativeKeys } from '../../../../node/crypto.ts';
 import { withFixedFields } from '../../../../node/operator/machine-adapters.ts';
 import { addressMessage, signedAddressCodec } from '../../../../protocol/account/address-record.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';

@@ -1,7 +1,7 @@
 // Goal: messages that are sent together share requests, fail independently, and never arrive twice.
 // Method: an account with a fake node that echoes each message, or rejects it as the test specifies.
 import { expect, test } from 'vitest';
-import { abortable, immediate } from '../../../../node/async.ts';
+import { abortable, immediate } from '../../../../node/base/async.ts';
 import { ApiError } from '../../../../node/client/http/error.ts';
 import type { Repeating } from '../../../../node/client/http/transport.ts';
 import { type Client, openAccount } from '../../../../node/client/index.ts';

@@ -128,7 +128,7 @@ describe('the pins', () => {
       const parts = { ...example, setting, files };
       const program = withEngine(await linkStandIn(parts, modules), engine);
       const isPinned = (await recipeOf(program, readLinkedModules)) !== null;
-      expect(isPinned, 'run `node programs/python/pins.ts`').toBe(true);
+      expect(isPinned, 'run `node programs/runtime/python/pins.ts`').toBe(true);
       if (size !== settingSizes[4]) continue;
       const direct = await linkScript(await commandEngine(), parts, modules);
       expect(sameBytes(direct.bytes, program)).toBe(true);

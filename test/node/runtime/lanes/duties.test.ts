@@ -3,7 +3,7 @@
 // Method: lanes whose program never arrives, so that each runs until the test releases it. The tests
 // count events instead of measuring time.
 import { describe, expect, test } from 'vitest';
-import { immediate, unhurried } from '../../../../node/async.ts';
+import { immediate, unhurried } from '../../../../node/base/async.ts';
 import { type DutiesParts, startDuties } from '../../../../node/runtime/lanes/duties.ts';
 import type { LaneParts } from '../../../../node/runtime/lanes/execute.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';

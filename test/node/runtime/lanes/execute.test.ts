@@ -5,8 +5,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { immediate, wait } from '../../../../node/async.ts';
-import type { Executor, FoldFuel, SubtaskRun } from '../../../../node/interfaces.ts';
+import { immediate, wait } from '../../../../node/base/async.ts';
+import type { Executor, FoldFuel, SubtaskRun } from '../../../../node/base/interfaces.ts';
 import { type LaneParts, runLane } from '../../../../node/runtime/lanes/execute.ts';
 import { laneFetchCountMax } from '../../../../node/runtime/lanes/supply.ts';
 import { type Blobs, openBlobStore } from '../../../../node/storage/blobs.ts';

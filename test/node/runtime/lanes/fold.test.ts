@@ -3,7 +3,7 @@
 // Method: seeded lanes on an executor whose values encode the cost of combining them, and a simple
 // model.
 import { expect, test } from 'vitest';
-import type { Executor } from '../../../../node/interfaces.ts';
+import type { Executor } from '../../../../node/base/interfaces.ts';
 import { laneFold } from '../../../../node/runtime/lanes/fold.ts';
 import { Abstention } from '../../../../node/runtime/lanes/supply.ts';
 import type { DoneOutcome } from '../../../../node/storage/lane-journal.ts';

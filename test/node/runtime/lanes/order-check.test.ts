@@ -4,7 +4,7 @@
 // detected.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { CallOutcome } from '../../../../node/interfaces.ts';
+import type { CallOutcome } from '../../../../node/base/interfaces.ts';
 import {
   type FoldedLane,
   mindsOrder,

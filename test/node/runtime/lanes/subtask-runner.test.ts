@@ -3,8 +3,8 @@
 // Method: in-process executors that finish their tasks late, out of order, or only in part.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { immediate, wait } from '../../../../node/async.ts';
-import type { Executor, SubtaskOutcome, SubtaskRun } from '../../../../node/interfaces.ts';
+import { immediate, wait } from '../../../../node/base/async.ts';
+import type { Executor, SubtaskOutcome, SubtaskRun } from '../../../../node/base/interfaces.ts';
 import { outcomeBytesMax, runSubtasks } from '../../../../node/runtime/lanes/subtask-runner.ts';
 
 const never = new AbortController().signal;

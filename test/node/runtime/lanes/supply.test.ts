@@ -2,8 +2,13 @@
 // If it cannot get them, it abstains with a single message.
 // Method: the supply of one lane, with fake peers and an executor that simulates the store.
 import { expect, test } from 'vitest';
-import { immediate } from '../../../../node/async.ts';
-import type { Executor, Network, StoredPlace, SubtaskRun } from '../../../../node/interfaces.ts';
+import { immediate } from '../../../../node/base/async.ts';
+import type {
+  Executor,
+  Network,
+  StoredPlace,
+  SubtaskRun,
+} from '../../../../node/base/interfaces.ts';
 import { allowedStores } from '../../../../node/object-store/allowed.ts';
 import { encodePlaces, placesAnswerCodec } from '../../../../node/object-store/places.ts';
 import { jobPlaces } from '../../../../node/runtime/lanes/item-locations.ts';

@@ -3,7 +3,7 @@
 // Method: the chain of a test world with machines is written to a store. The index is compared with
 // lists that are derived from every value of the state.
 import { expect, test, vi } from 'vitest';
-import type { Store, StoreChange } from '../../../../node/interfaces.ts';
+import type { Store, StoreChange } from '../../../../node/base/interfaces.ts';
 import { machineOf } from '../../../../node/program/machine.ts';
 import {
   createMachineIndex,

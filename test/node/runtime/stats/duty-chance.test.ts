@@ -3,7 +3,7 @@
 // of a real chain adds up.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../../node/crypto.ts';
+import { nativeSha256 } from '../../../../node/base/crypto.ts';
 import { dutyChanges } from '../../../../node/runtime/stats/duty-history.ts';
 import {
   drawChance,

@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { dutyStates } from '../../../../node/api-schema/duty-view.ts';
-import { nativeSha256 } from '../../../../node/crypto.ts';
+import { nativeSha256 } from '../../../../node/base/crypto.ts';
 import { dutyChanges, readDuties } from '../../../../node/runtime/stats/duty-history.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { installSha256 } from '../../../../protocol/crypto/hash.ts';

@@ -2,7 +2,7 @@
 // bogus batches do not delay another peer's batches.
 // Method: the gate over a fake blob store, with peers that either deliver a blob or never answer.
 import { expect, test } from 'vitest';
-import { wait } from '../../../../node/async.ts';
+import { wait } from '../../../../node/base/async.ts';
 import { createBatchGate } from '../../../../node/runtime/tables/batch-gate.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { immediate } from '../../../../node/async.ts';
+import { immediate } from '../../../../node/base/async.ts';
 import { startHolder } from '../../../../node/runtime/tables/holder.ts';
 import type { ListedPage, TableSupply } from '../../../../node/runtime/tables/supply.ts';
 import { openTables } from '../../../../node/runtime/tables/tables.ts';

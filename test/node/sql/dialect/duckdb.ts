@@ -1,7 +1,7 @@
 /** One table in DuckDB and for the engine, and the comparison of their answers. */
 import { DuckDBDecimalValue, DuckDBInstance } from '@duckdb/node-api';
-import { parseQuery } from '../../../../node/sql/parse.ts';
-import { planQuery } from '../../../../node/sql/plan.ts';
+import { parseQuery } from '../../../../node/sql/planner/parse.ts';
+import { planQuery } from '../../../../node/sql/planner/plan.ts';
 import { drawing } from '../generated.ts';
 import { openEngine, type Rows, rowBytes, runItems, type Table, table } from '../run-query.ts';
 import { runRandom, scanned } from '../stages/local.ts';

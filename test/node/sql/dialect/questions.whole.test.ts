@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { memoryFile } from '../../../../node/program/input.ts';
-import { parseQuery } from '../../../../node/sql/parse.ts';
+import { parseQuery } from '../../../../node/sql/planner/parse.ts';
 import { sqlQuestionOf } from '../../../../node/sql/question.ts';
 import { queryFiles } from '../query-files.ts';
 import { runAdvised, scannedFile, verified } from '../stages/local.ts';

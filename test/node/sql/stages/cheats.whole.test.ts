@@ -5,10 +5,12 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
+import { nativeSha256, nativeSuite } from '../../../../node/base/crypto.ts';
+import { auditStaged } from '../../../../node/client/engines/sql/verify/staged-audit.ts';
 import { verify } from '../../../../node/client/index.ts';
-import { auditStaged } from '../../../../node/client/verify/staged-audit.ts';
-import { nativeSha256, nativeSuite } from '../../../../node/crypto.ts';
 import { sqlEngine } from '../../../../node/sql/engine.ts';
+import type { Choose } from '../../../../node/sql/planner/stages/choices.ts';
+import { type Stage, sourcesOf } from '../../../../node/sql/planner/stages/stage.ts';
 import { checkStages, type ProvedJob } from '../../../../node/sql/stages/check.ts';
 import { stageProgram } from '../../../../node/sql/stages/engine-program.ts';
 import {
@@ -19,8 +21,6 @@ import {
   pieceHeadBytes,
   sumsOf,
 } from '../../../../node/sql/stages/exchange.ts';
-import type { Choose } from '../../../../node/sql/stages/planner/choices.ts';
-import { type Stage, sourcesOf } from '../../../../node/sql/stages/stage.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { hash, installSha256 } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';
@@ -408,7 +408,9 @@ test('forged cells and lengths inside a piece cannot change the sum that was rea
 });
 
 test('the compiler gave one function enough locals to hold the sum that was read', () => {
-  const module = new Reader(readFileSync(join(packageRoot, 'programs/sql/side.wasm')).subarray(8));
+  const module = new Reader(
+    readFileSync(join(packageRoot, 'programs/runtime/sql/side.wasm')).subarray(8),
+  );
   const codeSection = 10;
   const vectorType = 123;
   while (module.byte() !== codeSection) module.skip(module.u32());

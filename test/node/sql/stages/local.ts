@@ -4,7 +4,9 @@ import { mapItem, type OpenedProgram, openProgram } from '../../../../node/execu
 import type { InputFile } from '../../../../node/program/input.ts';
 import { SqlError } from '../../../../node/reader/error.ts';
 import { sqlEngine } from '../../../../node/sql/engine.ts';
-import { parseQuery } from '../../../../node/sql/parse.ts';
+import { parseQuery } from '../../../../node/sql/planner/parse.ts';
+import type { Choose } from '../../../../node/sql/planner/stages/choices.ts';
+import { stagePlanner } from '../../../../node/sql/planner/stages/plan.ts';
 import { readSqlResult } from '../../../../node/sql/result.ts';
 import { defaultSizes } from '../../../../node/sql/stages/advice.ts';
 import { checkStages, type ProvedJob } from '../../../../node/sql/stages/check.ts';
@@ -12,8 +14,6 @@ import { stageProgram } from '../../../../node/sql/stages/engine-program.ts';
 import { itemHead, valueHeadBytes } from '../../../../node/sql/stages/exchange.ts';
 import { StageExecutor } from '../../../../node/sql/stages/executor.ts';
 import type { ScannedTable, StageHost, StageJob } from '../../../../node/sql/stages/host.ts';
-import { stagePlanner } from '../../../../node/sql/stages/plan.ts';
-import type { Choose } from '../../../../node/sql/stages/planner/choices.ts';
 import {
   runPlan,
   runStages,

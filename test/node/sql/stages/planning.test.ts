@@ -1,10 +1,10 @@
 // Goal: planning notices what one job would disclose or take too long for, and bounds its own work.
 // Method: plan queries over an empty table.
 import { expect, test } from 'vitest';
-import { lowerQuery } from '../../../../node/sql/lower.ts';
-import { parseQuery } from '../../../../node/sql/parse.ts';
-import { planQuery } from '../../../../node/sql/plan.ts';
-import { oneItemBytesMax } from '../../../../node/sql/stages/one-item.ts';
+import { lowerQuery } from '../../../../node/sql/planner/lower.ts';
+import { parseQuery } from '../../../../node/sql/planner/parse.ts';
+import { planQuery } from '../../../../node/sql/planner/plan.ts';
+import { oneItemBytesMax } from '../../../../node/sql/planner/stages/one-item.ts';
 import { itemBytesMax } from '../../../../protocol/params.ts';
 import { table } from '../run-query.ts';
 

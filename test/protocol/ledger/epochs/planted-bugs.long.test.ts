@@ -2,7 +2,7 @@
 // of four seats, and the handover checks. For other rules, see test/simulation/epochs.long.test.ts.
 // Method: seeded laws on bare ledgers hold for the real code and catch each planted bug.
 import { describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../../node/crypto.ts';
+import { nativeSha256 } from '../../../../node/base/crypto.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { hash, installSha256 } from '../../../../protocol/crypto/hash.ts';
 import {

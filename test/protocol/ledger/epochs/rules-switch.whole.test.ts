@@ -4,7 +4,7 @@
 // respect.
 
 import { describe, expect, test } from 'vitest';
-import { nativeSuite } from '../../../../node/crypto.ts';
+import { nativeSuite } from '../../../../node/base/crypto.ts';
 import { jobId } from '../../../../protocol/job/job.ts';
 import { type BlockItem, blockItemCodec, itemsRoot } from '../../../../protocol/ledger/block.ts';
 import { switchedIn } from '../../../../protocol/ledger/epochs/switch.ts';

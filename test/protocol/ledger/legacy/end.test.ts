@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import type { Contracts } from '../../../../contracts-sim/contracts.ts';
 import { fees } from '../../../../contracts-sim/fees.ts';
 import { none } from '../../../../contracts-sim/none.ts';
-import { nativeSha256 } from '../../../../node/crypto.ts';
+import { nativeSha256 } from '../../../../node/base/crypto.ts';
 import { installSha256 } from '../../../../protocol/crypto/hash.ts';
 import { instanceFuel } from '../../../../protocol/execution/fuel.ts';
 import { jobId, type SignedJob } from '../../../../protocol/job/job.ts';

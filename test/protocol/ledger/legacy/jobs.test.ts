@@ -7,7 +7,7 @@ import { describe, expect, test } from 'vitest';
 import type { Contracts } from '../../../../contracts-sim/contracts.ts';
 import { fees } from '../../../../contracts-sim/fees.ts';
 import { none } from '../../../../contracts-sim/none.ts';
-import { nativeSha256 } from '../../../../node/crypto.ts';
+import { nativeSha256 } from '../../../../node/base/crypto.ts';
 import { hash, installSha256 } from '../../../../protocol/crypto/hash.ts';
 import { type Job, jobId, type SignedJob } from '../../../../protocol/job/job.ts';
 import type { LegacyLane } from '../../../../protocol/lane/legacy/lane.ts';

@@ -2,7 +2,7 @@
 // each law.
 // Method: run the same worlds with random programs, for WORLDS seeds starting at SEED.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../../node/crypto.ts';
+import { nativeSha256 } from '../../../../node/base/crypto.ts';
 import { installSha256 } from '../../../../protocol/crypto/hash.ts';
 import {
   loadMachineTwin,

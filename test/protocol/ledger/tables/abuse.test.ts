@@ -3,7 +3,7 @@
 // Method: use the most expensive batches and answers of each kind, each with a control that is allowed.
 
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../../node/crypto.ts';
+import { nativeSha256 } from '../../../../node/base/crypto.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { hash, installSha256 } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';

@@ -3,7 +3,7 @@
 // Method: run seeded table lifetimes on a bare ledger, checked after each block. Each law must catch a
 // bug that is planted in the rules.
 import { afterEach, expect, test, vi } from 'vitest';
-import { nativeSha256 } from '../../../../node/crypto.ts';
+import { nativeSha256 } from '../../../../node/base/crypto.ts';
 import { installSha256 } from '../../../../protocol/crypto/hash.ts';
 import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { tableFailure } from '../../../../protocol/table/failure.ts';

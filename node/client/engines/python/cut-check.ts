@@ -1,0 +1,80 @@
+/** Detects scripts that expect the whole input, such as one whose means would be added up. */
+
+import { oneLine } from '../../../base/text.ts';
+import { resultOf } from '../../../program/smaller-cut.ts';
+import type { EngineContext } from '../../jobs/engine.ts';
+import { type checkCut, compareCuts } from '../exec/cut-check.ts';
+
+/** Sums of floats differ by less than this factor when they are added in another order. */
+const roundingErrorMax = 1e-9;
+const shownLength = 30;
+const statisticName =
+  /(?<![a-z])(mean|average|avg|median|std|stdev|variance|(min|max)(imum)?|percent(age|ile)?|ratio|distinct|unique)(?![a-z])/gi;
+
+/** Returns the preflight check for a script whose input has several items. */
+export function scriptCutCheck({ option }: EngineContext): typeof checkCut {
+  const advice =
+    `Give the input as one file with ${option('cut')} whole, or print only sums and counts, ` +
+    `which ${option('combine')} json adds up correctly`;
+  return async (setting, sandboxed, items, measured) => {
+    const { name, cut, combine } = setting;
+    const addsUp = combine === 'sum' || combine === 'json';
+    const lead = `${name} seems to expect the whole input, but it runs once per ${cut === 'lines' ? 'item' : 'file'}, and its outputs are ${addsUp ? 'added up' : 'joined'}`;
+    if (cut === 'lines') {
+      const results = await compareCuts(setting, sandboxed, items, measured);
+      const found = results && firstDifference(textOf(results.whole), textOf(results.cut));
+      return (
+        found &&
+        `${lead}. A sample gave \`${found[0]}\` as one item, but \`${found[1]}\` as several. ${advice}`
+      );
+    }
+    // A file of unknown format cannot be cut for a comparison, so only the output's labels are checked.
+    if (!addsUp || measured.items.some((item) => item.class !== null)) return null;
+    const source = await items.source(items.largest ?? 0);
+    if (source.kind !== 'file') return null;
+    const item = await sandboxed.files.read(source.path);
+    const result = await resultOf(sandboxed, [item], measured);
+    const label = result instanceof Uint8Array ? statisticIn(textOf(result), textOf(item)) : null;
+    return label && `${lead}, including \`${label}\`. ${advice}`;
+  };
+}
+
+function textOf(bytes: Uint8Array): string {
+  return new TextDecoder().decode(bytes);
+}
+
+/** Finds the name of a statistic that cannot be added up. Words that come from the input are ignored. */
+export function statisticIn(output: string, input: string): string | null {
+  const copied = new Set(input.toLowerCase().match(statisticName));
+  return (
+    output
+      .toLowerCase()
+      .match(statisticName)
+      ?.find((word) => !copied.has(word)) ?? null
+  );
+}
+
+/** Excerpts of two outputs where they first differ; null if they differ only by rounding errors. */
+export function firstDifference(a: string, b: string): readonly [string, string] | null {
+  // The odd elements are floats.
+  const split = (text: string): string[] => text.split(/((?<!\d)\d+\.\d+(?:e[-+]?\d+)?)/);
+  const left = split(a);
+  const right = split(b);
+  for (let at = 0; at < Math.max(left.length, right.length); at++) {
+    const x = left[at] ?? '';
+    const y = right[at] ?? '';
+    if (x === y || (at % 2 === 1 && x && y && Math.abs(+x - +y) <= roundingErrorMax * +x)) continue;
+    let same = 0;
+    while (x[same] === y[same]) same++;
+    const offset = (parts: readonly string[]): number => parts.slice(0, at).join('').length + same;
+    return [excerpt(a, offset(left)), excerpt(b, offset(right))];
+  }
+  return null;
+}
+
+function excerpt(text: string, at: number): string {
+  const start = Math.max(0, at - shownLength);
+  const end = at + shownLength;
+  const shown = oneLine(text.slice(start, end).trim().replace(/\r?\n/g, '\\n'));
+  return `${start > 0 ? '…' : ''}${shown}${end < text.length ? '…' : ''}`;
+}

@@ -1,0 +1,109 @@
+/** Reads the tables of a query into a network, and arranges one job or stages for it. */
+import { lossExponentMax, rewriterVersion } from '../../../../protocol/params.ts';
+import { segmentLossDigits } from '../../../../protocol/receipt/job/bundle.ts';
+import { admittedProgram } from '../../../program/admitted.ts';
+import { SqlError } from '../../../reader/error.ts';
+import { privateJob, type SingleRun, singleJob, stagedPlan } from '../../../sql/choose-run.ts';
+import type { TableInput } from '../../../sql/load-tables.ts';
+import { stageProgram } from '../../../sql/stages/engine-program.ts';
+import type { Arrangement } from '../../jobs/arrangement.ts';
+import { limitedGateway } from '../../jobs/limited-gateway.ts';
+import type { JobPlan, JobSession } from '../../jobs/plan.ts';
+import { linkedWork, type OpenedQuery } from './open-query.ts';
+import { rowUpload, type UploadedTable, uploadTables } from './upload-tables.ts';
+
+export type QueryPreference = {
+  /** Runs one job whenever the tables allow it, even if its receipt reveals more than the result. */
+  readonly prefersOneJob?: boolean;
+  /** For tests: forces stages, and divides their size targets by this factor. */
+  readonly shrink?: number;
+};
+
+/** @throws SqlError, JobError, InputError; errors of the node */
+export async function arrangeQuery(
+  opened: OpenedQuery & QueryPreference,
+  inputs: readonly TableInput[],
+  plan: JobPlan,
+  given: JobSession,
+): Promise<Arrangement> {
+  const { signal, node, option, emit } = given;
+  const obstacle = obstacleToStages(plan, option);
+  if (obstacle !== null)
+    return { kind: 'job', changes: await linkedWork(opened, obstacle, signal) };
+  const startedAt = Date.now();
+  const session = { ...given, gateway: limitedGateway(given.gateway) };
+  const { sources, prefersOneJob, shrink } = opened;
+  const warming = inputs.length > 1 && !prefersOneJob ? warmUp(opened.engine, session) : null;
+  const tables = await uploadTables(
+    inputs,
+    sources.map(({ data }) => data),
+    plan,
+    session,
+  ).finally(() => warming);
+  const request = { ...opened, tables };
+  const single =
+    shrink === undefined ? await (prefersOneJob ? singleJob : privateJob)(request) : null;
+  if (single !== null) return oneJob(single, plan, session);
+  if (!(await node.keepsOutputs({ signal }))) {
+    const linked = await singleJob(request);
+    if (linked !== null) return oneJob(linked, plan, session);
+    throw new SqlError(
+      'SQL_TOO_LARGE',
+      'the query needs stages, and the node or a third of its peers are too old to keep their outputs; upgrade them',
+    );
+  }
+  if (plan.subtasks !== null)
+    emit({
+      kind: 'note',
+      text: `${option('subtasks')} has no effect: in stages, each item is a subtask`,
+    });
+  const query = { staged: stagedPlan(request), tables, shrink, prepareMs: Date.now() - startedAt };
+  const { runOnNetwork } = await import('./network-stages.ts');
+  return { kind: 'stages', run: () => runOnNetwork(query, plan, session) };
+}
+
+/** Lets two sandboxes compile the engine while the tables are read. Any failure recurs in the first stage. */
+async function warmUp(engine: Uint8Array, { executor, files, signal }: JobSession): Promise<void> {
+  const admit = async (): Promise<void> => {
+    const path = await files.write(stageProgram(engine));
+    try {
+      await executor.admit?.(path, rewriterVersion, signal);
+    } finally {
+      await files.remove(path);
+    }
+  };
+  await Promise.allSettled([admit(), admit()]);
+}
+
+/** The setting that rules out stages; null if there is none. */
+export function obstacleToStages(
+  { detach, lossExponent }: Pick<JobPlan, 'detach' | 'lossExponent'>,
+  option: JobSession['option'],
+): string | null {
+  if (detach) return option('detach');
+  // Each job gets a hundredth of the loss, and no job can ask for less than the rules allow.
+  const exponentMax = lossExponentMax - segmentLossDigits;
+  return lossExponent > exponentMax ? `a ${option('loss')} below 1e-${exponentMax}` : null;
+}
+
+async function oneJob(
+  run: SingleRun<UploadedTable>,
+  plan: JobPlan,
+  session: JobSession,
+): Promise<Arrangement> {
+  const { onlyItem, notes, reading } = run;
+  const joined = rowUpload(session);
+  if (onlyItem !== null) await joined.add({ bytes: onlyItem, line: 1, start: 0 });
+  const rows = onlyItem === null ? run.input : joined.end();
+  const supplied = { ...(await rows.supplied()), parameters: run.plan.parameters, notes, reading };
+  const program = run.program === plan.program.bytes ? plan.program : admittedProgram(run.program);
+  return {
+    kind: 'job',
+    changes: { program, supplied },
+    readItem: async (index) => ({
+      bytes: await rows.item(index),
+      line: supplied.lines[index]!,
+      start: supplied.starts[index]!,
+    }),
+  };
+}

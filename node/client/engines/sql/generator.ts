@@ -1,0 +1,91 @@
+/** Runs a SQL query on a network, from its tables to the verified rows: `runSql`. */
+
+import { type InputData, memoryFile } from '../../../program/input.ts';
+import { SqlError } from '../../../reader/error.ts';
+import { pickReadOptions, type ReadOptions } from '../../../reader/options.ts';
+import type { SqlSource } from '../../../sql/job.ts';
+import type { SqlResult } from '../../../sql/result.ts';
+import {
+  type JobSettings,
+  jobEvents,
+  type RunEvent,
+  type RunOptions,
+} from '../../jobs/generator.ts';
+import type { QueryPreference } from './arrange.ts';
+
+/** The query, input and settings for {@link runSql}. */
+export type SqlRequest = JobSettings &
+  ReadOptions & {
+    /** One SELECT statement, in SQLite's dialect. */
+    readonly query: string;
+    /** The content of the file, or of the files, of each table that the query names. */
+    readonly tables: Readonly<Record<string, InputData | readonly InputData[]>>;
+    /** In a web page: the bytes that `sqlEngine()` returned in Node. */
+    readonly engine?: Uint8Array | undefined;
+  };
+
+type EndedEvent = Extract<RunEvent, { readonly kind: 'ended' }>;
+
+/** The events of `runJob`. The last one has the result `table` if its receipt is verified. */
+export type SqlEvent =
+  | Exclude<RunEvent, EndedEvent>
+  | (Extract<EndedEvent, { readonly reason: null }> & { readonly table: SqlResult })
+  | (Exclude<EndedEvent, { readonly reason: null }> & { readonly table: null });
+
+/** The program that runs queries: SQLite, linked with Anwansi's part. It needs Node. */
+export async function sqlEngine(): Promise<Uint8Array> {
+  return (await import('../../../sql/engine.ts')).sqlEngine();
+}
+
+/**
+ * Runs a query through a node, and yields its progress and its result as events.
+ * A query that fits one job runs as one, and the `notes` of `prepared` say what its receipt reveals. A
+ * larger query runs in stages: each job has its events, and `ended` has the receipt of all of them.
+ * @throws SqlError with a code; JobError if a stage fails; the errors of `runJob`
+ */
+export function runSql(
+  request: SqlRequest,
+  options: RunOptions,
+): AsyncGenerator<SqlEvent, void, undefined> {
+  return queryEvents(request, options, { prefersOneJob: true });
+}
+
+/** Like `runSql`, but by default the receipt reveals only the result. */
+export async function* queryEvents(
+  request: SqlRequest,
+  options: RunOptions,
+  preference: QueryPreference & { readonly networkTables?: readonly string[] } = {},
+): AsyncGenerator<SqlEvent, void, undefined> {
+  // Loaded on demand: most users of this package never parse a query.
+  const [{ queryWork }, { readSqlResult }, { contextOf }] = await Promise.all([
+    import('./work.ts'),
+    import('../../../sql/result.ts'),
+    import('../../jobs/library.ts'),
+  ]);
+  const { query, tables, engine } = request;
+  const sourceOf = (name: string): SqlSource => {
+    const files = Object.hasOwn(tables, name) ? [tables[name]!].flat() : [];
+    if (files.length === 0)
+      throw new SqlError('SQL_TABLE', `the query reads ${name}, for which no file is given`);
+    const nameAt = (at: number): string => (files.length === 1 ? name : `${name}[${at}]`);
+    return {
+      name,
+      files: files.map((data, at) =>
+        memoryFile(data instanceof File ? data.name : nameAt(at), data),
+      ),
+    };
+  };
+  const reading = pickReadOptions(request, (name, expected) => {
+    throw new RangeError(`${name}: expected ${expected}`);
+  });
+  const filesOf = async (names: readonly string[]) => names.map(sourceOf);
+  const { signal = new AbortController().signal } = options;
+  const work = await queryWork(
+    { networkTables: [], ...preference, query, reading, engine, filesOf, data: [] },
+    await contextOf({ ...options, signal }, []),
+  );
+  for await (const event of jobEvents(work, request, options))
+    if (event.kind !== 'ended') yield event;
+    else if (event.result === null) yield { ...event, table: null };
+    else yield { ...event, table: readSqlResult(event.result) };
+}

@@ -1,0 +1,109 @@
+/** The function `sql` of `anwansi/client`. */
+import { invalidOptions, JobError } from '../../../program/job-error.ts';
+import { pickReadOptions, type ReadOptions, readOptionNames } from '../../../reader/options.ts';
+import { formatResult, type ResultFormat } from '../../../sql/format.ts';
+import { readSqlResult, type SqlResult, type SqlValue } from '../../../sql/result.ts';
+import { type CallOptions, listOf, runVerified, type VerifiedResult } from '../../jobs/library.ts';
+import type { JobFile } from '../../jobs/open-files.ts';
+
+/** The options of {@link sql}. */
+export type QueryOptions = CallOptions &
+  ReadOptions & {
+    /** The files of each table. Without it, names in the query are paths, as in `FROM 'a.csv'`. */
+    readonly tables?: Readonly<Record<string, JobFile | readonly JobFile[]>> | undefined;
+    /** In Node: data sets, each as the table of its name. */
+    readonly data?: string | readonly string[] | undefined;
+    /** Tables of the network, each as `TABLE` or `TABLE@VERSION`. */
+    readonly table?: string | readonly string[] | undefined;
+    /** In a web page: the bytes that `sqlEngine()` returned in Node. */
+    readonly engine?: Uint8Array | undefined;
+  };
+
+/**
+ * One row of a query result, keyed by column name.
+ * Integers are numbers; only those beyond 2^53 are `bigint`, which `JSON.stringify` writes as strings.
+ */
+export type QueryRow = Readonly<Record<string, SqlValue>>;
+
+/** The verified result of {@link sql}. */
+export type QueryResult<Row = QueryRow> = VerifiedResult & {
+  /** The keys of a row, in order. A name that is repeated gets a suffix: `id`, `id_1`. */
+  readonly columns: readonly string[];
+  readonly rows: readonly Row[];
+  /** Formats the rows as the command does. */
+  readonly format: (format: ResultFormat) => string;
+};
+
+const optionNames = [
+  'tables',
+  'data',
+  'table',
+  'engine',
+  ...readOptionNames,
+] as const satisfies readonly (keyof QueryOptions)[];
+
+/**
+ * Runs one SELECT statement, in SQLite's dialect, and verifies its result on this computer.
+ * @typeParam Row - The type of a row. It is your claim, and is not checked.
+ * @throws an AnwansiError, which has a `code`; the signal's reason
+ */
+export async function sql<Row = QueryRow>(
+  query: string,
+  options: QueryOptions,
+): Promise<QueryResult<Row>> {
+  const verified = await runVerified(options, optionNames, async (context) => {
+    // Loaded on demand: most users of this package never parse a query.
+    const [{ queryWork }, { sourcesOf }] = await Promise.all([
+      import('./work.ts'),
+      import('./library-sources.ts'),
+    ]);
+    const { tables, since } = options;
+    if (options.engine === undefined && globalThis.process?.getBuiltinModule === undefined)
+      throw invalidOptions(
+        'the engine option is required outside Node',
+        'Pass what sqlEngine() returns in Node.',
+      );
+    const reading = pickReadOptions(options, (name, expected) => {
+      throw new JobError({ code: 'USAGE', message: `${name}: expected ${expected}` });
+    });
+    const request = {
+      query,
+      reading,
+      since,
+      data: listOf(options.data),
+      networkTables: listOf(options.table),
+      filesOf: (names: readonly string[]) => sourcesOf(names, tables, context),
+      engine: options.engine,
+    };
+    return queryWork(request, context);
+  });
+  const table = readSqlResult(verified.result);
+  const { columns, rows } = namedRows(table);
+  const format = (kind: ResultFormat): string => formatResult(table, kind);
+  return { ...verified, columns, rows: rows as readonly Row[], format };
+}
+
+/** Converts a table to one object for each row. */
+export function namedRows(table: SqlResult): Pick<QueryResult, 'columns' | 'rows'> {
+  const taken = new Set(table.columns);
+  const columns = table.columns.map((name, at) => {
+    if (table.columns.indexOf(name) === at) return name;
+    let count = 1;
+    while (taken.has(`${name}_${count}`)) count++;
+    taken.add(`${name}_${count}`);
+    return `${name}_${count}`;
+  });
+  const objectOf = (cells: readonly SqlValue[]): QueryRow =>
+    Object.fromEntries(columns.map((name, at) => [name, cells[at]!]));
+  const rows = table.rows.map((exact) => {
+    const cells = exact.map((cell) =>
+      typeof cell === 'bigint' && Number.isSafeInteger(Number(cell)) ? Number(cell) : cell,
+    );
+    const row = objectOf(cells);
+    if (!cells.some((cell) => typeof cell === 'bigint') || taken.has('toJSON')) return row;
+    const value = () =>
+      objectOf(cells.map((cell) => (typeof cell === 'bigint' ? `${cell}` : cell)));
+    return Object.defineProperty(row, 'toJSON', { value });
+  });
+  return { columns, rows };
+}

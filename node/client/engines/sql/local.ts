@@ -1,0 +1,158 @@
+/** Runs a query in this computer's sandbox: the jobs that a network would run, without a receipt. */
+import { mapLimit } from '../../../base/async.ts';
+import type { CallOutcome } from '../../../base/interfaces.ts';
+import type { SingleRun, StagedPlan } from '../../../sql/choose-run.ts';
+import { sqlFuel } from '../../../sql/job.ts';
+import { type LoadedTable, tableInputs } from '../../../sql/load-tables.ts';
+import { stageProgram } from '../../../sql/stages/engine-program.ts';
+import type { ScannedTable, StageHost, StageJob } from '../../../sql/stages/run.ts';
+import type { Scratch, StoredBytes } from '../../jobs/host.ts';
+import { limit } from '../../jobs/limited-gateway.ts';
+import type { JobSession } from '../../jobs/plan.ts';
+import { hostStages } from './host-stages.ts';
+import type { OpenedQuery } from './open-query.ts';
+import { mapItem, notRun, QueryFailure, type QuerySandbox, valueOrFailure } from './sandbox.ts';
+import { readReported } from './upload-tables.ts';
+
+export type LocalSession = Pick<JobSession, 'executor' | 'files' | 'signal' | 'emit'> & {
+  readonly scratch: Scratch;
+  /** The number of items that run at the same time. */
+  readonly width: number;
+};
+
+/** What one execution of a job took. */
+export type JobUsage = {
+  /** The table that the job scans, if any. */
+  readonly table: string | undefined;
+  readonly items: number;
+  readonly fuel: number;
+  readonly readBytes: number;
+  readonly writtenBytes: number;
+};
+
+export type LocalRun = {
+  readonly result: Uint8Array;
+  readonly stages: readonly {
+    readonly label: string;
+    readonly inputs: readonly number[];
+    readonly jobs: readonly JobUsage[];
+  }[];
+};
+
+/** Reads the tables into scratch space. Their types, and so the plan, are known only after the last row. */
+export async function localTables(
+  opened: OpenedQuery,
+  session: LocalSession,
+): Promise<readonly LoadedTable[]> {
+  const tables = tableInputs(opened, opened.sources).map((input) => ({
+    input,
+    items: [] as (StoredBytes & { readonly length: number })[],
+  }));
+  await readReported(
+    tables.map(({ input, items }) => [
+      input,
+      async ({ bytes }) =>
+        items.push({ ...(await session.scratch.store(bytes)), length: bytes.length }),
+    ]),
+    session,
+  );
+  return tables.map(({ input, items }) => ({
+    ...input.described(),
+    items: items.length,
+    bytes: items.reduce((sum, { length }) => sum + length, 0),
+    item: async (index) => {
+      const bytes = new Uint8Array(items[index]!.length);
+      await items[index]!.read(bytes, 0);
+      return bytes;
+    },
+  }));
+}
+
+/** @throws SqlError */
+export async function runLocally(
+  run: SingleRun | StagedPlan,
+  { engine, tables }: { readonly engine: Uint8Array; readonly tables: readonly ScannedTable[] },
+  session: LocalSession,
+): Promise<LocalRun> {
+  const { files, signal, emit, scratch, width } = session;
+  const programPath = await files.write(run.kind === 'job' ? run.program : stageProgram(engine));
+  const running = limit(width);
+  const hostFor = (stop: AbortSignal): StageHost<JobUsage> => {
+    const sandbox = { ...session, programPath, signal: stop };
+    return {
+      store: scratch.store,
+      tryItem: async (parameters, item, onFuel) => {
+        const mapped = await mapItem(sandbox, parameters, item);
+        onFuel?.(mapped.measured.fuel);
+        return valueOrFailure(mapped);
+      },
+      runJob: async (job, keep) => {
+        emit({ kind: 'detail', text: `stage: ${job.label}` });
+        const usage = {
+          table: job.scan?.table,
+          items: job.items,
+          fuel: 0,
+          readBytes: 0,
+          writtenBytes: 0,
+        };
+        const runItem = async (index: number): Promise<void> => {
+          const mapped = await mapItem(sandbox, job.parameters, await job.item(index));
+          await keep(index, valueOrFailure(mapped));
+          usage.fuel += Number(mapped.measured.fuel);
+          usage.readBytes += mapped.measured.bytes!;
+          usage.writtenBytes += mapped.measured.valueBytes!;
+        };
+        await mapLimit([...Array(job.items).keys()], width, (index) =>
+          running(stop, () => runItem(index)),
+        );
+        return usage;
+      },
+    };
+  };
+  try {
+    if (run.kind === 'job') {
+      const input = tables.find(({ name }) => name === run.input.name)!;
+      return await runSingle(run, input, hostFor(signal), { ...session, programPath });
+    }
+    const warn = (text: string): void => emit({ kind: 'warning', text });
+    return await hostStages(run, tables, hostFor, { signal, warn });
+  } finally {
+    await files.remove(programPath);
+  }
+}
+
+/** Values are folded when this many are waiting, which bounds their memory. */
+const waitingCountMax = 8;
+
+async function runSingle(
+  { plan: { parameters }, onlyItem }: SingleRun,
+  input: ScannedTable,
+  host: StageHost<JobUsage>,
+  { executor, programPath, signal }: QuerySandbox,
+): Promise<LocalRun> {
+  const checked = (outcome: CallOutcome): Uint8Array => {
+    signal.throwIfAborted();
+    if (outcome.kind === 'ok') return outcome.value;
+    throw outcome.kind === 'local'
+      ? notRun(outcome.reason)
+      : new QueryFailure({ ...outcome, said: outcome.reason });
+  };
+  const waiting: Uint8Array[] = [];
+  const fold = async (): Promise<Uint8Array> =>
+    checked(await executor.fold(programPath, waiting.splice(0), sqlFuel, signal));
+  const job: StageJob = {
+    ...input,
+    ...(onlyItem && { items: 1, item: async () => onlyItem }),
+    label: `query ${input.name}`,
+    parameters,
+    isLast: true,
+    scan: { table: input.name, first: 0 },
+  };
+  const usage = await host.runJob(job, async (_, value) => {
+    if (waiting.push(value) >= waitingCountMax) waiting.push(await fold());
+  });
+  const result = checked(
+    await executor.render(programPath, parameters, await fold(), sqlFuel.render, signal),
+  );
+  return { result, stages: [{ label: job.label, inputs: [], jobs: [usage] }] };
+}

@@ -1,0 +1,135 @@
+/** The rows of a report that say what a query was, and which tables and columns it read. */
+
+import { oneLine } from '../../../../base/text.ts';
+import { lowerQuery } from '../../../../sql/planner/lower.ts';
+import { parseQuery } from '../../../../sql/planner/parse.ts';
+import type { SqlQuestion } from '../../../../sql/question.ts';
+import { legacySqlVersion, type SqlTable } from '../../../../sql/table.ts';
+import {
+  type CopyComparison,
+  type Dependency,
+  type Fact,
+  notCompared,
+} from '../../../verify/evidence.ts';
+import type { CopyRole } from '../../../verify/kinds.ts';
+
+/** The rows that take the place of the program and its parameters. */
+export function queryRows(
+  sql: SqlQuestion,
+  tables: readonly SqlTable[] = [sql.input, ...sql.linked],
+): readonly (Fact | Dependency)[] {
+  const { engine, version, query, statements, options } = sql;
+  // The planner sets `oneItem`, which does not change how a file is read.
+  const reading = JSON.stringify({ ...Object(options), oneItem: undefined });
+  return [
+    { role: 'engine', description: `${engine}, an official Anwansi build`, status: 'released' },
+    query === null ? statementsRow(statements) : queryRow(query),
+    ...queryWarnings(sql, tables).map((text) => ({ name: 'caution', text, doubtful: true })),
+    ...(version === legacySqlVersion ? [] : notationRows(tables)),
+    ...(reading === '{}' ? [] : [{ name: 'read with', text: oneLine(reading) }]),
+  ];
+}
+
+/** What the submitter was told about the query itself, such as an integer division. */
+export function queryWarnings(
+  { query, options, version, input, linked }: SqlQuestion,
+  tables: readonly SqlTable[] = [input, ...linked],
+): readonly string[] {
+  if (query === null) return [];
+  return lowerQuery(parseQuery(query), tables, options, version).warnings.map(oneLine);
+}
+
+/** The notation of a column changes the meaning of its cells, so the report shows it. */
+function notationRows(tables: readonly SqlTable[]): readonly Fact[] {
+  const notations = tables
+    .flatMap(({ columns }) => columns)
+    .filter(
+      ({ type, notation }) =>
+        notation !== undefined && notation !== 'declared' && type !== 'boolean',
+    )
+    .map(
+      ({ name, notation }) =>
+        `${name} ${notation === ',' ? 'with a decimal comma' : `as ${notation}`}`,
+    );
+  return notations.length === 0 ? [] : [{ name: 'parsed', text: oneLine(notations.join('; ')) }];
+}
+
+/** On one line, the text after a `--` comment would look like a part of the comment. */
+function queryRow(query: string): Fact {
+  const [text, ...details] = linesOf(query).map(oneLine);
+  return { name: 'query', text: text!, details };
+}
+
+function statementsRow(statements: readonly string[]): Fact {
+  return {
+    name: 'query',
+    text: 'not shown: the job does not match the plan that this version produces for its query. The engine was given:',
+    details: statements.map((one) => oneLine(withoutQuery(one))),
+    doubtful: true,
+  };
+}
+
+/** What the reader has to give so that a table can be compared. */
+export function copyToGive(comparison: CopyComparison): CopyRole {
+  return 'code' in comparison && comparison.code === 'TABLE_ROWS_NEEDED' ? 'rows' : 'input';
+}
+
+export function linkedTableRows(
+  { linked }: SqlQuestion,
+  comparisons: readonly CopyComparison[],
+): readonly Dependency[] {
+  return linked.map((table, at) => {
+    const comparison = comparisons[at] ?? notCompared;
+    return {
+      role: 'table',
+      description: oneLine(`${table.name}, within the program: ${columnNames(table)}`),
+      details: [`${table.rows.length} bytes of rows, SHA-256 ${table.sha256}`],
+      give: copyToGive(comparison),
+      ...comparison,
+    };
+  });
+}
+
+/** The root covers the rows without the header, so two inputs with one root can have different columns. */
+export function columnsRow(
+  { query, input }: SqlQuestion,
+  comparison: CopyComparison,
+): readonly Dependency[] {
+  if (query === null) return [];
+  const details =
+    comparison.status === 'not-compared'
+      ? ['these names and their order are the submitter’s claim until you compare the input']
+      : [];
+  return [{ role: 'columns', description: oneLine(columnNames(input)), details, ...comparison }];
+}
+
+/** Quotes a name that could be mistaken for several, or for a remark of the verifier. */
+export function shownName(name: string): string {
+  return /^[^\s,;"]+$/.test(name) ? name : JSON.stringify(name);
+}
+
+/** A job over a very wide table has names only for the columns that its query reads. */
+function columnNames({ columns }: SqlTable): string {
+  const isPartial = columns.some(({ name }) => name === '');
+  return columns
+    .flatMap(({ name }, at) => {
+      const shown = shownName(name);
+      return name === '' ? [] : isPartial ? `${shown} (column ${at + 1})` : shown;
+    })
+    .join(', ');
+}
+
+/** The text of a query in a job's parameters is only a claim. */
+function withoutQuery(parameters: string): string {
+  return parameters.replace(/"query"\s*:\s*"(?:[^"\\]|\\.)*"/g, '"query":…');
+}
+
+/** Within quotes a line end is a part of a string, and is written out like any invisible character. */
+function linesOf(query: string): string[] {
+  const lines = [''];
+  const tokens = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\r\n]*|\/\*[\s\S]*?\*\/|\r?\n|[\s\S]/g;
+  for (const [token] of query.trim().matchAll(tokens))
+    if (/^\r?\n$/.test(token)) lines.push('');
+    else lines[lines.length - 1] += token === '\t' ? '  ' : token;
+  return lines;
+}

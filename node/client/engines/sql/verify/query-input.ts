@@ -1,0 +1,252 @@
+/**
+ * Compares the reader's files with the tables of a query, table by table.
+ *
+ * A table of the network is the one of its name in the side file. Files that have the name of a table are
+ * that table, whatever they contain. The remaining files are told apart by their content.
+ */
+import { sameBytes } from '../../../../../protocol/bytes.ts';
+import type { InputCopy } from '../../../../../protocol/receipt/job/question.ts';
+import { type InputFile, pathsOf } from '../../../../program/input.ts';
+import { smallTable, sqlInput } from '../../../../sql/job.ts';
+import { describeTable } from '../../../../sql/linked-tables.ts';
+import { filesOfTable, namedBelow, rootOf } from '../../../../sql/match-files.ts';
+import { parseQuery } from '../../../../sql/planner/parse.ts';
+import type { SqlQuestion } from '../../../../sql/question.ts';
+import type { LinkedTable } from '../../../../sql/table.ts';
+import { knownOptions, openReader, type VersionedQuery } from '../../../../sql/versions.ts';
+import { rowsFile } from '../../../tables/input.ts';
+import { type CopyComparison, notCompared } from '../../../verify/evidence.ts';
+import {
+  type ClaimedWork,
+  type ComparedInput,
+  compareInput,
+  isUnreadable,
+  mismatch,
+  neededRows,
+} from '../../../verify/input.ts';
+import type { SavedResult } from '../../../verify/request.ts';
+import { findSaved, type SavedCopy } from '../../../verify/saved-result.ts';
+import type { NetworkTable } from '../../../verify/table-input.ts';
+import { namedPaths } from '../../../verify/text.ts';
+
+export type QueryCopies = {
+  /** What the report calls all files together. */
+  readonly name: string;
+  readonly files: readonly InputFile[];
+  readonly tables: readonly NetworkTable[];
+  /** By table: the previous result of a chain. It stands in for a file that the reader did not give. */
+  readonly results: ReadonlyMap<string, SavedCopy>;
+};
+
+export type ComparedQuery = {
+  readonly input: CopyComparison;
+  readonly columns: CopyComparison;
+  /** In the order of the query's linked tables. */
+  readonly linked: readonly CopyComparison[];
+  /** What the audit compares; undefined while a table is missing. */
+  readonly copy: InputCopy | undefined;
+};
+
+/** One table of the query, and the copy that its name selects. */
+export type NamedCopy = { readonly files: readonly InputFile[]; readonly label: string | null };
+
+export function namedCopy(
+  name: string,
+  { files, tables, results }: Omit<QueryCopies, 'name'>,
+): NamedCopy {
+  const table = tables.find((one) => one.name.toLowerCase() === name.toLowerCase());
+  if (table !== undefined) return { files: [rowsFile(table)], label: table.label };
+  const named = { files: filesOfTable(name, files), label: null };
+  return named.files.length > 0 ? named : (results.get(name) ?? named);
+}
+
+/** Finds the tables of a query that are the result of an earlier query. */
+export async function tablesFromResult(
+  question: SqlQuestion,
+  saved: readonly SavedResult[],
+  work: ClaimedWork,
+): Promise<QueryCopies['results']> {
+  const results = new Map<string, SavedCopy>();
+  for (const [at, { name }] of [question.input, ...question.linked].entries()) {
+    const found = await findSaved(saved, name, async (copy) => {
+      const alone = { name: '', files: [], tables: [], results: new Map([[name, copy]]) };
+      const { input, linked } = await compareQuery(question, alone, work);
+      return [input, ...linked][at]?.status === 'same';
+    });
+    if (found !== null) results.set(name, found);
+  }
+  return results;
+}
+
+export async function compareQuery(
+  question: SqlQuestion,
+  copies: QueryCopies,
+  work: ClaimedWork,
+): Promise<ComparedQuery> {
+  const options = knownOptions(question.options, question.version);
+  if (question.query === null || options === null) {
+    const refusal = 'the job does not match the plan that this version produces for its query';
+    return { input: notCompared, columns: notCompared, linked: [], copy: { refusal } };
+  }
+  const request = { query: parseQuery(question.query), version: question.version, options };
+  const given = dataAmong(copies.files, request);
+  const named = [question.input, ...question.linked].map(({ name }) =>
+    namedCopy(name, { ...copies, files: given }),
+  );
+  const claimed = new Set(
+    named.flatMap(({ files, label }) => (label === null ? files : [])).map(({ path }) => path),
+  );
+  let rest = given.filter(({ path }) => !claimed.has(path));
+  const linked: CopyComparison[] = [];
+  const notes: string[] = [];
+  for (const [at, table] of question.linked.entries()) {
+    const own = named[at + 1]!;
+    const isShared = named.some((other) => other !== own && other.files.includes(own.files[0]!));
+    const found = await compareLinked(table, { ...own, isShared, rest }, request, work.signal);
+    rest = rest.filter((file) => !found.files.includes(file));
+    linked.push(found.comparison);
+    notes.push(`the table ${table.name} is ${pathsOf(found.files)}`);
+  }
+
+  const main = named[0]!;
+  const readAs = (files: readonly InputFile[]): Promise<ComparedInput> => {
+    const table = { name: question.input.name, files: namedBelow(question.input.name, files) };
+    const source = sqlInput(request, table, question.linked);
+    const paths = namedPaths(files);
+    const name = main.label ?? (files.length === given.length ? copies.name : paths.join(', '));
+    return compareInput(
+      { name, source, isSingle: paths.length === 1 && !mayBePart(table.name, files) },
+      work,
+    );
+  };
+  const everything = question.linked.length === 0 ? given : [...main.files, ...rest];
+  let files = main.label === null ? everything : main.files;
+  if (files.length === 0)
+    return conclusion(
+      { comparison: needed(question.input.name), copy: undefined, parameters: null },
+      linked,
+      rest,
+      work,
+    );
+  let input = await readAs(files);
+  // An unrelated file must not make the right one look wrong. A stream cannot be read again.
+  const canRetry = main.files.length > 0 && main.files.every(({ bytes }) => bytes !== null);
+  if (input.comparison.status !== 'same' && main.files.length < files.length && canRetry) {
+    const alone = await readAs(main.files);
+    if (alone.comparison.status === 'same') {
+      input = alone;
+      files = main.files;
+    }
+  }
+  const unused = rest.filter((file) => !files.includes(file));
+  const { copy, ...tables } = conclusion(input, linked, unused, work);
+  if (copy === undefined || 'refusal' in copy) return { ...tables, copy };
+  // The first note describes the input table.
+  const matches = notes.filter((_, at) => linked[at]!.status === 'same');
+  return { ...tables, copy: { ...copy, notes: (copy.notes ?? []).toSpliced(1, 0, ...matches) } };
+}
+
+/** One file of a pattern or folder may be right, and only lack the others. */
+export function mayBePart(table: string, files: readonly InputFile[]): boolean {
+  return /[*]|[/\\]$/.test(table) && files.every(({ isFound }) => isFound !== true);
+}
+
+/** Leaves out what the reader skips in each folder. A folder that it refuses is reported when it is read. */
+export function dataAmong(
+  files: readonly InputFile[],
+  request: VersionedQuery,
+): readonly InputFile[] {
+  const { select } = openReader(request);
+  const kept = new Set(
+    foldersOf(files).flatMap((folder) => {
+      try {
+        return select(folder).files;
+      } catch (error) {
+        if (isUnreadable(error)) return folder;
+        throw error;
+      }
+    }),
+  );
+  return files.filter((file) => kept.has(file));
+}
+
+function foldersOf(files: readonly InputFile[]): InputFile[][] {
+  return [...new Set(files.map(rootOf))].map((root) =>
+    files.filter((file) => rootOf(file) === root),
+  );
+}
+
+export function needed(table: string): CopyComparison {
+  const reason = `your copy of the table ${table} is still needed`;
+  return { status: 'needed', code: 'AUDIT_INPUT_NEEDED', reason };
+}
+
+function conclusion(
+  { comparison, copy, parameters }: ComparedInput,
+  linked: readonly CopyComparison[],
+  unused: readonly InputFile[],
+  work: ClaimedWork,
+): ComparedQuery {
+  let input = comparison;
+  let columns = comparison.status === 'same' ? comparison : notCompared;
+  // The rows do not include the header, but the parameters do.
+  if (comparison.status === 'same' && !sameBytes(parameters!, work.parameters)) {
+    const reason = `the column names or types of ${comparison.copy} differ from those of the job's table`;
+    input = columns = mismatch(comparison.copy, true, reason);
+  }
+  const result = { input, columns, linked };
+  const wrong = [columns, ...linked].find(
+    (one) => one.status === 'different' || one.status === 'unmatched',
+  );
+  if (wrong !== undefined) return { ...result, copy: { refusal: wrong.reason } };
+  if (input.status !== 'same') return { ...result, copy };
+  if (unused.length > 0)
+    return { ...result, copy: { refusal: `${pathsOf(unused)} is not a table of the job` } };
+  if (linked.some(({ status }) => status !== 'same')) return { ...result, copy: undefined };
+  return { ...result, copy };
+}
+
+type LinkedCandidates = NamedCopy & {
+  /** Whether the name of another table selects the same files. */
+  readonly isShared: boolean;
+  /** The files that no name selects. */
+  readonly rest: readonly InputFile[];
+};
+
+async function compareLinked(
+  table: LinkedTable,
+  { files: named, label, isShared, rest }: LinkedCandidates,
+  request: VersionedQuery,
+  signal: AbortSignal | undefined,
+): Promise<{ readonly comparison: CopyComparison; readonly files: readonly InputFile[] }> {
+  const isNamed = named.length > 0 && !isShared;
+  const candidates = isNamed
+    ? [named]
+    : [named, ...groupsOf(rest)].filter(({ length }) => length > 0);
+  const nameOf = (files: readonly InputFile[]): string => label ?? namedPaths(files).join(', ');
+  for (const files of candidates)
+    try {
+      const own = await smallTable(request, { name: table.name, files }, signal);
+      const hasColumns = describeTable(own) === describeTable(table);
+      if (hasColumns && sameBytes(own.rows, table.rows))
+        return { comparison: { status: 'same', copy: nameOf(files) }, files };
+    } catch (error) {
+      const comparison = neededRows(error);
+      if (comparison !== null) return { comparison, files };
+      if (!isUnreadable(error)) throw error;
+    }
+  if (!isNamed) return { comparison: needed(table.name), files: [] };
+  const reason = `${nameOf(named)} differs from the job's table ${table.name}`;
+  return {
+    comparison: mismatch(nameOf(named), namedPaths(named).length === 1, reason),
+    files: named,
+  };
+}
+
+/** Files that were named singly, and whole folders: a table never takes one file out of a folder. */
+export function groupsOf(files: readonly InputFile[]): (readonly InputFile[])[] {
+  return [
+    ...files.filter(({ isFound }) => isFound !== true).map((file) => [file]),
+    ...foldersOf(files),
+  ];
+}

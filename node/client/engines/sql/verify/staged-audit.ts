@@ -1,0 +1,116 @@
+/** Decides whether the jobs of a staged receipt answer its query. It runs no program. */
+import { mark } from '../../../../../protocol/assert.ts';
+import {
+  type Audit,
+  type Conclusion,
+  concludeAudit,
+  nothingRun,
+} from '../../../../../protocol/receipt/job/audit.ts';
+import {
+  auditStagedJobs,
+  type StagedAuditOptions,
+  type StagedJobs,
+} from '../../../../../protocol/receipt/job/staged.ts';
+import type { Trust } from '../../../../../protocol/receipt/trust/trust.ts';
+import {
+  type CheckOutcome,
+  fails,
+  findingOf,
+  holds,
+  untold,
+  verdictOf,
+} from '../../../../../protocol/receipt/verdict.ts';
+import { readClaim } from '../../../../sql/planner/stages/claim.ts';
+import type { RowOrder } from '../../../../sql/planner/stages/stage.ts';
+import { checkStages, type ProvedJob, type ScannedInput } from '../../../../sql/stages/check.ts';
+import { knownStageEngine } from '../../../../sql/stages/engine-program.ts';
+import type { SqlTable, SqlVersion } from '../../../../sql/table.ts';
+import type { QueryReading } from '../../../../sql/table-reader.ts';
+
+export type StagedQuery = {
+  readonly engine: string;
+  readonly version: SqlVersion;
+  readonly query: string;
+  /** Their column names and types are claims until the reader's files are compared. */
+  readonly tables: readonly SqlTable[];
+  readonly options: QueryReading;
+  /** The order of rows wherever the query leaves it open. The submitter chooses it. */
+  readonly rowOrder: RowOrder;
+  /** By table name. A table that no stage reads is absent. */
+  readonly scans: ReadonlyMap<string, readonly ScannedInput[]>;
+  readonly stages: readonly { readonly label: string; readonly jobs: readonly Audit[] }[];
+};
+
+export type StagedAudit = {
+  readonly audit: StagedJobs['audit'];
+  readonly conclusion: Conclusion;
+  /** Null unless the jobs are the plan of this query. */
+  readonly query: StagedQuery | null;
+};
+
+/** Returns an audit for any bytes. @see spec/protocol/stages.md */
+export function auditStaged(
+  bytes: Uint8Array,
+  trust: Trust | null,
+  options: StagedAuditOptions = {},
+): StagedAudit {
+  const { audit, content } = auditStagedJobs(bytes, trust, options);
+  if (content === null) return { audit, conclusion: concludeAudit(audit, nothingRun), query: null };
+  const checked = checkQuery(content);
+  const findings = [...audit.findings, findingOf('stages', checked)];
+  const { verdict, code } = verdictOf(findings);
+  const result = verdict === 'verified' ? checked.value!.result : null;
+  return {
+    audit: { ...audit, findings, verdict },
+    conclusion: { findings, verdict, code, result, failure: null },
+    query: checked.value?.query ?? null,
+  };
+}
+
+function checkQuery({
+  claim,
+  program,
+  stages,
+}: NonNullable<StagedJobs['content']>): CheckOutcome<{ query: StagedQuery; result: Uint8Array }> {
+  mark('I5');
+  const engine = knownStageEngine(program);
+  if (engine === undefined)
+    return untold(
+      'AUDIT_UNKNOWN_ENGINE',
+      'the stages ran a program that is not a known SQL engine',
+    );
+  const checked = checkStages(
+    claim,
+    stages.map((jobs) => jobs.map(provedJob)),
+  );
+  if (checked.fault !== null) return fails('AUDIT_STAGES', checked.fault);
+  const { query, tables, options } = readClaim(claim)!;
+  const { result, rowOrder, scans, labels } = checked;
+  return holds(
+    "the stages match the query's plan, and each stage read exactly the output of its sources",
+    {
+      result,
+      query: {
+        engine: engine.name,
+        version: engine.version,
+        query,
+        tables,
+        options,
+        rowOrder,
+        scans,
+        stages: stages.map((jobs, at) => ({ label: labels[at]!, jobs })),
+      },
+    },
+  );
+}
+
+/** `auditStagedJobs` has refused failed jobs and generated inputs. */
+function provedJob({ job, receipt }: Audit): ProvedJob {
+  const { root, items } = job!.input as ScannedInput;
+  return {
+    parameters: job!.parameters,
+    root,
+    items,
+    values: receipt!.lanes.map(({ value }) => value!),
+  };
+}

@@ -1,0 +1,157 @@
+/** Reads the receipt of a query that ran in stages. */
+import { hex } from '../../../../../protocol/bytes.ts';
+import type { Question } from '../../../../../protocol/receipt/job/question.ts';
+import { untold } from '../../../../../protocol/receipt/verdict.ts';
+import { pathsOf } from '../../../../program/input.ts';
+import { tableOf } from '../../../../sql/format.ts';
+import type { SqlQuestion } from '../../../../sql/question.ts';
+import { type FileEvidence, notCompared, reportFinding } from '../../../verify/evidence.ts';
+import { type JobFields, jobParts, provedTables } from '../../../verify/job.ts';
+import { hasExport, sideFileNeeded, withUse } from '../../../verify/job-copies.ts';
+import type { VerifyRequest } from '../../../verify/request.ts';
+import {
+  noSideFile,
+  type SideFileEvidence,
+  sideFileEvidence,
+} from '../../../verify/table-input.ts';
+import { counted } from '../../../verify/text.ts';
+import { spellingFindings } from './spellings.ts';
+import { auditStaged, type StagedQuery } from './staged-audit.ts';
+import { scannedItems, stagedRows } from './staged-facts.ts';
+import type { ComparedTables } from './staged-input.ts';
+
+export async function stagedEvidence(
+  bytes: Uint8Array,
+  request: VerifyRequest,
+): Promise<FileEvidence<JobFields>> {
+  const { trust, copies, host } = request;
+  const { audit, conclusion, query } = auditStaged(bytes, trust, {
+    suite: host.suite,
+    nowMs: host.nowMs,
+  });
+  const fields = { kind: 'staged', outputs: [] } as const;
+  const parts = (audit.segments ?? []).flatMap(jobParts);
+  if (query === null)
+    return {
+      fields: {
+        ...fields,
+        audit: { ...audit, question: null },
+        sql: null,
+        fromPrevious: [],
+        proved: null,
+      },
+      title: 'staged query',
+      findings: conclusion.findings,
+      parts,
+      bounds: [],
+      question: [],
+      outcome: null,
+    };
+  const given =
+    copies.table === undefined ? noSideFile : await sideFileEvidence(copies.table, request);
+  const compared = await compareCopies(query, given, request);
+  const { comparisons, unused, fromPrevious } = compared;
+  const side = withUse(given, query.tables, comparisons);
+  const sql = sqlQuestion(query);
+  const question = { ...audit.question!, input: inputOf(query, sql, compared) };
+  const { result } = conclusion;
+  const title = `query in ${counted(query.stages.length, 'stage')}, job ${hex(audit.jobId!)}`;
+  const isSideRefuted = side.findings.some(({ status }) => status === 'failed');
+  const extra = () =>
+    untold(
+      'AUDIT_OTHER_INPUT',
+      `no table of the query matches ${pathsOf(unused)}; the content differs, or the query does not read it`,
+    );
+  return {
+    fields: {
+      ...fields,
+      audit: { ...audit, question },
+      sql,
+      staged: query,
+      fromPrevious,
+      proved: result && {
+        failure: null,
+        rows: tableOf(result),
+        hasFiles: false,
+        hashesOnly: null,
+        tables: provedTables(side),
+      },
+    },
+    title: isSideRefuted ? `the side file of the ${title}` : title,
+    findings: [
+      ...conclusion.findings,
+      ...side.findings,
+      ...(unused.length > 0 ? [reportFinding('same-input', extra())] : []),
+      ...spellingFindings(query, comparisons),
+    ],
+    parts: [...parts, ...side.parts],
+    bounds:
+      audit.assurance === null
+        ? []
+        : [{ kind: 'stages', assurance: audit.assurance }, ...side.bounds],
+    question: stagedRows(query, sql, compared, question.timeMs),
+    outcome: result && {
+      summary: 'The network ran the query below in stages, and this is its result.',
+      result,
+    },
+  };
+}
+
+async function compareCopies(
+  query: StagedQuery,
+  { tables, findings }: SideFileEvidence,
+  { copies, previous = [], host }: VerifyRequest,
+): Promise<ComparedTables> {
+  const isGiven = copies.input !== undefined || tables.length + previous.length > 0;
+  // If the side file is refused, the files alone are not the whole input.
+  if (!isGiven || findings.length > 0)
+    return {
+      comparisons: query.tables.map(() => notCompared),
+      unused: [],
+      fromPrevious: [],
+      notes: new Map(),
+    };
+  const files = (await copies.input?.files(false)) ?? [];
+  // Loaded on demand: it brings the readers of all file formats.
+  const { compareStagedTables } = await import('./staged-input.ts');
+  const compared = await compareStagedTables(query, { files, tables }, previous, host.signal);
+  if (copies.table !== undefined || !(await hasExport(compared.unused))) return compared;
+  const hint = sideFileNeeded(pathsOf(compared.unused));
+  return {
+    ...compared,
+    comparisons: compared.comparisons.map((one) => ('code' in one ? hint : one)),
+  };
+}
+
+/** The fields that a query of one job has. As there, the input is the largest table. */
+function sqlQuestion(staged: StagedQuery): SqlQuestion {
+  const { engine, version, query, options, tables, stages } = staged;
+  const [input = { name: '', columns: [] }] = tables.toSorted(
+    (a, b) => scannedItems(staged, b) - scannedItems(staged, a),
+  );
+  const statements = stages
+    .map(
+      ({ jobs }): string => JSON.parse(new TextDecoder().decode(jobs[0]!.job!.parameters)).partial,
+    )
+    .filter((statement) => statement !== '');
+  return { engine, version, query, statements, input, linked: [], options };
+}
+
+/** The comparison covers all tables. */
+function inputOf(
+  query: StagedQuery,
+  { input }: SqlQuestion,
+  { comparisons, unused, notes }: ComparedTables,
+): Question['input'] {
+  const [scan] = query.scans.get(input.name) ?? [];
+  const statuses = comparisons.map(({ status }) => status);
+  const isOther =
+    unused.length > 0 || statuses.includes('different') || statuses.includes('unmatched');
+  const isSame = statuses.includes('same') && !statuses.includes('needed');
+  return {
+    items: scan?.items ?? 0,
+    root: scan === undefined ? null : hex(scan.root),
+    comparison: isOther ? 'other' : isSame ? 'same' : null,
+    notes: [...notes.values()].flat(),
+  };
+}

@@ -1,0 +1,77 @@
+/** The tables, columns and aliases that are visible at a place in a query. */
+import type { ReadOptions } from '../../../reader/options.ts';
+import type { SqlTable } from '../../table.ts';
+import { folded } from '../syntax.ts';
+import { emit, type SqlFragment, sequence, termsOf } from './fragment.ts';
+import type { TokenCursor } from './tokens.ts';
+
+/** Null if they depend on a file that has not been read. */
+export type KnownColumns = readonly string[] | null;
+
+export type TranslatedSelect = { readonly sql: SqlFragment; readonly columns: KnownColumns };
+
+export type VisibleTable = {
+  /** The names for it, in lower case. */
+  readonly qualifiers: readonly string[];
+  readonly columns: KnownColumns;
+  /** The columns by their names in lower case. */
+  readonly keys: ReadonlyMap<string, string>;
+  /** Those that USING or NATURAL merges into an earlier table. */
+  readonly merged: Set<string>;
+};
+
+export type DialectScope = {
+  readonly cursor: TokenCursor;
+  readonly files: readonly SqlTable[];
+  /** Collects the options of each mention of a file that may be delimited text. */
+  readonly readings: { readonly options: ReadOptions; readonly offset: number }[];
+  readonly readSelect: (scope: DialectScope) => TranslatedSelect;
+  readonly outer?: DialectScope;
+  readonly common: ReadonlyMap<string, KnownColumns>;
+  readonly sources: VisibleTable[];
+  readonly aliases: Map<string, SqlFragment>;
+  /** Whether NULL sorts last by default, as in DuckDB. */
+  readonly hasNullsLast: boolean;
+};
+
+/** Whether SQLite may find something else under this name than an alias of the same SELECT. */
+export function mayBeColumn(scope: DialectScope, name: string): boolean {
+  const key = folded(name);
+  for (let at: DialectScope | undefined = scope; at; at = at.outer) {
+    scope.cursor.spend(1 + at.sources.length);
+    if (at.sources.some(({ columns, keys }) => columns === null || keys.has(key))) return true;
+    if (at !== scope && at.aliases.has(key)) return true;
+  }
+  return key === 'true' || key === 'false';
+}
+
+/** @param key - A name in lower case; undefined for any table. */
+export function isCalled({ qualifiers }: VisibleTable, key: string | undefined): boolean {
+  return key === undefined || qualifiers.includes(key);
+}
+
+/**
+ * Replaces aliases with their expressions, because SQLite does not see aliases in a select list.
+ * @param isAfterGrouping - Whether the alias of an aggregate hides a column of the same name.
+ */
+export function withoutAliases(
+  fragment: SqlFragment,
+  scope: DialectScope,
+  isAfterGrouping = false,
+): SqlFragment {
+  const { column, role } = fragment;
+  if (role === 'subquery' || column?.isQualified || scope.aliases.size === 0) return fragment;
+  if (column !== undefined) {
+    const meant = scope.aliases.get(folded(column.name));
+    if (meant === undefined) return fragment;
+    if (isAfterGrouping) scope.cursor.spend(meant.size);
+    const hides = isAfterGrouping && termsOf(meant).some((term) => term.role === 'aggregate');
+    return hides || !mayBeColumn(scope, column.name) ? emit` (${meant})` : fragment;
+  }
+  const parts = fragment.parts.map((part) =>
+    typeof part !== 'string' && 'parts' in part
+      ? withoutAliases(part, scope, isAfterGrouping && role !== 'aggregate')
+      : part,
+  );
+  return { ...sequence(parts), offset: fragment.offset, role };
+}

@@ -1,0 +1,100 @@
+/** Lowers a query to the statement that the planners work with: SQLite's syntax and the engine's functions. */
+import type { Select } from 'sqlite3-parser';
+import { missingWord } from '../../reader/cells/words.ts';
+import { SqlError } from '../../reader/error.ts';
+import { escapeCell } from '../../reader/rows.ts';
+import { legacySqlVersion, type SqlTable, type SqlVersion } from '../table.ts';
+import type { QueryReading, UsedColumn } from '../table-reader.ts';
+import { functionName } from './allowed-functions.ts';
+import { resolveNames, type SqlNames, type SqlOrigin } from './names.ts';
+import { parseSelect, parseStatement, type SqlQuery } from './parse.ts';
+import { findNode, isCall } from './syntax.ts';
+import { dialectFunctions } from './types/dialect-functions.ts';
+import { rewriteTypes } from './types/rewrite.ts';
+import { columnType } from './types/typed.ts';
+
+export type LoweredQuery = {
+  /** A result column whose expression was rewritten has its original name as an alias. */
+  readonly text: string;
+  readonly select: Select;
+  readonly names: SqlNames;
+  readonly uses: readonly UsedColumn[];
+  /** For each table, the columns that the query reads, each with the markers that it keeps. */
+  readonly read: readonly ReadonlyMap<number, readonly string[]>[];
+  readonly warnings: readonly string[];
+};
+
+/** A short query can compare very many, which would stall verifiers. */
+const joinedColumnsMax = 2_000;
+
+/** @throws SqlError SQL_UNKNOWN_NAME, SQL_UNSUPPORTED, SQL_TOO_LARGE, SQL_CELL */
+export function lowerQuery(
+  query: SqlQuery,
+  tables: readonly SqlTable[],
+  options: unknown,
+  version: SqlVersion,
+): LoweredQuery {
+  const statement = parseStatement(query.text, tables, version);
+  const written = resolveNames(statement.text, statement.select, tables);
+  if (version !== legacySqlVersion && written.joinedFields.length > joinedColumnsMax)
+    throw new SqlError(
+      'SQL_TOO_LARGE',
+      `USING and NATURAL compare more than ${joinedColumnsMax} columns`,
+    );
+  const typed = version === legacySqlVersion ? undefined : rewriteTypes(statement, written);
+  const { text } = typed ?? statement;
+  const select = text === statement.text ? statement.select : parseSelect(text);
+  const names = text === statement.text ? written : resolveNames(text, select, tables);
+  const read = tables.map(() => new Map<number, readonly string[]>());
+  const uses = [...written.uses]
+    .sort(([a], [b]) => a.table - b.table || a.index - b.index)
+    .map(([origin, use]): UsedColumn => {
+      const { demands = [], literals = [] } = typed?.usages.get(origin) ?? {};
+      read[origin.table]!.set(origin.index, keptMarkers(origin, [...literals], options));
+      return {
+        table: tables[origin.table]!.name,
+        column: origin.name,
+        use,
+        demands: [...demands],
+        literals: [...literals],
+      };
+    });
+  return { text, select, names, uses, read, warnings: typed?.warnings ?? [] };
+}
+
+/**
+ * The structure of a query whose columns have no types yet. It cannot be run: each aggregate of DuckDB
+ * has the name of one of SQLite that is planned in the same way.
+ */
+export function outlineQuery(
+  query: SqlQuery,
+  tables: readonly SqlTable[],
+  version: SqlVersion,
+): Pick<LoweredQuery, 'text' | 'select' | 'names'> {
+  const { text, select } = parseStatement(query.text, tables, version);
+  findNode(select, (node) => {
+    const kind = isCall(node) && dialectFunctions.get(functionName(node))?.kind;
+    if (kind && kind !== 'scalar')
+      Object.assign(node, {
+        name: { ...node.name, name: kind === 'mergeable' ? 'count' : 'percentile' },
+        orderBy: undefined,
+      });
+    return false;
+  });
+  return { text, select, names: resolveNames(text, select, tables) };
+}
+
+/** A query that tests a column for 'NULL' or 'NA' means the string, unless the user has named markers. */
+function keptMarkers(
+  column: SqlOrigin,
+  literals: readonly string[],
+  options: unknown,
+): readonly string[] {
+  const { nulls } = (options ?? {}) as QueryReading;
+  const { kind } = columnType(column);
+  if (kind === 'moment' || kind === 'boolean') return literals.includes('') ? [escapeCell('')] : [];
+  if (kind !== 'text' && kind !== 'flag') return [];
+  return literals
+    .filter((one) => one === '' || (missingWord.test(one) && !nulls?.includes(one)))
+    .map(escapeCell);
+}

@@ -1,0 +1,38 @@
+/** Decides up to which size a query that cannot be split is better run unchanged, in one item. */
+import type { AstNode, Expr } from 'sqlite3-parser';
+import { itemBytesMax } from '../../../../protocol/params.ts';
+import type { LoweredQuery } from '../lower.ts';
+import { findNode } from '../syntax.ts';
+import { QueryBinder } from './binder.ts';
+import { uncollated } from './block.ts';
+
+/** About 10,000 rows, whose pairs an item has enough fuel to compare. */
+const quadraticBytesMax = 256 * 1024;
+
+/**
+ * One item keeps the order of the files. But there, SQLite evaluates a correlated subquery again for
+ * each row, and compares all pairs of rows in a join on computed keys. Stages do neither.
+ */
+export function oneItemBytesMax(query: LoweredQuery): number {
+  const binder = new QueryBinder(query);
+  const readsColumns = (key: Expr): boolean => binder.outerFields(key).length > 0;
+  const isComputed = (key: Expr): boolean => !query.names.fields.has(uncollated(key));
+  const hasComputedKey = (node: AstNode): boolean =>
+    node.type === 'BinaryExpr' &&
+    node.op === 'Equals' &&
+    [node.left, node.right].every(readsColumns) &&
+    [node.left, node.right].some(isComputed);
+  const isQuadratic = (node: AstNode): boolean => {
+    if (node.type === 'SubqueryExpr') return readsColumns(node);
+    const conditions =
+      node.type === 'ExistsExpr'
+        ? [node]
+        : node.type === 'SelectFrom' && node.from?.joins
+          ? [node.from, node.whereClause]
+          : [];
+    return conditions.some((one) => one && findNode(one, hasComputedKey));
+  };
+  return binder.unsupported === null && findNode(query.select, isQuadratic)
+    ? quadraticBytesMax
+    : itemBytesMax;
+}
