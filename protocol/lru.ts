@@ -29,9 +29,9 @@ export function recent<V>(countMax: number): Recent<V> {
       if (values.size <= countMax) return;
       // To find the first key, the engine scans past all deleted ones, so a large cache evicts several
       // at once.
-      for (const stalest of values.keys()) {
+      for (const oldest of values.keys()) {
         if (values.size <= countMax - (countMax >> 8)) break;
-        values.delete(stalest);
+        values.delete(oldest);
       }
     },
     count: () => values.size,

@@ -4,7 +4,7 @@ import { hex } from '../../protocol/bytes.ts';
 import { type CodecOf, tryDecode } from '../../protocol/codec/codec.ts';
 import { latest, unpackValue } from '../../protocol/collections/algebras.ts';
 import { CharterView } from '../../protocol/collections/charter.ts';
-import { sealedOf, writerRefusal } from '../../protocol/collections/collection.ts';
+import { toSealedEntries, writerRefusal } from '../../protocol/collections/collection.ts';
 import { baseCodec, type CollectionCut, cutCodec, uncut } from '../../protocol/collections/cut.ts';
 import {
   entryValueBytesMax,
@@ -208,7 +208,7 @@ export async function makeCut(
             ? `${name} has no cuts, because it was created without an order`
             : `only the key ${order} can make cuts of ${name}`,
         );
-      return perform(records, sealedOf(draft, entries));
+      return perform(records, toSealedEntries(draft, entries));
     });
     if (sealed === null) return cuts;
     const id = await putBlob(

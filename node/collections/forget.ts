@@ -2,7 +2,7 @@
 import { mark } from '../../protocol/assert.ts';
 import { latest, unpackValue } from '../../protocol/collections/algebras.ts';
 import { type CharterTerms, keyPrint } from '../../protocol/collections/charter.ts';
-import { type CollectionScope, sealedOf } from '../../protocol/collections/collection.ts';
+import { type CollectionScope, toSealedEntries } from '../../protocol/collections/collection.ts';
 import { baseCodec, cutCodec, placesAfter, uncut } from '../../protocol/collections/cut.ts';
 import {
   isPermanent,
@@ -176,7 +176,7 @@ export async function planForgetting(
     const fresh = options.cut === undefined ? uncut(cuts, held) : [];
     if (fresh.length > 0 || batches.length === 0) {
       const entries = await perform(records, entriesOf(scope.draft, fresh));
-      const sealed = await perform(records, sealedOf(scope.draft, entries));
+      const sealed = await perform(records, toSealedEntries(scope.draft, entries));
       const id = await blobId(cutCodec.encode({ previous: cuts.at(-1)?.id ?? null, sealed }));
       written.push([next, JSON.stringify(id)]);
       batches.push(sealed);

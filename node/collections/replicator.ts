@@ -10,7 +10,12 @@ import {
 import { collectionId, type Definition, isPermanent } from '../../protocol/collections/entry.ts';
 import { CollectionError, type EntryRefusal } from '../../protocol/collections/error.ts';
 import type { PeerMessage } from '../../protocol/collections/message.ts';
-import { answerPeer, helloOf, newsOf, PullQueue } from '../../protocol/collections/reconcile.ts';
+import {
+  announcements,
+  answerPeer,
+  helloOf,
+  PullQueue,
+} from '../../protocol/collections/reconcile.ts';
 import { RecordDraft, type RecordWork, recordKey } from '../../protocol/collections/records.ts';
 import type { HeldEntry } from '../../protocol/collections/seal.ts';
 import { abortable } from '../base/async.ts';
@@ -143,7 +148,7 @@ export class Replicator {
       const { added, refusals, news } = await this.transact(function* (scope) {
         begin();
         const written = yield* writeEntries(scope, batch.map(guarded));
-        return { ...written, news: yield* newsOf(scope.draft, written.added) };
+        return { ...written, news: yield* announcements(scope.draft, written.added) };
       });
       this.#spread(added, news, null);
       refusals.forEach((refusal, at) => {

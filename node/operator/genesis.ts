@@ -13,9 +13,9 @@ import {
   genesisCodec,
   type NetworkParameters,
   networkId,
+  nonDefaultTerms,
   type Seat,
   tokensMax,
-  unusualTerms,
 } from '../../protocol/ledger/genesis.ts';
 import {
   faultyMax,
@@ -101,7 +101,7 @@ export function makeGenesis(options: GenesisOptions): Genesis {
           epochMs,
           leastBond: options.leastBond ?? (epochMs === 0 ? 0n : safeBond(accounts, seats.length)),
         }),
-    ...unusualTerms(options),
+    ...nonDefaultTerms(options),
   };
   // Verifies that the result can be read again before it is written.
   genesisCodec.decode(genesisCodec.encode(genesis));

@@ -2,7 +2,7 @@
 import { concatBytes } from '../../protocol/bytes.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
 import { programForm } from '../../protocol/input/form.ts';
-import { linesOfFile, titleBytes } from '../../protocol/input/input.ts';
+import { linesOfFile, headerLength } from '../../protocol/input/input.ts';
 import type { FailureClass } from '../base/interfaces.ts';
 import type { FailingLines } from './failure.ts';
 import type { SandboxedProgram } from './program.ts';
@@ -40,7 +40,7 @@ export async function failingLines(
   const { program, files, signal } = sandboxed;
   const form = programForm(program.bytes);
   const whole = await files.read(item.path);
-  const header = whole.subarray(0, titleBytes(whole, form));
+  const header = whole.subarray(0, headerLength(whole, form));
   const bytes = whole.subarray(header.length);
   const ends = lineEnds(bytes);
   if (ends.length === 0 || item.class === 'out-of-fuel') return null;

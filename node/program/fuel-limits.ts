@@ -1,5 +1,5 @@
 /** Chooses the fuel limits of a job, based on a measurement. */
-import { lesser } from '../../protocol/machine/value.ts';
+import { minBigInt } from '../../protocol/machine/value.ts';
 import { fuelCallMax, fuelFoldMax } from '../../protocol/params.ts';
 import { checkLimits, type FuelLimits, fuelMaxima, itemFuelMin, valueFuelMin } from './fuel.ts';
 import type { Measured } from './measure.ts';
@@ -32,7 +32,7 @@ export function chooseLimits(requested: Partial<FuelLimits>, measured: Measured)
     failure === 'out-of-fuel' ? limit : 0n;
   const rendered = render?.class === null ? render.fuel : 0n;
   const bounded = (used: bigint, room: bigint, least: bigint): bigint =>
-    lesser(fuelCallMax, powerOfTwo(largest(used * room, least)));
+    minBigInt(fuelCallMax, powerOfTwo(largest(used * room, least)));
   const combined =
     requested.combine ??
     largest(
@@ -46,7 +46,7 @@ export function chooseLimits(requested: Partial<FuelLimits>, measured: Measured)
       largest(bounded(most(returned), itemRoom, itemFuelMin), largest(most(failed), unseen)),
     combine: combined,
     // Less than the maximum, because a combine that never ends uses all of it on every seat.
-    fold: requested.fold ?? lesser(fuelFoldMax, largest(combined * foldRoom, foldFuelMin)),
+    fold: requested.fold ?? minBigInt(fuelFoldMax, largest(combined * foldRoom, foldFuelMin)),
     render:
       requested.render ??
       largest(bounded(rendered, valueRoom, valueFuelMin), had(render?.class, limits.render)),
@@ -58,7 +58,7 @@ export function chooseLimits(requested: Partial<FuelLimits>, measured: Measured)
  * @param needed - Fuel that is known to be used, or that is charged before anything runs.
  */
 export function raisedLimit(name: keyof FuelLimits, limit: bigint, needed: bigint): bigint {
-  return lesser(fuelMaxima[name], largest(limit, needed) * itemRoom);
+  return minBigInt(fuelMaxima[name], largest(limit, needed) * itemRoom);
 }
 
 function powerOfTwo(least: bigint): bigint {

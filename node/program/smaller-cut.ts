@@ -2,7 +2,7 @@
 import { concatBytes, sameBytes } from '../../protocol/bytes.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
 import { type InputForm, programForm } from '../../protocol/input/form.ts';
-import { titleBytes } from '../../protocol/input/input.ts';
+import { headerLength } from '../../protocol/input/input.ts';
 import { shownBytes } from './laws/property.ts';
 import type { JobItems, Measured } from './measure.ts';
 import type { SandboxedProgram } from './program.ts';
@@ -11,7 +11,7 @@ const lineFeed = 0x0a;
 
 /** Splits an item by lines into up to `countMax` items. Each repeats the header row, if there is one. */
 export function itemParts(item: Uint8Array, form: InputForm, countMax: number): Uint8Array[] {
-  const starts = [titleBytes(item, form)];
+  const starts = [headerLength(item, form)];
   while (starts.at(-1)! < item.length)
     starts.push(item.indexOf(lineFeed, starts.at(-1)) + 1 || item.length);
   const lines = starts.length - 1;

@@ -11,7 +11,12 @@ import {
 import { collectionId, isPermanent } from '../../protocol/collections/entry.ts';
 import { CollectionError } from '../../protocol/collections/error.ts';
 import { type PeerMessage, peerFrameCodec } from '../../protocol/collections/message.ts';
-import { answerPeer, helloOf, newsOf, PullQueue } from '../../protocol/collections/reconcile.ts';
+import {
+  announcements,
+  answerPeer,
+  helloOf,
+  PullQueue,
+} from '../../protocol/collections/reconcile.ts';
 import { RecordDraft, type RecordWork } from '../../protocol/collections/records.ts';
 import { addDraft, putDraft } from '../../protocol/collections/verbs.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -126,7 +131,7 @@ export class SimulatedReplica {
     const { added, refusals } = this.#transact((scope) => writeEntries(scope, [entryDraft]));
     if (refusals[0]) throw new CollectionError(refusals[0].code, refusals[0].reason);
     for (const { value } of added) this.#parts.log(`writes ${key} = ${value}`);
-    this.#spread(this.#transact(({ draft }) => newsOf(draft, added)));
+    this.#spread(this.#transact(({ draft }) => announcements(draft, added)));
   }
 
   #spread(news: readonly PeerMessage[], from?: SimulatedReplica): void {

@@ -429,7 +429,7 @@ export function* sweepEntries(scope: CollectionScope): RecordWork<boolean> {
 }
 
 /** Converts stored entries to their wire format. */
-export function* sealedOf(
+export function* toSealedEntries(
   draft: RecordDraft,
   entries: readonly HeldEntry[],
 ): RecordWork<SealedEntries[]> {

@@ -2,7 +2,12 @@
 import { mark } from '../assert.ts';
 import { hex } from '../bytes.ts';
 import { hash } from '../crypto/hash.ts';
-import { type CollectionHead, type CollectionScope, headOf, sealedOf } from './collection.ts';
+import {
+  type CollectionHead,
+  type CollectionScope,
+  headOf,
+  toSealedEntries,
+} from './collection.ts';
 import { weightOf } from './entry.ts';
 import {
   comparedCountMax,
@@ -79,7 +84,7 @@ export function* answerVector(
   const newer = (isSmall(head) ? yield* allEntries(scope.draft) : []).filter(
     (entry) => entry.stamp > (stamps.get(incarnationOf(entry)) ?? -1),
   );
-  const sealed = yield* sealedOf(scope.draft, newer);
+  const sealed = yield* toSealedEntries(scope.draft, newer);
   return { kind: 'differences', sealed, parts: [head.root], lists: [] };
 }
 
@@ -93,14 +98,14 @@ export function* comparisonsOf(
   const requests: PeerMessage[] = [];
   let regions: PeerMessageOf<'compare'>['regions'][number][] = [];
   let salt: Uint8Array = new Uint8Array();
-  let room: number = 0;
+  let capacity: number = 0;
   for (let { prefix, own, surplus } of differing) {
     const expected = Math.max(surplus, sentCountMax / comparedCountMax);
-    if (expected > room) {
-      [regions, salt, room] = [[], nonce(), sentCountMax];
+    if (expected > capacity) {
+      [regions, salt, capacity] = [[], nonce(), sentCountMax];
       requests.push({ kind: 'compare', salt, regions });
     }
-    room -= expected;
+    capacity -= expected;
     while (own.kind === 'parts' && own.parts.length === 1)
       own = yield* regionAt(draft, own.parts[0]!.prefix);
     const held =
@@ -122,7 +127,7 @@ export function* answerComparison(
   const entries: HeldEntry[] = [];
   const parts: RegionPart[] = [];
   const lists: { prefix: string; names: string[] }[] = [];
-  let room = { count: sentCountMax, weight: sentWeightMax };
+  let capacity = { count: sentCountMax, weight: sentWeightMax };
   for (const { prefix: asked, isList, known } of regions) {
     const isNew = (one: Uint8Array | string): boolean =>
       known.length === 0 || !known.includes(fingerprint(salt, one));
@@ -134,7 +139,7 @@ export function* answerComparison(
           // For a few names, the part is smaller than the list, and reaches the entries in as many round
           // trips.
           const isWorth = isList
-            ? part.count <= room.count
+            ? part.count <= capacity.count
             : isFirst && part.count > regionNamesMax;
           if (region.parts.length === 1) yield* describe(part.prefix, isFirst);
           else if (hasRoom && isWorth) yield* describe(part.prefix, false);
@@ -144,15 +149,18 @@ export function* answerComparison(
       }
       const names = region.names.filter(({ name }) => isNew(name));
       if (names.length === 0) return;
-      if (isList && names.length <= room.count) {
+      if (isList && names.length <= capacity.count) {
         const lacking = yield* entriesOf(draft, names);
-        room = { count: room.count - lacking.length, weight: room.weight - weightOf(lacking) };
-        if (room.weight >= 0) return void entries.push(...lacking);
-        room.count = 0;
+        capacity = {
+          count: capacity.count - lacking.length,
+          weight: capacity.weight - weightOf(lacking),
+        };
+        if (capacity.weight >= 0) return void entries.push(...lacking);
+        capacity.count = 0;
       }
       lists.push({ prefix, names: names.map(({ name }) => name) });
     };
     yield* describe(asked, true);
   }
-  return { kind: 'differences', sealed: yield* sealedOf(draft, entries), parts, lists };
+  return { kind: 'differences', sealed: yield* toSealedEntries(draft, entries), parts, lists };
 }

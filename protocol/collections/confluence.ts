@@ -91,9 +91,9 @@ export function reportRules(
   // A rule that matches the output of a rule that needs a cut needs one too. The set grows during the
   // loop.
   const waiting = new Set([...all.keys()].filter((at) => !isMonotone(all[at]!, all)));
-  for (const giver of waiting)
+  for (const producer of waiting)
     for (const [at, rule] of all.entries())
-      if (kindsOf(rule).some((kind) => givenKinds[giver]!.has(kind))) waiting.add(at);
+      if (kindsOf(rule).some((kind) => givenKinds[producer]!.has(kind))) waiting.add(at);
   const coordinationFree = waiting.size === 0;
   const checks = verdicts.map((check, at) => ({
     ...check,
@@ -114,7 +114,7 @@ export function checkRules(all: readonly NamedRule[], examples: readonly StatedF
   const readKinds = new Set(all.flatMap(({ reads = [] }) => reads));
   const sizeMax = readKinds.size === 0 ? stateSizeMax : readingStateSizeMax;
   const readers = all.filter(({ takes }) => takes.length === 0);
-  const takers = all.filter(({ takes }) => takes.length > 0);
+  const consumers = all.filter(({ takes }) => takes.length > 0);
   let firings = 0;
   /**
    * Adds facts to a state. A rule that consumes nothing cannot block another rule, so it fires
@@ -141,7 +141,7 @@ export function checkRules(all: readonly NamedRule[], examples: readonly StatedF
         if (text === null) return { verdict: 'undecided', firings };
         const state = parseJson(text) as StateFact[];
         const before = firings;
-        for (const [taken, given] of firingsOf(takers, state)) {
+        for (const [taken, given] of firingsOf(consumers, state)) {
           const rest = state.flatMap((fact): StateFact[] => {
             if (!taken.includes(fact)) return [fact];
             return readKinds.has(fact[0]) ? [[fact[0], fact[1], true]] : [];

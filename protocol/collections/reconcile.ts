@@ -5,9 +5,9 @@ import {
   authorOf,
   type CollectionScope,
   headOf,
-  sealedOf,
   type TakenEntries,
   takeEntries,
+  toSealedEntries,
 } from './collection.ts';
 import {
   answerComparison,
@@ -105,17 +105,17 @@ export function* helloOf(
 }
 
 /** Messages that announce new entries. */
-export function* newsOf(
+export function* announcements(
   draft: RecordDraft,
   entries: readonly HeldEntry[],
 ): RecordWork<PeerMessage[]> {
   if (entries.length === 0) return [];
   if (entries.length <= sentCountMax && weightOf(entries) <= sentWeightMax)
-    return [{ kind: 'news', sealed: yield* sealedOf(draft, entries) }];
+    return [{ kind: 'news', sealed: yield* toSealedEntries(draft, entries) }];
   const first = entries.length > sentCountMax ? sentCountMax : entries.length >> 1;
   return [
-    ...(yield* newsOf(draft, entries.slice(0, first))),
-    ...(yield* newsOf(draft, entries.slice(first))),
+    ...(yield* announcements(draft, entries.slice(0, first))),
+    ...(yield* announcements(draft, entries.slice(first))),
   ];
 }
 
@@ -146,7 +146,7 @@ export function* answerPeer(
       return { back: [yield* describe(draft, message.prefix, message.hasNone)] };
     case 'want': {
       const entries = yield* entriesOf(draft, yield* heldOf(draft, message));
-      return { back: [{ kind: 'entries', sealed: yield* sealedOf(draft, entries) }] };
+      return { back: [{ kind: 'entries', sealed: yield* toSealedEntries(draft, entries) }] };
     }
     case 'vector':
       return { back: [yield* answerVector(scope, message)] };
@@ -178,7 +178,7 @@ export function* answerPeer(
           : [];
       const back = message.kind === 'news' ? [] : yield* replied(scope, pull, further);
       if (taken.refusal !== null) back.push({ kind: 'no', ...taken.refusal });
-      return { ...taken, back, onward: yield* newsOf(draft, taken.added) };
+      return { ...taken, back, onward: yield* announcements(draft, taken.added) };
     }
     case 'no':
     case 'find':
@@ -233,7 +233,7 @@ function* describe(draft: RecordDraft, prefix: string, hasNone: boolean): Record
   if (hasNone && partOf(prefix, region).count <= sentCountMax) {
     const entries = yield* entriesOf(draft, yield* namesIn(draft, region));
     if (weightOf(entries) <= sentWeightMax)
-      return { kind: 'entries', sealed: yield* sealedOf(draft, entries) };
+      return { kind: 'entries', sealed: yield* toSealedEntries(draft, entries) };
   }
   return region.kind === 'parts'
     ? region

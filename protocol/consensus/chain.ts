@@ -14,7 +14,7 @@ function supported(state: EngineState, id: string, view: number): boolean {
 function gapSkipped(state: EngineState, parentView: number, view: number): boolean {
   for (let between = view - 1; between > parentView; between--) {
     // Views that are known to be skipped are not checked again.
-    if (between < state.view && between >= state.barren) between = state.barren;
+    if (between < state.view && between >= state.skippedFrom) between = state.skippedFrom;
     else if (certificateOf(state, 'skip', between) === null) return false;
   }
   return true;
@@ -27,30 +27,30 @@ export function follows(state: EngineState, { parent, parentView, view }: BlockR
 }
 
 /** The block of a view on which a later one may build: notarized or final, and validated. */
-function fertile(state: EngineState, view: number): KnownBlock | null {
+function possibleParent(state: EngineState, view: number): KnownBlock | null {
   const notar = certificateOf(state, 'notar', view);
   const id = view === state.root.view ? state.root.id : notar && hex(notar.block);
   const block = id === null ? undefined : state.blocks.get(id);
   return block?.validated ? block : null;
 }
 
-/** The state with `barren` extended as far as possible; the same one if nothing changed. */
-export function surveyed(state: EngineState): EngineState {
+/** The state with `skippedFrom` extended as far as possible; the same one if nothing changed. */
+export function withSkippedViews(state: EngineState): EngineState {
   const { root } = state;
-  let { barren } = state;
+  let { skippedFrom } = state;
   while (
-    barren > root.view &&
-    certificateOf(state, 'skip', barren - 1) !== null &&
-    fertile(state, barren - 1) === null
+    skippedFrom > root.view &&
+    certificateOf(state, 'skip', skippedFrom - 1) !== null &&
+    possibleParent(state, skippedFrom - 1) === null
   )
-    barren -= 1;
-  return barren === state.barren ? state : { ...state, barren };
+    skippedFrom -= 1;
+  return skippedFrom === state.skippedFrom ? state : { ...state, skippedFrom };
 }
 
-/** Updates `barren` after an earlier view may have gained a block to build on. */
-export function bearing(state: EngineState, view: number): EngineState {
-  if (view < state.barren || view >= state.view) return state;
-  return { ...state, barren: view + 1 };
+/** Updates `skippedFrom` after an earlier view may have gained a block to build on. */
+export function withPossibleParent(state: EngineState, view: number): EngineState {
+  if (view < state.skippedFrom || view >= state.view) return state;
+  return { ...state, skippedFrom: view + 1 };
 }
 
 /**
@@ -60,8 +60,9 @@ export function bearing(state: EngineState, view: number): EngineState {
 export function entered(state: EngineState, certificate: Certificate, now: number): EngineState {
   const { kind, view } = certificate;
   const next = { ...state, view: view + 1, enteredAt: now, entry: certificate };
-  const isBarren = kind === 'skip' && view === state.view && fertile(state, view) === null;
-  return isBarren ? next : { ...next, barren: view + 1 };
+  const hasNoParent =
+    kind === 'skip' && view === state.view && possibleParent(state, view) === null;
+  return hasNoParent ? next : { ...next, skippedFrom: view + 1 };
 }
 
 /**
@@ -69,8 +70,8 @@ export function entered(state: EngineState, certificate: Certificate, now: numbe
  * views between certified as skipped. Null if there is none.
  */
 export function parentOf(state: EngineState): BlockRef | null {
-  for (let view = state.barren - 1; view >= state.root.view; view--) {
-    const block = fertile(state, view);
+  for (let view = state.skippedFrom - 1; view >= state.root.view; view--) {
+    const block = possibleParent(state, view);
     if (block !== null) return block.ref;
     if (certificateOf(state, 'skip', view) === null) return null;
   }

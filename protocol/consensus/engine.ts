@@ -20,7 +20,7 @@
 import { assert, mark, unreachable } from '../assert.ts';
 import { hex, unhex } from '../bytes.ts';
 import { type Digest, zeroDigest } from '../crypto/hash.ts';
-import { parentOf, supportOf, surveyed } from './chain.ts';
+import { parentOf, supportOf, withSkippedViews } from './chain.ts';
 import { checkLog } from './error.ts';
 import {
   type BlockRef,
@@ -41,7 +41,7 @@ import {
   withOwnVote,
   withRecord,
 } from './state.ts';
-import { count, emptyTally, keep, room } from './tally.ts';
+import { count, emptyTally, isAdmissible, keep } from './tally.ts';
 import { onAnnounced, onCertificate, onProposed, onValidated, onVote } from './validate.ts';
 import { nextWake, rebased, skipDueAt } from './view-timeout.ts';
 import { castVote, type EngineDraft, follow, wantBlock } from './vote-and-finalize.ts';
@@ -162,11 +162,11 @@ function finish(draft: EngineDraft, ticked: boolean): Transition {
   if (draft.state.repeatAt <= draft.now) standstill(draft);
   for (let view = 0; view !== draft.state.view; ) {
     view = draft.state.view;
-    draft.state = surveyed(draft.state);
+    draft.state = withSkippedViews(draft.state);
     notarize(draft);
     skip(draft);
   }
-  draft.state = surveyed(draft.state);
+  draft.state = withSkippedViews(draft.state);
   lead(draft);
   if (draft.lines.length === 0) follow(draft, 'C31');
   const at = nextWake(draft.state, draft.rules);
@@ -263,7 +263,7 @@ function rootState(rules: EngineRules, boot: Boot): EngineState {
     views: new Versions(new Map([[root.view, { tally, blocks: [root.id] }]])),
     blocks: new Versions(new Map([[root.id, { ref: root, validated: true }]])),
     own: new Versions(),
-    barren: root.view + 1,
+    skippedFrom: root.view + 1,
     led: null,
     wakeAt: null,
   };
@@ -290,5 +290,6 @@ function recall(draft: EngineDraft, vote: Vote): void {
   checkLog(isOurs, `a vote of view ${view} is not signed with our key`);
   draft.state = withOwnVote(draft.state, vote);
   const { tally } = recordOf(draft.state, view);
-  if (room(tally, vote)) draft.state = withRecord(draft.state, view, { tally: count(tally, vote) });
+  if (isAdmissible(tally, vote))
+    draft.state = withRecord(draft.state, view, { tally: count(tally, vote) });
 }

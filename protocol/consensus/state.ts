@@ -120,7 +120,7 @@ export type EngineState = {
    * to build on: a search for a parent starts below this view. This is a cache, so that a long outage is
    * not walked through at every input.
    */
-  readonly barren: number;
+  readonly skippedFrom: number;
   /** The view that we last reported as ours to lead, and its parent. */
   readonly led: { readonly view: number; readonly parent: Hex } | null;
   readonly wakeAt: number | null;

@@ -45,7 +45,7 @@ export function counted({ votes }: Tally, vote: Vote): boolean {
 }
 
 /** Whether a vote is new, and its seat has not cast too many in this view. */
-export function room({ votes }: Tally, vote: Vote): boolean {
+export function isAdmissible({ votes }: Tally, vote: Vote): boolean {
   const kept = votes[vote.kind].get(vote.seat) ?? [];
   return kept.length < votesKeptMax && !kept.some((known) => sameSubject(known, vote));
 }
@@ -60,7 +60,7 @@ export function contradiction({ votes, accused }: Tally, vote: Vote): Vote | nul
   return null;
 }
 
-/** Adds a verified vote for which there is {@link room}. */
+/** Adds a verified vote that passed {@link isAdmissible}. */
 export function count(tally: Tally, vote: Vote): Tally {
   return countAll(tally, vote.kind, [vote]);
 }

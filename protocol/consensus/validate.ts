@@ -1,7 +1,7 @@
 /** Validates incoming votes, certificates and blocks. */
 import { assert } from '../assert.ts';
 import type { Hex } from '../bytes.ts';
-import { bearing, follows } from './chain.ts';
+import { follows, withPossibleParent } from './chain.ts';
 import {
   type BlockRef,
   type Certificate,
@@ -20,7 +20,7 @@ import {
   withBlock,
   withRecord,
 } from './state.ts';
-import { counted, room } from './tally.ts';
+import { counted, isAdmissible } from './tally.ts';
 import { countVote, type EngineDraft, follow, takeCertificate } from './vote-and-finalize.ts';
 
 export function onVote(draft: EngineDraft, vote: Vote): void {
@@ -35,7 +35,7 @@ function refuseVote({ state, rules }: EngineDraft, vote: Vote): Line | null {
   if (vote.epoch !== rules.epoch || view <= state.root.view || far) return 'C5';
   const seated = Number.isSafeInteger(seat) && seat >= 0 && seat < rules.seats;
   if (!seated || !wellFormed(vote)) return 'C4';
-  if (!room(recordOf(state, view).tally, vote)) return 'C6';
+  if (!isAdmissible(recordOf(state, view).tally, vote)) return 'C6';
   const signed = rules.verify(seat, voteMessage(rules.network, vote, seat), vote.signature);
   return signed ? null : 'C4';
 }
@@ -85,7 +85,10 @@ export function onValidated(draft: EngineDraft, id: Hex): void {
   const news = known !== undefined && !known.validated;
   follow(draft, news ? 'C20' : 'C19');
   if (!news) return;
-  draft.state = withBlock(bearing(draft.state, known.ref.view), { ...known, validated: true });
+  draft.state = withBlock(withPossibleParent(draft.state, known.ref.view), {
+    ...known,
+    validated: true,
+  });
 }
 
 /** Handles our own block for a view that we lead. */

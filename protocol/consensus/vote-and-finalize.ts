@@ -2,7 +2,7 @@
 import { mark, unreachable } from '../assert.ts';
 import { hex } from '../bytes.ts';
 import type { Digest } from '../crypto/hash.ts';
-import { bearing, entered } from './chain.ts';
+import { entered, withPossibleParent } from './chain.ts';
 import { type Certificate, type Subject, type Vote, type VoteKind, votesOf } from './message.ts';
 import { Versions } from './persistent-map.ts';
 import { signVote } from './sign-vote.ts';
@@ -17,7 +17,7 @@ import {
   withOwnVote,
   withRecord,
 } from './state.ts';
-import { accuse, certify, contradiction, countAll, keep, room, settled } from './tally.ts';
+import { accuse, certify, contradiction, countAll, isAdmissible, keep, settled } from './tally.ts';
 
 /**
  * A step under construction: `state` is replaced, never mutated, so that the old one stays valid.
@@ -48,7 +48,7 @@ export function countVote(draft: EngineDraft, vote: Vote): void {
 /** Adopts a verified certificate received from other seats, and the votes in it. */
 export function takeCertificate(draft: EngineDraft, certificate: Certificate): void {
   const { tally } = recordOf(draft.state, certificate.view);
-  const votes = votesOf(certificate).filter((vote) => room(tally, vote));
+  const votes = votesOf(certificate).filter((vote) => isAdmissible(tally, vote));
   remember(draft, certificate, votes);
   adopt(draft, certificate);
 }
@@ -59,7 +59,7 @@ export function castVote(draft: EngineDraft, kind: VoteKind, view: number, block
   const vote = signVote(draft.state, subject, draft.rules);
   draft.state = withOwnVote(draft.state, vote);
   draft.effects.push({ kind: 'vote', vote });
-  if (room(recordOf(draft.state, view).tally, vote)) countVote(draft, vote);
+  if (isAdmissible(recordOf(draft.state, view).tally, vote)) countVote(draft, vote);
 }
 
 /** Requests a block that a certificate names, if its header is missing. */
@@ -89,7 +89,7 @@ function adopt(draft: EngineDraft, certificate: Certificate): void {
   switch (kind) {
     case 'notar':
       follow(draft, 'C11');
-      draft.state = bearing(draft.state, view);
+      draft.state = withPossibleParent(draft.state, view);
       draft.effects.push({ kind: 'notarized', block, view });
       wantBlock(draft, block, view);
       leave(draft, certificate);
@@ -126,7 +126,7 @@ function finalize(draft: EngineDraft, certificate: Certificate): void {
   const views = new Map<number, ViewRecord>([[view, { tally: settled(tally), blocks: [id] }]]);
   for (const [other, kept] of state.views.entries()) if (other > view) views.set(other, kept);
   draft.state = {
-    ...bearing(state, view),
+    ...withPossibleParent(state, view),
     root: { id, view },
     finalCertificate: certificate,
     repeatAt: now + rules.standstillMs,

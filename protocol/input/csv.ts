@@ -82,7 +82,7 @@ export class TableReader {
   #dataLine = 0;
   #head: FirstRows | null = null;
   /** Whether the quotes in the head suggest a different separator from the chosen one. */
-  #isMisdivided = false;
+  #isWrongSeparator = false;
   #sign: Sign | null = null;
   /** Whether an unambiguous number was seen. */
   #isSure = false;
@@ -92,7 +92,7 @@ export class TableReader {
   /** Decimal places of the numbers in the current record; -1 for a cell that is not a number. */
   #found: number[] = [];
   /** Number of cells with text after a closing quote, which suggest another separator. */
-  #strange = 0;
+  #trailingTextCount = 0;
   /** Number of quotes within cells that do not begin with one. */
   #stray = 0;
   #foundOther: Cell | null = null;
@@ -142,13 +142,13 @@ export class TableReader {
   }
 
   /** Number of cells with text after a closing quote. */
-  strange(): number {
-    return this.#strange;
+  trailingTextCount(): number {
+    return this.#trailingTextCount;
   }
 
   /** Whether every quote so far belongs to a quoted cell. */
-  hasTidyQuotes(): boolean {
-    return this.#strange + this.#stray === 0;
+  hasValidQuotes(): boolean {
+    return this.#trailingTextCount + this.#stray === 0;
   }
 
   /** The first records; null until they have arrived. */
@@ -160,8 +160,8 @@ export class TableReader {
     return this.#separator;
   }
 
-  isMisdivided(): boolean {
-    return this.#isMisdivided;
+  isWrongSeparator(): boolean {
+    return this.#isWrongSeparator;
   }
 
   /** First cells of the table, for messages. */
@@ -194,13 +194,13 @@ export class TableReader {
     const head = whole.subarray(named === null ? 0 : 6);
     const wanted = named === null ? separators : [named[1]!.charCodeAt(0)];
     const tries = wanted.map((separator) => divided(head, separator, isLast));
-    const most = mostAlike(tries)!;
-    const tidy = mostAlike(tries.filter((one) => one.isTidy && 2 * one.alike >= most.alike));
+    const most = mostUniform(tries)!;
+    const tidy = mostUniform(tries.filter((one) => one.isTidy && 2 * one.alike >= most.alike));
     const byQuotes = tidy !== null && tidy.alike > 0 && !most.isTidy ? tidy : most;
     const numbers = this.#numbers;
     const best = typeof numbers === 'function' ? byQuotes : most;
     if (best !== most) mark('X117');
-    this.#isMisdivided = best !== byQuotes;
+    this.#isWrongSeparator = best !== byQuotes;
     const { separator, rows } = best;
     if (separator === comma) this.#refuseLoneNumbers(rows);
     this.#separator = separator;
@@ -387,7 +387,8 @@ export class TableReader {
           if (open) this.#byte(quote);
         }
         while (text[at] === blank) at++;
-        if (at < length && text[at] !== separator && text[at] !== lineFeed) this.#strange += 1;
+        if (at < length && text[at] !== separator && text[at] !== lineFeed)
+          this.#trailingTextCount += 1;
       } else at = begin;
       for (; at < length && text[at] !== separator && text[at] !== lineFeed; at++) {
         if (text[at] === quote) this.#stray += 1;
@@ -561,7 +562,7 @@ type Division = {
 };
 
 /** The division with the most lines of equal width. The first one wins a tie. */
-function mostAlike(divisions: readonly Division[]): Division | null {
+function mostUniform(divisions: readonly Division[]): Division | null {
   return divisions.reduce<Division | null>(
     (a, b) => (a === null || b.alike > a.alike ? b : a),
     null,
@@ -596,9 +597,9 @@ function divided(head: Uint8Array, separator: number, isLast: boolean): Division
   return {
     separator,
     cells,
-    alike: alike - reader.strange(),
+    alike: alike - reader.trailingTextCount(),
     rows,
-    isTidy: reader.hasTidyQuotes(),
+    isTidy: reader.hasValidQuotes(),
   };
 }
 

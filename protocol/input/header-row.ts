@@ -202,7 +202,7 @@ function columnsNamed(row: Cells, name: string): number[] {
 }
 
 /** Finds the column with the given name. @throws {@link InputError} INPUT_COLUMN */
-export function titledColumn({ rows, header, dataFrom }: TableLayout, name: string): number {
+export function columnNamed({ rows, header, dataFrom }: TableLayout, name: string): number {
   const above = header === null ? [] : [rows[header]!, ...rows.slice(0, dataFrom)];
   const [column, second] =
     above.map((row) => columnsNamed(row, name)).find(({ length }) => length > 0) ?? [];

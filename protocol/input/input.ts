@@ -40,11 +40,11 @@ import {
   programForm,
 } from './form.ts';
 import {
+  columnNamed,
   type FirstRows,
   shownCells,
   type TableLayout,
   tableLayout,
-  titledColumn,
 } from './header-row.ts';
 import { RecordFilter } from './records.ts';
 import { RowScanner } from './row-cutter.ts';
@@ -175,7 +175,7 @@ export class InputReader {
     const selected =
       column === null
         ? []
-        : [typeof column === 'number' ? column - 1 : titledColumn(layout, column)];
+        : [typeof column === 'number' ? column - 1 : columnNamed(layout, column)];
     const plain = this.#header?.numbers ?? selected;
     const action = declared === null ? 'series' : 'rows';
     this.#filter = new RecordFilter(layout, { action, plain, keepsTotals });
@@ -301,7 +301,7 @@ export class InputReader {
         `only the first of ${this.#count} items has line ${lines[header]}: a program that needs ` +
           'column names gets them in every item with "input": {"kind":"rows"} in its program.json',
       );
-    if (this.#table!.isMisdivided())
+    if (this.#table!.isWrongSeparator())
       notes.unshift(
         'the quotes in the table suggest a different separator from the one detected: name it in ' +
           'a first line, such as sep=,',
@@ -385,7 +385,7 @@ function withMember(parameters: string, name: string, value: number): string {
 }
 
 /** Length of the header row and index line at the start of an item. Any part of the item needs it too. */
-export function titleBytes(item: Uint8Array, form: InputForm): number {
+export function headerLength(item: Uint8Array, form: InputForm): number {
   const line = isRowsForm(form) || isNumberedForm(form) ? item.indexOf(0x0a) + 1 : 0;
   if (!isNumberedForm(form) || !form.header) return line;
   return new RowScanner().rowEnd(item, line) ?? item.length;
@@ -393,7 +393,7 @@ export function titleBytes(item: Uint8Array, form: InputForm): number {
 
 /** Number of lines in the file for an item or its beginning; a newline in a cell is written as `\n`. */
 export function linesOfFile(item: Uint8Array, form: InputForm): number {
-  const records = item.subarray(titleBytes(item, form));
+  const records = item.subarray(headerLength(item, form));
   return lineEnds(records) + (isTableForm(form) ? escapedLineEnds(records) : 0);
 }
 

@@ -67,7 +67,7 @@ export class RecordFilter {
     this.#layout = layout;
     this.#rule = rule;
     this.#totals = new TotalFinder(summedColumns(layout, rule.plain));
-    this.#width = titleCount(layout);
+    this.#width = headerWidth(layout);
     this.#line = layout.lines[0] ?? 1;
   }
 
@@ -207,22 +207,22 @@ export class RecordFilter {
 function findingText(finding: RecordKind, rule: RecordRule, isOne: boolean): string | null {
   const [is, it, s] = isOne ? ['is', 'it', 's'] : ['are', 'them', ''];
   const counted = `the ${rule.receiver ?? 'program'} gets ${it} as data: delete ${it} from the file if that is wrong`;
-  const fate = rule.action === 'report' ? `, but ${counted}` : `, and ${is} left out`;
+  const consequence = rule.action === 'report' ? `, but ${counted}` : `, and ${is} left out`;
   const total = isOne ? 'a total' : 'totals';
   switch (finding) {
     case 'caption':
-      return `appear${s} above the table's data${fate}`;
+      return `appear${s} above the table's data${consequence}`;
     case 'header':
-      return `looks like a header row${fate}`;
+      return `looks like a header row${consequence}`;
     case 'repeated':
-      return `repeat${s} the header row${fate}`;
+      return `repeat${s} the header row${consequence}`;
     case 'empty':
-      return `${is} empty${fate}`;
+      return `${is} empty${consequence}`;
     case 'ragged':
       return `${isOne ? 'does' : 'do'} not have one cell for each column, and ${counted}`;
     case 'total':
       if (rule.keepsTotals) return null;
-      return `${is} ${total} of rows above${fate}${
+      return `${is} ${total} of rows above${consequence}${
         rule.action === 'report' ? '' : `; to count ${it}, add "keepTotals":1 to the parameters`
       }`;
     case 'labelled':
@@ -237,7 +237,7 @@ function findingText(finding: RecordKind, rule: RecordRule, isOne: boolean): str
 }
 
 /** The width of the header row, or of the widest row if the table has no header. */
-export function titleCount({ rows, header }: TableLayout): number {
+export function headerWidth({ rows, header }: TableLayout): number {
   const used = (row: readonly string[]): number =>
     row.findLastIndex((cell) => cell.trim() !== '') + 1;
   if (header !== null) return used(rows[header]!);

@@ -5,8 +5,8 @@ import { recordOf } from './csv.ts';
 import { readDecimal } from './decimal.ts';
 import { InputError } from './error.ts';
 import type { DeclaredColumns } from './form.ts';
-import { shownCells, type TableLayout, titledColumn } from './header-row.ts';
-import { titleCount } from './records.ts';
+import { columnNamed, shownCells, type TableLayout } from './header-row.ts';
+import { headerWidth } from './records.ts';
 
 export type RowHeader = {
   /** The header row, including its line feed. */
@@ -25,10 +25,10 @@ export function rowHeader(layout: TableLayout, declared: DeclaredColumns): RowHe
   mark('X125');
   const { rows, header } = layout;
   const given = header === null ? [] : rows[header]!;
-  const names = Array.from({ length: titleCount(layout) }, (_, at) => given[at]?.trim() ?? '');
+  const names = Array.from({ length: headerWidth(layout) }, (_, at) => given[at]?.trim() ?? '');
   const named = new Map<number, string>();
   for (const [position, name] of Object.keys(declared).entries()) {
-    const column = header === null ? position : titledColumn(layout, name);
+    const column = header === null ? position : columnNamed(layout, name);
     if (named.has(column) || column >= names.length) {
       const reason = `the table has no separate column for it: ${shownCells(rows[header ?? 0] ?? [])}`;
       throw new InputError({ code: 'INPUT_COLUMN', column: name, reason });

@@ -158,14 +158,14 @@ export class TotalFinder {
     const sums = this.#sums.map((sum, at) => sum - (this.#last[at] ?? 0n));
     const above = { sums, rows: this.#rows - 1 };
     return this.#matches(this.#last, above, this.#before).some(
-      ({ rows, telling }) => rows >= 2 && telling > 0 && rows + telling > 3,
+      ({ rows, significant }) => rows >= 2 && significant > 0 && rows + significant > 3,
     );
   }
 
   #verdict(amounts: Amounts, label: RowLabel | null): RowVerdict {
     if (label?.kind === 'mean') return 'labelled';
     const matches = this.#matches(amounts, { sums: this.#sums, rows: this.#rows }, this.#last);
-    const isSum = matches.some(({ rows, telling }) => rows >= 2 && telling > 0);
+    const isSum = matches.some(({ rows, significant }) => rows >= 2 && significant > 0);
     if (label === null) return isSum ? 'equal' : 'data';
     if (label.kind === 'weak') return isSum ? 'total' : 'data';
     const rowsMin = label.isExact ? 1 : 2;
@@ -181,12 +181,12 @@ export class TotalFinder {
     return this.#starts.map((start) => {
       const isEqual = (at: number): boolean => amounts[at] === sums[at]! - start.sums[at]!;
       // Ignore coincidences: zeros, and row numbers, where 3 follows 1 and 2.
-      const telling = amounts.filter(
+      const significant = amounts.filter(
         (amount, at) =>
           isEqual(at) && amount !== 0n && amount !== (previous[at] ?? 0n) + scales[0]!,
       );
       const isAll = amounts.every((amount, at) => amount === null || isEqual(at));
-      return { rows: rows - start.rows, telling: telling.length, isAll };
+      return { rows: rows - start.rows, significant: significant.length, isAll };
     });
   }
 

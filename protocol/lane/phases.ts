@@ -6,7 +6,7 @@ import { waveSize } from '../sampling/plan.ts';
 import type { WaveDraw } from './common.ts';
 import { laneSlotCountMax, laneTable } from './common.ts';
 import { type LaneRules, type LaneState, lastWave, type Slot, type Wave } from './lane.ts';
-import { commitsSuffice, distinctSeats, isSealed, ripeNames, standing } from './votes.ts';
+import { commitsSuffice, distinctSeats, isSealed, leadingVotes, ripeNames } from './votes.ts';
 
 /** The number of waves for which the commit window doubles. */
 const growingWaves = 3;
@@ -44,7 +44,7 @@ export function drawWave(
   const unused = draw.order.filter((seat) => !used.has(seat));
   if (unused.length > 0) {
     mark('H23');
-    const size = waveSize(laneTable(opened, rules), { ...standing(lane, rules), wave: number });
+    const size = waveSize(laneTable(opened, rules), { ...leadingVotes(lane, rules), wave: number });
     return withSeats(opened, unused.slice(0, size));
   }
   mark('H24');
@@ -72,10 +72,10 @@ function isSilent({ commit, abstained }: Slot): boolean {
 /** Whether there are enough commits, and closing them would leave out no seat of the round. */
 export function isComplete(lane: LaneState, rules: LaneRules): boolean {
   const { slots, waves } = lane;
-  const hasSpoken = slots.every(
+  const hasResponded = slots.every(
     (slot) => !isSilent(slot) || waves[slot.wave]!.commitClose !== null,
   );
-  return hasSpoken && commitsSuffice(lane, rules);
+  return hasResponded && commitsSuffice(lane, rules);
 }
 
 /** Closes the commits of a round, after which its seats may give names. */

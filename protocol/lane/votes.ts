@@ -38,7 +38,7 @@ export function distinctSeats({ slots }: LaneState, counts: Counts): number {
 }
 
 /** Selects the slots that gave this name. */
-const gave =
+const hasName =
   (name: number): Counts =>
   (slot) =>
     slot.name === name;
@@ -69,7 +69,7 @@ export function fitting(
 
 /** The *ripe* names: names that enough slots gave, whether or not their proofs are valid. */
 export function ripeNames(lane: LaneState, rules: LaneRules): readonly number[] {
-  return [...lane.names.keys()].filter((name) => isEnough(lane, rules, gave(name)));
+  return [...lane.names.keys()].filter((name) => isEnough(lane, rules, hasName(name)));
 }
 
 /** Whether a commit of this slot may still be opened to any name. */
@@ -95,7 +95,7 @@ const mayGive =
  * be fabricated.
  * @see spec/protocol/lanes.md H22
  */
-export function standing(
+export function leadingVotes(
   lane: LaneState,
   rules: LaneRules,
 ): { readonly votes: number; readonly others: number } {
@@ -103,7 +103,7 @@ export function standing(
   const ripe = new Set(ripeNames(lane, rules));
   const sealed = distinctSeats(lane, (slot) => isSealed(lane, slot));
   const given = [...lane.names.keys()].map((name) => {
-    const seats = distinctSeats(lane, gave(name));
+    const seats = distinctSeats(lane, hasName(name));
     return ripe.has(name) ? Math.floor(seats / 2) : seats;
   });
   const votes = sealed + Math.max(0, ...given);

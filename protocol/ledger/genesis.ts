@@ -111,7 +111,7 @@ export const defaultTableBytes = 64 * 2 ** 30;
 /**
  * The genesis fields added in version 4. Defaults are omitted, so that a genesis has only one encoding.
  */
-export function unusualTerms({
+export function nonDefaultTerms({
   admits = false,
   tableBytes = defaultTableBytes,
 }: {

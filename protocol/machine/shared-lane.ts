@@ -7,7 +7,7 @@ import {
   type BatchOutcome,
   hintCountMax,
   outcomeShape,
-  type ResultRoom,
+  type ResultCapacity,
   runTurn,
   type Stepping,
   type StepReply,
@@ -78,7 +78,7 @@ export function* runSharedLane(
   let used = 0n;
   const done: TurnOutcome[] = [];
   let isFirst = true;
-  const room: ResultRoom = {
+  const capacity: ResultCapacity = {
     fits: (outcome, bytes) =>
       bytes <= bytesMax &&
       (outcome.kind === 'failed' || updateWeight(outcome.update) <= resultWeightMax),
@@ -94,7 +94,7 @@ export function* runSharedLane(
   for (const [turn, input] of turns.entries()) {
     const asked = [...input.hints];
     weightLeft -= turnWeight;
-    const outcomes = yield* ofTurn(turn, runTurn(input, room, asked));
+    const outcomes = yield* ofTurn(turn, runTurn(input, capacity, asked));
     if (outcomes.length === 0) break;
     const hints = [...new Set(asked.slice(-hintCountMax))];
     done.push({ outcomes, hints });

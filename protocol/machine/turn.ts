@@ -14,8 +14,8 @@ import {
   type CarriedValue,
   emptyUpdate,
   heldIn,
-  lesser,
   type Message,
+  minBigInt,
   type OwnedEntry,
   sizedText,
   type Update,
@@ -80,19 +80,19 @@ export type StepReply =
 export type Stepping<T> = Generator<StepRequest, T, StepReply>;
 
 /** Tracks how much room is left in a result for outcomes. */
-export type ResultRoom = {
+export type ResultCapacity = {
   /**
    * Whether an outcome would fit in a result on its own.
    * @param bytes - The size of a result that contains only this outcome.
    */
   readonly fits: (outcome: BatchOutcome, bytes: number, batch: Batch) => boolean;
   /** Reserves room for an outcome. Returns false if there is not enough. */
-  readonly take: ResultRoom['fits'];
+  readonly take: ResultCapacity['fits'];
   /** What a batch pays for its update, in addition to its steps. */
   readonly fee: (update: Update, price: bigint) => bigint;
 };
 
-function ownRoom(): ResultRoom {
+function ownCapacity(): ResultCapacity {
   let left = ledgerValueBytesMax;
   return {
     fits: (_, bytes) => bytes <= ledgerValueBytesMax,
@@ -107,7 +107,7 @@ function ownRoom(): ResultRoom {
  */
 export function* runTurn(
   turn: TurnInput,
-  room: ResultRoom = ownRoom(),
+  capacity: ResultCapacity = ownCapacity(),
   asked: string[] = [],
 ): Stepping<readonly BatchOutcome[]> {
   const written = new Map<string, OwnedEntry | null>();
@@ -121,10 +121,10 @@ export function* runTurn(
     const { fuel } = outcome;
     const at = batch.messages.length - 1;
     const bytes = sizeOf(outcome);
-    if (!room.fits(outcome, bytes, batch)) outcome = failure(fuel, at, 'UPDATE_TOO_LARGE');
+    if (!capacity.fits(outcome, bytes, batch)) outcome = failure(fuel, at, 'UPDATE_TOO_LARGE');
     if (outcome.kind === 'applied') {
       const cost =
-        costOf(batch, fuel, turn.rate, owner.price) + room.fee(outcome.update, owner.price);
+        costOf(batch, fuel, turn.rate, owner.price) + capacity.fee(outcome.update, owner.price);
       const accounted =
         cost > spendable(batch, owner.price)
           ? 'MESSAGE_BUDGET'
@@ -136,7 +136,7 @@ export function* runTurn(
       }
     }
     mark('U13');
-    if (!room.take(outcome, outcome.kind === 'applied' ? bytes : sizeOf(outcome), batch)) break;
+    if (!capacity.take(outcome, outcome.kind === 'applied' ? bytes : sizeOf(outcome), batch)) break;
     outcomes.push(outcome);
     used += fuel;
     // After a revocation the ledger must recheck the next batch, which may have been sent through the
@@ -170,7 +170,7 @@ function* runBatch(
   batch: Batch,
   asked: string[],
 ): Stepping<BatchOutcome> {
-  const limit = lesser((spendable(batch, owner.price) / rate) * fuelUnit, batchFuelMax);
+  const limit = minBigInt((spendable(batch, owner.price) / rate) * fuelUnit, batchFuelMax);
   const writes = new Map<string, CarriedValue | null>();
   let fuel = 0n;
   const valueAt = (key: string): CarriedValue | null => {

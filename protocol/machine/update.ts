@@ -10,9 +10,9 @@ import {
   type CarriedValue,
   carriedBy,
   heldIn,
-  lesser,
   type Message,
   messageCodec,
+  minBigInt,
   type OwnedEntry,
   total,
   type Update,
@@ -81,13 +81,13 @@ export function reserveOf(messages: readonly Message[], price: bigint): bigint {
 
 /** The part of a budget that steps can use. */
 export function spendable({ budget, messages }: Batch, price: bigint): bigint {
-  return budget - lesser(budget, reserveOf(messages, price));
+  return budget - minBigInt(budget, reserveOf(messages, price));
 }
 
 /** What the steps of a batch cost. @param rate - Tokens per million units of fuel, rounded up. */
 export function costOf(batch: Batch, fuel: bigint, rate: bigint, price: bigint): bigint {
   const millions = fuel === 0n ? 1n : (fuel + fuelUnit - 1n) / fuelUnit;
-  return lesser(millions * rate, spendable(batch, price));
+  return minBigInt(millions * rate, spendable(batch, price));
 }
 
 /**

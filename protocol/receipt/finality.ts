@@ -41,7 +41,7 @@ import { type Signers, signersOf } from './signers.ts';
 import { genesisHeader } from './trust/genesis-header.ts';
 import { confirmedRenewal, otherSuccession, staleSeats } from './trust/renewal.ts';
 import { isDevGenesis, sameSeats, type Trust } from './trust/trust.ts';
-import { type CheckOutcome, fails, holds, untold } from './verdict.ts';
+import { type CheckOutcome, cannotTell, fails, holds } from './verdict.ts';
 import { finalVotesFault } from './votes.ts';
 
 /** The network of a receipt or state proof. */
@@ -65,7 +65,7 @@ export function checkNetwork(
   const genesis = tryDecode(genesisCodec, carried.genesis);
   if (genesis === null) {
     mark('V13');
-    return untold(
+    return cannotTell(
       'AUDIT_GENESIS',
       'this release cannot decode the genesis in the file; try a newer release',
     );
@@ -79,7 +79,7 @@ export function checkNetwork(
   const isOfReceipt = carried.version === undefined || carried.version === version;
   if (!isKnownVersion(genesis.version) || !isKnownVersion(version) || !isOfReceipt) {
     mark('V13');
-    return untold(
+    return cannotTell(
       'AUDIT_NETWORK_VERSION',
       `${name} uses protocol version ${version}, which this release does not support or which ` +
         "does not match the file's version",
@@ -87,7 +87,7 @@ export function checkNetwork(
   }
   const unknown = (code: string, because: string): CheckOutcome<Network> => {
     mark('V14');
-    return untold(code, because, { ...network, known: false });
+    return cannotTell(code, because, { ...network, known: false });
   };
   if (trust === null)
     return unknown(
@@ -168,11 +168,11 @@ export function checkFinality(
   if (early !== undefined) {
     const minutes = Math.floor((early.timeMs - nowMs!) / 60_000);
     const because = `block ${early.height} is dated ${minutes} minutes in the future; check this computer's clock`;
-    return untold('AUDIT_FUTURE', because, finality);
+    return cannotTell('AUDIT_FUTURE', because, finality);
   }
   if (trust?.kind === 'checkpoint' && network.known) {
     if (isFuture(trust.renewed?.timeMs ?? 0, genesis, nowMs))
-      return untold(
+      return cannotTell(
         'AUDIT_FUTURE',
         "the last renewal of your trust file is dated in the future; check this computer's clock",
         finality,
@@ -185,10 +185,10 @@ export function checkFinality(
       const doubt =
         'your trust file was renewed from a single source, so either could be wrong; get a trust ' +
         'file from a node that you trust';
-      return untold('AUDIT_RENEWAL_DISPUTED', `${disputed}; ${doubt}`, finality);
+      return cannotTell('AUDIT_RENEWAL_DISPUTED', `${disputed}; ${doubt}`, finality);
     }
     const stale = staleSeats(trust, { final, handovers }, genesis, nowMs);
-    if (stale !== null) return untold(stale.code, stale.because, finality);
+    if (stale !== null) return cannotTell(stale.code, stale.because, finality);
   }
   mark('V17');
   const { epoch, height } = final;

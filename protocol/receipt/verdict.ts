@@ -64,7 +64,11 @@ export function fails(code: string, because: string): CheckOutcome<never> {
 }
 
 /** The check cannot be decided. If it has a value, the audit continues. */
-export function untold<T>(code: string, because: string, value: T | null = null): CheckOutcome<T> {
+export function cannotTell<T>(
+  code: string,
+  because: string,
+  value: T | null = null,
+): CheckOutcome<T> {
   return { status: 'unknown', code, because, value };
 }
 

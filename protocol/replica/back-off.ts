@@ -7,7 +7,7 @@ import type { ReplicaState } from './state.ts';
 const pauseCountMax = 4;
 
 /** Records that a job, transaction or statement was published. @see spec/protocol/replica.md R56 */
-export function noteSaid({ repeats, rules, now }: ReplicaState, signed: object): void {
+export function notePublished({ repeats, rules, now }: ReplicaState, signed: object): void {
   const last = repeats.get(signed)?.pauseMs;
   const pauseMs =
     last === undefined

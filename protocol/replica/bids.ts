@@ -31,7 +31,7 @@ export function replacementPrice(price: bigint): bigint {
 }
 
 /** A request for reserved capacity. The pool reserves one slot for each subject. */
-export type Reservation = { readonly room: 'evidence' | 'stored'; readonly subject: string };
+export type Reservation = { readonly kind: 'evidence' | 'stored'; readonly subject: string };
 
 export type Bid = {
   /** Its `price` per part, times {@link rateScale}. Null if it pays nothing. */
@@ -102,9 +102,9 @@ function reservationOf(
   const action = actions.length === 1 ? actions[0]! : null;
   if (action?.kind === 'accuse') {
     const offender = offenderOf(cursor, action, rules);
-    return typeof offender === 'string' ? null : { room: 'evidence', subject: hex(offender.key) };
+    return typeof offender === 'string' ? null : { kind: 'evidence', subject: hex(offender.key) };
   }
   if (action?.kind !== 'table' || action.change.kind !== 'stored') return null;
   const { table, root, seatSet } = action.change;
-  return { room: 'stored', subject: [account, table, root, seatSet].map(hex).join('/') };
+  return { kind: 'stored', subject: [account, table, root, seatSet].map(hex).join('/') };
 }

@@ -76,10 +76,12 @@ function isPast(cursor: StateCursor, statement: Statement): boolean {
   if (record === null) return false;
   if (record.ended !== null) return true;
   if (!cursor.hasLane(statement.job, statement.lane)) return record.plan !== null;
-  return hidesClaims(record) ? isUnshown(cursor, statement) : isShown(cursor, statement);
+  return hidesClaims(record)
+    ? isPastInHiddenLane(cursor, statement)
+    : isPastInLegacyLane(cursor, statement);
 }
 
-function isShown(cursor: StateCursor, statement: Statement): boolean {
+function isPastInLegacyLane(cursor: StateCursor, statement: Statement): boolean {
   const lane = cursor.lane(statement.job, statement.lane)!;
   if (lane.outcome !== 'open') return true;
   const wave = lane.waves[statement.wave];
@@ -109,7 +111,7 @@ function isShown(cursor: StateCursor, statement: Statement): boolean {
   }
 }
 
-function isUnshown(cursor: StateCursor, statement: Statement): boolean {
+function isPastInHiddenLane(cursor: StateCursor, statement: Statement): boolean {
   const lane = cursor.hidden(statement.job, statement.lane)!;
   if (lane.outcome !== 'open') return true;
   const wave = lane.waves[statement.wave];

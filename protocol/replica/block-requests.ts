@@ -4,7 +4,7 @@ import { type Hex, hex } from '../bytes.ts';
 import { follows } from '../consensus/chain.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { hasEpochs } from '../ledger/epochs/epoch-change.ts';
-import { addTo, dropFirst, firstOf, type ReplicaState, type Wanted } from './state.ts';
+import { addTo, dropFirst, firstDue, type ReplicaState, type Wanted } from './state.ts';
 import type { SyncRequest } from './wire.ts';
 
 /**
@@ -104,10 +104,10 @@ function schedule({ agenda }: ReplicaState, key: string, wanted: Wanted, at: num
  * @see spec/protocol/replica.md R26, R27, R28
  */
 export function askDue(state: ReplicaState): void {
-  dropNeedless(state, state.fleeting);
+  dropObsolete(state, state.fleeting);
   // Certified data is needed until it is final.
   const { view } = state.finalRef;
-  if (view !== state.wantedFromView) dropNeedless(state, state.wanted.keys());
+  if (view !== state.wantedFromView) dropObsolete(state, state.wanted.keys());
   state.wantedFromView = view;
   for (let due = nextDue(state); due !== null && due.wanted.at <= state.now; due = nextDue(state)) {
     const { key, wanted } = due;
@@ -125,10 +125,10 @@ export function askDue(state: ReplicaState): void {
   }
 }
 
-function dropNeedless(state: ReplicaState, keys: Iterable<string>): void {
+function dropObsolete(state: ReplicaState, keys: Iterable<string>): void {
   for (const key of keys) {
     const wanted = state.wanted.get(key);
-    if (wanted !== undefined && !isNeedless(state, wanted)) continue;
+    if (wanted !== undefined && !isObsolete(state, wanted)) continue;
     state.fleeting.delete(key);
     if (wanted === undefined) continue;
     mark('R28');
@@ -139,7 +139,7 @@ function dropNeedless(state: ReplicaState, keys: Iterable<string>): void {
 
 /** The request that is due first. Stale agenda entries are discarded along the way. */
 function nextDue({ agenda, wanted: all }: ReplicaState) {
-  for (let first = firstOf(agenda); first !== undefined; first = firstOf(agenda)) {
+  for (let first = firstDue(agenda); first !== undefined; first = firstDue(agenda)) {
     const wanted = all.get(first.key);
     if (wanted?.at === first.at) return { key: first.key, wanted };
     dropFirst(agenda);
@@ -148,13 +148,13 @@ function nextDue({ agenda, wanted: all }: ReplicaState) {
 }
 
 /** Makes every request due within one retry interval after the clock was set back. */
-export function hastenAll(state: ReplicaState, now: number): void {
+export function rescheduleAll(state: ReplicaState, now: number): void {
   const latest = now + state.rules.retryMs;
   for (const [key, wanted] of state.wanted)
     if (wanted.at > latest) schedule(state, key, wanted, latest);
 }
 
-function isNeedless(state: ReplicaState, { request, view, certified, about }: Wanted): boolean {
+function isObsolete(state: ReplicaState, { request, view, certified, about }: Wanted): boolean {
   if (request.kind === 'final') return request.from <= state.finalRef.height;
   if (certified) return view <= state.finalRef.view;
   if (view < state.engine.view) return true;

@@ -13,7 +13,7 @@ import { follow, keepCertificate } from './consensus-effects.ts';
 import { dutyKey, followDuties, startDuties } from './duty.ts';
 import { engineRules, otherSeats, rulesAfter } from './epoch.ts';
 import { emptyPool, insertStatement } from './mempool.ts';
-import { forgetSaid } from './own-statements.ts';
+import { forgetOwnStatements } from './own-statements.ts';
 import { readinessAt } from './readiness.ts';
 import { type Stepped, settle } from './replica.ts';
 import { emptyAgenda, type ReplicaState } from './state.ts';
@@ -152,9 +152,9 @@ export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
   for (const effect of started.effects) follow(state, effect);
   for (const { ref } of state.tree.values()) {
     const input = { kind: 'announced', now, block: ref } as const;
-    const told = stepEngine(state.engine, input, engine);
-    state.engine = told.state;
-    for (const effect of told.effects) follow(state, effect);
+    const stepped = stepEngine(state.engine, input, engine);
+    state.engine = stepped.state;
+    for (const effect of stepped.effects) follow(state, effect);
   }
   startDuties(state, final, kept.beacons);
   followDuties(state);
@@ -176,7 +176,7 @@ function restoreStatements(state: ReplicaState, statements: readonly SignedState
     checkLog(isOurs, `a ${kind} of lane ${lane} is not signed with our key`);
     state.said.set(`${kind}/${dutyKey(drawId, job, lane)}`, signed);
   }
-  forgetSaid(state);
+  forgetOwnStatements(state);
   for (const signed of state.said.values()) insertStatement(state.pool, signed);
 }
 

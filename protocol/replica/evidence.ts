@@ -98,6 +98,6 @@ function accuse(
   // exception: they can refer to a job that never existed.
   if (fault === 'EVIDENCE_KNOWN' || (fault !== null && about === 'commits')) return;
   // The evidence gets a reserved slot even if the final state cannot check it yet.
-  const claim = { room: 'evidence', subject: `own/${ledger.epoch}/${seat}` } as const;
+  const claim = { kind: 'evidence', subject: `own/${ledger.epoch}/${seat}` } as const;
   insertTransaction(transactions, signed, true, undefined, claim);
 }

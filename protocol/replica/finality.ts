@@ -21,7 +21,7 @@ import { followDuties, startDuties } from './duty.ts';
 import { enterEpoch, otherSeats } from './epoch.ts';
 import { checkCommitter } from './evidence.ts';
 import { removeJob, removeStatement } from './mempool.ts';
-import { forgetSaid } from './own-statements.ts';
+import { forgetOwnStatements } from './own-statements.ts';
 import { readinessAt } from './readiness.ts';
 import type { CertifiedBlock, ReplicaState, TreeEntry } from './state.ts';
 import { pruneTransactions } from './transaction-pool.ts';
@@ -204,7 +204,7 @@ function prune(state: ReplicaState): void {
   for (const [id, held] of state.certificates) if (held.view < view) state.certificates.delete(id);
   for (const own of state.proposed.keys()) if (own <= view) state.proposed.delete(own);
   prunePool(state);
-  forgetSaid(state);
+  forgetOwnStatements(state);
   const open = new Set(openJobs(state.final));
   for (const { chain } of tree.values())
     if (chain !== null) for (const id of openJobs(chain)) open.add(id);

@@ -12,7 +12,7 @@ import {
 } from '../lane/lane.ts';
 import { currentWave, type LegacyLane, type LegacyWave, slotVotes } from '../lane/legacy/lane.ts';
 import { leadingClaim } from '../lane/legacy/votes.ts';
-import { standing } from '../lane/votes.ts';
+import { leadingVotes } from '../lane/votes.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { hidesClaims, type JobRecord, rulesOfLane } from '../ledger/job-record.ts';
 import { rulesOfLegacyLane } from '../ledger/legacy/jobs.ts';
@@ -90,7 +90,7 @@ function describeLegacyLane(
   state: LegacyLane,
   rules: ReturnType<typeof rulesOfLegacyLane>,
 ): ProvisionalLane {
-  const { claim, votes, others } = foremost(state);
+  const { claim, votes, others } = leadingOrAccepted(state);
   const wave = currentWave(state);
   const phase = phaseOf(state);
   const number = state.waves.length - 1;
@@ -130,7 +130,7 @@ function describeLane(state: LaneState, rules: LaneRules): ProvisionalLane {
     if (phase === 'committing') return slot.commit === null;
     return phase === 'revealing' && slot.commit !== null && slot.name === null;
   };
-  const { votes, others } = standing(state, rules);
+  const { votes, others } = leadingVotes(state, rules);
   const claim = acceptedClaim(state) ?? published[0]?.claim ?? null;
   const { seats, adversarial, lane } = rules;
   return {
@@ -148,7 +148,7 @@ function describeLane(state: LaneState, rules: LaneRules): ProvisionalLane {
 }
 
 /** An accepted claim stays in the lead, however many votes for other claims were ordered with it. */
-function foremost(state: LegacyLane): ReturnType<typeof leadingClaim> {
+function leadingOrAccepted(state: LegacyLane): ReturnType<typeof leadingClaim> {
   const { accepted, slots } = state;
   if (accepted === null) return leadingClaim(state);
   const voting = slots.filter((slot) => slotVotes(slot) && slot.claim === accepted);

@@ -4,8 +4,8 @@ import { sameBytes } from '../bytes.ts';
 import { claimName, claimProof, nameCommit, type Statement } from '../job/statement.ts';
 import type { LaneState } from '../lane/lane.ts';
 import { type JobRecord, rulesOfLane } from '../ledger/job-record.ts';
-import { say, subject } from './own-statements.ts';
-import { withHeard, withOne } from './pending-lanes.ts';
+import { signAndPublish, subject } from './own-statements.ts';
+import { withOne, withPendingStatements } from './pending-lanes.ts';
 import type { DutyState, ReplicaState } from './state.ts';
 
 /** Placeholder for the hash of a statement that is only applied as a trial. */
@@ -29,15 +29,15 @@ export function followLane(
   const { duty, outcome } = held;
   const slot = lane.slots.find(({ wave, seat }) => wave === duty.wave && seat === duty.seat);
   assert(slot !== undefined, 'a draw has one set of slots');
-  const isDrawnAnew = lane.slots.some((one) => one.wave > duty.wave && one.seat === duty.seat);
-  if (outcome === null) return !(slot.commit === null && isDrawnAnew);
+  const isDrawnAgain = lane.slots.some((one) => one.wave > duty.wave && one.seat === duty.seat);
+  if (outcome === null) return !(slot.commit === null && isDrawnAgain);
   if (slot.abstained !== null || slot.equivocated) return true;
   const isLate = slot.commit === null && lane.waves[duty.wave]!.commitClose !== null;
   if (isLate) return false;
   const about = subject(held);
   if (outcome.kind === 'local') {
     if (slot.commit === null)
-      say(state, duty.key, { kind: 'abstain', ...about, class: outcome.class });
+      signAndPublish(state, duty.key, { kind: 'abstain', ...about, class: outcome.class });
     return true;
   }
   const { claim, inlineValue: value } = outcome;
@@ -47,24 +47,24 @@ export function followLane(
   const digest = nameCommit(named);
   if (slot.commit === null) {
     mark('R74');
-    say(state, duty.key, { kind: 'commit', ...about, digest });
+    signAndPublish(state, duty.key, { kind: 'commit', ...about, digest });
   } else if (!sameBytes(slot.commit, digest)) return true;
   const rules = rulesOfLane(duty.job, record, state.rules.ledger.genesis.parameters, duty.lane);
   const at = { height: state.final.header.height + 1, timeMs: state.now };
   const ordered = (before: LaneState, statement: Statement): LaneState | null =>
     withOne(before, rules, { statement }, unsigned, at);
-  let heard = withHeard(state.pool, lane, rules, at);
+  let heard = withPendingStatements(state.pool, lane, rules, at);
   if (slot.name === null) {
     const given = ordered(heard, named);
     if (given === null && !hasGiven(heard, held)) return true;
     mark('R75');
-    say(state, duty.key, named);
+    signAndPublish(state, duty.key, named);
     heard = given ?? heard;
   }
   const published = { kind: 'publish', ...about, claim, value } as const;
   if (ordered(heard, published) !== null) {
     mark('R76');
-    say(state, duty.key, published);
+    signAndPublish(state, duty.key, published);
   }
   return true;
 }

@@ -130,19 +130,19 @@ export function removeStatement(pool: Pool, id: Hex): void {
  * Rebroadcasts items round-robin: the longest-waiting item goes first, and each published item moves to
  * the back. Stops once {@link repeatedBytesMax} is reached, so that a long queue costs no more per round
  * than a short one, and every item is eventually sent.
- * @param say - Publishes one item and returns its size in bytes; null if it need not be sent.
+ * @param resend - Publishes one item and returns its size in bytes; null if it need not be sent.
  */
-export function sayInTurn<K>(
+export function rebroadcastInTurn<K>(
   waiting: Iterable<K>,
-  say: (key: K) => number | null,
+  resend: (key: K) => number | null,
   toEnd: (key: K) => void,
 ): void {
   let bytes = 0;
   for (const key of [...waiting]) {
-    const said = say(key);
-    if (said === null) continue;
+    const sentBytes = resend(key);
+    if (sentBytes === null) continue;
     toEnd(key);
-    bytes += said;
+    bytes += sentBytes;
     if (bytes < repeatedBytesMax) continue;
     mark('R71');
     return;

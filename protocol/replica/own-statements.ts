@@ -8,9 +8,9 @@ import {
   statementMessage,
 } from '../job/statement.ts';
 import { StateCursor } from '../ledger/state.ts';
-import { isDueAgain, noteSaid } from './back-off.ts';
+import { isDueAgain, notePublished } from './back-off.ts';
 import { isOrdered } from './block-content.ts';
-import { insertStatement, sayInTurn } from './mempool.ts';
+import { insertStatement, rebroadcastInTurn } from './mempool.ts';
 import type { DutyState, ReplicaState } from './state.ts';
 import { sendStatement } from './statement-routing.ts';
 
@@ -33,7 +33,7 @@ const excluded: Partial<Record<StatementKind, StatementKind>> = {
  * nothing that conflicts with it is signed, even if execution after a restart had a different outcome.
  * @see spec/protocol/replica.md R53
  */
-export function say(state: ReplicaState, key: string, statement: Statement): void {
+export function signAndPublish(state: ReplicaState, key: string, statement: Statement): void {
   const about = `${statement.kind}/${key}`;
   const other = excluded[statement.kind];
   if (state.said.has(about) || (other !== undefined && state.said.has(`${other}/${key}`))) return;
@@ -44,7 +44,7 @@ export function say(state: ReplicaState, key: string, statement: Statement): voi
   state.effects.push({ kind: 'log-statement', signed });
   if (sendStatement(state, signed)) {
     insertStatement(state.pool, signed);
-    noteSaid(state, signed);
+    notePublished(state, signed);
   } else publishStatement(state, signed);
 }
 
@@ -52,7 +52,7 @@ export function say(state: ReplicaState, key: string, statement: Statement): voi
 export function publishStatement(state: ReplicaState, signed: SignedStatement): number {
   insertStatement(state.pool, signed);
   const bytes = signedStatementCodec.encode(signed);
-  noteSaid(state, signed);
+  notePublished(state, signed);
   state.effects.push({ kind: 'publish', topic: 'statements', bytes });
   return bytes.length;
 }
@@ -60,7 +60,7 @@ export function publishStatement(state: ReplicaState, signed: SignedStatement): 
 /** Rebroadcasts our statements that a chain has not ordered. @see spec/protocol/replica.md R71 */
 export function repeatStatements(state: ReplicaState, cursor: StateCursor): void {
   const { said } = state;
-  sayInTurn(
+  rebroadcastInTurn(
     said.keys(),
     (about) => {
       const signed = said.get(about)!;
@@ -77,7 +77,7 @@ export function repeatStatements(state: ReplicaState, cursor: StateCursor): void
 }
 
 /** Drops our statements about jobs that have ended, since no further statement can be required. */
-export function forgetSaid(state: ReplicaState): void {
+export function forgetOwnStatements(state: ReplicaState): void {
   const cursor = new StateCursor(state.final.map);
   for (const [about, { statement }] of state.said)
     if (cursor.job(statement.job)?.ended != null) state.said.delete(about);

@@ -30,7 +30,7 @@ export function withOne(
 }
 
 /** The lane after all statements about it that wait in the pool. */
-export function withHeard(
+export function withPendingStatements(
   { statements, ofLane }: Pool,
   lane: LaneState,
   rules: LaneRules,
@@ -48,13 +48,13 @@ export function withHeard(
 /**
  * Maximum lanes with statements to inspect individually. With more, a block is assumed to advance one.
  */
-const lookedCountMax = 64;
+const inspectedCountMax = 64;
 
 /** A block's effect on a lane: none yet, acceptance, or a change that others are waiting for. */
 type LaneMove = 'none' | 'accepts' | 'urgent';
 
 /** Cache of the inspected lanes for each chain, valid while a lane's statement count is unchanged. */
-const looked = new WeakMap<
+const inspected = new WeakMap<
   ChainState,
   Map<string, { readonly heard: number; readonly move: LaneMove }>
 >();
@@ -64,12 +64,12 @@ const looked = new WeakMap<
  * draw more seats, or close a lane's commits despite a silent seat. Statements that have no effect until
  * others follow can wait.
  */
-export function bringsOn({ pool, rules }: ReplicaState, chain: ChainState): boolean {
+export function makesProgress({ pool, rules }: ReplicaState, chain: ChainState): boolean {
   for (const { signed } of pool.jobs.values()) if (isOrderable(chain, signed.job)) return true;
   if (hasOffer(pool.transactions, chain)) return true;
-  if (pool.ofLane.size > lookedCountMax) return true;
-  let known = looked.get(chain);
-  if (known === undefined) looked.set(chain, (known = new Map()));
+  if (pool.ofLane.size > inspectedCountMax) return true;
+  let known = inspected.get(chain);
+  if (known === undefined) inspected.set(chain, (known = new Map()));
   const accepted = new Set<string>();
   for (const [about, { size: heard }] of pool.ofLane) {
     let seen = known.get(about);
@@ -106,7 +106,7 @@ function moveOf(
   const rules = rulesOfLane(job, record!, parameters, number);
   const { height, timeMs } = chain.header;
   const at = { height: height + 1, timeMs };
-  const heard = withHeard(pool, lane, rules, at);
+  const heard = withPendingStatements(pool, lane, rules, at);
   // Future deadlines are handled by the agenda.
   const after = endBlock(heard, rules, { ...at, isOver: ({ dueMs }) => timeMs >= dueMs });
   if (after.outcome === 'accepted') return 'accepts';

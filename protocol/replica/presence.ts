@@ -73,7 +73,7 @@ export function isNewPresence(state: ReplicaState, { epoch, seat, view }: Presen
 }
 
 /** Records an announcement whose signature has been verified. */
-export function hearPresence(state: ReplicaState, presence: Presence): void {
+export function receivePresence(state: ReplicaState, presence: Presence): void {
   if (!isNewPresence(state, presence)) return;
   mark('D3');
   state.presence.seats.set(presence.seat, { view: presence.view, ms: state.now });
@@ -92,7 +92,7 @@ export function announcePresence(state: ReplicaState): void {
   own.pauseMs = Math.min(Math.max(2 * own.pauseMs, rules.repeatMs), presenceMs(seats));
   const fields = { epoch, seat, view, startedMs: own.startedMs, timeMs: now };
   const presence = { ...fields, signature: sign(presenceMessage(network, fields)) };
-  hearPresence(state, presence);
+  receivePresence(state, presence);
   state.effects.push({ kind: 'publish', topic: 'presence', bytes: presenceCodec.encode(presence) });
 }
 

@@ -17,7 +17,7 @@ import { type Draft, draftBlock } from '../ledger/transition.ts';
 import { beaconInput, nextBeacon } from '../sampling/beacon.ts';
 import { awaitsDraw, hasBacklog, offeredItems, openJobs } from './block-content.ts';
 import { removeStatement } from './mempool.ts';
-import { bringsOn } from './pending-lanes.ts';
+import { makesProgress } from './pending-lanes.ts';
 import { offeredSwitch } from './readiness.ts';
 import type { Leadership, ReplicaState, TreeEntry } from './state.ts';
 import { withoutEarlyClaims } from './statement-routing.ts';
@@ -119,7 +119,7 @@ function neededMs(state: ReplicaState, parent: BlockRef): number {
   const chain = chainAt(state, parent.id);
   if (!state.rules.ledger.features.shortWindows || chain === null || awaitsDraw(chain))
     return least;
-  if (bringsOn(state, chain)) return least;
+  if (makesProgress(state, chain)) return least;
   mark('R77');
   const look =
     nextLooks.get(chain) ??
@@ -202,7 +202,7 @@ export function proposeDue(state: ReplicaState): TreeEntry | null {
   const offered = [...offeredSwitch(state, leadership), ...items];
   const draft = draftBlock(parent, seal, offered, ledger, draftedWorkMax);
   noteRefused(state, draft.left);
-  dropHopeless(state, draft.left);
+  dropInvalid(state, draft.left);
   const signature = keys.sign(proposalMessage(draft.header));
   const block = { header: draft.header, signature, items: draft.items };
   state.proposed.set(view, hex(draft.chain.hash));
@@ -235,7 +235,7 @@ export function announce(state: ReplicaState, entry: TreeEntry): void {
 }
 
 // Codes of items that are invalid on every chain. Other items may fit a later block or another fork.
-const hopeless = new Set([
+const alwaysInvalid = new Set([
   'STATEMENT_SIGNATURE',
   'LANE_REVEAL_MISMATCH',
   'LANE_VALUE_MISMATCH',
@@ -252,8 +252,8 @@ function noteRefused({ pool, final }: ReplicaState, left: Draft['left']): void {
   }
 }
 
-function dropHopeless(state: ReplicaState, left: Draft['left']): void {
-  const items = left.flatMap(({ item, code }) => (hopeless.has(code) ? [item] : []));
+function dropInvalid(state: ReplicaState, left: Draft['left']): void {
+  const items = left.flatMap(({ item, code }) => (alwaysInvalid.has(code) ? [item] : []));
   for (const { item } of itemsOfKind(items, 'statement')) {
     mark('R44');
     removeStatement(state.pool, hex(messageHash(item.signed)));

@@ -12,12 +12,12 @@ import { seatIndex } from './epoch.ts';
 import type { Leadership, Readiness, ReplicaState } from './state.ts';
 
 /** How often per epoch a seat signals readiness: gossip loses messages, and nodes restart. */
-const sayCount = 8;
+const signalCount = 8;
 /**
  * Maximum milliseconds between signals: a leader that has just started needs all of them, and operators
  * monitor them.
  */
-const sayMsMax = 15_000;
+const signalMsMax = 15_000;
 
 /** The quorum of 1,100 seats. Many more signers would not fit in an item. */
 const signerCountMax = readyQuorum(1_100);
@@ -32,26 +32,26 @@ export function readinessAt(final: ChainState, before: Readiness | null): Readin
 }
 
 /** Keeps the highest version that each seat has signaled. The signature has already been verified. */
-export function hearReady({ readiness }: ReplicaState, ready: Ready): void {
+export function receiveReady({ readiness }: ReplicaState, ready: Ready): void {
   if (readiness?.epoch !== ready.epoch) return;
   if (ready.version > (readiness.heard.get(ready.seat)?.version ?? 0))
     readiness.heard.set(ready.seat, ready);
 }
 
 /** @see spec/protocol/upgrades.md F40 */
-export function sayReady(state: ReplicaState): void {
+export function signalReady(state: ReplicaState): void {
   const { readiness, readyFor: version, now } = state;
   const { keys, ledger, repeatMs } = state.rules;
   if (readiness === null || version === null || now < readiness.sayAt) return;
   const { epoch, seats } = readiness;
-  const pauseMs = Math.min(sayMsMax, Math.floor(ledger.genesis.epochMs! / sayCount));
+  const pauseMs = Math.min(signalMsMax, Math.floor(ledger.genesis.epochMs! / signalCount));
   readiness.sayAt = now + Math.max(repeatMs, pauseMs);
   const seat = seatIndex(seats, keys);
   if (seat === null || !isUpgrade(ledger.version, version)) return;
   mark('F40');
   const signature = keys!.sign(readyMessage(ledger.network, { epoch, version }));
   const ready = { epoch, version, seat, signature };
-  hearReady(state, ready);
+  receiveReady(state, ready);
   state.effects.push({ kind: 'publish', topic: 'rules', bytes: readyCodec.encode(ready) });
 }
 

@@ -29,9 +29,9 @@ import type { ItemOf } from '../ledger/block.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import type { Proposal } from '../ledger/header.ts';
 import { StateCursor } from '../ledger/state.ts';
-import { isDueAgain, noteSaid } from './back-off.ts';
+import { isDueAgain, notePublished } from './back-off.ts';
 import { isOrderable, isOrdered, jobFault } from './block-content.ts';
-import { answered, askDue, hastenAll, nextAskAt, wantCertificates } from './block-requests.ts';
+import { answered, askDue, nextAskAt, rescheduleAll, wantCertificates } from './block-requests.ts';
 import { gossipOverdueVotes } from './collectors.ts';
 import { follow, isOwnVote, publishBallot } from './consensus-effects.ts';
 import { followDuties } from './duty.ts';
@@ -40,11 +40,11 @@ import { checkCommitter, checkProposer } from './evidence.ts';
 import { finalizeReady, learn } from './finality.ts';
 import type { Input } from './input.ts';
 import { isLeaderAbsent, isOutage, noteVoter, workDueAt } from './leader-timeout.ts';
-import { insertJob, insertStatement, removeJob, sayInTurn } from './mempool.ts';
+import { insertJob, insertStatement, rebroadcastInTurn, removeJob } from './mempool.ts';
 import { publishStatement, repeatStatements } from './own-statements.ts';
-import { announcePresence, checkSupport, hearPresence } from './presence.ts';
+import { announcePresence, checkSupport, receivePresence } from './presence.ts';
 import { announce, isBusy, paceOf, proposalDueAt, proposeDue } from './propose.ts';
-import { hearReady, sayReady } from './readiness.ts';
+import { receiveReady, signalReady } from './readiness.ts';
 import type { ReplicaState, Wanted } from './state.ts';
 import { gossipOverdueStatements } from './statement-routing.ts';
 import { readAnswer } from './sync.ts';
@@ -93,7 +93,7 @@ function rebase(state: ReplicaState, now: number): void {
   state.viewSaidAt = Math.min(state.viewSaidAt, now);
   state.repeats = new WeakMap();
   if (state.readiness !== null) state.readiness.sayAt = now;
-  hastenAll(state, now);
+  rescheduleAll(state, now);
 }
 
 function take(state: ReplicaState, input: Input): void {
@@ -105,7 +105,7 @@ function take(state: ReplicaState, input: Input): void {
       return;
     case 'heard':
       state.source = input.from;
-      hear(state, input);
+      receiveGossip(state, input);
       return;
     case 'answered': {
       const wanted = answered(state, input.id);
@@ -154,7 +154,7 @@ function takeJob(state: ReplicaState, signed: SignedJob): void {
 /** Publishes a job. Returns its length in bytes. */
 function publishJob(state: ReplicaState, signed: SignedJob): number {
   const bytes = signedJobCodec.encode(signed);
-  noteSaid(state, signed);
+  notePublished(state, signed);
   state.effects.push({ kind: 'publish', topic: 'jobs', bytes });
   return bytes.length;
 }
@@ -173,37 +173,40 @@ function takeTransaction(state: ReplicaState, signed: SignedTransaction): void {
 /** Publishes a transaction on the `jobs` topic. Returns its length in bytes. */
 function publishTransaction(state: ReplicaState, signed: SignedTransaction): number {
   const bytes = signedTransactionCodec.encode(signed);
-  noteSaid(state, signed);
+  notePublished(state, signed);
   state.effects.push({ kind: 'publish', topic: 'jobs', bytes });
   return bytes.length;
 }
 
-function hear(state: ReplicaState, { topic, bytes }: Extract<Input, { kind: 'heard' }>): void {
+function receiveGossip(
+  state: ReplicaState,
+  { topic, bytes }: Extract<Input, { kind: 'heard' }>,
+): void {
   const message = readGossip(topic, bytes);
   if (message === null) return;
   switch (message.topic) {
     case 'jobs':
-      hearItem(state, message.item);
+      receiveItem(state, message.item);
       return;
     case 'statements':
-      hearStatement(state, message.signed);
+      receiveStatement(state, message.signed);
       return;
     case 'votes':
-      hearBallot(state, message.ballot);
+      receiveBallot(state, message.ballot);
       return;
     case 'proposals':
-      hearProposal(state, message.proposal, message.items);
+      receiveProposal(state, message.proposal, message.items);
       return;
     case 'presence':
-      hearPresence(state, message.presence);
+      receivePresence(state, message.presence);
       return;
     case 'rules':
-      hearReady(state, message.ready);
+      receiveReady(state, message.ready);
       return;
   }
 }
 
-function hearItem(state: ReplicaState, item: ItemOf<'job'> | ItemOf<'transaction'>): void {
+function receiveItem(state: ReplicaState, item: ItemOf<'job'> | ItemOf<'transaction'>): void {
   const { final, pool, rules } = state;
   if (item.kind === 'job') {
     if (jobFault(state, item.signed, false) === null) insertJob(pool, item.signed, false);
@@ -216,7 +219,7 @@ function hearItem(state: ReplicaState, item: ItemOf<'job'> | ItemOf<'transaction
   else mark('Q16');
 }
 
-function hearStatement(state: ReplicaState, signed: SignedStatement): void {
+function receiveStatement(state: ReplicaState, signed: SignedStatement): void {
   const cursor = new StateCursor(state.final.map);
   if (isOrdered(cursor, signed)) mark('R38');
   else if (!isOfItsSeat(state, cursor, signed)) mark('G47');
@@ -250,7 +253,7 @@ function isOfItsSeat(
   return ledger.suite.verify(key, statementMessage(statement, ledger.network), signature);
 }
 
-function hearBallot(state: ReplicaState, ballot: Ballot): void {
+function receiveBallot(state: ReplicaState, ballot: Ballot): void {
   const { now } = state;
   if (ballot.kind === 'vote') {
     noteVoter(state, ballot.vote.seat);
@@ -260,7 +263,7 @@ function hearBallot(state: ReplicaState, ballot: Ballot): void {
 }
 
 /** @see spec/protocol/replica.md R23 */
-function hearProposal(
+function receiveProposal(
   state: ReplicaState,
   proposal: Proposal,
   items: readonly Uint8Array[] | null,
@@ -334,7 +337,7 @@ export function settle(state: ReplicaState): void {
       runEngine(state, { kind: 'validated', now: state.now, id: entry.ref.id });
     const advanced = finalizeReady(state);
     for (const effect of state.begun.splice(0)) follow(state, effect);
-    workAt = tellPace(state);
+    workAt = updatePace(state);
     const proposed = propose(state);
     progress = valid.length > 0 || advanced || proposed || state.recalled.length > 0;
   }
@@ -345,7 +348,7 @@ export function settle(state: ReplicaState): void {
   ];
   if (state.now >= state.repeatAt) repeatAll(state);
   repeatView(state);
-  sayReady(state);
+  signalReady(state);
   announcePresence(state);
   askDue(state);
   state.effects.push({ kind: 'wake', at: nextWakeAt(state, workAt, fallbacks) });
@@ -370,7 +373,7 @@ function propose(state: ReplicaState): boolean {
  * Tells consensus how long to wait for the leader. Returns the time from which the leader has work, if
  * any.
  */
-function tellPace(state: ReplicaState): number | null {
+function updatePace(state: ReplicaState): number | null {
   const { now, engine } = state;
   state.busy = isBusy(state);
   const dueAt = workDueAt(state);
@@ -402,19 +405,19 @@ function repeatAll(state: ReplicaState): void {
   const cursor = new StateCursor(tip.map);
   repeatStatements(state, cursor);
   const { jobs, own, transactions } = state.pool;
-  const sayJob = (id: Hex): number | null => {
+  const resendJob = (id: Hex): number | null => {
     const { signed } = jobs.get(id)!;
     const isDue = isDueAgain(state, signed) && isOrderable(tip, signed.job);
     return isDue ? publishJob(state, signed) : null;
   };
-  sayInTurn(own, sayJob, toEndOf(own));
-  const sayTransaction = (id: Hex): number | null => {
+  rebroadcastInTurn(own, resendJob, toEndOf(own));
+  const resendTransaction = (id: Hex): number | null => {
     const signed = transactions.waiting.get(id)!;
     const { account, nonce } = signed.transaction;
     const isDue = isDueAgain(state, signed) && !cursor.usedNonce(account, nonce);
     return isDue ? publishTransaction(state, signed) : null;
   };
-  sayInTurn(transactions.own, sayTransaction, toEndOf(transactions.own));
+  rebroadcastInTurn(transactions.own, resendTransaction, toEndOf(transactions.own));
 }
 
 function toEndOf<K>(keys: Set<K>): (key: K) => void {

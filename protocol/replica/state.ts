@@ -257,7 +257,7 @@ export function addTo(agenda: Agenda, key: string, at: number): void {
 }
 
 /** The entry that is due first; undefined if the agenda is empty. */
-export function firstOf({ heap }: Agenda): Entry | undefined {
+export function firstDue({ heap }: Agenda): Entry | undefined {
   return heap[0];
 }
 

@@ -9,7 +9,7 @@ import { hidesClaims, rulesOfLane } from '../ledger/job-record.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { isOrdered } from './block-content.ts';
 import { fallbackMs, otherThanSelf } from './collectors.ts';
-import { withHeard } from './pending-lanes.ts';
+import { withPendingStatements } from './pending-lanes.ts';
 import { isCollectorSize, usesCollectors } from './presence.ts';
 import { recipientCountMax } from './routes.ts';
 import type { ReplicaState, SentStatement } from './state.ts';
@@ -18,7 +18,7 @@ import { chainAt } from './tree.ts';
 /** The views that may pass without a statement. The first leader may have proposed before it arrived. */
 export const waitViews = 2;
 /** A block with this many items may have had no room for our statement, so it does not indicate a loss. */
-const crowdedItemCount = 128;
+const fullBlockItemCount = 128;
 
 /**
  * Sends a new statement of ours to the seats that need it. Returns false if it has to be gossiped instead.
@@ -74,7 +74,7 @@ export function gossipOverdueStatements(
       sent.tip = chain;
       sent.deadlineAt = deadlineAt(state, chain, signed.statement);
     }
-    if (tip !== null && itemCount >= crowdedItemCount) sendToLaterLeaders(state, signed, sent);
+    if (tip !== null && itemCount >= fullBlockItemCount) sendToLaterLeaders(state, signed, sent);
     const at = gossipAt(state, sent, tip !== null);
     if (at > now) nextAt = Math.min(nextAt ?? at, at);
     else {
@@ -152,7 +152,12 @@ export function withoutEarlyClaims(
     if (!hidesClaims(record)) return false;
     const rules = rulesOfLane(job, record, parameters, lane);
     const at = { height: parent.header.height + 1, timeMs };
-    const { waves, slots } = withHeard(state.pool, cursor.hidden(job, lane)!, rules, at);
+    const { waves, slots } = withPendingStatements(
+      state.pool,
+      cursor.hidden(job, lane)!,
+      rules,
+      at,
+    );
     const untilMs = waves[0]!.dueMs - Math.floor(parameters.revealWindowMs / 4);
     if (waves[0]!.commitClose === null || timeMs >= untilMs) return false;
     return slots.some((slot) => slot.commit !== null && !slot.equivocated && slot.name === null);

@@ -84,7 +84,7 @@ export type TransactionPool = {
   readonly trials: Set<Place>;
   readonly accounts: Map<Hex, PooledAccount>;
   /** The subjects that hold a reserved slot. */
-  readonly reserved: Record<Reservation['room'], Set<string>>;
+  readonly reserved: Record<Reservation['kind'], Set<string>>;
   /** The minimum price per part in the last final state. */
   minimumPrice: bigint;
 };
@@ -224,10 +224,10 @@ function placementOf(
     return isBetter ? { reservation: null, displaced: rival } : 'underbid';
   }
   const isAccountFull = (account?.byNonce.size ?? 0) >= pooledTransactionsOfAccountMax;
-  if (claim !== null && (claim.room === 'evidence' || !isAccountFull)) {
+  if (claim !== null && (claim.kind === 'evidence' || !isAccountFull)) {
     mark('Q27');
-    const subjects = pool.reserved[claim.room];
-    if (!subjects.has(claim.subject) && subjects.size < reservedCountMax[claim.room])
+    const subjects = pool.reserved[claim.kind];
+    if (!subjects.has(claim.subject) && subjects.size < reservedCountMax[claim.kind])
       return { reservation: claim, displaced: null };
   }
   if (isAccountFull) return 'full';
@@ -275,7 +275,7 @@ export function insertTransaction(
     pool.waiting.set(id, signed);
     const untried = { code: null, work: 0, height: 0 };
     pool.places.set(id, { id, signed, account, reservation, trial: untried });
-    if (reservation !== null) pool.reserved[reservation.room].add(reservation.subject);
+    if (reservation !== null) pool.reserved[reservation.kind].add(reservation.subject);
   }
   noteTrial(pool, id, trial);
   if (own) pool.own.add(id);
@@ -288,7 +288,7 @@ function removeTransaction(pool: TransactionPool, place: Place): void {
   pool.places.delete(id);
   pool.own.delete(id);
   pool.trials.delete(place);
-  if (reservation !== null) pool.reserved[reservation.room].delete(reservation.subject);
+  if (reservation !== null) pool.reserved[reservation.kind].delete(reservation.subject);
   account.committed -= trial.bid?.committed ?? 0n;
   account.byNonce.delete(signed.transaction.nonce);
   if (account.byNonce.size === 0) pool.accounts.delete(hex(account.key));
@@ -371,14 +371,14 @@ function retry(
 /**
  * The entries that passed their last trial and that a chain has not made obsolete. Runs no new trials.
  */
-function* hopeful({ places }: TransactionPool, { map, header }: ChainState): Generator<Place> {
+function* eligible({ places }: TransactionPool, { map, header }: ChainState): Generator<Place> {
   const cursor = new StateCursor(map);
   for (const place of places.values())
     if (place.trial.code === null && !isOver(cursor, header.timeMs, place.signed)) yield place;
 }
 
 export function hasOffer(pool: TransactionPool, chain: ChainState): boolean {
-  return !hopeful(pool, chain).next().done;
+  return !eligible(pool, chain).next().done;
 }
 
 type Ranked = { readonly place: Place; readonly rank: bigint };
@@ -415,13 +415,13 @@ export function offeredTransactions(
   pool: TransactionPool,
   chain: ChainState,
 ): readonly ItemOf<'transaction'>[] {
-  const rooms: Record<Reservation['room'], Place[]> = { evidence: [], stored: [] };
+  const byKind: Record<Reservation['kind'], Place[]> = { evidence: [], stored: [] };
   const bids: (Ranked & { readonly turn: number })[] = [];
   const workOfAccount = new Map<PooledAccount, number>();
-  for (const place of hopeful(pool, chain)) {
+  for (const place of eligible(pool, chain)) {
     mark('Q18');
     if (place.reservation !== null) {
-      rooms[place.reservation.room].push(place);
+      byKind[place.reservation.kind].push(place);
       continue;
     }
     const before = workOfAccount.get(place.account) ?? 0;
@@ -429,7 +429,7 @@ export function offeredTransactions(
     bids.push({ place, rank: rankOf(pool, place), turn: Math.floor(before / sharedWork) });
   }
   bids.sort((a, b) => highestFirst(a, b) || a.turn - b.turn);
-  const reserved = [...rooms.evidence, ...rooms.stored];
+  const reserved = [...byKind.evidence, ...byKind.stored];
   let weight = 0;
   const first = reserved.filter(({ trial }) => {
     weight += trial.bid?.weight ?? 0;

@@ -61,7 +61,7 @@ export type ParsedModule = {
   readonly escaping: Uint8Array;
 };
 
-type AnatomyDraft = { -readonly [K in keyof ParsedModule]: ParsedModule[K] } & {
+type ModuleDraft = { -readonly [K in keyof ParsedModule]: ParsedModule[K] } & {
   readonly limits: InstrumentLimits;
   readonly functions: number[];
   tableElements: number;
@@ -105,7 +105,7 @@ function emptyDraft(
   bytes: Uint8Array,
   limits: InstrumentLimits,
   sections: ParsedModule['sections'],
-): AnatomyDraft {
+): ModuleDraft {
   return {
     bytes,
     limits,
@@ -138,7 +138,7 @@ function refuseImports(section: Reader, offset: number): void {
   section.at = at;
 }
 
-function readSection(draft: AnatomyDraft, id: number, section: Reader): void {
+function readSection(draft: ModuleDraft, id: number, section: Reader): void {
   switch (id) {
     case 1:
       readTypeSection(draft, section);
@@ -178,7 +178,7 @@ function readSection(draft: AnatomyDraft, id: number, section: Reader): void {
   }
 }
 
-function readGlobal(draft: AnatomyDraft, reader: Reader): void {
+function readGlobal(draft: ModuleDraft, reader: Reader): void {
   readGlobalType(draft, reader);
   readConstant(draft, reader);
   draft.globals += 1;
@@ -190,7 +190,7 @@ function countDefinitions(reader: Reader, count: number): void {
   if (count > max) limit(reader.at, `${count} definitions of one kind`, max);
 }
 
-function readTypeSection(draft: AnatomyDraft, section: Reader): void {
+function readTypeSection(draft: ModuleDraft, section: Reader): void {
   const offset = section.at;
   const max = Math.min(draft.limits.types, engineLimits.definitions / 2);
   const count = section.count();
@@ -199,13 +199,13 @@ function readTypeSection(draft: AnatomyDraft, section: Reader): void {
   draft.types = section.list((reader) => readSignature(draft, reader));
 }
 
-function readGlobalType(draft: AnatomyDraft, reader: Reader): void {
+function readGlobalType(draft: ModuleDraft, reader: Reader): void {
   if (readValueType(reader) === 'v') draft.vectors = true;
   if (reader.byte() > 1) reader.malformed('a global has an invalid mutability flag');
 }
 
 /** The index of a function that can be called indirectly or from outside. */
-function readEscaping(draft: AnatomyDraft, reader: Reader): number {
+function readEscaping(draft: ModuleDraft, reader: Reader): number {
   // All functions are known here: imports and the function section come before any reference.
   const { functions } = draft;
   if (draft.escaping.length < functions.length) draft.escaping = new Uint8Array(functions.length);
@@ -214,7 +214,7 @@ function readEscaping(draft: AnatomyDraft, reader: Reader): number {
   return index;
 }
 
-function readTypes(draft: AnatomyDraft, reader: Reader): Uint8Array {
+function readTypes(draft: ModuleDraft, reader: Reader): Uint8Array {
   const { arity } = draft.limits;
   const offset = reader.at;
   const count = reader.u32();
@@ -224,7 +224,7 @@ function readTypes(draft: AnatomyDraft, reader: Reader): Uint8Array {
   return reader.bytes.subarray(at, reader.at);
 }
 
-function readSignature(draft: AnatomyDraft, reader: Reader): Signature {
+function readSignature(draft: ModuleDraft, reader: Reader): Signature {
   const offset = reader.at;
   const form = reader.byte();
   if (form !== 0x60) unsupported(offset, `type form 0x${form.toString(16)}`);
@@ -233,7 +233,7 @@ function readSignature(draft: AnatomyDraft, reader: Reader): Signature {
   return { parameters, results, key: `${parameters.join()}>${results.join()}` };
 }
 
-function readImport(draft: AnatomyDraft, reader: Reader): void {
+function readImport(draft: ModuleDraft, reader: Reader): void {
   reader.name();
   reader.name();
   const offset = reader.at;
@@ -259,13 +259,13 @@ function readImport(draft: AnatomyDraft, reader: Reader): void {
   }
 }
 
-function readTypeIndex(draft: AnatomyDraft, reader: Reader): number {
+function readTypeIndex(draft: ModuleDraft, reader: Reader): number {
   const index = reader.u32();
   if (index >= draft.types.length) reader.malformed(`type ${index} does not exist`);
   return index;
 }
 
-function readFunctions(draft: AnatomyDraft, section: Reader): void {
+function readFunctions(draft: ModuleDraft, section: Reader): void {
   const offset = section.at;
   const { functions } = draft.limits;
   const count = section.count();
@@ -274,7 +274,7 @@ function readFunctions(draft: AnatomyDraft, section: Reader): void {
   countDefinitions(section, draft.functions.length);
 }
 
-function readTable(draft: AnatomyDraft, reader: Reader): void {
+function readTable(draft: ModuleDraft, reader: Reader): void {
   const offset = reader.at;
   if (readValueType(reader) !== 'r') reader.malformed('a table must hold references');
   draft.tables += 1;
@@ -284,7 +284,7 @@ function readTable(draft: AnatomyDraft, reader: Reader): void {
     limit(offset, `${draft.tableElements} table elements`, tableElements);
 }
 
-function readMemory(draft: AnatomyDraft, reader: Reader): void {
+function readMemory(draft: ModuleDraft, reader: Reader): void {
   const offset = reader.at;
   const { min, max } = readLimits(reader);
   if (draft.pagesMax !== null) unsupported(offset, 'a second memory');
@@ -294,7 +294,7 @@ function readMemory(draft: AnatomyDraft, reader: Reader): void {
 }
 
 /** A constant expression of WebAssembly 2.0: one instruction and its end. */
-function readConstant(draft: AnatomyDraft, reader: Reader): void {
+function readConstant(draft: ModuleDraft, reader: Reader): void {
   for (;;) {
     const offset = reader.at;
     const opcode = reader.byte();
@@ -314,7 +314,7 @@ function readConstant(draft: AnatomyDraft, reader: Reader): void {
   }
 }
 
-function readExport(draft: AnatomyDraft, reader: Reader): void {
+function readExport(draft: ModuleDraft, reader: Reader): void {
   const offset = reader.at;
   const name = reader.name();
   if (name.startsWith(reservedPrefix)) {
@@ -330,7 +330,7 @@ function readExport(draft: AnatomyDraft, reader: Reader): void {
   else reader.index(draft.globals, 'global');
 }
 
-function readElements(draft: AnatomyDraft, reader: Reader): void {
+function readElements(draft: ModuleDraft, reader: Reader): void {
   const flags = reader.u32();
   if (flags > 7) reader.malformed(`element segment of kind ${flags}`);
   const passive = flags & 1;
@@ -351,7 +351,7 @@ function readElements(draft: AnatomyDraft, reader: Reader): void {
   });
 }
 
-function readBody(draft: AnatomyDraft, reader: Reader): Range {
+function readBody(draft: ModuleDraft, reader: Reader): Range {
   const offset = reader.at;
   const { at, end } = reader.part(reader.u32());
   const max = Math.min(draft.limits.functionBytes, engineLimits.functionBytes);
@@ -359,7 +359,7 @@ function readBody(draft: AnatomyDraft, reader: Reader): Range {
   return { start: at, end };
 }
 
-function readData(draft: AnatomyDraft, reader: Reader): void {
+function readData(draft: ModuleDraft, reader: Reader): void {
   const flags = reader.u32();
   if (flags > 2) reader.malformed(`data segment of kind ${flags}`);
   if (flags === 2 && reader.u32() !== 0) reader.malformed('data of a second memory');
@@ -367,7 +367,7 @@ function readData(draft: AnatomyDraft, reader: Reader): void {
   reader.skip(reader.u32());
 }
 
-function finish(draft: AnatomyDraft, reader: Reader): void {
+function finish(draft: ModuleDraft, reader: Reader): void {
   const { functions, importedFunctions, bodies } = draft;
   if (bodies.length !== functions.length - importedFunctions)
     reader.malformed(`${functions.length - importedFunctions} functions, ${bodies.length} bodies`);

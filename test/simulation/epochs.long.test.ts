@@ -112,7 +112,7 @@ const bugs: readonly PlantedBug[] = [
   {
     bug: 'evidence convicts whoever brings it',
     file: 'ledger/epochs/seat-actions.ts',
-    text: 'heirOf(cursor, offender.key)',
+    text: 'currentKey(cursor, offender.key)',
     by: 'account',
     told: /justice: /,
     world: { role: 'equivocating' },

@@ -90,7 +90,7 @@ export function violationsOf(seed: number, core: PeerCore = realCore): string[] 
   const backups: Pick<SimulatedPeer, 'records' | 'key' | 'location'>[] = [];
   const replaceDisk = (peer: SimulatedPeer): void => {
     const heir = honest[(honest.indexOf(peer) + 1) % count]!;
-    const sealed = peer.transact(({ draft }) => core.sealedOf(draft, peer.entries));
+    const sealed = peer.transact(({ draft }) => core.toSealedEntries(draft, peer.entries));
     heir.transact((scope) => core.takeEntries(scope, sealed));
     const backup = percent(70) ? backups[below(backups.length)] : undefined;
     peer.records = new Map(backup?.records);

@@ -134,7 +134,7 @@ export class PeerWorld {
 
   write(peer: SimulatedPeer, drafts: readonly collection.EntryDraft[]): collection.WrittenEntries {
     const written = peer.transact((scope) => this.core.writeEntries(scope, drafts));
-    for (const news of peer.transact(({ draft }) => this.core.newsOf(draft, written.added)))
+    for (const news of peer.transact(({ draft }) => this.core.announcements(draft, written.added)))
       for (const to of this.neighbours(peer)) this.send(peer, to, news);
     return written;
   }

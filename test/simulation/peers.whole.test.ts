@@ -101,8 +101,8 @@ test('entries received through reconciliation are forwarded to other peers', asy
   };
   expect(reachesTheEnd(realCore)).toBe(true);
   const cut = {
-    text: 'newsOf(draft, taken.added)',
-    by: "newsOf(draft, message.kind === 'news' ? taken.added : [])",
+    text: 'announcements(draft, taken.added)',
+    by: "announcements(draft, message.kind === 'news' ? taken.added : [])",
   };
   expect(reachesTheEnd(await coreWithout({ file: 'reconcile.ts', ...cut }))).toBe(false);
 });
@@ -144,7 +144,7 @@ test('gossip to one random peer per round reaches all peers in logarithmic time'
     let rounds = 0;
     for (; rounds < 99 && world.peers.some((peer) => peer.entries.length === 0); rounds++)
       for (const peer of world.peers.filter(({ entries }) => entries.length > 0)) {
-        const sealed = peer.transact(({ draft }) => realCore.sealedOf(draft, peer.entries));
+        const sealed = peer.transact(({ draft }) => realCore.toSealedEntries(draft, peer.entries));
         world.hear(world.peers[world.chance.below(count)]!, peer, { kind: 'news', sealed });
       }
     expect(rounds).toBeGreaterThanOrEqual(Math.log2(count));

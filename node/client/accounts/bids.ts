@@ -15,7 +15,7 @@ import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { priceCount } from '../../../protocol/ledger/accounts/transaction-price.ts';
 import { leastPrice, machinePrice } from '../../../protocol/ledger/contract-calls.ts';
 import { type Genesis, networkId } from '../../../protocol/ledger/genesis.ts';
-import { lesser } from '../../../protocol/machine/value.ts';
+import { minBigInt } from '../../../protocol/machine/value.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import { replacementPrice, spentBy } from '../../../protocol/replica/bids.ts';
@@ -63,7 +63,7 @@ export function createBidder(terms: BidTerms, genesis: Genesis, status: Status):
   const isWeighed = featuresOf(status.rules ?? genesis.version).weights;
   const parts = isWeighed ? priceCount({ actions }) : 1n;
   const unit = machinePrice({ genesis });
-  const limited = (price: bigint): bigint => lesser(price, priceLimit ?? price);
+  const limited = (price: bigint): bigint => minBigInt(price, priceLimit ?? price);
   const minimum = BigInt(status.transactionPrice ?? leastPrice({ genesis }, status.openJobs));
   const firstPrice = limited(parts * minimum);
   const firstMax = limited(priceFactor * firstPrice);
@@ -89,10 +89,10 @@ export function createBidder(terms: BidTerms, genesis: Genesis, status: Status):
       if (quoted <= last.price) return null;
       const minReplacement = replacementPrice(last.price);
       const spare = BigInt(tokens) - spentBy(actions, unit);
-      const limit = lesser(priceLimit ?? limitFactor * parts * unit, spare);
+      const limit = minBigInt(priceLimit ?? limitFactor * parts * unit, spare);
       return limit < minReplacement
         ? null
-        : bid(lesser(quoted > minReplacement ? quoted : minReplacement, limit));
+        : bid(minBigInt(quoted > minReplacement ? quoted : minReplacement, limit));
     },
   };
 }

@@ -4,8 +4,8 @@ import { reserveOf } from '../../../protocol/machine/update.ts';
 import {
   emptyUpdate,
   jsonValue,
-  lesser,
   type Message,
+  minBigInt,
   type OwnedEntry,
   ownedEntryCodec,
   plainMessage,
@@ -140,7 +140,7 @@ export async function listenTo(
 /** The sender pays for a long answer (and receives its deposit), and for the steps that follow. */
 function funded(answer: Message, tokens: bigint, price: bigint): Message {
   const reserve = (one: Message): bigint => reserveOf([{ ...one, budget: 2n ** 63n }], price);
-  const own = lesser(reserve(answer), freePrices * price);
+  const own = minBigInt(reserve(answer), freePrices * price);
   if (tokens + own >= reserve(answer)) return { ...answer, budget: tokens + own };
   const notice = {
     ...answer,

@@ -23,7 +23,7 @@ import {
   type TransitionRequest,
 } from '../../../protocol/ledger/tables/store.ts';
 import { queueFee } from '../../../protocol/ledger/tables/tables.ts';
-import { lesser } from '../../../protocol/machine/value.ts';
+import { minBigInt } from '../../../protocol/machine/value.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import type { TableFailure } from '../../../protocol/table/failure.ts';
 import {
@@ -245,7 +245,7 @@ async function termsOf(
       `account ${held.key} has ${held.tokens} tokens and needs ${minBudget + fees}; unused tokens are refunded`,
     );
   // Leave half of the spare tokens for the account's other work.
-  const ample = lesser(budgetFor(terms, withReserve(forecast, rounds)), (minBudget + free) / 2n);
+  const ample = minBigInt(budgetFor(terms, withReserve(forecast, rounds)), (minBudget + free) / 2n);
   return {
     fuel,
     rounds,

@@ -7,7 +7,7 @@ import { tableDepositOf } from '../../../protocol/ledger/tables/lifecycle-and-de
 import type { TableHead, TableRun } from '../../../protocol/ledger/tables/store.ts';
 import { gatherTask, stepTask } from '../../../protocol/ledger/tables/task.ts';
 import type { TableTask } from '../../../protocol/ledger/tasks/store.ts';
-import { lesser } from '../../../protocol/machine/value.ts';
+import { minBigInt } from '../../../protocol/machine/value.ts';
 import { pageLimits } from '../../../protocol/table/page.ts';
 import {
   messageFuelMax,
@@ -27,7 +27,7 @@ const splitPageBytes = 1_024;
 export function fuelFor({ fuel, rounds }: TransitionForecast): bigint {
   const most = Math.max(16, ...rounds.map(({ messages }) => messages));
   const candidates = [fuelFactor * fuel, roundFuelMin / BigInt(Math.min(most, roundBytesMax))];
-  return lesser(
+  return minBigInt(
     candidates.reduce((a, b) => (a > b ? a : b), messageFuelMin),
     messageFuelMax,
   );

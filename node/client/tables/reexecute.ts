@@ -3,7 +3,7 @@ import { hex, joinBytes } from '../../../protocol/bytes.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { type Cid, listBlob } from '../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
-import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/verdict.ts';
+import { type CheckOutcome, cannotTell, fails, holds } from '../../../protocol/receipt/verdict.ts';
 import type { TableFailure } from '../../../protocol/table/failure.ts';
 import { pageCodec } from '../../../protocol/table/page.ts';
 import {
@@ -63,7 +63,7 @@ export async function reexecuteTransition(
   } catch (error) {
     const kinds = [ApiError, ClientError, TableError, TableHostError];
     if (!kinds.some((kind) => error instanceof kind)) throw error;
-    return untold(
+    return cannotTell(
       'TABLE_NOT_RUN',
       `the transition could not be run again: ${(error as Error).message}`,
     );

@@ -12,7 +12,7 @@ import {
 } from '../../../protocol/receipt/state/answer-proof.ts';
 import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import type { StateTerms } from '../../../protocol/receipt/state/terms.ts';
-import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/verdict.ts';
+import { type CheckOutcome, fails, holds, cannotTell } from '../../../protocol/receipt/verdict.ts';
 import { oneLine } from '../../base/text.ts';
 import { MachineError } from '../../program/machine-error.ts';
 import {
@@ -106,7 +106,7 @@ function unproved(
 function readAnswer(bytes: Uint8Array): CheckOutcome<AnswerProof> {
   const version = frontVersion(bytes, answerProofMagic);
   if (version !== answerProofVersion)
-    return untold('ANSWER_PROOF_VERSION', `this release cannot read format version ${version}`);
+    return cannotTell('ANSWER_PROOF_VERSION', `this release cannot read format version ${version}`);
   const file = tryDecode(answerProofCodec, bytes);
   if (file === null) return fails('ANSWER_PROOF_WRONG', 'the file is damaged');
   return holds(`the file is well formed (${bytes.length} bytes)`, file);
@@ -132,7 +132,7 @@ async function checkStep(
     });
   } catch (error) {
     if (!(error instanceof MachineError)) throw error;
-    return (error instanceof UndecidedStep ? untold<never> : fails)(error.code, error.message);
+    return (error instanceof UndecidedStep ? cannotTell<never> : fails)(error.code, error.message);
   }
 }
 

@@ -16,7 +16,7 @@ import {
 } from '../../../protocol/receipt/job/assurance.ts';
 import { checkTerms, termsSentence } from '../../../protocol/receipt/state/terms.ts';
 import { type Policy, policyLoss } from '../../../protocol/receipt/trust/trust.ts';
-import { type CheckOutcome, untold } from '../../../protocol/receipt/verdict.ts';
+import { type CheckOutcome, cannotTell } from '../../../protocol/receipt/verdict.ts';
 import type { ErrorBound } from './evidence.ts';
 import { sentence } from './text.ts';
 
@@ -100,7 +100,7 @@ function chainSentence(steps: readonly Assurance[], hasOtherTables: boolean): st
 function checkChain(steps: readonly Assurance[], policy: Policy): CheckOutcome<true> | null {
   if (compare(boundSum(steps), policyLoss(policy)) <= 0) return null;
   const sum = `the error probabilities of the steps add up to ${formatRatio(boundSum(steps))}`;
-  return untold(
+  return cannotTell(
     'AUDIT_POLICY',
     `the receipts are valid, but weaker than the policy in your trust file: ${sum}, which ` +
       `exceeds your limit of ${policy.loss}`,

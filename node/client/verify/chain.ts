@@ -1,6 +1,11 @@
 /** Compares the reader's files with the outputs of a job, and follows a chain of jobs. */
 import { mark } from '../../../protocol/assert.ts';
-import { type CheckOutcome, holds, untold, verdictOf } from '../../../protocol/receipt/verdict.ts';
+import {
+  type CheckOutcome,
+  cannotTell,
+  holds,
+  verdictOf,
+} from '../../../protocol/receipt/verdict.ts';
 import {
   compareOutputs,
   isPassedOver,
@@ -48,7 +53,7 @@ export async function outputEvidence(
   const outputs = outputsOf(job, request);
   if (outputs === null) {
     const because = 'the job has no verified result to compare your files with';
-    return withFindings(job, 'same-output', [untold('AUDIT_OTHER_OUTPUT', because)]);
+    return withFindings(job, 'same-output', [cannotTell('AUDIT_OTHER_OUTPUT', because)]);
   }
   const [compared] = await comparisons(request, [outputs], [savedOf(job, 0, request)]);
   return withOutputs(job, compared!);
@@ -217,12 +222,12 @@ function judgeOutputs(compared: NamedComparison): CheckOutcome<true> {
   const { name, missing, changed, foreign } = compared;
   if (isFaultless(compared)) return holds(`${name} contains only outputs of the job`, true);
   if (compared.proved.size + missing.length + changed.length === 0 && foreign.length === 1)
-    return untold(
+    return cannotTell(
       'AUDIT_OTHER_OUTPUT',
       `${name} is not identical to any output of the job; outputs are compared byte for byte, including line endings`,
     );
   const counts = `${missing.length} missing, ${changed.length} changed, ${foreign.length} unexpected`;
-  return untold(
+  return cannotTell(
     'AUDIT_OTHER_OUTPUT',
     `the files in ${name} differ from the job's output: ${counts}`,
   );
@@ -255,7 +260,7 @@ function filesAtHand(
 }
 
 function unlinked(before: readonly OutputFile[] | null, step: number): CheckOutcome<never> {
-  return untold(
+  return cannotTell(
     'AUDIT_OUTPUTS_NEEDED',
     before === null
       ? `step ${step} has no verified outputs to compare the input with`

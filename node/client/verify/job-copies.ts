@@ -2,7 +2,7 @@
 
 import { isNumberedForm, programForm } from '../../../protocol/input/form.ts';
 import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
-import { untold } from '../../../protocol/receipt/verdict.ts';
+import { cannotTell } from '../../../protocol/receipt/verdict.ts';
 import type { InputFile, JobInput } from '../../program/input.ts';
 import { takesFiles } from '../../program/output.ts';
 import { readEnvelope } from '../../python/receipt/envelope.ts';
@@ -174,7 +174,7 @@ export function withUse(
     read?.includes(side.tables[at]!.name.toLowerCase()) ?? at === 0;
   const missing = comparisons.flatMap((one) =>
     'code' in one && one.code === 'TABLE_ROWS_NEEDED'
-      ? reportFinding(sideFileCheck, untold(one.code, one.reason))
+      ? reportFinding(sideFileCheck, cannotTell(one.code, one.reason))
       : [],
   );
   return {

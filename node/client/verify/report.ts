@@ -20,7 +20,7 @@ import {
 } from '../../../protocol/receipt/signers.ts';
 import { isOneSuccession, renewalOf } from '../../../protocol/receipt/trust/renewal.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
-import { type AuditVerdict, fails, untold, verdictOf } from '../../../protocol/receipt/verdict.ts';
+import { type AuditVerdict, fails, cannotTell, verdictOf } from '../../../protocol/receipt/verdict.ts';
 import { oneLine } from '../../base/text.ts';
 import { boundSentences, checkBound } from './bounds.ts';
 import { confidenceSentences, validatorWarnings } from './confidence.ts';
@@ -159,7 +159,7 @@ function partFindings(parts: readonly SignedPart[]): readonly ReportFinding[] {
           'AUDIT_OTHER_SUCCESSION',
           `${name} and ${latest.name} disagree on how the validators changed`,
         ),
-      !isUsed && untold('AUDIT_UNUSED_PART', `the result does not depend on ${name}`),
+      !isUsed && cannotTell('AUDIT_UNUSED_PART', `the result does not depend on ${name}`),
     ];
     return faults.flatMap((fault) => (fault ? reportFinding('parts', fault) : []));
   });
@@ -186,7 +186,7 @@ function dependencyFindings(
     if (!('code' in dependency) || known.some(({ code }) => code === dependency.code)) return [];
     const { role, code, reason } = dependency;
     const check = role === 'program' || role === 'file' ? `same-${role}` : 'same-input';
-    return reportFinding(check, untold(code, reason));
+    return reportFinding(check, cannotTell(code, reason));
   });
 }
 

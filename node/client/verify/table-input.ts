@@ -2,7 +2,7 @@
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { verifyListBlob } from '../../../protocol/merkle/blob.ts';
 import { auditTableProof, tableTerms } from '../../../protocol/receipt/table/audit.ts';
-import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/verdict.ts';
+import { type CheckOutcome, cannotTell, fails, holds } from '../../../protocol/receipt/verdict.ts';
 import { pagesOfList } from '../../../protocol/table/page.ts';
 import { oneLine } from '../../base/text.ts';
 import { TableError } from '../tables/error.ts';
@@ -99,7 +99,7 @@ async function readExports(
     const same = versions.filter(({ root }) => sameBytes(root, made.root));
     const wanted = versions.map(versionText).join(' or ');
     if (same.length === 0)
-      return untold('AUDIT_OTHER_INPUT', `${file.path} does not have the rows of ${wanted}`);
+      return cannotTell('AUDIT_OTHER_INPUT', `${file.path} does not have the rows of ${wanted}`);
     for (const version of same) pages.set(version, made.page);
   }
   return holds('each export has the rows of a proved version', pages);

@@ -16,7 +16,7 @@
  */
 
 import { unreachable } from '../../../protocol/assert.ts';
-import { untold } from '../../../protocol/receipt/verdict.ts';
+import { cannotTell } from '../../../protocol/receipt/verdict.ts';
 import { type AnswerFields, answerEvidence } from './answer.ts';
 import { type ChainFields, chainEvidence, outputEvidence } from './chain.ts';
 import { VerifyError } from './error.ts';
@@ -111,7 +111,10 @@ const unknownEvidence: FileEvidence<UnknownFields> = {
   fields: { kind: 'unknown', proved: null },
   title: '',
   findings: [
-    reportFinding('file', untold('RECEIPT_NOT_A_RECEIPT', 'the file is not a receipt or a proof')),
+    reportFinding(
+      'file',
+      cannotTell('RECEIPT_NOT_A_RECEIPT', 'the file is not a receipt or a proof'),
+    ),
   ],
   parts: [],
   bounds: [],

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { concatBytes } from '../../../protocol/bytes.ts';
 import { type Stream, stream } from '../../../protocol/crypto/stream.ts';
 import { type InputForm, programForm } from '../../../protocol/input/form.ts';
-import { titleBytes } from '../../../protocol/input/input.ts';
+import { headerLength } from '../../../protocol/input/input.ts';
 import type { CutRule } from '../../../protocol/wasm/manifest.ts';
 import type { SandboxedProgram } from '../program.ts';
 import {
@@ -237,7 +237,7 @@ export function drawStatement(run: number, groups: OriginGroups, draw: Stream): 
  * have the same keys and magnitudes, so a sum of floats is found with far fewer calls than at random.
  */
 export function roundingStatements(item: Uint8Array, form: InputForm, draw: Stream): Statement[] {
-  const header = item.subarray(0, titleBytes(item, form));
+  const header = item.subarray(0, headerLength(item, form));
   const text = Buffer.from(piecesOf(item.subarray(header.length))[0] ?? []).toString('latin1');
   // Integers are often keys, so without decimals only the last number of each line changes.
   const numbers = /\d\.\d/.test(text) ? /(?<=\d)\.\d+/g : /(?<=\d)(?=[^\d\n]*$)/gm;
@@ -323,7 +323,7 @@ export async function fillPool(
     for (const index of places) {
       const item = await items.bytes(index);
       if (item === null) continue;
-      header = item.subarray(0, titleBytes(item, programForm(subject.program.bytes)));
+      header = item.subarray(0, headerLength(item, programForm(subject.program.bytes)));
       pieces.push(...piecesOf(item.subarray(header.length)));
     }
     const isFixed = manifest.cut.kind === 'fixed';

@@ -4,7 +4,7 @@ import { bytesUpTo, struct, text, uint } from '../../../protocol/codec/schema.ts
 import { largeProgramBytesMax } from '../../../protocol/params.ts';
 import { bundleBytesMax, isBundle } from '../../../protocol/receipt/job/bundle.ts';
 import { frontVersion } from '../../../protocol/receipt/magic.ts';
-import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/verdict.ts';
+import { type CheckOutcome, cannotTell, fails, holds } from '../../../protocol/receipt/verdict.ts';
 
 const magics = { receipt: 'anwansi-python-receipt', bundle: 'anwansi-python-bundle' } as const;
 const envelopeVersion = 1;
@@ -40,7 +40,7 @@ export function readEnvelope(bytes: Uint8Array): CheckOutcome<RecipeEnvelope> | 
   if (kind === null) return null;
   const version = frontVersion(bytes, magics[kind]);
   if (version !== envelopeVersion)
-    return untold('RECEIPT_VERSION', `the file has version ${version}, not ${envelopeVersion}`);
+    return cannotTell('RECEIPT_VERSION', `the file has version ${version}, not ${envelopeVersion}`);
   const envelope = tryDecode(envelopeCodec, bytes);
   return envelope === null || envelope.magic !== magicFor(envelope.proof)
     ? fails('RECEIPT_MALFORMED', 'the file is truncated or damaged')

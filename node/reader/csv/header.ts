@@ -1,7 +1,7 @@
 /** Decides which record of a file is its header row, and where the data begins. */
 import { InputError } from '../../../protocol/input/error.ts';
 import { shownCells, type TableLayout, tableLayout } from '../../../protocol/input/header-row.ts';
-import { titleCount } from '../../../protocol/input/records.ts';
+import { headerWidth } from '../../../protocol/input/records.ts';
 import { readMoment } from '../cells/dates.ts';
 import { readNumber } from '../cells/numbers.ts';
 import type { ReadOptions } from '../options.ts';
@@ -69,7 +69,7 @@ export function findHeader(
     );
   return {
     layout,
-    names: Array.from({ length: titleCount(layout) }, (_, at) => header[at] ?? ''),
+    names: Array.from({ length: headerWidth(layout) }, (_, at) => header[at] ?? ''),
     notes,
   };
 }
@@ -81,7 +81,7 @@ function corrected(layout: TableLayout, width: number): TableLayout {
   // Database shells underline the header row.
   if (dataFrom === header + 1 && /^(?=.*---)[-+ ]+$/.test(rows[dataFrom]?.join(' ') ?? ''))
     return { ...layout, dataFrom: dataFrom + 1 };
-  const names = rows[header]!.slice(0, titleCount(layout));
+  const names = rows[header]!.slice(0, headerWidth(layout));
   const isComplete =
     !names.slice(1).some(isBlank) &&
     new Set(names).size === names.length &&

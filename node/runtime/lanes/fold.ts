@@ -4,7 +4,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { combineLimit } from '../../../protocol/execution/evaluate.ts';
 import { unpaidFuelMax } from '../../../protocol/execution/fuel.ts';
 import { foldFuelOf, paysCombines } from '../../../protocol/job/paid-fuel.ts';
-import { lesser } from '../../../protocol/machine/value.ts';
+import { minBigInt } from '../../../protocol/machine/value.ts';
 import type { Duty } from '../../../protocol/replica/effect.ts';
 import type { Executor } from '../../base/interfaces.ts';
 import type { DoneOutcome } from '../../storage/lane-journal.ts';
@@ -54,7 +54,7 @@ export function laneFold(
     // A single value needs no folding, and therefore no sandbox.
     if (held.length < 2) return;
     const left = limits.fold - used.fold;
-    const fuel = { ...limits, fold: duty.isRationed ? lesser(left, ration()) : left };
+    const fuel = { ...limits, fold: duty.isRationed ? minBigInt(left, ration()) : left };
     const folded = await executor.fold(programPath, held, fuel, signal, hex(duty.job));
     if (folded.kind === 'local') throw new Abstention(folded.class);
     if (folded.kind === 'ok') {
@@ -70,7 +70,7 @@ export function laneFold(
     add: async ({ value, mapFuel, spent }) => {
       used.items += mapFuel;
       // A combine that traps immediately still adds its whole limit to the sum.
-      used.combines += lesser(spent.combineSum, spent.used ?? spent.combineSum);
+      used.combines += minBigInt(spent.combineSum, spent.used ?? spent.combineSum);
       if (duty.isRationed && ration() <= 0n) throw new Abstention('timeout');
       lacksValue ||= value === null;
       if (lacksValue || hasFailed) return;

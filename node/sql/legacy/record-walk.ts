@@ -2,7 +2,7 @@
 
 import { escapedLineEnds, TableReader } from '../../../protocol/input/csv.ts';
 import { type TableLayout, tableLayout } from '../../../protocol/input/header-row.ts';
-import { RecordFilter, titleCount } from '../../../protocol/input/records.ts';
+import { headerWidth, RecordFilter } from '../../../protocol/input/records.ts';
 
 const backslash = 92;
 /** Total rows occur in spreadsheets, which are small. Looking for them triples the reading time. */
@@ -53,7 +53,7 @@ export class RecordWalk {
     const layout = tableLayout(reader.head()!, { headerLine, names: [], needsTitles: true });
     const header = layout.header === null ? [] : layout.rows[layout.header]!;
     this.layout = layout;
-    this.names = Array.from({ length: titleCount(layout) }, (_, at) => header[at] ?? '');
+    this.names = Array.from({ length: headerWidth(layout) }, (_, at) => header[at] ?? '');
     this.isPadded =
       this.names.length > 1 && this.names.slice(1).every((name) => name.startsWith(' '));
     this.separator = reader.separator();

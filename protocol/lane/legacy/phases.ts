@@ -169,10 +169,10 @@ function followPhases(lane: LegacyLane, rules: CommonLaneRules, block: LegacyBlo
   const wave = currentWave(lane);
   if (wave.closed !== null) return lane;
   if (wave.commitClose === null) {
-    const spoken = lane.slots
+    const responded = lane.slots
       .filter((slot) => slot.wave === place)
       .every((slot) => slot.commit !== null || slot.abstained !== null);
-    if (spoken) mark('A30');
+    if (responded) mark('A30');
     else if (!phaseOver(wave.commitByMs, wave.base + 1, rules, block)) return lane;
     else mark('A31');
     const waves = replaced(lane.waves, place, {

@@ -13,12 +13,12 @@ const nonceWeight = 30;
 /** Removes a limited number of expired nonces per block. @see spec/protocol/weights.md F23 */
 export function forgetNonces(cursor: StateCursor, { parent, timeMs }: BlockContext): void {
   mark('F23');
-  let room = forgottenCountMax;
+  let remaining = forgottenCountMax;
   catchUp(behind(cursor, 'nonces'), secondOf(parent.timeMs), secondOf(timeMs), (second) => {
     const count = cursor.noncesUntil(1_000 * second);
-    const taken = Math.min(count, room);
+    const taken = Math.min(count, remaining);
     if (taken > 0) cursor.forgetNonces(second, taken);
-    room -= taken;
+    remaining -= taken;
     cursor.load!.weight += taken * nonceWeight;
     return taken === count;
   });

@@ -34,8 +34,8 @@ export function excessOf(cursor: StateCursor) {
  */
 export function followLoad(cursor: StateCursor, { timeMs, parent }: BlockContext): void {
   const before = excessOf(cursor).get() ?? 0;
-  const usual = targetWeight * Math.max(1, Math.floor((timeMs - parent.timeMs) / typicalMs));
-  const after = Math.min(Math.max(before + cursor.load!.priced - usual, 0), excessMax - 1);
+  const expected = targetWeight * Math.max(1, Math.floor((timeMs - parent.timeMs) / typicalMs));
+  const after = Math.min(Math.max(before + cursor.load!.priced - expected, 0), excessMax - 1);
   if (after !== before) excessOf(cursor).set(after === 0 ? null : after);
 }
 

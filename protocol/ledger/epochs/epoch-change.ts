@@ -123,7 +123,7 @@ export function beginEpoch(cursor: StateCursor, block: BlockContext, rules: Ledg
   const isExcused = rules.features.guardedSeats && excusesSilence(cursor, before, block);
   const isSilent = ({ missedViews }: Member): boolean =>
     !isExcused && missedViews >= missedViewsMax;
-  const heard = listened(cursor, before, block, rules.network, isExcused);
+  const heard = withMissedViews(cursor, before, block, rules.network, isExcused);
   const { members, gone, renamed, left } = changeMembers(
     heard,
     cursor.changes(),
@@ -180,7 +180,7 @@ function excusesSilence(cursor: StateCursor, epoch: Epoch, { parent }: BlockCont
  * For each member that had no block in the last epoch, counts the views that it led.
  * @see spec/protocol/epochs.md G6
  */
-function listened(
+function withMissedViews(
   cursor: StateCursor,
   { number: epoch, seats: digest, view, leaderSeed }: Epoch,
   { parent }: BlockContext,

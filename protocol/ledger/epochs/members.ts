@@ -51,7 +51,7 @@ export function changeMembers(
   const gone: Member[] = [];
   // Whether the members that have been heard form a quorum on their own. A newcomer that has paid its
   // bond may never start its node.
-  const bears = (count: number, leaver?: Member): boolean => {
+  const keepsQuorum = (count: number, leaver?: Member): boolean => {
     const heard = members.filter((one) => one !== leaver && one.missedViews === 0);
     return heard.length >= quorum(count);
   };
@@ -63,7 +63,7 @@ export function changeMembers(
   const silent = members.flatMap((member, at) => (isSilent(member) ? [at] : []));
   for (const [rank, join] of joins.entries()) {
     const place = silent[0];
-    const grows = members.length < seatCountMax && bears(members.length + 1);
+    const grows = members.length < seatCountMax && keepsQuorum(members.length + 1);
     if (rank >= most || (place === undefined && !grows)) {
       mark('G13');
       left.push(join);
@@ -84,15 +84,16 @@ export function changeMembers(
     members[standIn] = { ...members[standIn]!, standsUntil: 0 };
     gone.push(...members.splice(index, 1));
   }
-  const goers = [...changes].sort(
+  const departures = [...changes].sort(
     (a, b) => Number(b.kind === 'convict') - Number(a.kind === 'convict'),
   );
   let count = 0;
-  for (const change of goers) {
+  for (const change of departures) {
     if (change.kind !== 'leave' && change.kind !== 'convict') continue;
     const place = members.findIndex(({ seat }) => sameBytes(seat.publicKey, change.key));
     if (place < 0) continue; // The seat has already been replaced.
-    const shrinks = members.length > seatCountMin && bears(members.length - 1, members[place]);
+    const shrinks =
+      members.length > seatCountMin && keepsQuorum(members.length - 1, members[place]);
     if (count >= most || !shrinks) {
       mark('G15');
       left.push(change);

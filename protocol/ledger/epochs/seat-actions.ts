@@ -140,7 +140,7 @@ export function entrustSeat(
 }
 
 /** The key that is liable for what `key` signed: the same seat's current key, or its key when it left. */
-function heirOf(cursor: StateCursor, key: Uint8Array): Uint8Array {
+function currentKey(cursor: StateCursor, key: Uint8Array): Uint8Array {
   const bonds = cursor.bonds();
   let last = key;
   // Each step leads to a later key, so there are no more steps than entries.
@@ -167,7 +167,7 @@ export function accuseSeat(
   const offender = offenderOf(cursor, evidence, rules);
   if (typeof offender === 'string') return offender;
   const { lastEpoch } = offender;
-  const key = heirOf(cursor, offender.key);
+  const key = currentKey(cursor, offender.key);
   if (lastEpoch + heldEpochCount < epoch.number) return code('G33', 'EVIDENCE_TOO_OLD');
   const changes = cursor.changes();
   if (changes.some((change) => change.kind === 'convict' && sameBytes(change.key, key)))

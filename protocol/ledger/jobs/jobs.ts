@@ -165,12 +165,12 @@ export function endJobs(
 ): readonly EndedJob[] {
   const closed = new Map<string, Uint8Array>();
   const undrawn: LaneRef[] = [];
-  const looked = new Set<string>();
+  const inspected = new Set<string>();
   for (const ref of [...due(cursor, block), ...cursor.touched.values()]) {
     const name = `${hex(ref.job)}/${ref.lane}`;
     const before = cursor.hidden(ref.job, ref.lane);
-    if (looked.has(name) || before === null || before.outcome !== 'open') continue;
-    looked.add(name);
+    if (inspected.has(name) || before === null || before.outcome !== 'open') continue;
+    inspected.add(name);
     const after = work(cursor, ref.job, () => followLane(cursor, ref, before, block, rules));
     if (after === null) continue;
     if (awaitsDraw(after)) undrawn.push(ref);

@@ -53,7 +53,7 @@ export function endLegacyMachines(
   }
   wake(ledger, block.parent.timeMs);
   drawRandom(ledger, block.beacon, isOldFor(ledger, block));
-  for (let room = blockJobCountMax - cursor.ordered().length; room > 0; room--) {
+  for (let remaining = blockJobCountMax - cursor.ordered().length; remaining > 0; remaining--) {
     if (placesLeft(ledger) === 0) return;
     const name = dequeue(ledger);
     if (name === null) return;
@@ -143,7 +143,7 @@ export function closeLegacyTurn(
   for (const [at, number] of batches.entries()) {
     const outcome = 'code' in result ? failedOutcome(result) : result[at];
     if (outcome === undefined) break;
-    const { cost, goesOn } = applyOutcome(
+    const { cost, continues } = applyOutcome(
       ledger,
       address,
       takeWaiting(ledger, address, number),
@@ -151,7 +151,7 @@ export function closeLegacyTurn(
       rate,
     );
     paid += cost;
-    if (!goesOn) break;
+    if (!continues) break;
   }
   ledger.task(jobId(job)).set(null);
   ledger.count('turns', -1);

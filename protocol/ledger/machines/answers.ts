@@ -61,15 +61,15 @@ export function sendAnswers(ledger: MachineLedger, block: BlockContext): void {
   const { cursor, timeMs } = ledger;
   const load = cursor.load!;
   const limit = backlogLimit(cursor);
-  const room = (): number => Math.floor((limit - load.weight) / answerWeight);
-  const most = Math.floor(room() / 2);
+  const remaining = (): number => Math.floor((limit - load.weight) / answerWeight);
+  const most = Math.floor(remaining() / 2);
   const drawn = drawRandom(ledger, block.beacon, isOldFor(ledger, block), most, sendOrDrop);
   load.weight += drawn * answerWeight;
   const since = Math.floor(block.parent.timeMs / 1_000);
   const now = Math.floor(timeMs / 1_000);
   catchUp(behind(cursor, 'wakes'), since, now, (second) => {
     const due = ledger.wake(second).get() ?? [];
-    const sent = due.slice(0, room());
+    const sent = due.slice(0, remaining());
     if (sent.length > 0)
       ledger.wake(second).set(sent.length < due.length ? due.slice(sent.length) : null);
     for (const answer of sent) sendOrDrop(ledger, answer, jsonValue(timeMs));

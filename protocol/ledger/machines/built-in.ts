@@ -24,9 +24,9 @@ import {
   heldIn,
   jsonValue,
   keyShape,
-  lesser,
   type Message,
   methodsShape,
+  minBigInt,
   plainMessage,
   tagShape,
   valueCapabilityCountMax,
@@ -240,7 +240,7 @@ function deleteMachine(
   changeMachine(ledger, address, { isDeleted: true, revision: revision + 1 });
   // A running turn depends on the entries and tokens that the machine had when the turn began.
   if (turn !== null) return [jsonValue({ done: false }), 0n];
-  const kept = lesser(deposit, tombstonePrices * ledger.price);
+  const kept = minBigInt(deposit, tombstonePrices * ledger.price);
   changeMachine(ledger, address, { deposit: kept });
   let tokens = ledger.cursor.tokens(address) + deposit - kept;
   ledger.cursor.setTokens(address, 0n);

@@ -8,8 +8,8 @@ import {
   type Batch,
   type Capability,
   jsonValue,
-  lesser,
   type Message,
+  minBigInt,
   type OwnedEntry,
   plainMessage,
   total,
@@ -128,7 +128,7 @@ function file(
   budget: bigint,
 ): { readonly key: string; readonly left: bigint } {
   const key = `${folder}/${ledger.count('next')}`;
-  const deposit = lesser(depositOf(entry.value, ledger.price), budget);
+  const deposit = minBigInt(depositOf(entry.value, ledger.price), budget);
   ledger.entry(owner, key).set({ ...entry, deposit });
   return { key, left: budget - deposit };
 }

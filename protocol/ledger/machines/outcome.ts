@@ -59,18 +59,18 @@ export function applyOutcome(
   outcome: AnyOutcome,
   rate: bigint,
   fee = 0n,
-): { readonly cost: bigint; readonly goesOn: boolean } {
+): { readonly cost: bigint; readonly continues: boolean } {
   const cost = costOf(whole, outcome.fuel, rate, ledger.price);
   const batch = { ...whole, budget: whole.budget - cost };
   if (outcome.kind === 'failed') {
     fail(ledger, address, batch, failureOf(outcome.code, outcome.detail, outcome.at));
-    return { cost, goesOn: true };
+    return { cost, continues: true };
   }
   const isPaid = cost + fee <= spendable(whole, ledger.price);
-  const barred = accessFailure(ledger, batch) ?? (isPaid ? null : failureOf('MESSAGE_BUDGET'));
+  const refusal = accessFailure(ledger, batch) ?? (isPaid ? null : failureOf('MESSAGE_BUDGET'));
   const rest = { ...batch, budget: batch.budget - fee };
-  const code = barred?.code ?? applyUpdate(ledger, address, outcome.update, rest);
-  if (code !== null) fail(ledger, address, batch, barred ?? failureOf(code));
+  const code = refusal?.code ?? applyUpdate(ledger, address, outcome.update, rest);
+  if (code !== null) fail(ledger, address, batch, refusal ?? failureOf(code));
   else if (batch.upgrade !== null) {
     changeMachine(ledger, address, { program: batch.upgrade });
     logAdmin(ledger.cursor, address, batch.from, 'upgrade', {
@@ -79,7 +79,7 @@ export function applyOutcome(
   }
   if (code === null && fee > 0n) ledger.credit(builtInAddress('null'), fee);
   // Later outcomes depend on this one, so if it was refused, their batches run again.
-  return { cost, goesOn: code === null };
+  return { cost, continues: code === null };
 }
 
 export function becomeIdle(ledger: MachineLedger, address: Uint8Array): void {

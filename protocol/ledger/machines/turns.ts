@@ -228,20 +228,20 @@ export function readLane(
   const turns = turnsOf(task);
   const batchAt = (number: number): Batch => store.batch(number).get()!;
   const outcomes = value && task.kind === 'turn' ? tryDecode(turnResultCodec, value) : null;
-  const said =
+  const results =
     task.kind === 'turn'
       ? outcomes && [{ outcomes, hints: [] }]
       : value && tryDecode(laneResultCodec, value);
   const done = turns
-    .slice(0, said?.length ?? 0)
-    .map(({ batches }, at) => ({ batches, ...said![at]! }));
+    .slice(0, results?.length ?? 0)
+    .map(({ batches }, at) => ({ batches, ...results![at]! }));
   const weights = done.flatMap(({ batches, outcomes: all }) =>
     all
       .slice(0, batches.length)
       .map((outcome, at) => outcomeWeight(outcome, batchAt(batches[at]!))),
   );
   const weight = weights.reduce((sum, one) => sum + one, turnWeight * done.length);
-  const first = said?.[0]?.outcomes[0];
+  const first = results?.[0]?.outcomes[0];
   const isLight =
     task.kind === 'turn' ||
     weight <= resultWeightMax ||
@@ -252,7 +252,7 @@ export function readLane(
       sum + turnWeight + waitingWeight * waitingCount(store.machine(machine).get()!),
     0,
   );
-  if (said !== null && isLight) return { task, result: said, weight: weight + inboxes };
+  if (results !== null && isLight) return { task, result: results, weight: weight + inboxes };
   const failing = turns.length > 1 ? [] : turns[0]!.batches;
   const lost = failing.reduce(
     (sum, one) => sum + batchWeight + messagesWeight(batchAt(one).messages),
@@ -312,7 +312,7 @@ function applyTurn(
   let paid = 0n;
   for (const [at, outcome] of outcomes.slice(0, batches.length).entries()) {
     const number = batches[at]!;
-    let applied = { cost: 0n, goesOn: false };
+    let applied = { cost: 0n, continues: false };
     const isSound = survives(ledger.cursor, () => {
       const fee = outcome.kind === 'applied' ? updateFee(outcome.update, unit) : 0n;
       applied = applyOutcome(ledger, address, takeBatch(ledger, number), outcome, rate, fee);
@@ -323,7 +323,7 @@ function applyTurn(
       break;
     }
     paid += applied.cost;
-    if (!applied.goesOn) break;
+    if (!applied.continues) break;
   }
   removeWaiting(ledger, address, taken);
   changeMachine(ledger, address, { revision: ledger.machine(address).get()!.revision + 1 });

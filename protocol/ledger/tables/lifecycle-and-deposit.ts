@@ -78,7 +78,7 @@ export function requestFault(head: TableHead, request: TransitionRequest): strin
 
 type UnstagedRun = Omit<TableRun, 'stage'>;
 
-export function unbegun({ timeMs }: TaskLedger, request: TransitionRequest): UnstagedRun {
+export function newRun({ timeMs }: TaskLedger, request: TransitionRequest): UnstagedRun {
   return { ...request, timeMs, round: 0, messages: 0, refusals: null, refused: 0 };
 }
 
@@ -98,7 +98,7 @@ export function beginNext(ledger: TaskLedger, table: Uint8Array): void {
   };
   goOn(
     ledger,
-    unbegun(ledger, request),
+    newRun(ledger, request),
     head,
     gatherTask(ledger, table, head, input, request.batch?.bytes ?? 0),
   );

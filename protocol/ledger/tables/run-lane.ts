@@ -1,7 +1,7 @@
 /** What the seats of one lane compute for a gather or a step. */
 import { mark } from '../../assert.ts';
 import { CodecError } from '../../codec/error.ts';
-import { lesser } from '../../machine/value.ts';
+import { minBigInt } from '../../machine/value.ts';
 import { tableFailure } from '../../table/failure.ts';
 import { gather } from '../../table/gather-and-split.ts';
 import type { TableWork } from '../../table/host.ts';
@@ -28,7 +28,10 @@ export function* runTableLane(
   const { fuelItem } = task.job;
   if (task.kind === 'gather') {
     const { gathered, fuel } = yield* gather(task.input, limits);
-    return { value: gatheredCodec.encode(gathered), fuel: lesser(callBaseFuel + fuel, fuelItem) };
+    return {
+      value: gatheredCodec.encode(gathered),
+      fuel: minBigInt(callBaseFuel + fuel, fuelItem),
+    };
   }
   const parts: SteppedPart[] = [];
   let used = 0n;
@@ -43,7 +46,7 @@ export function* runTableLane(
     used += callBaseFuel + fuel;
   }
   const items = Math.floor((task.parts.length - lane + lanes - 1) / lanes);
-  return { value: laneValue(parts), fuel: lesser(used, BigInt(items) * fuelItem) };
+  return { value: laneValue(parts), fuel: minBigInt(used, BigInt(items) * fuelItem) };
 }
 
 function laneValue(parts: readonly SteppedPart[]): Uint8Array {

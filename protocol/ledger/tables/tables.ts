@@ -19,7 +19,7 @@
 import { code, mark } from '../../assert.ts';
 import { hex, sameBytes, utf8 } from '../../bytes.ts';
 import { builtInAddress } from '../../machine/capability.ts';
-import { lesser } from '../../machine/value.ts';
+import { minBigInt } from '../../machine/value.ts';
 import { type Cid, cidCodec, formatCid, isCid, listCodec } from '../../merkle/cid.ts';
 import { type TableChange, type TableChangeOf, tableAddress } from '../../table/change.ts';
 import { tableFailure } from '../../table/failure.ts';
@@ -30,10 +30,10 @@ import {
   beginNext,
   emptySize,
   endRun,
+  newRun,
   requestFault,
   resize,
   tableDepositOf,
-  unbegun,
   writeRecord,
 } from './lifecycle-and-deposit.ts';
 import { queuedCountMax, type TableHead, type TransitionRequest, tableStore } from './store.ts';
@@ -165,18 +165,18 @@ function cancel(
 ): string | null {
   mark('Z35');
   const store = tableStore(ledger.cursor);
-  const isMeant = (request: TransitionRequest | null): boolean =>
+  const isTarget = (request: TransitionRequest | null): boolean =>
     request?.tag === tag && sameBytes(request.writer, writer);
   const outcome = { kind: 'failed', failure: tableFailure('TABLE_CANCELLED') } as const;
-  if (isMeant(store.run(table).get())) {
+  if (isTarget(store.run(table).get())) {
     endRun(ledger, table, outcome);
     return null;
   }
   const queue = store.queue(table).get() ?? [];
-  const at = queue.findIndex(isMeant);
+  const at = queue.findIndex(isTarget);
   if (at < 0) return 'TABLE_NOT_WAITING';
   store.queue(table).set(queue.length > 1 ? queue.toSpliced(at, 1) : null);
-  writeRecord(ledger, table, unbegun(ledger, queue[at]!), outcome);
+  writeRecord(ledger, table, newRun(ledger, queue[at]!), outcome);
   return null;
 }
 
@@ -187,7 +187,7 @@ function remove(ledger: TaskLedger, table: Uint8Array): void {
   if (store.run(table).get() !== null)
     endRun(ledger, table, { kind: 'failed', failure: tableFailure('TABLE_DELETED') });
   const head = store.head(table).get()!;
-  const deposit = lesser(head.deposit, tombstonePrices * ledger.price);
+  const deposit = minBigInt(head.deposit, tombstonePrices * ledger.price);
   resize(ledger, head, emptySize);
   ledger.credit(head.owner, head.deposit - deposit);
   store

@@ -2,7 +2,7 @@
 import { mark } from '../../assert.ts';
 import type { Job } from '../../job/job.ts';
 import { batchFuelMax } from '../../machine/turn.ts';
-import { lesser } from '../../machine/value.ts';
+import { minBigInt } from '../../machine/value.ts';
 import { blobCid } from '../../merkle/blob.ts';
 import { fuelMax, slowItemMsMax } from '../../params.ts';
 import {
@@ -34,7 +34,7 @@ function tableJob(
   const ms =
     BigInt(Math.floor(work.bytes / msBytes)) + (work.fuel * BigInt(batchMs)) / batchFuelMax;
   const slowItemMs = Number(
-    lesser(BigInt(batchMs) + ms / BigInt(own.subtasks), BigInt(slowItemMsMax)),
+    minBigInt(BigInt(batchMs) + ms / BigInt(own.subtasks), BigInt(slowItemMsMax)),
   );
   return taskJob(ledger, {
     ...own,
@@ -81,7 +81,7 @@ export function stepTask(
   mark('Z39');
   const allowed = (isEdit ? byteFuel * BigInt(each?.length ?? 0) : fuel) * BigInt(messages);
   const share = (allowed + 2n * byteFuel * BigInt(partBytes)) / BigInt(parts.length);
-  const fuelItem = lesser(2n * callBaseFuel + share, fuelMax / BigInt(partCountMax));
+  const fuelItem = minBigInt(2n * callBaseFuel + share, fuelMax / BigInt(partCountMax));
   const own = { program: program ?? noProgram, subtasks: parts.length, fuelItem };
   const job = tableJob(ledger, head, own, { bytes: partBytes, fuel: allowed });
   const input = { table, writer, timeMs, round, each: round === 1 ? each : null, isEdit, fuel };

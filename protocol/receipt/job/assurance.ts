@@ -17,7 +17,7 @@ import { acceptedRisk, drawBudget } from '../../sampling/plan.ts';
 import { versionAt } from '../../versions.ts';
 import type { HeaderAt, Network, ProvedRecord } from '../finality.ts';
 import { type Policy, policyAdversarial, policyLoss } from '../trust/trust.ts';
-import { type CheckOutcome, holds, untold } from '../verdict.ts';
+import { type CheckOutcome, cannotTell, holds } from '../verdict.ts';
 import type { AuditedLane } from './lane.ts';
 
 /** The assurance of a result. All probabilities are exact. */
@@ -278,7 +278,7 @@ export function checkPolicy(assurance: Assurance, policy: Policy): CheckOutcome<
   ].flat();
   if (weaker.length > 0) {
     mark('V39');
-    return untold(
+    return cannotTell(
       'AUDIT_POLICY',
       `the receipt is valid, but weaker than the policy in your trust file: ${weaker.join('; ')}`,
       true,

@@ -52,13 +52,13 @@ import {
   type AuditVerdict,
   type Check,
   type CheckOutcome,
+  cannotTell,
   checks,
   type Finding,
   fails,
   findingOf,
   holds,
   skips,
-  untold,
   verdictOf,
 } from '../verdict.ts';
 import { type Assurance, assuranceOf, checkPolicy } from './assurance.ts';
@@ -234,7 +234,7 @@ export function auditWithProgram(
   return { ...audit, verdict: concludeAudit(audit, nothingRun).verdict };
 }
 
-type Tell = <T>(check: Check, ruling: CheckOutcome<T>, lane?: number | null) => T | null;
+type RecordFinding = <T>(check: Check, ruling: CheckOutcome<T>, lane?: number | null) => T | null;
 
 /** A receipt whose lanes are all valid. */
 type SoundReceipt = {
@@ -261,7 +261,7 @@ function gatherEvidence(
   bytes: Uint8Array,
   trust: Trust | null,
   { suite = portableSuite, nowMs, ...copies }: AuditOptions,
-  report: Tell,
+  report: RecordFinding,
   shared: HashedProgram | undefined,
 ): Evidence {
   const receipt = report('receipt', readReceipt(bytes));
@@ -306,14 +306,14 @@ function readReceipt(bytes: Uint8Array): CheckOutcome<Receipt> {
   } catch (error) {
     if (!(error instanceof ReceiptError)) throw error;
     const { code, message } = error;
-    return code === 'RECEIPT_MALFORMED' ? fails(code, message) : untold(code, message);
+    return code === 'RECEIPT_MALFORMED' ? fails(code, message) : cannotTell(code, message);
   }
 }
 
 /** @see spec/protocol/receipt.md V48 */
 function checkLanes(
   { receipt, network, proved, headerAt, job, plan }: Omit<SoundReceipt, 'lanes'>,
-  report: Tell,
+  report: RecordFinding,
 ): readonly AuditedLane[] | null {
   if (receipt.lanes.length !== plan.lanes) {
     mark('V58');
@@ -378,7 +378,7 @@ function checkSupplied(
     (program ?? supplied) === undefined
       ? 'no copy was supplied'
       : 'the supplied program is a different one';
-  return untold(
+  return cannotTell(
     'AUDIT_PROGRAM_NEEDED',
     `the receipt does not include its program (${named}), and ${lack}`,
   );
@@ -388,7 +388,7 @@ function concludeLanes(
   sound: SoundReceipt,
   trust: Trust,
   { reexecute }: AuditOptions,
-  report: Tell,
+  report: RecordFinding,
 ): Pick<Audit, 'assurance' | 'lanes' | 'work' | 'failure' | 'reexecution'> {
   const { receipt, network, proved, headerAt, job, lanes } = sound;
   const assurance = assuranceOf(network, proved, job, headerAt, lanes);
@@ -477,7 +477,7 @@ function checkFold({ failure }: Audit, fold: FoldOutcome): CheckOutcome<true> {
       );
     case 'not-run':
       mark('V54');
-      return untold(
+      return cannotTell(
         'AUDIT_FOLD_NOT_RUN',
         `the lane values are valid, but were not combined into a result: ${fold.because}`,
       );

@@ -14,11 +14,11 @@ import type { Trust } from '../trust/trust.ts';
 import {
   type Check,
   type CheckOutcome,
+  cannotTell,
   type Finding,
   fails,
   findingOf,
   holds,
-  untold,
   verdictOf,
 } from '../verdict.ts';
 import { type Assurance, checkPolicy } from './assurance.ts';
@@ -81,9 +81,9 @@ export function readBundle(
   mark('V90');
   const version = frontVersion(bytes, bundleMagic);
   if (version === null)
-    return untold('RECEIPT_NOT_A_RECEIPT', 'the file is not a bundle of receipts');
+    return cannotTell('RECEIPT_NOT_A_RECEIPT', 'the file is not a bundle of receipts');
   if (version !== bundleVersion)
-    return untold('RECEIPT_VERSION', `the bundle has version ${version}, not ${bundleVersion}`);
+    return cannotTell('RECEIPT_VERSION', `the bundle has version ${version}, not ${bundleVersion}`);
   const malformed = fails('RECEIPT_MALFORMED', 'the bundle is truncated or damaged');
   const bundle = tryDecode(bundleCodec, bytes);
   if (bundle === null) return malformed;
@@ -213,7 +213,7 @@ export function auditBundle(
   // Use the maximum limits, because no single job's limits were chosen for folding all segments.
   const fuel = { combine: fuelCallMax, fold: fuelFoldMax, render: fuelCallMax };
   const work = { ...first.work!, values: audits.flatMap((one) => one.work!.values), fuel };
-  const { verdict } = verdictOf([...findings, untold('AUDIT_FOLD_NOT_RUN', '')]);
+  const { verdict } = verdictOf([...findings, cannotTell('AUDIT_FOLD_NOT_RUN', '')]);
   return {
     ...last,
     findings,
@@ -253,7 +253,7 @@ function compareItems(
   copy: InputCopy,
 ): CheckOutcome<Question['input']['comparison']> {
   mark('V93');
-  const other = (because: string) => untold('AUDIT_OTHER_INPUT', because, 'other' as const);
+  const other = (because: string) => cannotTell('AUDIT_OTHER_INPUT', because, 'other' as const);
   if ('refusal' in copy)
     return other(`your input cannot be read as the input of these jobs: ${copy.refusal}`);
   return sameBytes(joinBytes(copy.cids.toSorted(compareBytes)), joinBytes(sorted))

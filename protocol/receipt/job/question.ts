@@ -13,7 +13,7 @@ import { listRoot } from '../../merkle/list.ts';
 import { ProgramError } from '../../wasm/error.ts';
 import { programManifest } from '../../wasm/manifest.ts';
 import { isSameSource, programSource } from '../../wasm/source.ts';
-import { type Check, type CheckOutcome, holds, untold } from '../verdict.ts';
+import { type Check, type CheckOutcome, cannotTell, holds } from '../verdict.ts';
 import { bundledPrograms } from './example-programs.ts';
 
 /** The reader's input: the content ids of the items into which the job's program splits it. */
@@ -122,13 +122,13 @@ export function compareProgram(
   if (carried !== null && given !== null && readsAlike && isSameSource(carried, given)) {
     const what = carried.isWhole && given.isWhole ? 'source' : 'functions';
     const because = `the job's program embeds the same ${what} as yours, but is a different build`;
-    return untold('AUDIT_OTHER_BUILD', because, 'other-build');
+    return cannotTell('AUDIT_OTHER_BUILD', because, 'other-build');
   }
   const was = identify(program).bundled;
   const is = identify(copy).bundled;
   const which = was !== null && is !== null ? `: ${was}, not ${is}` : '';
   const because = `the job ran a different program from yours${which}`;
-  return untold('AUDIT_OTHER_PROGRAM', because, 'other');
+  return cannotTell('AUDIT_OTHER_PROGRAM', because, 'other');
 }
 
 /** Whether these are the content ids of the items of a job. */
@@ -140,7 +140,7 @@ export function isInputOf({ input }: Job, cids: readonly Uint8Array[]): boolean 
 /** @see spec/protocol/receipt.md V82 */
 function compareInput(job: Job, copy: InputCopy): CheckOutcome<Question['input']['comparison']> {
   mark('V82');
-  const other = (because: string) => untold('AUDIT_OTHER_INPUT', because, 'other' as const);
+  const other = (because: string) => cannotTell('AUDIT_OTHER_INPUT', because, 'other' as const);
   if (job.input.kind === 'generated') return other('you supplied an input, but the job had none');
   if ('refusal' in copy)
     return other(`your input cannot be read as the job's input: ${copy.refusal}`);

@@ -14,11 +14,11 @@ import { jointSigners } from '../signers.ts';
 import type { Trust } from '../trust/trust.ts';
 import {
   type CheckOutcome,
+  cannotTell,
   type Finding,
   fails,
   findingOf,
   holds,
-  untold,
   verdictOf,
 } from '../verdict.ts';
 import { checkPolicy } from './assurance.ts';
@@ -79,9 +79,9 @@ export function readStaged(bytes: Uint8Array): CheckOutcome<StagedReceipt> {
   mark('I1');
   const version = frontVersion(bytes, stagedMagic);
   if (version === null)
-    return untold('RECEIPT_NOT_A_RECEIPT', 'the file is not the receipt of a staged query');
+    return cannotTell('RECEIPT_NOT_A_RECEIPT', 'the file is not the receipt of a staged query');
   if (version !== stagedVersion)
-    return untold(
+    return cannotTell(
       'RECEIPT_VERSION',
       `the staged receipt has version ${version}, not ${stagedVersion}`,
     );
@@ -215,7 +215,7 @@ function jointAudit(
   return {
     ...audits.at(-1)!,
     findings,
-    verdict: verdictOf([...findings, untold('AUDIT_FOLD_NOT_RUN', '')]).verdict,
+    verdict: verdictOf([...findings, cannotTell('AUDIT_FOLD_NOT_RUN', '')]).verdict,
     signers: jointSigners(audits.map((one) => one.signers!)),
     segments: audits,
     assurance,

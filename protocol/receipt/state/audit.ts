@@ -29,11 +29,11 @@ import type { Trust } from '../trust/trust.ts';
 import {
   type AuditVerdict,
   type CheckOutcome,
+  cannotTell,
   type Finding,
   fails,
   holds,
   skips,
-  untold,
   verdictOf,
 } from '../verdict.ts';
 import { parseStateProof, type StateProof } from './proof.ts';
@@ -121,7 +121,7 @@ function readProof(bytes: Uint8Array): CheckOutcome<StateProof> {
   } catch (error) {
     if (!(error instanceof StateProofError)) throw error;
     const { code, message } = error;
-    return code === 'STATE_PROOF_MALFORMED' ? fails(code, message) : untold(code, message);
+    return code === 'STATE_PROOF_MALFORMED' ? fails(code, message) : cannotTell(code, message);
   }
 }
 

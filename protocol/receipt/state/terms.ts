@@ -3,7 +3,7 @@ import { mark } from '../../assert.ts';
 import { type AdversaryName, adversaryDenominator } from '../../job/job.ts';
 import { compare, formatRatio, type Ratio, ratio } from '../../ratio.ts';
 import { type Policy, policyLoss } from '../trust/trust.ts';
-import { type CheckOutcome, holds, untold } from '../verdict.ts';
+import { type CheckOutcome, cannotTell, holds } from '../verdict.ts';
 
 export type StateTerms = {
   /** What the bound covers, as the subject of a sentence. */
@@ -49,5 +49,5 @@ export function checkTerms(terms: StateTerms, policy: Policy): CheckOutcome<true
   ].flat();
   if (weaker.length === 0) return holds(termsSentence(terms), true);
   const because = `the proof for ${terms.subject} is valid, but weaker than the policy in your trust file: ${weaker.join('; ')}`;
-  return untold('AUDIT_POLICY', because, true);
+  return cannotTell('AUDIT_POLICY', because, true);
 }

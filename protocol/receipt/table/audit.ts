@@ -42,10 +42,10 @@ import type { Trust } from '../trust/trust.ts';
 import {
   type AuditVerdict,
   type CheckOutcome,
+  cannotTell,
   fails,
   holds,
   skips,
-  untold,
   verdictOf,
 } from '../verdict.ts';
 import { type TableProof, tableProofCodec, tableProofMagic, tableProofVersion } from './proof.ts';
@@ -126,9 +126,9 @@ function readFile(bytes: Uint8Array): CheckOutcome<TableProof> {
   mark('Z50');
   const version = frontVersion(bytes, tableProofMagic);
   if (version === null)
-    return untold('TABLE_PROOF_FOREIGN', 'the file is not a row proof or a transition receipt');
+    return cannotTell('TABLE_PROOF_FOREIGN', 'the file is not a row proof or a transition receipt');
   if (version !== tableProofVersion)
-    return untold(
+    return cannotTell(
       'TABLE_PROOF_VERSION',
       `the file has format version ${version}, but this release reads version ${tableProofVersion}`,
     );

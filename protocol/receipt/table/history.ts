@@ -17,9 +17,9 @@ import type { Trust } from '../trust/trust.ts';
 import {
   type AuditVerdict,
   type CheckOutcome,
+  cannotTell,
   fails,
   holds,
-  untold,
   verdictOf,
 } from '../verdict.ts';
 import { headOfEntry, headTerms, recordOfEntry, type TableFinding } from './audit.ts';
@@ -100,9 +100,9 @@ function readHistory(
 ): CheckOutcome<ProvedHistory> {
   mark('Z54');
   const version = frontVersion(bytes, tableHistoryMagic);
-  if (version === null) return untold('TABLE_PROOF_FOREIGN', 'the file is not a table history');
+  if (version === null) return cannotTell('TABLE_PROOF_FOREIGN', 'the file is not a table history');
   if (version !== tableHistoryVersion)
-    return untold('TABLE_PROOF_VERSION', `this release cannot read format ${version}`);
+    return cannotTell('TABLE_PROOF_VERSION', `this release cannot read format ${version}`);
   const file = tryDecode(tableHistoryCodec, bytes);
   if (file === null) return fails('TABLE_PROOF_MALFORMED', 'the file is truncated or damaged');
   const first = audit(file.head);
@@ -126,9 +126,9 @@ function readHistory(
   mark('Z55');
   const shown = `the table is proved at height ${height}, with version ${head.version}`;
   if (timeMs < notBeforeMs || records.some(({ number }) => number >= head.transitions))
-    return untold('AUDIT_TABLE_STALE', `${shown}, which is out of date`);
+    return cannotTell('AUDIT_TABLE_STALE', `${shown}, which is out of date`);
   if (since > head.version)
-    return untold('TABLE_VERSION_UNKNOWN', `${shown}, so it has no version ${since} yet`);
+    return cannotTell('TABLE_VERSION_UNKNOWN', `${shown}, so it has no version ${since} yet`);
   const history = { since, programs, head, records };
   const faults = historyFaults(history);
   if (faults === null)
@@ -223,6 +223,6 @@ function faultOutcome({ kind, version, lastVersion, program }: HistoryFault): Ch
     case 'program':
       return fails('AUDIT_TABLE_PROGRAM', `${versions} came from ${notAllowed(program!)}`);
     case 'gap':
-      return untold('AUDIT_TABLE_GAP', `no record of ${versions} is available`);
+      return cannotTell('AUDIT_TABLE_GAP', `no record of ${versions} is available`);
   }
 }

@@ -21,7 +21,7 @@ import { pickedItems } from '../../lane/legacy/order.ts';
 import type { JobRecord } from '../../ledger/job-record.ts';
 import { rulesOfLegacyLane } from '../../ledger/legacy/jobs.ts';
 import type { LaneOutcome } from '../input.ts';
-import { say, subject } from '../own-statements.ts';
+import { signAndPublish, subject } from '../own-statements.ts';
 import type { DutyState, ReplicaState } from '../state.ts';
 
 /** Sends the statements that are due for a lane. Returns whether the duty continues. */
@@ -35,8 +35,8 @@ export function followLegacyLane(
   const { duty, outcome } = held;
   const slot = lane.slots.find(({ wave: w, seat }) => w === duty.wave && seat === duty.seat);
   assert(slot !== undefined, 'a draw has one set of slots');
-  const isDrawnAnew = lane.slots.some((one) => one.wave > duty.wave && one.seat === duty.seat);
-  if (outcome === null && slot.commit === null && isDrawnAnew) {
+  const isDrawnAgain = lane.slots.some((one) => one.wave > duty.wave && one.seat === duty.seat);
+  if (outcome === null && slot.commit === null && isDrawnAgain) {
     // Executing the same lane twice would further delay a seat that is already late.
     mark('R73');
     return false;
@@ -50,25 +50,25 @@ export function followLegacyLane(
   if (outcome.kind === 'local') {
     if (slot.commit !== null) return true;
     mark('R49');
-    say(state, duty.key, { kind: 'abstain', ...subject(held), class: outcome.class });
+    signAndPublish(state, duty.key, { kind: 'abstain', ...subject(held), class: outcome.class });
     return true;
   }
   const opened = opening(held, outcome);
   const digest = commitDigest(opened);
   if (slot.commit === null) {
     mark('R50');
-    say(state, duty.key, { kind: 'commit', ...subject(held), digest });
+    signAndPublish(state, duty.key, { kind: 'commit', ...subject(held), digest });
     return true;
   }
   if (wave.commitClose === null || !sameBytes(slot.commit, digest)) return true;
   if (slot.claim === null) {
     mark('R51');
-    say(state, duty.key, { kind: 'reveal', ...opened, value: outcome.inlineValue });
+    signAndPublish(state, duty.key, { kind: 'reveal', ...opened, value: outcome.inlineValue });
     return true;
   }
   if (duty.wave > 0 && !slot.opened && wave.openingBeacon !== null && wave.closed === null) {
     mark('R52');
-    say(state, duty.key, openStatement(state, held, outcome, record, wave, slot));
+    signAndPublish(state, duty.key, openStatement(state, held, outcome, record, wave, slot));
   }
   return true;
 }

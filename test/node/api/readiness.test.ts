@@ -6,7 +6,7 @@ import { epochOf } from '../../../node/api/epoch-view.ts';
 import { statusOf } from '../../../node/api/status-view.ts';
 import { readinessTexts } from '../../../node/api-schema/readiness-text.ts';
 import { findingsOf } from '../../../node/operator/health-checks.ts';
-import { hearReady } from '../../../protocol/replica/readiness.ts';
+import { receiveReady } from '../../../protocol/replica/readiness.ts';
 import { changing } from '../../support/ledger/changing-world.ts';
 import { hiddenWorld } from '../../support/ledger/world.ts';
 import { viewNode } from '../../support/nodes/view-node.ts';
@@ -17,7 +17,7 @@ async function seen(versions: readonly number[], world = changing(7, 3, 2)) {
     ...{ rules: world.rules, chain: world.tip, seat: 6 },
     change: (state) => {
       for (const [seat, version] of versions.entries())
-        hearReady(state, { epoch: 1, seat, version, signature: new Uint8Array(64) });
+        receiveReady(state, { epoch: 1, seat, version, signature: new Uint8Array(64) });
     },
   });
   const { warnings } = statusOf(node, { software: 'test', peers: 0, addresses: [] });

@@ -14,7 +14,7 @@ import {
 } from '../../../node/collections/index.ts';
 import { forget, readCharter, revoke, setQuota } from '../../../node/collections/owner.ts';
 import { makeCut, reactor, readCuts, rules } from '../../../node/collections/react.ts';
-import { sealedOf, takeEntries } from '../../../protocol/collections/collection.ts';
+import { takeEntries, toSealedEntries } from '../../../protocol/collections/collection.ts';
 import { valuesAfter } from '../../../protocol/collections/cut.ts';
 import { grantKey } from '../../../protocol/collections/entry.ts';
 import { keepDraft } from '../../../protocol/collections/verbs.ts';
@@ -154,7 +154,7 @@ test('an entry of a revoked key that arrives right after the charter replaces no
   await hand(owner, revoked);
   await revoked.put('k', 'late');
   const late = await revoked.replicator.read('k');
-  const sealed = await revoked.replicator.transact(({ draft }) => sealedOf(draft, late));
+  const sealed = await revoked.replicator.transact(({ draft }) => toSealedEntries(draft, late));
   const { replicator } = owner;
   const transact = replicator.transact.bind(replicator);
   vi.spyOn(replicator, 'transact').mockImplementation(async (work) => {

@@ -45,7 +45,7 @@ function trace(seed: number): { entry: NamedEntry; clock: number[] }[] {
     clocks[at]![at]!++;
     const clock = [...clocks[at]!];
     writes.push({ entry, clock });
-    const sealed = peer.transact(({ draft }) => realCore.sealedOf(draft, [entry]));
+    const sealed = peer.transact(({ draft }) => realCore.toSealedEntries(draft, [entry]));
     flights.push(() => {
       peers[to]!.transact((scope) => realCore.takeEntries(scope, sealed));
       clocks[to] = clocks[to]!.map((count, one) => Math.max(count, clock[one]!));

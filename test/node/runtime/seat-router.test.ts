@@ -12,11 +12,11 @@ import { hash } from '../../../protocol/crypto/hash.ts';
 import { boot, nothingKept } from '../../../protocol/replica/boot.ts';
 import type { Topic } from '../../../protocol/replica/input.ts';
 import {
-  hearPresence,
   type Presence,
   presenceCodec,
   presenceLifeMs,
   presenceMessage,
+  receivePresence,
 } from '../../../protocol/replica/presence.ts';
 import { directCodec, routeHopCountMax } from '../../../protocol/replica/routes.ts';
 import { judgeGossip } from '../../../protocol/replica/validate-gossip.ts';
@@ -143,7 +143,7 @@ test('relays an announcement only if it is signed, current and new', () => {
   for (const field of ['seat', 'view', 'startedMs', 'timeMs'])
     expect(verdictOf({ ...presenceOf(), [field]: 3 })).toBe('reject');
   expect(verdictOf(presenceOf({ seat: 18 }))).toBe('reject');
-  hearPresence(state, presenceOf());
+  receivePresence(state, presenceOf());
   for (const change of [{}, { view: 66 }, { view: 3, epoch: 1 }])
     expect(verdictOf(presenceOf(change))).toBe('ignore');
 });
@@ -158,7 +158,7 @@ test('monitors the activity, clock and key of seats that are in no certificate',
   const announce = (change: Partial<Presence>): void => {
     const presence = presenceOf(change);
     noteActivity(activity, state, { topic: 'presence', presence }, startMs);
-    hearPresence(state, presence);
+    receivePresence(state, presence);
   };
   announce({ timeMs: startMs + 60_000 });
   expect(clockWord(activity.clocks.ahead()).apart).toEqual([{ seat: 17, aheadMs: 60_000 }]);

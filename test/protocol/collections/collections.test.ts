@@ -140,7 +140,7 @@ test('a peer rejects entries from an unauthorized key or beyond its quota', () =
   const { added } = b!.transact((scope) =>
     realCore.writeEntries({ ...scope, definition: open.definition }, [putDraft('k', '1')]),
   );
-  const sealed = b!.transact(({ draft }) => realCore.sealedOf(draft, added));
+  const sealed = b!.transact(({ draft }) => realCore.toSealedEntries(draft, added));
   const taken = () => a!.transact((scope) => realCore.takeEntries(scope, sealed)).refusal?.code;
   expect(taken()).toBe('COLLECTION_NOT_WRITER');
   world.write(a!, [putDraft(`$grant/${hex(b!.key)}`, 'true')]);

@@ -31,7 +31,7 @@ function apart(seed = 0) {
   ) => {
     const requests = Array.from({ length }, () => putDraft(`${serial++}`, value));
     const heard = world.write(by, requests).added.filter((_, at) => isHeard(at));
-    const sealed = by.transact(({ draft }) => realCore.sealedOf(draft, heard));
+    const sealed = by.transact(({ draft }) => realCore.toSealedEntries(draft, heard));
     (by === a ? b : a).transact((scope) => realCore.takeEntries(scope, sealed));
   };
   return { world, a, b, write };
@@ -92,7 +92,7 @@ test('a lost entry and both sides of a fork are synced even if the vectors are e
     const { added } = forker.transact((scope) =>
       realCore.writeEntries(scope, [putDraft(key, '1')]),
     );
-    const sealed = forker.transact(({ draft }) => realCore.sealedOf(draft, added));
+    const sealed = forker.transact(({ draft }) => realCore.toSealedEntries(draft, added));
     world.hear(to, forker, { kind: 'news', sealed });
   }
   const cost = world.exchange(a, b);

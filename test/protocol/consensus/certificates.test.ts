@@ -30,8 +30,8 @@ import {
   count,
   counted,
   emptyTally,
+  isAdmissible,
   keep,
-  room,
   type Tally,
 } from '../../../protocol/consensus/tally.ts';
 import { type Digest, sha256, zeroDigest } from '../../../protocol/crypto/hash.ts';
@@ -263,7 +263,8 @@ describe('a certificate', () => {
 });
 
 describe('the tally', () => {
-  const add = (tally: Tally, next: Vote): Tally => (room(tally, next) ? count(tally, next) : tally);
+  const add = (tally: Tally, next: Vote): Tally =>
+    isAdmissible(tally, next) ? count(tally, next) : tally;
 
   test('reaches a quorum once, regardless of vote order and duplicates', () => {
     const ballot = fc.tuple(fc.nat(6), kind, fc.constantFrom(block, network));
@@ -303,7 +304,7 @@ describe('the tally', () => {
     for (const each of votes) tally = add(tally, each);
     expect(votes.map((each) => counted(tally, each))).toEqual([true, true, false]);
     expect(counted(tally, { ...votes[0]!, signature: new Uint8Array(64) })).toBe(false);
-    expect(room(tally, vote(subjectOf('skip'), 1))).toBe(true);
+    expect(isAdmissible(tally, vote(subjectOf('skip'), 1))).toBe(true);
   });
 
   test('is not mutated by updates', () => {

@@ -4,7 +4,12 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../../protocol/bytes.ts';
-import { bearing, follows, parentOf, supportOf } from '../../../protocol/consensus/chain.ts';
+import {
+  follows,
+  parentOf,
+  supportOf,
+  withPossibleParent,
+} from '../../../protocol/consensus/chain.ts';
 import { step } from '../../../protocol/consensus/engine.ts';
 import { certificateId } from '../../../protocol/consensus/message.ts';
 import { Versions } from '../../../protocol/consensus/persistent-map.ts';
@@ -141,8 +146,8 @@ describe('the search for a parent', () => {
   });
 
   test('fails if a view that got a block is still cached as empty', () => {
-    expect(() => compare((state) => ({ ...state, barren: state.root.view + 1 }))).toThrow();
-    expect(bearing(seatOf(rulesOf(null)).state(), 0).barren).toBe(1);
+    expect(() => compare((state) => ({ ...state, skippedFrom: state.root.view + 1 }))).toThrow();
+    expect(withPossibleParent(seatOf(rulesOf(null)).state(), 0).skippedFrom).toBe(1);
   });
 
   test('gives a leader the most recent Skips, up to the limit of a proposal', () => {

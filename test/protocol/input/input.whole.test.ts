@@ -440,7 +440,7 @@ test('the fast path for simple records gives the same result as the general path
     const reader = new TableReader(numbers);
     try {
       const head = reader.push(utf8(`sep=${String.fromCharCode(separator)}\n${text}`));
-      return [[...head, ...reader.finish()], reader.strange(), reader.hasTidyQuotes()];
+      return [[...head, ...reader.finish()], reader.trailingTextCount(), reader.hasValidQuotes()];
     } catch (error) {
       return `${error}`;
     }

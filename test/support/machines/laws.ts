@@ -379,8 +379,8 @@ export const plantedBugs = [
     'a revoked right never works',
     writers,
     outcome,
-    'barred = accessFailure(ledger, batch)',
-    'barred = null',
+    'refusal = accessFailure(ledger, batch)',
+    'refusal = null',
   ],
   [
     'a batch counts whole or not at all',

@@ -11,7 +11,7 @@ import {
 } from '../../../node/collections/index.ts';
 import { openNodePeer } from '../../../node/collections/node.ts';
 import { swept } from '../../../node/collections/sweep.ts';
-import { sealedOf, takeEntries } from '../../../protocol/collections/collection.ts';
+import { takeEntries, toSealedEntries } from '../../../protocol/collections/collection.ts';
 import { byName } from '../../../protocol/collections/entry.ts';
 import type { EntryRefusal } from '../../../protocol/collections/error.ts';
 import { namesAfter } from '../../../protocol/collections/quota.ts';
@@ -69,7 +69,7 @@ export async function hand(
   const entries = choose((await heldBy(from)).filter(({ name }) => !known.has(name)));
   const messages = await from.replicator.transact(function* ({ draft }) {
     const all: SealedEntries[][] = [];
-    for (const entry of entries) all.push(yield* sealedOf(draft, [entry]));
+    for (const entry of entries) all.push(yield* toSealedEntries(draft, [entry]));
     return all;
   });
   const refusals: EntryRefusal[] = [];

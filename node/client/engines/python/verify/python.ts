@@ -7,7 +7,7 @@ import {
   type CheckOutcome,
   fails,
   holds,
-  untold,
+  cannotTell,
 } from '../../../../../protocol/receipt/verdict.ts';
 import { PythonError } from '../../../../python/error.ts';
 import type { PythonTools } from '../../../../python/receipt/no-tools.ts';
@@ -85,7 +85,7 @@ async function confirmScript(
   });
   if (standIn === null) return damaged;
   if (!hasReleasedPrefix(recipe, standIn))
-    return untold('AUDIT_OTHER_ENGINE', 'this version of Anwansi does not know that Python engine');
+    return cannotTell('AUDIT_OTHER_ENGINE', 'this version of Anwansi does not know that Python engine');
   if (!sameBytes(contentIdOf(recipe.summary, tailOf(standIn)), id)) return changed;
   const bytecode = await checkBytecode(recipe, host);
   const because = 'the released Python engine, with the options and files in the receipt';
@@ -114,7 +114,7 @@ async function checkBytecode(
     );
     return other === undefined
       ? holds('the bytecode was compiled from the added files', true)
-      : untold(
+      : cannotTell(
           'AUDIT_OTHER_SOURCE',
           `the bytecode of ${other.name} was not compiled from that file`,
         );
@@ -130,7 +130,7 @@ function confirmProgram(
     const bytes = await buildProgram(recipe, host.signal);
     return sameBytes(blobCid(bytes), id)
       ? holds('built from the sources in the receipt, with the released Python engine', { bytes })
-      : untold(
+      : cannotTell(
           'AUDIT_OTHER_ENGINE',
           'the program that ran does not match the released engine and the sources in the receipt',
         );
@@ -142,7 +142,7 @@ async function usingEngine<T>(
   use: (tools: PythonTools) => Promise<CheckOutcome<T>>,
 ): Promise<CheckOutcome<T>> {
   if (python === undefined)
-    return untold(
+    return cannotTell(
       engineNeeded,
       `this verifier has no Python engine. Install the npm packages anwansi and pyodide@${pythonRelease.pyodide}, and use \`anwansi verify\``,
     );
@@ -151,6 +151,6 @@ async function usingEngine<T>(
   } catch (error) {
     if (!(error instanceof PythonError)) throw error;
     const isLocal = error.code === 'PYTHON_MISSING' || error.code === 'PYTHON_BUILD_FAILED';
-    return untold(isLocal ? engineNeeded : 'AUDIT_OTHER_SOURCE', error.message);
+    return cannotTell(isLocal ? engineNeeded : 'AUDIT_OTHER_SOURCE', error.message);
   }
 }

@@ -1,6 +1,6 @@
 /** Links a job to the query before it in a chain. */
 import { mark } from '../../../../../protocol/assert.ts';
-import { holds, untold } from '../../../../../protocol/receipt/verdict.ts';
+import { holds, cannotTell } from '../../../../../protocol/receipt/verdict.ts';
 import { oneLine } from '../../../../base/text.ts';
 import type { InputFile } from '../../../../program/input.ts';
 import { filesOfTable } from '../../../../sql/match-files.ts';
@@ -52,7 +52,7 @@ export async function queryAfterQuery(
   const tables = job.fields.fromPrevious.map(oneLine).join(', ');
   const link =
     tables === ''
-      ? untold('AUDIT_OTHER_INPUT', 'no table of this query is the result of the previous step')
+      ? cannotTell('AUDIT_OTHER_INPUT', 'no table of this query is the result of the previous step')
       : holds(`the result of the previous step is the table ${tables}`, true);
   return {
     ...job,

@@ -1,7 +1,7 @@
 /** Finds tables of a staged query whose names spell the same path, but whose content differs. */
 import { mark } from '../../../../../protocol/assert.ts';
 import { hex } from '../../../../../protocol/bytes.ts';
-import { untold } from '../../../../../protocol/receipt/verdict.ts';
+import { cannotTell } from '../../../../../protocol/receipt/verdict.ts';
 import {
   type CopyComparison,
   type ReportFinding,
@@ -31,7 +31,7 @@ export function spellingFindings(
     const other = scanned.find(({ path, content }) => path === one.path && content !== one.content);
     if (other === undefined) continue;
     const because = `${one.name} and ${other.name} look like the same table, but the query read different content for them`;
-    return [reportFinding('same-input', untold('AUDIT_INPUT_NEEDED', because))];
+    return [reportFinding('same-input', cannotTell('AUDIT_INPUT_NEEDED', because))];
   }
   return [];
 }

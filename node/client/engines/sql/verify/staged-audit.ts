@@ -14,10 +14,10 @@ import {
 import type { Trust } from '../../../../../protocol/receipt/trust/trust.ts';
 import {
   type CheckOutcome,
+  cannotTell,
   fails,
   findingOf,
   holds,
-  untold,
   verdictOf,
 } from '../../../../../protocol/receipt/verdict.ts';
 import { readClaim } from '../../../../sql/planner/stages/claim.ts';
@@ -75,7 +75,7 @@ function checkQuery({
   mark('I5');
   const engine = knownStageEngine(program);
   if (engine === undefined)
-    return untold(
+    return cannotTell(
       'AUDIT_UNKNOWN_ENGINE',
       'the stages ran a program that is not a known SQL engine',
     );

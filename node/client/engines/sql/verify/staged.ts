@@ -1,7 +1,7 @@
 /** Reads the receipt of a query that ran in stages. */
 import { hex } from '../../../../../protocol/bytes.ts';
 import type { Question } from '../../../../../protocol/receipt/job/question.ts';
-import { untold } from '../../../../../protocol/receipt/verdict.ts';
+import { cannotTell } from '../../../../../protocol/receipt/verdict.ts';
 import { pathsOf } from '../../../../program/input.ts';
 import { tableOf } from '../../../../sql/format.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
@@ -58,7 +58,7 @@ export async function stagedEvidence(
   const title = `query in ${counted(query.stages.length, 'stage')}, job ${hex(audit.jobId!)}`;
   const isSideRefuted = side.findings.some(({ status }) => status === 'failed');
   const extra = () =>
-    untold(
+    cannotTell(
       'AUDIT_OTHER_INPUT',
       `no table of the query matches ${pathsOf(unused)}; the content differs, or the query does not read it`,
     );
