@@ -265,7 +265,7 @@ describe('released programs', () => {
     );
   }
 
-  // The binaries are pinned elsewhere: the examples in `example-programs.ts`, the SQL engine in
+  // The binaries are pinned elsewhere: the examples in `bundledPrograms`, the SQL engine in
   // `knownEngines`, and the WASI shim and the keeper by the tests of their linkers. A changed source is
   // a new version of its program, with a new pin there and here.
   test.each([

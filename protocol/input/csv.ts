@@ -2,7 +2,6 @@
 import { mark } from '../assert.ts';
 import { concatBytes } from '../bytes.ts';
 import { itemBytesMax } from '../params.ts';
-import { type CurrencyUse, CurrencyWatch } from './currencies.ts';
 import { type DecimalSign, readDecimal } from './decimal.ts';
 import { InputError } from './error.ts';
 import type { FirstRows } from './header-row.ts';
@@ -36,6 +35,23 @@ export type CellChoice = (head: FirstRows) => {
   readonly columns: readonly number[];
   readonly dataFrom: number;
 };
+
+type CurrencyUse = { readonly symbol: string; readonly line: number };
+
+/** Finds a column whose numbers have different currency symbols. */
+class CurrencyWatch {
+  /** The first two symbols that share a column; empty if there are none. */
+  mixed: readonly CurrencyUse[] = [];
+  readonly #first = new Map<number, CurrencyUse>();
+
+  add(column: number, text: string, line: number): void {
+    const symbol = /\p{Sc}/u.exec(text)?.[0].normalize('NFKC');
+    if (symbol === undefined || this.mixed.length > 0) return;
+    const first = this.#first.get(column);
+    if (first === undefined) this.#first.set(column, { symbol, line });
+    else if (first.symbol !== symbol) this.mixed = [first, { symbol, line }];
+  }
+}
 
 /** Statistics about the cells with numbers. */
 export type NumberTally = {
