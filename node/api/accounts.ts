@@ -1,12 +1,15 @@
 /** The routes for accounts, and for the transactions that they sign. */
+
 import {
   type Action,
   signedTransactionCodec,
   transactionId,
 } from '../../protocol/account/transaction.ts';
-import { hex, unhex } from '../../protocol/bytes.ts';
+import { hex, sameBytes, unhex } from '../../protocol/bytes.ts';
 import { presentPrice } from '../../protocol/ledger/accounts/transaction-price.ts';
+import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { tableStore } from '../../protocol/ledger/tables/store.ts';
 import { entryPrice, overtakes, tryTransaction } from '../../protocol/replica/transaction-pool.ts';
 import { urlOf } from '../api-schema/routes/declaration.ts';
 import { routes } from '../api-schema/routes/routes.ts';
@@ -16,8 +19,7 @@ import { batchMissingCode } from '../runtime/tables/batch-gate.ts';
 import type { Backlog } from './back-pressure.ts';
 import type { ApiParts } from './dependencies.ts';
 import { bondsOf, epochOf, seatsOwnedBy } from './epoch-view.ts';
-import { ApiServerError, refused } from './error.ts';
-import { checkRecipients } from './recipients.ts';
+import { ApiServerError, RulingError, refused } from './error.ts';
 import { json, type Route, route } from './route.ts';
 import { reasonOf } from './status-view.ts';
 
@@ -92,4 +94,32 @@ function transactionView(node: AnwansiNode, id: Uint8Array): TransactionView {
     price: String(paid ?? price),
     latest: new Date(latestMs).toISOString(),
   };
+}
+
+/**
+ * The ledger would accept such a transaction, and the tokens or seat would be lost. Our client checks
+ * more (`node/client/accounts/identifiers.ts`); this protects custom clients and earlier releases.
+ * @throws RulingError IDENTIFIER_KIND
+ */
+function checkRecipients(node: AnwansiNode, actions: readonly Action[]): void {
+  const { final, rules } = node.state();
+  const cursor = new StateCursor(final.map);
+  const kindOf = (to: Uint8Array, acceptsMachine: boolean): string | null => {
+    if (sameBytes(to, rules.ledger.network)) return 'the id of the network';
+    if (cursor.job(to) !== null) return 'the id of a job';
+    if (node.transaction(to) !== null) return 'the id of a transaction';
+    if (tableStore(cursor).head(to).get() !== null) return 'the address of a table';
+    const machine = machineStore(cursor).machine(to).get();
+    if (machine?.isDeleted) return 'the address of a deleted machine';
+    return machine !== null && !acceptsMachine ? 'the address of a machine' : null;
+  };
+  for (const action of actions) {
+    if (action.kind !== 'transfer' && action.kind !== 'entrust') continue;
+    const kind = kindOf(action.to, action.kind === 'transfer');
+    if (kind !== null)
+      throw new RulingError(
+        { code: 'IDENTIFIER_KIND', status: 422 },
+        `expected the public key of an account, but ${hex(action.to)} is ${kind}`,
+      );
+  }
 }

@@ -10,7 +10,6 @@ import type { Input } from '../../protocol/replica/input.ts';
 import { type Stepped, step } from '../../protocol/replica/replica.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import type { Clock, Store, StoreChange } from '../base/interfaces.ts';
-import { mustBeDurable } from '../storage/durability.ts';
 import { handoverChanges } from '../storage/handovers.ts';
 import { appendHashes } from '../storage/history.ts';
 import { storeChanges } from '../storage/records.ts';
@@ -271,4 +270,11 @@ export function createKeeper(
           : storeChanges(effect),
       ),
   };
+}
+
+/** Whether an effect must be durable before later effects are performed. */
+function mustBeDurable(effect: Effect): boolean {
+  return (
+    effect.kind === 'log-vote' || effect.kind === 'log-statement' || effect.kind === 'log-proposal'
+  );
 }
