@@ -4,6 +4,10 @@
  * An *engine* is such a module as its authors publish it: it has imports, and its functions may nest
  * more deeply than a program may. Linking needs no compiler and produces the same bytes everywhere.
  *
+ * The folder also has the parts that all linkers share: those of WASI commands, output files, SQL and Python.
+ *
+ * - `instructions.ts` names and encodes instructions, and `sections.ts` reads and encodes sections.
+ * - `module.ts` opens a module, and replaces instructions in its functions.
  * - `tree.ts` parses a function body into instructions and their enclosing blocks.
  * - `nesting.ts` reduces the nesting depth of a body.
  * - This file writes a module that consists of the engine, stubs in place of its imports, our own
@@ -14,10 +18,24 @@
 
 import { protocolLimits } from '../../protocol/wasm/limits.ts';
 import { parseModule } from '../../protocol/wasm/parse.ts';
-import { Reader } from '../../protocol/wasm/reader.ts';
-import { moduleMagic } from '../../protocol/wasm/sections.ts';
-import { Writer } from '../../protocol/wasm/writer.ts';
+import { op, stub, typeCodes, unsigned } from './instructions.ts';
 import { flatten } from './nesting.ts';
+import {
+  type DataPiece,
+  type ExportEntry,
+  encodeData,
+  encodeExport,
+  encodeList,
+  encodeMemory,
+  encodeModule,
+  encodeType,
+  externalKinds,
+  memoryExport,
+  sectionContent,
+  sectionIds,
+  sectionReader,
+  sized,
+} from './sections.ts';
 import { generous, readBody } from './tree.ts';
 
 export const pageBytes = 65_536;
@@ -33,8 +51,6 @@ export type OwnFunction = {
   readonly locals: number;
   readonly code: readonly number[];
 };
-
-export type DataPiece = { readonly at: number; readonly bytes: Uint8Array };
 
 /** An engine prepared for linking: the parts that are the same for every program. */
 export type LinkableEngine = {
@@ -78,73 +94,26 @@ export function link(
   { pages, exported = new Map(), own = [], data }: LinkOptions,
 ): Uint8Array {
   const module = parseModule(bytes, generous, 'any');
-  const out = new Writer(bytes.length * 2);
-  out.copy(moduleMagic);
-  const section = (id: number, write: (to: Writer) => void): void => {
-    const content = new Writer();
-    write(content);
-    out.byte(id);
-    out.sized(content.written);
-  };
-  const same = (id: number): void => {
-    const range = module.sections.get(id);
-    if (range !== undefined) section(id, (to) => to.copy(bytes, range.start, range.end));
-  };
-  section(1, (to) => {
-    const { start, end } = module.sections.get(1)!;
-    const reader = new Reader(bytes, start, end);
-    to.unsigned(reader.u32() + own.length);
-    to.copy(bytes, reader.at, end);
-    for (const { parameters, results } of own) {
-      to.byte(0x60);
-      to.sized(Uint8Array.from(parameters));
-      to.sized(Uint8Array.from(results));
-    }
+  const functions = new Map(exported);
+  for (const [at, { name }] of own.entries()) functions.set(name, module.functions.length + at);
+  const exports = [...functions].map(
+    ([name, at]): ExportEntry => [name, externalKinds.function, at],
+  );
+  const types = [...module.functions, ...own.map((_, at) => module.types.length + at)];
+  const added = own.map(({ locals, code }) =>
+    locals === 0 ? stub(code) : Uint8Array.of(1, locals, typeCodes.i32, ...code, op.end),
+  );
+  return encodeModule({
+    type: encodeList(own.map(encodeType), sectionReader(module, sectionIds.type)),
+    function: encodeList(types.map(unsigned)),
+    table: sectionContent(module, sectionIds.table),
+    memory: encodeMemory(pages),
+    global: sectionContent(module, sectionIds.global),
+    export: encodeList([memoryExport, ...exports].map(encodeExport)),
+    element: sectionContent(module, sectionIds.element),
+    code: encodeList([...stubs.map(stub), ...bodies, ...added].map(sized)),
+    data: data ? encodeList(data.map(encodeData)) : sectionContent(module, sectionIds.data),
   });
-  section(3, (to) => {
-    to.unsigned(module.functions.length + own.length);
-    for (const type of module.functions) to.unsigned(type);
-    for (const at of own.keys()) to.unsigned(module.types.length + at);
-  });
-  same(4);
-  section(5, (to) => {
-    to.op(1, 1);
-    to.unsigned(pages);
-    to.unsigned(protocolLimits.memoryPages);
-  });
-  same(6);
-  section(7, (to) => {
-    const functions = new Map(exported);
-    for (const [at, { name }] of own.entries()) functions.set(name, module.functions.length + at);
-    to.unsigned(functions.size + 1);
-    to.sized(Buffer.from('memory'));
-    to.op(2, 0);
-    for (const [name, index] of functions) {
-      to.sized(Buffer.from(name));
-      to.byte(0);
-      to.unsigned(index);
-    }
-  });
-  same(9);
-  section(10, (to) => {
-    to.unsigned(stubs.length + bodies.length + own.length);
-    for (const code of stubs) to.sized(Uint8Array.from([0, ...code, 0x0b]));
-    for (const body of bodies) to.sized(body);
-    for (const { locals, code } of own)
-      to.sized(Uint8Array.from([...(locals === 0 ? [0] : [1, locals, 0x7f]), ...code, 0x0b]));
-  });
-  if (data === undefined) same(11);
-  else
-    section(11, (to) => {
-      to.unsigned(data.length);
-      for (const { at, bytes: content } of data) {
-        to.op(0, 0x41);
-        to.signed(at);
-        to.byte(0x0b);
-        to.sized(content);
-      }
-    });
-  return out.written.slice();
 }
 
 /** The shortest run of zeros worth starting a new piece for. A piece has about this much overhead. */

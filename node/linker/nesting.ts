@@ -1,23 +1,9 @@
 /** Reduces the nesting of blocks. Compilers emit a `switch` as one nested block per case. */
+
 import { form } from '../../protocol/wasm/opcodes.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
+import { constant, op, typeCodes, unsigned } from './instructions.ts';
 import type { Construct, ParsedBody, PlacedInstruction } from './tree.ts';
-
-const i32 = 0x7f;
-const op = {
-  block: 0x02,
-  end: 0x0b,
-  br: 0x0c,
-  brIf: 0x0d,
-  brTable: 0x0e,
-  select: 0x1b,
-  localGet: 0x20,
-  localSet: 0x21,
-  localTee: 0x22,
-  i32Const: 0x41,
-  ltU: 0x49,
-  add: 0x6a,
-} as const;
 
 /** The longest chain of blocks in which each block starts right after its enclosing block. */
 function longestChain({ constructs, instructions }: ParsedBody): Construct[] {
@@ -54,19 +40,13 @@ export function flatten(bytes: Uint8Array, body: ParsedBody, count: number): Uin
     out.unsigned(many);
     out.byte(type);
   }
-  out.op(2, i32);
+  out.op(2, typeCodes.i32);
   const hoisted = Symbol();
   const open: (Construct | symbol)[] = [];
   const label = (target: Construct | null | symbol): number =>
     target === null ? open.length : open.length - 1 - open.lastIndexOf(target);
-  const local = (code: number, index: number) => {
-    out.byte(code);
-    out.unsigned(index);
-  };
-  const constant = (value: number) => {
-    out.byte(op.i32Const);
-    out.signed(value);
-  };
+  const local = (code: number, index: number) => out.op(code, ...unsigned(index));
+  const push = (value: number) => out.op(...constant(value));
   /** The branch target after the hoisted part, for each value of the selector. */
   const selected: Construct[] = [...outer];
 
@@ -78,7 +58,7 @@ export function flatten(bytes: Uint8Array, body: ParsedBody, count: number): Uin
   const branchOut = ({ kind, targets = [] }: PlacedInstruction) => {
     if (kind !== form.branchTable) {
       if (kind === form.branchIf) local(op.localSet, kept);
-      constant(place.get(targets[0]!)!);
+      push(place.get(targets[0]!)!);
       local(op.localSet, selector);
       if (kind === form.branchIf) local(op.localGet, kept);
       out.byte(kind === form.branchIf ? op.brIf : op.br);
@@ -90,12 +70,12 @@ export function flatten(bytes: Uint8Array, body: ParsedBody, count: number): Uin
     local(op.localTee, kept);
     if (isOuter(targets.at(-1)!)) {
       // Clamp an out-of-range index to the index of the default target.
-      constant(targets.length - 1);
+      push(targets.length - 1);
       local(op.localGet, kept);
-      constant(targets.length - 1);
-      out.op(op.ltU, op.select);
+      push(targets.length - 1);
+      out.op(op.lessThan, op.select);
     }
-    constant(base);
+    push(base);
     out.byte(op.add);
     local(op.localSet, selector);
     local(op.localGet, kept);
@@ -117,10 +97,10 @@ export function flatten(bytes: Uint8Array, body: ParsedBody, count: number): Uin
   };
 
   write(0, top.first);
-  out.op(op.block, 0x40);
+  out.op(op.block, typeCodes.emptyBlock);
   open.push(hoisted);
   write(last.first + 1, last.last);
-  constant(outer.length - 1);
+  push(outer.length - 1);
   local(op.localSet, selector);
   out.byte(op.end);
   open.pop();

@@ -88,11 +88,3 @@ export function readBody(bytes: Uint8Array, module: ParsedModule, at: number): P
   }
   return { parameters: scope.parameters, locals, instructions, constructs };
 }
-
-/** A reader for a section. A missing section reads as an empty list. */
-export function sectionOf({ bytes, sections }: ParsedModule, id: number): Reader {
-  const range = sections.get(id);
-  return range === undefined
-    ? new Reader(Uint8Array.of(0))
-    : new Reader(bytes, range.start, range.end);
-}

@@ -1,9 +1,10 @@
 /** A program's declared output kind, and the listing format for results that contain files. */
+
 import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 import { formSection } from '../../protocol/input/form.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { readModule } from '../../protocol/wasm/sections.ts';
-import { Writer } from '../../protocol/wasm/writer.ts';
+import { customSection } from '../linker/sections.ts';
 
 /**
  * With every kind, the result contains the output of all items, so it grows with the input. `joined`
@@ -16,13 +17,7 @@ export const outputSection = 'anwansi.output';
 
 /** A module with a custom section appended. */
 export function withSection(module: Uint8Array, name: string, text: string): Uint8Array {
-  const body = new Writer();
-  const section = new Writer();
-  body.sized(utf8(name));
-  body.copy(utf8(text));
-  section.byte(0);
-  section.sized(body.written);
-  return concatBytes(module, section.written);
+  return concatBytes(module, customSection(name, utf8(text)));
 }
 
 /** The text of a custom section; null unless the bytes are a module with exactly one such section. */

@@ -4,6 +4,7 @@
  * A recipe is a WebAssembly module that has only custom sections: the sources, the manifest and the
  * form of the input. The program is the engine followed by the same sections.
  */
+
 import { concatBytes, sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { codec, tryDecode } from '../../protocol/codec/codec.ts';
 import { bytesUpTo, list, struct, text, uint } from '../../protocol/codec/schema.ts';
@@ -11,7 +12,7 @@ import { type InputForm, packForm, programForm } from '../../protocol/input/form
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { type Manifest, packProgram, programManifest } from '../../protocol/wasm/manifest.ts';
 import { readModule } from '../../protocol/wasm/sections.ts';
-import { Writer } from '../../protocol/wasm/writer.ts';
+import { customSection } from '../linker/sections.ts';
 import { pythonSection } from '../program/kind.ts';
 import type { SideFile } from '../wasi/origin.ts';
 
@@ -50,13 +51,8 @@ const emptyModule = utf8('\0asm\x01\0\0\0');
 
 /** Appends the section with the sources to a module. */
 export function packSources(module: Uint8Array, { entry, files }: PythonSources): Uint8Array {
-  const body = new Writer();
-  body.sized(utf8(pythonSection));
-  body.copy(sourcesCodec.encode({ version: 1, entry, files }));
-  const section = new Writer();
-  section.byte(0);
-  section.sized(body.written);
-  return concatBytes(module, section.written);
+  const sources = sourcesCodec.encode({ version: 1, entry, files });
+  return concatBytes(module, customSection(pythonSection, sources));
 }
 
 /** Appends all sections of a recipe to a module. Without a module, returns the recipe itself. */

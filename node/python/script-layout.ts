@@ -5,19 +5,31 @@
  * A padding file rounds that size up, so that only a few prefixes exist and all of them can be pinned.
  * Receipts depend on these bytes, so they must not change once released.
  */
+
 import { concatBytes, joinBytes, utf8 } from '../../protocol/bytes.ts';
 import { codec, tryDecode } from '../../protocol/codec/codec.ts';
 import { bytesUpTo, list, type Shape, struct, text } from '../../protocol/codec/schema.ts';
 import { largeProgramBytesMax } from '../../protocol/params.ts';
-import { Reader } from '../../protocol/wasm/reader.ts';
 import { moduleMagic, readModule } from '../../protocol/wasm/sections.ts';
 import { oneLine } from '../base/text.ts';
+import { stub, unsigned } from '../linker/instructions.ts';
+import {
+  customSection,
+  encodeExport,
+  encodeList,
+  encodeModule,
+  encodeType,
+  externalKinds,
+  readSections,
+  sectionIds,
+  sectionParts,
+  sized,
+} from '../linker/sections.ts';
 import { withKeeper } from '../outputs/link.ts';
 import type { LinkedModules } from '../program/linked-modules.ts';
 import { programOutput } from '../program/output.ts';
 import { tooLarge } from '../wasi/error.ts';
 import { linkCommand, linkedFiles } from '../wasi/link.ts';
-import { unsigned } from '../wasi/module.ts';
 import { type CommandSetting, programOrigin, type SideFile } from '../wasi/origin.ts';
 import { PythonError } from './error.ts';
 import { unpackModules } from './modules.ts';
@@ -51,7 +63,6 @@ export const settingSizes = [1, 64, 128, 256, 512, 1024, 2048, 4096, 8192, 11_26
 const paddingName = `${addedFolder}/.padding`;
 const addedSection = 'anwansi.added';
 const bytecodeEnding = '.cpython-314.pyc';
-const sectionIds = { custom: 0, memory: 5, data: 11 } as const;
 
 export const filesShape: Shape<readonly SideFile[]> = list(
   struct({ name: text(4_096), bytes: bytesUpTo(largeProgramBytesMax) }),
@@ -60,22 +71,6 @@ export const filesShape: Shape<readonly SideFile[]> = list(
 const addedCodec = codec('added files', largeProgramBytesMax, filesShape, 2 ** 16);
 
 const isReserved = ({ name }: SideFile): boolean => `${name}/`.startsWith(`${addedFolder}/`);
-
-function section(id: number, ...content: readonly Uint8Array[]): readonly Uint8Array[] {
-  const length = content.reduce((sum, piece) => sum + piece.length, 0);
-  return [Uint8Array.of(id, ...unsigned(length)), ...content];
-}
-
-function sectionsOf(module: Uint8Array): { id: number; content: Uint8Array; end: number }[] {
-  const reader = new Reader(module, moduleMagic.length);
-  const found = [];
-  while (!reader.done) {
-    const id = reader.byte();
-    const { at, end } = reader.part(reader.u32());
-    found.push({ id, content: module.subarray(at, end), end });
-  }
-  return found;
-}
 
 /** The files that the script finds. Bytecode without a source is left out. */
 async function visibleFiles({ files, added, bytecode }: ScriptParts): Promise<SideFile[]> {
@@ -115,10 +110,9 @@ export async function linkScript(
     );
   const files = [...visible, { name: paddingName, bytes: new Uint8Array(settingBytes - used) }];
   const setting = { ...parts.setting, name: commandName, linker: 2 };
-  const name = Uint8Array.of(addedSection.length, ...utf8(addedSection));
   const bytes = concatBytes(
     linkCommand({ module, shims, setting, files }),
-    ...section(sectionIds.custom, name, addedCodec.encode(parts.added)),
+    customSection(addedSection, addedCodec.encode(parts.added)),
   );
   return { bytes: parts.isKept ? withKeeper(bytes, keeper) : bytes, settingBytes };
 }
@@ -133,14 +127,13 @@ export async function linkStandIn(
   modules: LinkedModules,
 ): Promise<LinkedScript> {
   // (module (memory PAGES) (func (export "_start")))
-  const empty = concatBytes(
-    moduleMagic,
-    ...section(1, Uint8Array.of(1, 0x60, 0, 0)),
-    ...section(3, Uint8Array.of(1, 0)),
-    ...section(5, Uint8Array.of(1, 0, ...unsigned(pythonRelease.pages))),
-    ...section(7, Uint8Array.of(1, 6, ...utf8('_start'), 0, 0)),
-    ...section(10, Uint8Array.of(1, 2, 0, 0x0b)),
-  );
+  const empty = encodeModule({
+    type: encodeList([encodeType({ parameters: [], results: [] })]),
+    function: encodeList([[0]]),
+    memory: encodeList([[0, ...unsigned(pythonRelease.pages)]]),
+    export: encodeList([encodeExport(['_start', externalKinds.function, 0])]),
+    code: encodeList([sized(stub([]))]),
+  });
   const linked = await linkScript(empty, parts, modules);
   const origin = readModule(linked.bytes).customs.find(({ name }) => name === 'anwansi.origin')!;
   linked.bytes.set(utf8(`{"linker":2,"module":"${pythonRelease.command}`), origin.start);
@@ -148,7 +141,7 @@ export async function linkStandIn(
 }
 
 export function tailOf({ bytes, settingBytes }: LinkedScript): Uint8Array {
-  const data = sectionsOf(bytes).find(({ id }) => id === sectionIds.data)!;
+  const data = readSections(bytes).find(({ id }) => id === sectionIds.data)!;
   return bytes.subarray(data.end - settingBytes);
 }
 
@@ -188,13 +181,19 @@ export function variantOf({ setting, isKept }: ScriptParts): ScriptVariant {
 export function withEngine(standIn: LinkedScript, example: Uint8Array): Uint8Array {
   const { settingBytes } = standIn;
   const tail = tailOf(standIn);
-  const memory = sectionsOf(standIn.bytes).find(({ id }) => id === sectionIds.memory)!;
+  const memory = readSections(standIn.bytes).find(({ id }) => id === sectionIds.memory)!;
   const replacedBytes = unsigned(settingSizes[0]!).length + settingSizes[0]!;
-  const sections = sectionsOf(example).flatMap(({ id, content }) => {
+  const sections = readSections(example).flatMap(({ id, content }) => {
     if (id === sectionIds.custom) return [];
-    if (id !== sectionIds.data) return section(id, id === memory.id ? memory.content : content);
+    if (id !== sectionIds.data)
+      return sectionParts(id, id === memory.id ? memory.content : content);
     const length = Uint8Array.from(unsigned(settingBytes));
-    return section(id, content.subarray(0, -replacedBytes), length, tail.subarray(0, settingBytes));
+    return sectionParts(
+      id,
+      content.subarray(0, -replacedBytes),
+      length,
+      tail.subarray(0, settingBytes),
+    );
   });
   return joinBytes([moduleMagic, ...sections, tail.subarray(settingBytes)]);
 }

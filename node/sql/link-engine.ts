@@ -5,16 +5,42 @@
  * Both modules use SQLite's stack. Our data is placed in the first block from SQLite's allocator. The
  * initial memory of the result is a snapshot taken after SQLite is initialized and a database is open.
  */
+
 import { assert } from '../../protocol/assert.ts';
-import { joinBytes } from '../../protocol/bytes.ts';
+import { concatBytes } from '../../protocol/bytes.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
-import { type ParsedModule, parseModule } from '../../protocol/wasm/parse.ts';
+import type { ParsedModule } from '../../protocol/wasm/parse.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
-import { moduleMagic } from '../../protocol/wasm/sections.ts';
-import { Writer } from '../../protocol/wasm/writer.ts';
 import { engine as host, type Memory } from '../executor/engine.ts';
+import {
+  call,
+  constant,
+  type Instructions,
+  op,
+  stub,
+  typeCodes,
+  unsigned,
+} from '../linker/instructions.ts';
 import { dataPieces, type LinkableEngine, link, prepareEngine } from '../linker/link.ts';
-import { generous, readBody, sectionOf } from '../linker/tree.ts';
+import {
+  bodyOf,
+  edited,
+  importNames,
+  type OpenedModule,
+  openModule,
+  type Reference,
+} from '../linker/module.ts';
+import {
+  encodeElements,
+  encodeList,
+  encodeModule,
+  encodeTable,
+  encodeType,
+  readSized,
+  sectionIds,
+  sectionReader,
+  sized,
+} from '../linker/sections.ts';
 import { enginePages, tablesAddress } from './linked-tables.ts';
 
 /** SQLite's stack, which grows down toward its data. The reserve is for leaf functions. */
@@ -25,14 +51,6 @@ function expect(condition: boolean, what: string): asserts condition {
   assert(condition, `the SQL engine is linked from the expected versions: ${what}`);
 }
 
-function leb(value: number, how: 'signed' | 'unsigned' = 'unsigned'): number[] {
-  const out = new Writer(8);
-  out[how](value);
-  return [...out.written];
-}
-
-const constant = (value: number): number[] => [0x41, ...leb(value, 'signed')];
-const call = (index: number): number[] => [0x10, ...leb(index)];
 const storeZero = (parameter: number): number[] => [0x20, parameter, 0x41, 0, 0x36, 2, 0];
 
 /** Code that replaces the imports that SQLite needs. */
@@ -47,25 +65,6 @@ const served: Readonly<Record<string, readonly number[]>> = {
   ],
 };
 
-/** @param kind - 0 for functions, 3 for globals. */
-function importsOf(module: ParsedModule, kind: number): string[] {
-  const all = sectionOf(module, 2).list((entry) => {
-    entry.name();
-    const found = { name: entry.name(), kind: entry.byte() };
-    if (found.kind === 1 || found.kind === 3) entry.byte();
-    const first = entry.u32();
-    if (found.kind === 1 || found.kind === 2) entry.u32();
-    if ((found.kind === 1 || found.kind === 2) && first & 1) entry.u32();
-    return found;
-  });
-  return all.filter((one) => one.kind === kind).map(({ name }) => name);
-}
-
-function exportsOf(module: ParsedModule): Map<string, number> {
-  const all = sectionOf(module, 7).list((one) => [one.name(), one.byte(), one.u32()] as const);
-  return new Map(all.filter(([, kind]) => kind === 0).map(([name, , index]) => [name, index]));
-}
-
 /** The size of a relocatable module's data, as declared in its first section. */
 function dataBytesOf(side: Uint8Array): number {
   const reader = new Reader(side, 9);
@@ -79,30 +78,23 @@ function dataBytesOf(side: Uint8Array): number {
  * A reader for the only segment of a section, positioned after its offset, which is an imported base.
  */
 function segmentOf(side: ParsedModule, id: number): Reader {
-  const reader = sectionOf(side, id);
-  expect(reader.u32() === 1 && reader.byte() === 0 && reader.byte() === 0x23, 'one segment');
+  const reader = sectionReader(side, id);
+  expect(
+    reader.u32() === 1 && reader.byte() === 0 && reader.byte() === op.globalGet,
+    'one segment',
+  );
   reader.skip(2);
   return reader;
 }
 
-/** Copies a function body with instructions replaced by `change`, which returns null to keep one. */
+/** Copies a function body, with each instruction replaced for which `change` returns code. */
 function changedBody(
   module: ParsedModule,
   at: number,
-  change: (kind: number, start: number) => readonly number[] | null,
+  change: (reference: Reference) => Instructions | undefined,
 ): Uint8Array {
-  const range = module.bodies[at]!;
-  const out = new Writer(range.end - range.start + 64);
-  let copied = range.start;
-  for (const { kind, start, end } of readBody(module.bytes, module, at).instructions) {
-    const code = change(kind, start);
-    if (code === null) continue;
-    out.copy(module.bytes, copied, start);
-    out.op(...code);
-    copied = end;
-  }
-  out.copy(module.bytes, copied, range.end);
-  return out.written;
+  const { locals, code } = edited(bodyOf(module, module.importedFunctions + at), change);
+  return concatBytes(locals, code);
 }
 
 /**
@@ -111,109 +103,73 @@ function changedBody(
  */
 function guardedBodies(sqlite: ParsedModule, overflow: number): Uint8Array[] {
   const { bytes } = sqlite;
-  const pointer = sectionOf(sqlite, 6);
+  const pointer = sectionReader(sqlite, sectionIds.global);
   pointer.skip(4);
   const stackLimit = pointer.u32() - stackBytes + stackReserveBytes;
   expect(stackLimit > stackReserveBytes, 'a stack of 512 KiB');
-  const guard = [
-    0x24,
-    0,
-    0x23,
-    0,
-    ...constant(stackLimit),
-    0x49,
-    0x04,
-    0x40,
-    ...call(overflow),
-    0x0b,
-  ];
+  const isBeyond = [op.globalGet, 0, ...constant(stackLimit), op.lessThan];
+  const ifBeyond = [...isBeyond, op.if, typeCodes.emptyBlock, ...call(overflow), op.end];
   return sqlite.bodies.map(({ start: from, end }, at) => {
     const body = bytes.subarray(from, end);
     // Parsing dominates the linking time, so skip the many bodies without the two bytes of `global.set
     // 0`.
-    let set = body.indexOf(0x24);
-    while (set >= 0 && body[set + 1] !== 0) set = body.indexOf(0x24, set + 1);
+    let set = body.indexOf(op.globalSet);
+    while (set >= 0 && body[set + 1] !== 0) set = body.indexOf(op.globalSet, set + 1);
     if (set < 0) return body;
     let isFirst = true;
-    return changedBody(sqlite, at, (kind, start) => {
-      if (kind !== form.globalIndex || bytes[start] !== 0x24 || !isFirst) return null;
+    return changedBody(sqlite, at, ({ code }) => {
+      if (code[0] !== op.globalSet || !isFirst) return undefined;
       isFirst = false;
-      return guard;
+      return [op.globalSet, 0, ...ifBeyond];
     });
   });
 }
 
-function merge(sqlite: ParsedModule, side: ParsedModule, dataAt: number) {
-  const offered = exportsOf(sqlite);
-  const wanted = importsOf(side, 0).map((name, at) => {
+function merge(sqlite: OpenedModule, side: OpenedModule, dataAt: number) {
+  const offered = sqlite.exported;
+  const wanted = importNames(side, 'function').map((name, at) => {
     const theirs = sqlite.types[sqlite.functions[offered.get(name)!]!];
     expect(theirs?.key === side.types[side.functions[at]!]!.key, `an export ${name}`);
     return offered.get(name)!;
   });
   const moved = (index: number): number =>
     wanted[index] ?? sqlite.functions.length + index - wanted.length;
-  const exported = new Map([...exportsOf(side)].map(([name, index]) => [name, moved(index)]));
+  const exported = new Map([...side.exported].map(([name, index]) => [name, moved(index)]));
   if (side.start !== null) exported.set('relocate', moved(side.start));
 
-  const table = sectionOf(sqlite, 4);
+  const table = sectionReader(sqlite, sectionIds.table);
   table.skip(3);
   const tableAt = table.u32();
-  const slots = segmentOf(side, 9).list((entry) => moved(entry.u32()));
+  const slots = segmentOf(side, sectionIds.element).list((entry) => moved(entry.u32()));
   expect(sqlite.globals === 1 && side.globals === side.importedGlobals, 'only a stack pointer');
   const bases: Readonly<Record<string, number>> = { __memory_base: dataAt, __table_base: tableAt };
-  const globals = importsOf(side, 3);
+  const globals = importNames(side, 'global');
   const ours = side.bodies.map((_, at) =>
-    changedBody(side, at, (kind, start) => {
-      const index = (): number => new Reader(side.bytes, start + 1).u32();
-      if (kind === form.call) return call(moved(index()));
-      if (kind === form.callIndirect) return [0x11, ...leb(sqlite.types.length + index()), 0];
-      if (kind !== form.globalIndex) return null;
-      const name = globals[index()]!;
+    changedBody(side, at, ({ kind, index, code }) => {
+      if (kind === form.call) return call(moved(index));
+      if (kind === form.callIndirect)
+        return [op.callIndirect, ...unsigned(sqlite.types.length + index), 0];
+      if (kind !== form.globalIndex) return undefined;
+      const name = globals[index]!;
       expect(name === '__stack_pointer' || name in bases, `no import ${name}`);
-      return name in bases ? constant(bases[name]!) : [side.bytes[start]!, 0];
+      return name in bases ? constant(bases[name]!) : [code[0]!, 0];
     }),
   );
   const bodies = [...guardedBodies(sqlite, exported.get('no_stack')!), ...ours];
 
-  const out = new Writer(2 * sqlite.bytes.length);
-  out.copy(moduleMagic);
-  const section = (
-    id: number,
-    entries: readonly Uint8Array[],
-    old = sectionOf(sqlite, id),
-  ): void => {
-    const content = new Writer();
-    content.unsigned(old.u32() + entries.length);
-    content.copy(old.bytes, old.at, old.end);
-    for (const entry of entries) content.copy(entry);
-    out.byte(id);
-    out.sized(content.written);
-  };
-  const none = (): Reader => new Reader(Uint8Array.of(0));
-  const sized = (bytes: Uint8Array): Uint8Array =>
-    joinBytes([Uint8Array.from(leb(bytes.length)), bytes]);
-  const types = side.types.map(({ parameters, results }) =>
-    joinBytes([Uint8Array.of(0x60), sized(parameters), sized(results)]),
-  );
-  const signatures = side.functions.slice(wanted.length).map((type) => sqlite.types.length + type);
-  const elements = [
-    0,
-    ...constant(tableAt),
-    0x0b,
-    ...[slots.length, ...slots].flatMap((one) => leb(one)),
-  ];
-  section(1, types);
-  section(2, []);
-  section(
-    3,
-    signatures.map((type) => Uint8Array.from(leb(type))),
-  );
-  section(4, [Uint8Array.of(0x70, 0, ...leb(tableAt + slots.length))], none());
-  section(6, []);
-  section(9, [Uint8Array.from(elements)]);
-  section(10, bodies.map(sized), none());
-  section(11, []);
-  return { bytes: out.written.slice(), exported };
+  const types = side.functions.slice(wanted.length).map((type) => sqlite.types.length + type);
+  const old = (id: number): Reader => sectionReader(sqlite, id);
+  const bytes = encodeModule({
+    type: encodeList(side.types.map(encodeType), old(sectionIds.type)),
+    import: encodeList([], old(sectionIds.import)),
+    function: encodeList(types.map(unsigned), old(sectionIds.function)),
+    table: encodeTable(tableAt + slots.length),
+    global: encodeList([], old(sectionIds.global)),
+    element: encodeList([encodeElements(tableAt, slots)], old(sectionIds.element)),
+    code: encodeList(bodies.map(sized)),
+    data: encodeList([], old(sectionIds.data)),
+  });
+  return { bytes, exported };
 }
 
 /**
@@ -225,7 +181,7 @@ const unusedSlots = { first: 495, count: 138, of: 640 } as const;
 /** Empties the functions that neither the roots nor the table can reach, to leave room for linked tables. */
 function pruned(engine: LinkableEngine, roots: readonly number[]): LinkableEngine {
   const { bytes, bodies, stubs } = engine;
-  const slots = sectionOf(parseModule(bytes, generous, 'any'), 9).list((segment) => {
+  const slots = sectionReader(openModule(bytes), sectionIds.element).list((segment) => {
     segment.skip(2);
     segment.u32();
     segment.skip(1);
@@ -239,13 +195,13 @@ function pruned(engine: LinkableEngine, roots: readonly number[]): LinkableEngin
   for (const index of reached) {
     const code = stubs[index] ?? bodies[index - stubs.length] ?? [];
     // Every byte that could be a call counts as one. That keeps a little more, and saves parsing.
-    for (let at = code.indexOf(0x10); at >= 0; at = code.indexOf(0x10, at + 1))
+    for (let at = code.indexOf(op.call); at >= 0; at = code.indexOf(op.call, at + 1))
       reached.add(
         code[at + 1]! < 128 ? code[at + 1]! : (code[at + 1]! & 127) | ((code[at + 2]! & 127) << 7),
       );
   }
   expect(stubs.length + bodies.length < 2 ** 14, 'function indexes of two bytes');
-  const trap = Uint8Array.of(0, 0x00, 0x0b);
+  const trap = stub([op.unreachable]);
   return {
     ...engine,
     bodies: bodies.map((body, at) => (reached.has(stubs.length + at) ? body : trap)),
@@ -254,10 +210,10 @@ function pruned(engine: LinkableEngine, roots: readonly number[]): LinkableEngin
 
 /** @param isPruned - False for version 1, which was released with all functions of SQLite. */
 export function linkEngine(published: Uint8Array, ours: Uint8Array, isPruned = false): Uint8Array {
-  const sqlite = parseModule(published, generous, 'any');
-  const side = parseModule(ours, generous, 'any');
-  const offered = exportsOf(sqlite);
-  const imports = importsOf(sqlite, 0);
+  const sqlite = openModule(published);
+  const side = openModule(ours);
+  const offered = sqlite.exported;
+  const imports = importNames(sqlite, 'function');
   const dataBytes = dataBytesOf(ours);
 
   /** Runs SQLite's constructors in a new instance, and allocates the block for our data. */
@@ -278,21 +234,21 @@ export function linkEngine(published: Uint8Array, ours: Uint8Array, isPruned = f
     return { run, dataAt, memory: new Uint8Array((exports.memory as Memory).buffer) };
   };
   const bodies = sqlite.bodies.map(({ start, end }) => published.subarray(start, end));
-  const alone = imports.map((name) => served[name] ?? [0x00]);
+  const alone = imports.map((name) => served[name] ?? [op.unreachable]);
   const { dataAt } = boot({ bytes: published, bodies, stubs: alone });
 
   const { bytes, exported } = merge(sqlite, side, dataAt);
   const refusal = (name: string): number[] => {
     const isZone = name === '_tzset_js' || name === '_localtime_js';
-    return [...call(exported.get(isZone ? 'no_time_zone' : 'no_system')!), 0x00];
+    return [...call(exported.get(isZone ? 'no_time_zone' : 'no_system')!), op.unreachable];
   };
   const stubs = imports.map((name) => served[name] ?? refusal(name));
   const engine = prepareEngine(bytes, stubs);
   const { run, memory, dataAt: again } = boot(engine, exported);
   expect(dataAt !== 0 && again === dataAt, 'the same block twice');
-  const segment = segmentOf(side, 11);
-  const { at, end } = segment.part(segment.u32());
-  memory.fill(0, dataAt, dataAt + dataBytes).set(ours.subarray(at, end), dataAt);
+  memory
+    .fill(0, dataAt, dataAt + dataBytes)
+    .set(readSized(segmentOf(side, sectionIds.data)), dataAt);
   run('relocate');
   run('__wasm_call_ctors');
   expect(run('set_up', tablesAddress) < tablesAddress - 2 ** 14, 'a heap below the linked tables');

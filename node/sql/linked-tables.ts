@@ -5,11 +5,21 @@
  * with its length. Then, for each table, it has the name and columns as JSON, followed by the rows, each
  * of the two prefixed with its length.
  */
+
 import { joinBytes, sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { programBytesMax } from '../../protocol/params.ts';
-import { memoryPagesMax } from '../../protocol/wasm/limits.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
-import { Writer } from '../../protocol/wasm/writer.ts';
+import { moduleMagic } from '../../protocol/wasm/sections.ts';
+import {
+  encodeData,
+  encodeList,
+  encodeMemory,
+  readSections,
+  readSized,
+  sectionIds,
+  sectionParts,
+  word,
+} from '../linker/sections.ts';
 import { SqlError } from '../reader/error.ts';
 import { columnCode, columnOfCode } from './planner/planned-table.ts';
 import { type LinkedTable, type SqlTable, sqlTypes } from './table.ts';
@@ -19,16 +29,9 @@ export const enginePages = 32;
 /** The address of the segment, above all of the engine's initial data. */
 export const tablesAddress = 14 * 65_536;
 
-const memorySection = 5;
-const dataSection = 11;
-
 /** The order of tables in a program and in its parameters. */
 export function byName<Table extends SqlTable>(tables: readonly Table[]): Table[] {
   return tables.toSorted((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
-}
-
-function word(value: number): Uint8Array {
-  return Uint8Array.of(value, value >> 8, value >> 16, value >> 24);
 }
 
 /** A table's name and columns, as its program has them. */
@@ -53,13 +56,9 @@ export function withTables(engine: Uint8Array, tables: readonly LinkedTable[]): 
     const reason = `the rows of ${names} take ${length} bytes, and a program has room for ${room}`;
     throw new SqlError('SQL_TOO_LARGE', `${reason}; only one table of a query may be larger`);
   }
-  const segment = new Writer(length + 16);
-  segment.op(0, 0x41);
-  segment.signed(tablesAddress);
-  segment.byte(0x0b);
-  segment.sized(joinBytes([word(length), ...parts]));
+  const segment = encodeData({ at: tablesAddress, bytes: joinBytes([word(length), ...parts]) });
   const pages = Math.max(enginePages, Math.floor((tablesAddress + length) / 65_536) + 2);
-  return rewritten(engine, pages, (segments) => [...segments, segment.written]);
+  return rewritten(engine, pages, (segments) => [...segments, segment]);
 }
 
 /** Recovers the engine and the tables; null if the program was not built by `withTables`. */
@@ -118,8 +117,7 @@ function readSegment(reader: Reader): { address: number; content: Uint8Array } {
   reader.skip(2);
   const address = reader.u32();
   reader.skip(1);
-  const { bytes, at, end } = reader.part(reader.u32());
-  return { address, content: bytes.subarray(at, end) };
+  return { address, content: readSized(reader) };
 }
 
 /** The engine with another initial size of its memory. */
@@ -133,34 +131,15 @@ function rewritten(
   pages: number,
   change: (segments: Uint8Array[]) => Uint8Array[],
 ): Uint8Array {
-  const out = new Writer(module.length + 64);
-  out.copy(module, 0, 8);
-  for (const reader = new Reader(module, 8); !reader.done; ) {
-    const start = reader.at;
-    const id = reader.byte();
-    const section = reader.part(reader.u32());
-    if (id !== memorySection && id !== dataSection) {
-      out.copy(module, start, reader.at);
-      continue;
-    }
-    const content = new Writer(16);
-    if (id === memorySection) {
-      content.op(1, 1);
-      content.unsigned(pages);
-      content.unsigned(memoryPagesMax);
-    } else {
-      const segments = change(
-        section.list((entry) => {
-          const from = entry.at;
-          readSegment(entry);
-          return module.subarray(from, entry.at);
-        }),
-      );
-      content.unsigned(segments.length);
-      for (const segment of segments) content.copy(segment);
-    }
-    out.byte(id);
-    out.sized(content.written);
-  }
-  return out.written.slice();
+  const sections = readSections(module).flatMap(({ id, content, start, end }) => {
+    if (id === sectionIds.memory) return sectionParts(id, encodeMemory(pages));
+    if (id !== sectionIds.data) return [module.subarray(start, end)];
+    const segments = new Reader(content).list((entry) => {
+      const from = entry.at;
+      readSegment(entry);
+      return content.subarray(from, entry.at);
+    });
+    return sectionParts(id, encodeList(change(segments)));
+  });
+  return joinBytes([module.subarray(0, moduleMagic.length), ...sections]);
 }

@@ -1,20 +1,13 @@
 /** Validates a command, and rewrites its functions so that they can exit early and see less memory. */
+
 import { concatBytes } from '../../protocol/bytes.ts';
 import { shownName } from '../../protocol/wasm/imports.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
 import { readLimits } from '../../protocol/wasm/sections.ts';
-import { sectionOf } from '../linker/tree.ts';
+import { call, type Instructions, op, typeCodes, unsigned } from '../linker/instructions.ts';
+import { bodyOf, edited, type OpenedModule, openModule, shallowBody } from '../linker/module.ts';
+import { externalKinds, sectionIds, sectionReader } from '../linker/sections.ts';
 import { notWasi } from './error.ts';
-import {
-  bodyOf,
-  call,
-  edited,
-  type Instructions,
-  type OpenedModule,
-  openModule,
-  shallowBody,
-  unsigned,
-} from './module.ts';
 
 const wasiModule = 'wasi_snapshot_preview1';
 
@@ -27,14 +20,16 @@ export function openGuest(bytes: Uint8Array): Guest {
   if (head.endsWith('\x01\0')) throw notWasi('it is a component, as for WASI preview 2');
   const module = openModule(bytes);
   if (module.exported.has('anw_map')) throw notWasi('it is a program: use `anwansi run`');
-  const foreign = module.imports.find((one) => one.module !== wasiModule || !one.isFunction);
+  const foreign = module.imports.find(
+    (one) => one.module !== wasiModule || one.kind !== externalKinds.function,
+  );
   if (foreign !== undefined)
     throw notWasi(
       `it imports ${shownName(foreign.module)}.${shownName(foreign.name)}, which is not part of WASI preview 1`,
     );
   const entry = module.exported.get('_start');
   if (entry === undefined) throw notWasi('it exports no function _start, so it may be a library');
-  const [memory] = sectionOf(module, 5).list(readLimits);
+  const [memory] = sectionReader(module, sectionIds.memory).list(readLimits);
   return { ...module, pages: memory?.min ?? 0, entry };
 }
 
@@ -78,7 +73,6 @@ const zeros: Readonly<Record<number, Instructions>> = {
   112: [0xd0, 112],
   111: [0xd0, 111],
 };
-const op = { block: 0x02, empty: 0x40, end: 0x0b, brIf: 0x0d, return: 0x0f, drop: 0x1a } as const;
 
 export type GuestLinks = {
   /** The global that is set once the command has called `proc_exit`. */
@@ -95,7 +89,7 @@ export type GuestLinks = {
  */
 export function guestBodies(guest: Guest, { left, size, grow }: GuestLinks): Uint8Array[] {
   const exits = exiting(guest);
-  const flag = [0x23, ...unsigned(left)];
+  const flag = [op.globalGet, ...unsigned(left)];
   return guest.bodies.map((_, at) => {
     const own = guest.importedFunctions + at;
     const results = [...guest.types[guest.functions[own]!]!.results];
@@ -114,7 +108,7 @@ export function guestBodies(guest: Guest, { left, size, grow }: GuestLinks): Uin
     });
     if (!isWrapped) return concatBytes(locals, code);
     // The inner block replaces the function as a branch target, and the function's `end` closes it.
-    const before = Uint8Array.of(op.block, op.empty, op.block, ...results);
+    const before = Uint8Array.of(op.block, typeCodes.emptyBlock, op.block, ...results);
     return concatBytes(locals, before, code, Uint8Array.of(op.return, op.end, ...nothing, op.end));
   });
 }

@@ -6,7 +6,6 @@
  * the guest on one item, and `anw_combine` is the *combiner* that the user chose.
  *
  * - `guest.ts` validates the guest and rewrites its functions, and `relocate-shim.ts` rewrites those of the shim.
- *   `module.ts` has the helpers for both.
  * - This file lays out the memory and writes the module. The guest keeps all its indexes: stubs replace
  *   its imports, and the shim's functions come last.
  * - `origin.ts` records what was linked, so that a reader can link the same module again and compare.
@@ -16,28 +15,46 @@
  * never change. Different bytes need a new `LinkerVersion`. Version 2 adds header rows, decompression
  * and commands without input, and creates no file for an input for which the command writes nothing.
  */
+
 import { assert } from '../../protocol/assert.ts';
 import { sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { packForm } from '../../protocol/input/form.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { shownName } from '../../protocol/wasm/imports.ts';
-import { protocolLimits } from '../../protocol/wasm/limits.ts';
 import { packProgram } from '../../protocol/wasm/manifest.ts';
-import { moduleMagic } from '../../protocol/wasm/sections.ts';
+import type { Reader } from '../../protocol/wasm/reader.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
-import { sectionOf } from '../linker/tree.ts';
-import type { Shims } from '../program/linked-modules.ts';
-import { packOutput } from '../program/output.ts';
-import { CommandError, notWasi, tooLarge } from './error.ts';
-import { type Guest, guestBodies, openGuest } from './guest.ts';
 import {
   call,
   constant,
   type Instructions,
-  type OpenedModule,
-  openModule,
+  op,
+  stub,
+  typeCodes,
   unsigned,
-} from './module.ts';
+} from '../linker/instructions.ts';
+import { pageBytes } from '../linker/link.ts';
+import { importNames, type OpenedModule, openModule } from '../linker/module.ts';
+import {
+  type ExportEntry,
+  encodeData,
+  encodeExport,
+  encodeGlobal,
+  encodeList,
+  encodeMemory,
+  encodeModule,
+  encodeType,
+  externalKinds,
+  memoryExport,
+  sectionIds,
+  sectionReader,
+  sized,
+  word,
+} from '../linker/sections.ts';
+import type { Shims } from '../program/linked-modules.ts';
+import { packOutput } from '../program/output.ts';
+import { CommandError, notWasi, tooLarge } from './error.ts';
+import { type Guest, guestBodies, openGuest } from './guest.ts';
 import {
   type CommandOrigin,
   type CommandSetting,
@@ -49,7 +66,6 @@ import {
 } from './origin.ts';
 import { isAddress, shimBodies, shimData } from './relocate-shim.ts';
 
-const pageBytes = 65_536;
 const shimStackBytes = 65_536;
 /** `BASE` of the shim. */
 const shimBase = 2 ** 30;
@@ -60,8 +76,6 @@ const shimBase = 2 ** 30;
 const sparePages = { guest: 8, arena: 4 };
 /** The errno of a call that the shim does not implement. */
 const notImplemented = 52;
-const i32 = 0x7f;
-const end = 0x0b;
 
 export type CommandParts = {
   readonly module: Uint8Array;
@@ -130,7 +144,7 @@ export function hidesDevice(name: string): boolean {
 
 /** Extracts the files that a program's origin lists. They are at the end of its data section. */
 export function linkedFiles(program: Uint8Array, { files }: CommandOrigin): SideFile[] {
-  let at = openModule(program).sections.get(11)?.end ?? 0;
+  let at = openModule(program).sections.get(sectionIds.data)?.end ?? 0;
   const backwards = files.toReversed().map(({ name, bytes }) => {
     const content = program.subarray(at - bytes, at);
     at -= bytes + 4;
@@ -142,24 +156,20 @@ export function linkedFiles(program: Uint8Array, { files }: CommandOrigin): Side
 /** The `Setting` of programs/runtime/wasi/source/shim.h. */
 function settingBytes(guest: Guest, setting: CommandSetting, files: readonly SideFile[]) {
   const out = new Writer();
-  const word = (value: number): void => out.op(value, value >> 8, value >> 16, value >> 24);
   const { combine, cut, okStatuses, extension, memoryMiB } = setting;
-  [0, guest.pages, memoryMiB * 16].forEach(word);
-  [combiners.indexOf(combine), +(cut === 'each'), files.length].forEach(word);
+  const sizes = [0, guest.pages, memoryMiB * 16];
+  for (const value of [...sizes, combiners.indexOf(combine), +(cut === 'each'), files.length])
+    out.copy(word(value));
   const statuses = new Uint8Array(32);
   for (const status of okStatuses) statuses[status >> 3]! |= 1 << (status & 7);
   out.copy(statuses);
   const names = [extension, ...files.map(({ name }) => name)].map(utf8);
   for (const part of [...names, ...files.map(({ bytes }) => bytes)]) {
-    word(part.length);
+    out.copy(word(part.length));
     out.copy(part);
   }
   new DataView(out.bytes.buffer).setUint32(0, out.length, true);
   return out.written;
-}
-
-function stub(code: Instructions): Uint8Array {
-  return Uint8Array.of(0, ...code, end);
 }
 
 /** The function bodies that replace the guest's imports. */
@@ -167,14 +177,14 @@ function importStubs(guest: Guest, shim: OpenedModule, shift: Instructions): Uin
   return guest.imports.map(({ name }, index) => {
     const { parameters, results, key } = guest.types[guest.functions[index]!]!;
     const own = /^(anw_|guest_|explain_|__)/.test(name) ? undefined : shim.exported.get(name);
-    if (own === undefined && results.length === 1 && results[0] === i32)
+    if (own === undefined && results.length === 1 && results[0] === typeCodes.i32)
       return stub(constant(notImplemented));
     if (own === undefined || shim.types[shim.functions[own]!]!.key !== key)
       throw notWasi(`it imports ${shownName(name)} with a type that WASI preview 1 does not have`);
     const passed = [...parameters].flatMap((_, at) => [
-      0x20,
+      op.localGet,
       at,
-      ...(isAddress(name, at) ? [...shift, 0x6b] : []),
+      ...(isAddress(name, at) ? [...shift, op.subtract] : []),
     ]);
     return stub([...passed, ...call(guest.functions.length + own)]);
   });
@@ -196,80 +206,51 @@ function assemble(
   const stackPointer = guest.globals;
   const left = guest.globals + 1;
   const shift = guest.globals + 2;
-  const getShift = [0x23, ...unsigned(shift)];
-  const leaveIfLeft = [0x23, ...unsigned(left), 0x0d, 0];
+  const getShift = [op.globalGet, ...unsigned(shift)];
+  const leaveIfLeft = [op.globalGet, ...unsigned(left), op.brIf, 0];
   const started = guest.start === null ? [] : [...call(guest.start), ...leaveIfLeft];
   const links: Readonly<Record<string, Instructions>> = {
     setting: constant(shimBase + settingOffset),
     has_header: constant(header ? 1 : 0),
     shift: getShift,
-    set_shift: [0x20, 0, 0x24, ...unsigned(shift)],
+    set_shift: [op.localGet, 0, op.globalSet, ...unsigned(shift)],
     // Returning from `_start` means exit status 0.
     guest_start: [...started, ...call(guest.entry), ...leaveIfLeft].concat(
       constant(0),
       call(own('proc_exit')),
     ),
-    guest_leave: [...constant(1), 0x24, ...unsigned(left)],
+    guest_leave: [...constant(1), op.globalSet, ...unsigned(left)],
   };
   const bodies = [
     ...importStubs(guest, shim, getShift),
     ...guestBodies(guest, { left, size: own('guest_size'), grow: own('guest_grow') }),
-    ...shim.imports.flatMap(({ name, isFunction }) => (isFunction ? [stub(links[name]!)] : [])),
+    ...importNames(shim, 'function').map((name) => stub(links[name]!)),
     ...shimBodies(shim, { base, stackPointer, data: constant(shimBase), shift: getShift }),
   ];
 
-  const out = new Writer(1 << 20);
-  out.copy(moduleMagic);
-  /** Writes a section with `count` entries, after the guest's own entries if `keeps` is set. */
-  const section = (id: number, keeps: boolean, count: number, write?: (to: Writer) => void) => {
-    const content = new Writer();
-    const old = sectionOf(guest, id);
-    content.unsigned(count + (keeps ? old.u32() : 0));
-    if (keeps) content.copy(old.bytes, old.at, old.end);
-    write?.(content);
-    out.byte(id);
-    out.sized(content.written);
-  };
-  section(1, true, shim.types.length, (to) => {
-    for (const { parameters, results } of shim.types) {
-      to.byte(0x60);
-      to.sized(parameters);
-      to.sized(results);
-    }
-  });
-  section(3, false, bodies.length, (to) => {
-    for (const type of guest.functions) to.unsigned(type);
-    for (const type of shim.functions) to.unsigned(guest.types.length + type);
-  });
-  section(4, true, 0);
-  section(5, false, 1, (to) =>
-    to.op(1, ...unsigned(pages), ...unsigned(protocolLimits.memoryPages)),
-  );
-  section(6, true, 3, (to) => {
-    for (const value of [shimBase + settingOffset, 0, dataAt - shimBase])
-      to.op(i32, 1, ...constant(value), end);
-  });
+  const types = [...guest.functions, ...shim.functions.map((type) => guest.types.length + type)];
+  const globals = [shimBase + settingOffset, 0, dataAt - shimBase];
   const abi = [...shim.exported.keys()]
     .filter((name) => /^(anw_|explain_trap$)/.test(name))
-    .filter((name) => cut === 'none' || !/^anw_(count|item)$/.test(name));
-  section(7, false, abi.length + 1, (to) => {
-    to.sized(utf8('memory'));
-    to.op(2, 0);
-    for (const name of abi) {
-      to.sized(utf8(name));
-      to.op(0, ...unsigned(own(name)));
-    }
+    .filter((name) => cut === 'none' || !/^anw_(count|item)$/.test(name))
+    .map((name): ExportEntry => [name, externalKinds.function, own(name)]);
+  const segments = [
+    { at: dataAt, bytes: data.subarray(0, data.findLastIndex((byte) => byte !== 0) + 1) },
+    { at: dataAt + settingOffset, bytes: setting },
+  ];
+  const old = (id: number): Reader => sectionReader(guest, id);
+  return encodeModule({
+    type: encodeList(shim.types.map(encodeType), old(sectionIds.type)),
+    function: encodeList(types.map(unsigned)),
+    table: encodeList([], old(sectionIds.table)),
+    memory: encodeMemory(pages),
+    global: encodeList(globals.map(encodeGlobal), old(sectionIds.global)),
+    export: encodeList([memoryExport, ...abi].map(encodeExport)),
+    element: encodeList([], old(sectionIds.element)),
+    dataCount: guest.sections.has(sectionIds.dataCount)
+      ? Uint8Array.from(unsigned(old(sectionIds.dataCount).u32() + segments.length))
+      : undefined,
+    code: encodeList(bodies.map(sized)),
+    data: encodeList(segments.map(encodeData), old(sectionIds.data)),
   });
-  section(9, true, 0);
-  if (guest.sections.has(12)) section(12, true, 2);
-  section(10, false, bodies.length, (to) => {
-    for (const body of bodies) to.sized(body);
-  });
-  section(11, true, 2, (to) => {
-    to.op(0, ...constant(dataAt), end);
-    to.sized(data.subarray(0, data.findLastIndex((byte) => byte !== 0) + 1));
-    to.op(0, ...constant(dataAt + settingOffset), end);
-    to.sized(setting);
-  });
-  return out.written;
 }

@@ -1,9 +1,11 @@
 /** Rewrites the functions of the shim, so that its memory can be moved while it runs. */
+
 import { concatBytes } from '../../protocol/bytes.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
-import { sectionOf } from '../linker/tree.ts';
-import { bodyOf, call, edited, type Instructions, type OpenedModule, unsigned } from './module.ts';
+import { call, type Instructions, op, unsigned } from '../linker/instructions.ts';
+import { bodyOf, edited, type OpenedModule } from '../linker/module.ts';
+import { readSized, sectionIds, sectionReader } from '../linker/sections.ts';
 
 /** For each WASI call, the parameters that are addresses in the guest's memory. */
 const addresses: Readonly<Record<string, readonly number[]>> = {
@@ -44,11 +46,10 @@ export function isAddress(name: string, parameter: number): boolean {
 
 /** The shim's only data segment, which includes its zero-initialized data. */
 export function shimData(shim: OpenedModule): Uint8Array {
-  const section = sectionOf(shim, 11);
+  const section = sectionReader(shim, sectionIds.data);
   // Skip the segment count, the segment kind, and `global.get __memory_base`.
   section.skip(5);
-  const length = section.u32();
-  return shim.bytes.subarray(section.at, section.at + length);
+  return readSized(section);
 }
 
 export type ShimLinks = {
@@ -60,8 +61,6 @@ export type ShimLinks = {
   readonly shift: Instructions;
 };
 
-const firstStore = 0x36;
-const add = 0x6a;
 const wideStores = [0x37, 0x3c, 0x3d, 0x3e];
 
 /**
@@ -69,7 +68,7 @@ const wideStores = [0x37, 0x3c, 0x3d, 0x3e];
  * address on the stack.
  */
 export function shimBodies(shim: OpenedModule, links: ShimLinks): Uint8Array[] {
-  const shifted = [...links.shift, add];
+  const shifted = [...links.shift, op.add];
   return shim.bodies.map((_, at) => {
     const body = bodyOf(shim, shim.importedFunctions + at);
     const first = body.locals.reduce((sum, [count]) => sum + count, body.parameters);
@@ -77,7 +76,7 @@ export function shimBodies(shim: OpenedModule, links: ShimLinks): Uint8Array[] {
     const length = first + 1;
     const wide = first + 2;
     const below = (local: number, code: Instructions): Instructions => [
-      ...[0x21, ...unsigned(local), ...code, 0x20, ...unsigned(local)],
+      ...[op.localSet, ...unsigned(local), ...code, op.localGet, ...unsigned(local)],
     ];
     const { locals, code } = edited(body, ({ kind, index, code: old }) => {
       const opcode = old[0]!;
@@ -88,7 +87,7 @@ export function shimBodies(shim: OpenedModule, links: ShimLinks): Uint8Array[] {
           // The shim imports the stack pointer first, then the address of its data.
           return index === 0 ? [opcode, ...unsigned(links.stackPointer)] : links.data;
         case form.memory:
-          if (opcode < firstStore) return [...shifted, ...old];
+          if (opcode < op.i32Store) return [...shifted, ...old];
           return [...below(wideStores.includes(opcode) ? wide : narrow, shifted), ...old];
         case form.memoryFill:
           return [...below(length, below(narrow, shifted)), ...old];

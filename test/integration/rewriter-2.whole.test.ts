@@ -7,8 +7,8 @@ import { copyFileSync, mkdirSync, readFileSync, statSync, writeFileSync } from '
 import { dirname, join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { countAgreed } from '../../bench/noise.ts';
-import { sectionOf } from '../../node/linker/tree.ts';
-import { openModule } from '../../node/wasi/module.ts';
+import { openModule } from '../../node/linker/module.ts';
+import { sectionReader } from '../../node/linker/sections.ts';
 import { verifierText } from '../../packaging/bundle.ts';
 import { buildProgram, hasClang, programPath } from '../../programs/build.ts';
 import { auditReceipt } from '../../protocol/receipt/job/audit.ts';
@@ -55,7 +55,7 @@ function largeCat(): Uint8Array {
     Uint8Array.of(0x0b),
   ]);
   for (const id of [...cat.sections.keys(), 11]) {
-    const [old, content] = [sectionOf(cat, id), new Writer()];
+    const [old, content] = [sectionReader(cat, id), new Writer()];
     const more = id === 3 || id === 10 ? 5 : Number(id === 11);
     content.unsigned(old.u32() + more);
     // Set the initial memory to 256 pages.

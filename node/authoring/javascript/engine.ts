@@ -1,4 +1,5 @@
 /** Identifies the unnamed imports and exports of the published JavaScript engine. */
+
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
@@ -7,6 +8,8 @@ import { parseModule } from '../../../protocol/wasm/parse.ts';
 import { Reader } from '../../../protocol/wasm/reader.ts';
 import { type Exports, engine as host } from '../../executor/engine.ts';
 import { type LinkableEngine, prepareEngine } from '../../linker/link.ts';
+import { importNames, openModule } from '../../linker/module.ts';
+import { sectionIds, word } from '../../linker/sections.ts';
 import { generous } from '../../linker/tree.ts';
 
 /** QuickJS as WebAssembly, with the C functions through which quickjs-emscripten calls it. */
@@ -58,7 +61,7 @@ async function readEngine(): Promise<OpenedEngine> {
   const require = createRequire(import.meta.url);
   const bytes = new Uint8Array(await readFile(require.resolve(`${enginePackage}/wasm`)));
   const module = new host.Module(bytes);
-  const names = functionImports(bytes);
+  const names = importNames(openModule(bytes), 'function');
   /** The imports that have been called since this list was last cleared. */
   let called: string[] = [];
   const recording = Object.fromEntries(
@@ -106,25 +109,6 @@ async function readEngine(): Promise<OpenedEngine> {
   return { linkable: prepareEngine(smaller, code), functions, heapAt };
 }
 
-function functionImports(bytes: Uint8Array): string[] {
-  const { sections } = parseModule(bytes, generous, 'any');
-  const { start, end } = sections.get(2)!;
-  const reader = new Reader(bytes, start, end);
-  const names: string[] = [];
-  reader.each((entry) => {
-    entry.name();
-    const name = entry.name();
-    // Kind 0 is a function, followed by its type. The only other import is the memory, with its
-    // limits.
-    const isFunction = entry.byte() === 0;
-    if (isFunction) names.push(name);
-    else entry.byte();
-    entry.u32();
-    if (!isFunction) entry.u32();
-  });
-  return names;
-}
-
 /** Returns a function that evaluates a script in the engine, as started by its own loader. */
 function evaluator(loaded: Loaded, context: number) {
   const call = loaded.cwrap as unknown as (
@@ -151,17 +135,16 @@ function shrinkStack(bytes: Uint8Array): { smaller: Uint8Array; heapAt: number }
     ...[0x41, (value & 0x7f) | 0x80, ((value >> 7) & 0x7f) | 0x80],
     ...[((value >> 14) & 0x7f) | 0x80, value >> 21],
   ];
-  const word = (value: number) => [0, 8, 16, 24].map((shift) => (value >> shift) & 0xff);
-  const replace = (section: number, from: readonly number[], to: readonly number[]): void => {
+  const replace = (section: number, from: ArrayLike<number>, to: ArrayLike<number>): void => {
     const { start, end } = sections.get(section)!;
     const part = changed.subarray(start, end);
-    const at = part.indexOf(Buffer.from(from));
-    const again = part.indexOf(Buffer.from(from), at + 1);
+    const at = part.indexOf(Uint8Array.from(from));
+    const again = part.indexOf(Uint8Array.from(from), at + 1);
     assert(at !== -1 && again === -1, 'the stack of the engine lies where it is expected');
     part.set(to, at);
   };
-  replace(6, constant(before), constant(after));
-  replace(10, constant(before), constant(after));
-  replace(11, word(before), word(after));
+  replace(sectionIds.global, constant(before), constant(after));
+  replace(sectionIds.code, constant(before), constant(after));
+  replace(sectionIds.data, word(before), word(after));
   return { smaller: new Uint8Array(changed), heapAt: after };
 }

@@ -1,10 +1,10 @@
 /** The WebAssembly functions that a network calls, which pass strings to the functions of the prelude. */
 
+import { constant, type Instructions, typeCodes, unsigned } from '../../linker/instructions.ts';
 import type { OwnFunction } from '../../linker/link.ts';
 import { stackBytes } from './engine.ts';
 
-const i32 = 0x7f;
-const i64 = 0x7e;
+const { i32, i64 } = typeCodes;
 
 /** Addresses of values in the engine's memory. */
 export type GlueAddresses = {
@@ -37,43 +37,35 @@ const thrownAt = 16;
 export const stackReserveBytes = 2 ** 16;
 const explainStackBytes = stackBytes - 2 ** 12;
 
-type Code = readonly number[];
-
-/** An integer as a signed LEB128 operand. */
-function signed(value: number): Code {
-  const low = value & 0x7f;
-  const isLast = value >> 6 === 0 || value >> 6 === -1;
-  return isLast ? [low] : [low | 0x80, ...signed(value >> 7)];
-}
-
-function unsigned(value: number): Code {
-  return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...unsigned(value >>> 7)];
-}
-
-const get = (local: number): Code => [0x20, local];
-const set = (local: number): Code => [0x21, local];
-const tee = (local: number): Code => [0x22, local];
-const constant = (value: number): Code => [0x41, ...signed(value)];
-const load = (address: number): Code => [...constant(address), 0x28, 2, 0];
-const store = (address: number, value: Code): Code => [...constant(address), ...value, 0x36, 2, 0];
-const add: Code = [0x6a];
-const subtract: Code = [0x6b];
-const unreachable: Code = [0x00];
+const get = (local: number): Instructions => [0x20, local];
+const set = (local: number): Instructions => [0x21, local];
+const tee = (local: number): Instructions => [0x22, local];
+const load = (address: number): Instructions => [...constant(address), 0x28, 2, 0];
+const store = (address: number, value: Instructions): Instructions => [
+  ...constant(address),
+  ...value,
+  0x36,
+  2,
+  0,
+];
+const add: Instructions = [0x6a];
+const subtract: Instructions = [0x6b];
+const unreachable: Instructions = [0x00];
 /** Runs `then` if the value on the stack is not 0, or `otherwise` if it is 0. */
-const when = (then: Code): Code => [0x04, 0x40, ...then, 0x0b];
-const unless = (otherwise: Code): Code => [0x45, ...when(otherwise)];
+const when = (then: Instructions): Instructions => [0x04, 0x40, ...then, 0x0b];
+const unless = (otherwise: Instructions): Instructions => [0x45, ...when(otherwise)];
 
 /** Generators of the code that calls the engine and the prelude. */
 function engineCalls(
   indexes: ReadonlyMap<string, number>,
   { context, nothing, operands, functions, script }: GlueAddresses,
 ) {
-  const call = (name: string, ...values: readonly Code[]): Code => [
+  const call = (name: string, ...values: readonly Instructions[]): Instructions => [
     ...values.flat(),
     ...[0x10, ...unsigned(indexes.get(name)!)],
   ];
   /** Calls a function of the prelude, and stores the address of its result in the local `to`. */
-  const callPrelude = (name: string, values: readonly Code[], to: number): Code => [
+  const callPrelude = (name: string, values: readonly Instructions[], to: number): Instructions => [
     ...values.flatMap((value, at) => store(operands + 4 * at, value)),
     ...call(
       'QTS_Call',
@@ -83,12 +75,12 @@ function engineCalls(
     ...set(to),
   ];
   /** Traps if the call threw an exception. */
-  const orTrap = (result: number, thrown: number): Code => [
+  const orTrap = (result: number, thrown: number): Instructions => [
     ...call('QTS_ResolveException', constant(context), get(result)),
     ...tee(thrown),
     ...when([...store(thrownAt, get(thrown)), ...unreachable]),
   ];
-  const loadScript = (name: string, to: number, thrown: number): Code => {
+  const loadScript = (name: string, to: number, thrown: number): Instructions => {
     if (script?.callers.includes(name) !== true) return [];
     // Evaluate it as a module, without detecting its kind.
     const given = [context, script.at, script.length, script.title, 0, 1].map(constant);
@@ -97,9 +89,10 @@ function engineCalls(
       ...[...callPrelude('connect', [get(to)], to), ...orTrap(to, thrown)],
     ];
   };
-  const textAt = (pointer: number): Code => call('QTS_NewString', constant(context), get(pointer));
+  const textAt = (pointer: number): Instructions =>
+    call('QTS_NewString', constant(context), get(pointer));
   /** Returns a NUL-terminated string as `pointer << 32 | length`. */
-  const returnText = (value: number, end: number): Code => [
+  const returnText = (value: number, end: number): Instructions => [
     ...call('QTS_GetString', constant(context), get(value)),
     ...tee(value),
     // The engine had no memory for it.
@@ -133,7 +126,7 @@ export function glue(
   const parameters = 0;
   const second = 2;
   const buffer = call('QTS_NewArrayBuffer', constant(context), get(second), get(second + 1));
-  const ofTwoTexts = (name: string, values: readonly Code[]): OwnFunction => ({
+  const ofTwoTexts = (name: string, values: readonly Instructions[]): OwnFunction => ({
     name: `anw_${name}`,
     parameters: [i32, i32, i32, i32],
     results: [i64],
@@ -143,7 +136,7 @@ export function glue(
       ...[...callPrelude(name, values, 4), ...orTrap(4, 5), ...returnText(4, 5)],
     ],
   });
-  const withSeed = (name: string, values: readonly Code[]): OwnFunction => ({
+  const withSeed = (name: string, values: readonly Instructions[]): OwnFunction => ({
     name: `anw_${name}`,
     parameters: [i32, i32, i32, i32, i32],
     results: [i64],

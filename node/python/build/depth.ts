@@ -15,10 +15,16 @@ import { Reader } from '../../../protocol/wasm/reader.ts';
 import { walkBody } from '../../../protocol/wasm/scan.ts';
 import { Writer } from '../../../protocol/wasm/writer.ts';
 import { groupBy } from '../../base/group-by.ts';
+import {
+  call,
+  constant,
+  type Instructions,
+  op,
+  typeCodes,
+  unsigned,
+} from '../../linker/instructions.ts';
 import { generous } from '../../linker/tree.ts';
-import { call, constant, type Instructions, unsigned } from '../../wasi/module.ts';
 import type { LinkedCode } from './link.ts';
-import { op, typeCodes } from './opcodes.ts';
 import { opensBlock, skipImmediates, skipLocals } from './relocate.ts';
 import type { UnitType } from './unit.ts';
 

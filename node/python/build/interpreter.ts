@@ -8,7 +8,7 @@ import { generous } from '../../linker/tree.ts';
 import { hardStackBytes, softStackBytes } from './depth.ts';
 import type { LinkedCode } from './link.ts';
 import { withoutImports } from './standalone.ts';
-import { encodeModule, type InterpreterState, writeCommand } from './write.ts';
+import { type InterpreterState, writeCommand } from './write.ts';
 
 export type Interpreter = {
   /** Where CPython keeps the soft limit of its stack. */
@@ -39,7 +39,7 @@ export function initialState(code: LinkedCode, library: Uint8Array): Interpreter
 }
 
 export function startInterpreter(code: LinkedCode, library: Uint8Array): Interpreter {
-  const module = encodeModule(withoutImports(writeCommand(code, initialState(code, library))));
+  const module = withoutImports(writeCommand(code, initialState(code, library)));
   // The rewriter makes NaNs canonical. Otherwise the snapshot could depend on the processor.
   const rewritten = instrument(module, { limits: generous });
   assert(rewritten.kind === 'ok', 'the linked interpreter is a valid program');

@@ -1,6 +1,6 @@
 /** Places a main module and its side modules in one memory and one table, and resolves their symbols. */
 import { assert } from '../../../protocol/assert.ts';
-import type { DataPiece } from '../../linker/link.ts';
+import type { DataPiece } from '../../linker/sections.ts';
 import type { Unit, UnitConstant, UnitType } from './unit.ts';
 
 export type UnitFunction = { readonly unit: Unit; readonly index: number; readonly type: UnitType };

@@ -1,8 +1,17 @@
 /** Links Emscripten modules statically, which Emscripten's JavaScript loader does at run time. */
+
 import { assert } from '../../../protocol/assert.ts';
-import { call, constant, type Instructions, unsigned } from '../../wasi/module.ts';
+import {
+  bulkOp,
+  call,
+  constant,
+  type Instructions,
+  op,
+  stub,
+  typeCodes,
+  unsigned,
+} from '../../linker/instructions.ts';
 import { type Layout, layOut, type UnitFunction } from './layout.ts';
-import { bulkOp, op, typeCodes } from './opcodes.ts';
 import { type Relocation, relocate } from './relocate.ts';
 import type { Unit, UnitImport, UnitType } from './unit.ts';
 
@@ -71,7 +80,7 @@ export function linkUnits(
     bodies.push(
       missing === undefined
         ? relocate(unit.bodies[index - unit.imports.length]!, relocation(unit))
-        : Uint8Array.of(0, ...(stubCode(missing.name) ?? fail('no_javascript')), op.end),
+        : stub(stubCode(missing.name) ?? fail('no_javascript')),
     );
   }
   return {

@@ -1,9 +1,16 @@
 /** Copies a function into the linked module: renumbers what it refers to, and removes exception handling. */
+
 import { assert } from '../../../protocol/assert.ts';
 import { Reader } from '../../../protocol/wasm/reader.ts';
 import { Writer } from '../../../protocol/wasm/writer.ts';
-import { constant, type Instructions, unsigned } from '../../wasi/module.ts';
-import { bulkOp, op } from './opcodes.ts';
+import {
+  bulkOp,
+  constant,
+  type Instructions,
+  op,
+  signed,
+  unsigned,
+} from '../../linker/instructions.ts';
 import { readSigned } from './unit.ts';
 
 /** What the references of a unit become in the linked module. */
@@ -64,7 +71,7 @@ function replacement(
     case op.try: {
       const type = readSigned(new Reader(body, at));
       if (type < 0 && opcode !== op.try) return undefined;
-      const encoded = constant(type < 0 ? type : to.type(type)).slice(1);
+      const encoded = signed(type < 0 ? type : to.type(type));
       return [opcode === op.try ? op.block : opcode, ...encoded];
     }
     case op.delegate:

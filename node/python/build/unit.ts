@@ -1,7 +1,16 @@
 /** Parses Emscripten's main and side modules, which use features that programs may not have. */
+
 import { assert } from '../../../protocol/assert.ts';
 import { Reader } from '../../../protocol/wasm/reader.ts';
-import { op } from './opcodes.ts';
+import { op } from '../../linker/instructions.ts';
+import {
+  externalKinds,
+  readExport,
+  readImport,
+  readSections,
+  readSized,
+  sectionIds,
+} from '../../linker/sections.ts';
 
 export type UnitType = {
   readonly parameters: readonly number[];
@@ -31,36 +40,6 @@ export type Unit = {
   bodies: Uint8Array[];
 };
 
-export const sectionIds = {
-  custom: 0,
-  type: 1,
-  import: 2,
-  function: 3,
-  table: 4,
-  memory: 5,
-  global: 6,
-  export: 7,
-  start: 8,
-  element: 9,
-  code: 10,
-  data: 11,
-  dataCount: 12,
-} as const;
-export const externalKinds = { function: 0, table: 1, memory: 2, global: 3, tag: 4 } as const;
-
-/** The sections of a module, in order. */
-export function sectionsOf(bytes: Uint8Array): [id: number, content: Uint8Array][] {
-  const sections: [number, Uint8Array][] = [];
-  for (const reader = new Reader(bytes, 8); !reader.done; )
-    sections.push([reader.byte(), readSized(reader)]);
-  return sections;
-}
-
-export function readSized(reader: Reader): Uint8Array {
-  const { bytes, at, end } = reader.part(reader.u32());
-  return bytes.subarray(at, end);
-}
-
 export function readSigned(reader: Reader): number {
   let value = 0;
   for (let shift = 7; ; shift += 7) {
@@ -86,7 +65,7 @@ export function readUnit(bytes: Uint8Array): Unit {
     data: [],
     bodies: [],
   };
-  for (const [id, content] of sectionsOf(bytes)) readSection(unit, id, new Reader(content));
+  for (const { id, content } of readSections(bytes)) readSection(unit, id, new Reader(content));
   return unit;
 }
 
@@ -110,7 +89,12 @@ function readSection(unit: Unit, id: number, reader: Reader): void {
       });
       break;
     case sectionIds.import:
-      reader.each(() => readImport(unit, reader));
+      for (const { module, name, kind, type } of reader.list(readImport)) {
+        if (kind === externalKinds.global) unit.importedGlobals.push({ module, name });
+        if (type === null) continue;
+        unit.functions.push(unit.types[type]!);
+        unit.imports.push({ module, name });
+      }
       break;
     case sectionIds.function:
       for (const type of indexes()) unit.functions.push(unit.types[type]!);
@@ -122,13 +106,10 @@ function readSection(unit: Unit, id: number, reader: Reader): void {
       });
       break;
     case sectionIds.export:
-      reader.each(() => {
-        const name = reader.name();
-        const kind = reader.byte();
-        const index = reader.u32();
+      for (const [name, kind, index] of reader.list(readExport)) {
         if (kind === externalKinds.function) unit.exportedFunctions.set(name, index);
         if (kind === externalKinds.global) unit.exportedGlobals.set(name, index);
-      });
+      }
       break;
     case sectionIds.start:
       unit.start = reader.u32();
@@ -142,23 +123,6 @@ function readSection(unit: Unit, id: number, reader: Reader): void {
     case sectionIds.data:
       unit.data = reader.list(() => ({ at: readOffset(reader), bytes: readSized(reader) }));
       break;
-  }
-}
-
-function readImport(unit: Unit, reader: Reader): void {
-  const names = { module: reader.name(), name: reader.name() };
-  const kind = reader.byte();
-  if (kind === externalKinds.function) {
-    unit.functions.push(unit.types[reader.u32()]!);
-    unit.imports.push(names);
-  } else if (kind === externalKinds.global) {
-    reader.skip(2);
-    unit.importedGlobals.push(names);
-  } else {
-    if (kind === externalKinds.table) reader.byte();
-    const hasMaximum = reader.u32() & 1;
-    reader.u32();
-    if (hasMaximum) reader.u32();
   }
 }
 

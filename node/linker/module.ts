@@ -3,41 +3,24 @@ import { protocolLimits } from '../../protocol/wasm/limits.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
 import { type ParsedModule, parseModule } from '../../protocol/wasm/parse.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
-import { readLimits } from '../../protocol/wasm/sections.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
-import { flatten } from '../linker/nesting.ts';
-import { generous, type ParsedBody, readBody, sectionOf } from '../linker/tree.ts';
+import type { Instructions } from './instructions.ts';
+import { flatten } from './nesting.ts';
+import {
+  externalKinds,
+  type ImportEntry,
+  readExport,
+  readImport,
+  sectionIds,
+  sectionReader,
+} from './sections.ts';
+import { generous, type ParsedBody, readBody } from './tree.ts';
 
 /** Generous, because debugging information (which is dropped) may be many times as large as the code. */
 export const moduleBytesMax = 256 * 1024 * 1024;
 
-export type Instructions = readonly number[];
-
-export function unsigned(value: number): Instructions {
-  return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...unsigned(value >>> 7)];
-}
-
-function signed(value: number): Instructions {
-  const isLast = value >> 6 === 0 || value >> 6 === -1;
-  return isLast ? [value & 0x7f] : [(value & 0x7f) | 0x80, ...signed(value >> 7)];
-}
-
-export function constant(value: number): Instructions {
-  return [0x41, ...signed(value)];
-}
-
-export function call(index: number): Instructions {
-  return [0x10, ...unsigned(index)];
-}
-
-export type ModuleImport = {
-  readonly module: string;
-  readonly name: string;
-  readonly isFunction: boolean;
-};
-
 export type OpenedModule = ParsedModule & {
-  readonly imports: readonly ModuleImport[];
+  readonly imports: readonly ImportEntry[];
   /** Indexes of the exported functions. */
   readonly exported: ReadonlyMap<string, number>;
 };
@@ -45,18 +28,15 @@ export type OpenedModule = ParsedModule & {
 /** @throws ProgramError */
 export function openModule(bytes: Uint8Array): OpenedModule {
   const module = parseModule(bytes, { ...generous, moduleBytes: moduleBytesMax }, 'any');
-  const imports = sectionOf(module, 2).list((entry) => {
-    const names = { module: entry.name(), name: entry.name() };
-    const kind = entry.byte();
-    if (kind === 0) entry.u32();
-    if (kind === 1) entry.byte();
-    if (kind === 1 || kind === 2) readLimits(entry);
-    if (kind === 3) entry.skip(2);
-    return { ...names, isFunction: kind === 0 };
-  });
-  const exports = sectionOf(module, 7).list((one) => [one.name(), one.byte(), one.u32()] as const);
-  const functions = exports.filter(([, kind]) => kind === 0);
+  const imports = sectionReader(module, sectionIds.import).list(readImport);
+  const exports = sectionReader(module, sectionIds.export).list(readExport);
+  const functions = exports.filter(([, kind]) => kind === externalKinds.function);
   return { ...module, imports, exported: new Map(functions.map(([name, , at]) => [name, at])) };
+}
+
+/** The names of a module's imports of one kind, in the order of their indexes. */
+export function importNames({ imports }: OpenedModule, kind: keyof typeof externalKinds): string[] {
+  return imports.filter((one) => one.kind === externalKinds[kind]).map(({ name }) => name);
 }
 
 /** A function body with its own bytes, parsed. */
