@@ -12,7 +12,7 @@ import { openFleet } from '../fleet/fleet.ts';
 import { type FleetStatus, fleetStatusSchema, readJson } from '../fleet/messages.ts';
 import { askStatus } from '../fleet/queue.ts';
 import { checkServer } from '../fleet/stream.ts';
-import { fleetLanes } from '../runtime/lanes/fleet.ts';
+import { fleetLanes } from '../runtime/fleet-lanes.ts';
 import type { FleetLanes, Parts } from '../runtime/resources.ts';
 import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';

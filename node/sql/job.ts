@@ -1,4 +1,16 @@
-/** Builds a single job from a query and its files, with all tables but the largest linked into the program. */
+/**
+ * Builds a single job from a query and its files, with all tables but the largest linked into the program.
+ *
+ * The *engine* is one program for all queries: SQLite, linked to `programs/runtime/sql/` (`engine.ts`,
+ * `link-engine.ts`). A query reaches the engine as the parameters of a job.
+ *
+ * 1. `load-tables.ts` reads each table once, through `table-reader.ts`.
+ * 2. `planner/` plans the query, and `choose-run.ts` decides between one job and stages.
+ * 3. This file builds the one job, and `linked-tables.ts` links its small tables. `stages/` runs stages.
+ * 4. `result.ts` reads the rendered result, and `format.ts` and `format-parquet.ts` write it.
+ *
+ * A verifier identifies the engine (`versions.ts`), and recovers the query from the job (`question.ts`).
+ */
 
 import { joinBytes, utf8 } from '../../protocol/bytes.ts';
 import { InputError } from '../../protocol/input/error.ts';

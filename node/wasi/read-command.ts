@@ -1,9 +1,9 @@
 /** Reads the module of a WASI command from disk. */
 import { readFile, stat } from 'node:fs/promises';
 import { systemReason } from '../base/system-error.ts';
+import { moduleBytesMax } from '../linker/module.ts';
 import { ClientError } from '../program/error.ts';
 import { tooLarge } from './error.ts';
-import { moduleBytesMax } from '../linker/module.ts';
 
 /** @param name - The command's name in messages. @throws ClientError PROGRAM_NOT_FOUND, CommandError */
 export async function readCommand(path: string, name: string): Promise<Uint8Array> {

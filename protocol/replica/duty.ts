@@ -16,7 +16,7 @@ import { type LaneRef, StateCursor } from '../ledger/state.ts';
 import { openJobs } from './block-content.ts';
 import { seatIndex } from './epoch.ts';
 import { followLane } from './lane-statements.ts';
-import { followLegacyLane } from './legacy/lane-statements.ts';
+import { followLegacyLane } from './legacy-lane-statements.ts';
 import type { DutyState, ReplicaState } from './state.ts';
 
 /** Minimum and maximum time to look for one blob, in milliseconds. */

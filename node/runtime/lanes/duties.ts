@@ -8,7 +8,7 @@
  * 2. `supply.ts` fetches the items from the disk, from peers, or from an object store.
  *    `item-locations.ts` tracks where items are stored, and `store-access.ts` decides which of those
  *    locations a job may use.
- * 3. `subtask-runner.ts` runs the subtasks on all cores, or on the workers of a fleet (`fleet.ts`).
+ * 3. `subtask-runner.ts` runs the subtasks on all cores, or on the workers of a fleet (`../fleet-lanes.ts`).
  * 4. `fold.ts` combines their values, and `order-check.ts` detects programs whose result depends on
  *    the order. `outputs.ts` stores the values that seats keep.
  *

@@ -1,4 +1,16 @@
-/** Runs a query in stages: plans it with the sizes that are known so far, and again when more are. */
+/**
+ * Runs a query in stages: plans it with the sizes that are known so far, and again when more are.
+ *
+ * A *stage* is an ordinary job of the SQL engine (`engine-program.ts`), which writes rows or partial
+ * groups as *pieces*. `../planner/stages/plan.ts` explains how a query is divided into stages.
+ *
+ * - `advice.ts` answers the planner's questions from the sizes that `sample.ts` estimates.
+ * - `executor.ts` runs each stage once its sources are done, on a network or locally (`host.ts`).
+ * - `packing.ts` packs the pieces of earlier stages into the items of the next one.
+ * - `exchange.ts` defines the pieces and their hashes, which a verifier compares in `check.ts`.
+ *
+ * Verifiers do not repeat the advice, the samples or the packing, so a release may change them.
+ */
 
 import type { Choose } from '../planner/stages/choices.ts';
 import type { StagePlan, StagePlanner } from '../planner/stages/plan.ts';

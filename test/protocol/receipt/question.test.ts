@@ -40,9 +40,7 @@ test('every example program is recognized by its content, with its own name and 
     const bytes = readFileSync(file);
     const { name, version } = programManifest(bytes);
     const { id, bundled } = identify(bytes);
-    expect(bundled, `protocol/receipt/job/question.ts needs ${id}`).toBe(
-      `${name} ${version}`,
-    );
+    expect(bundled, `protocol/receipt/job/question.ts needs ${id}`).toBe(`${name} ${version}`);
   }
 });
 

@@ -1,20 +1,20 @@
 /** Runs a seat's lanes on its fleet, and identifies the worker responsible for a rejected result. */
-import { laneLeafCodec } from '../../../protocol/algebra/result.ts';
-import { hex } from '../../../protocol/bytes.ts';
-import { itemCount } from '../../../protocol/job/job.ts';
-import { laneSubtasks } from '../../../protocol/job/split.ts';
-import type { LaneClaim } from '../../../protocol/job/statement.ts';
-import { sameClaim } from '../../../protocol/lane/common.ts';
-import { acceptedClaim } from '../../../protocol/lane/lane.ts';
-import type { EndedJob } from '../../../protocol/ledger/jobs/end.ts';
-import { listBlobBytesMax, readListStretches } from '../../../protocol/merkle/blob.ts';
-import { listCid } from '../../../protocol/merkle/cid.ts';
-import type { Duty } from '../../../protocol/replica/effect.ts';
-import { unhurried } from '../../base/async.ts';
-import type { Executor, SubtaskOutcome } from '../../base/interfaces.ts';
-import type { Fleet, Testimony } from '../../fleet/fleet.ts';
-import { type FleetLanes, fetch, laneParts, type Parts, tell } from '../resources.ts';
-import { runLane } from './execute.ts';
+import { laneLeafCodec } from '../../protocol/algebra/result.ts';
+import { hex } from '../../protocol/bytes.ts';
+import { itemCount } from '../../protocol/job/job.ts';
+import { laneSubtasks } from '../../protocol/job/split.ts';
+import type { LaneClaim } from '../../protocol/job/statement.ts';
+import { sameClaim } from '../../protocol/lane/common.ts';
+import { acceptedClaim } from '../../protocol/lane/lane.ts';
+import type { EndedJob } from '../../protocol/ledger/jobs/end.ts';
+import { listBlobBytesMax, readListStretches } from '../../protocol/merkle/blob.ts';
+import { listCid } from '../../protocol/merkle/cid.ts';
+import type { Duty } from '../../protocol/replica/effect.ts';
+import { unhurried } from '../base/async.ts';
+import type { Executor, SubtaskOutcome } from '../base/interfaces.ts';
+import type { Fleet, Testimony } from '../fleet/fleet.ts';
+import { runLane } from './lanes/execute.ts';
+import { type FleetLanes, fetch, laneParts, type Parts, tell } from './resources.ts';
 
 /** Lanes whose workers are remembered until their job ends. */
 const laneCountMax = 256;
