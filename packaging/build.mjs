@@ -32,7 +32,7 @@ const at = (path) => join(root, path);
 const kept = at('package.json.kept');
 
 /** What compiled files read at run time, by the same relative paths. */
-const data = ['docs/reference/codes.md', 'programs', 'spec'];
+const data = ['programs', 'spec'];
 
 /** The file of the package in place of one of the clone. */
 const packaged = (path) => path.replace(/^\.\//, './dist/').replace(/\.ts$/, '.js');
@@ -84,10 +84,17 @@ async function build() {
   writeFileSync(at('dist/worker-source.d.ts'), 'export declare const workerSource: string;\n');
 }
 
+async function writeLibraryReference() {
+  const { readExports } = await import('./reference/exports.ts');
+  const { libraryPage } = await import('./reference/library.ts');
+  writeFileSync(at('docs/reference/library.md'), libraryPage(readExports(root)));
+}
+
 async function pack() {
   // Left by one that was interrupted.
   unpack();
   await build();
+  await writeLibraryReference();
   const manifest = JSON.parse(readFileSync(at('package.json'), 'utf8'));
   const exports = Object.entries(manifest.exports).map(([name, path]) => [name, packaged(path)]);
   // The worker of a page as one text, so that no bundler of a user has to make it.

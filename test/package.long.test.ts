@@ -72,6 +72,11 @@ test('packing restores the package.json of the clone', () => {
   expect(exports['./verify']).toBe('./protocol/verify.ts');
 });
 
+test('includes the library reference', () => {
+  const page = join(project, 'node_modules/anwansi/docs/reference/library.md');
+  expect(readFileSync(page, 'utf8')).toContain('\n## anwansi/client\n');
+});
+
 test('includes the pages that the README links to', () => {
   const installed = join(project, 'node_modules', 'anwansi');
   const links = readFileSync(join(installed, 'README.md'), 'utf8').matchAll(/\]\(([\w./-]+)\)/g);

@@ -6,6 +6,7 @@ import { expect, test } from 'vitest';
 import { libraryPage } from '../packaging/reference/library.ts';
 import { prose, table } from '../packaging/reference/markdown.ts';
 import { generatePages, stalePages } from '../packaging/reference/pages.ts';
+import { brokenLinks, libraryReference } from './support/links.ts';
 import { commandsOf } from './support/released/surface.ts';
 
 const root = join(import.meta.dirname, '..');
@@ -16,7 +17,14 @@ const sectionOf = (page: string, heading: string): string | undefined =>
   pages[page]!.split(/^##+ /m).find((section) => section.startsWith(`${heading}\n`));
 
 test('the reference pages are up to date', () => {
-  expect(stalePages(pages), 'Pages in docs/reference/ are stale. Run `npm run docs`.').toEqual([]);
+  const { 'library.md': _, ...committed } = pages;
+  expect(stalePages(committed), 'Pages in docs/reference/ are stale. Run `npm run docs`.').toEqual(
+    [],
+  );
+});
+
+test('the links of the library reference lead to files and anchors that exist', () => {
+  expect(brokenLinks(libraryReference, pages['library.md']!)).toEqual([]);
 });
 
 test('a changed or missing page is stale', () => {

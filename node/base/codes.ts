@@ -1,6 +1,6 @@
-/** The catalog of error codes, read from docs/reference/codes.md. */
-import { readFileSync } from 'node:fs';
-import type { ExitCode } from './exit-codes.ts';
+/** The catalog of error and status codes, which are defined in `code-table.ts`. */
+import { codeTable } from './code-table.ts';
+import { type ExitCode, exitCodes } from './exit-codes.ts';
 
 export type CodeEntry = {
   readonly code: string;
@@ -11,26 +11,16 @@ export type CodeEntry = {
   readonly exitCode: ExitCode | null;
 };
 
-const page = readFileSync(new URL('../../docs/reference/codes.md', import.meta.url), 'utf8');
-
-/** The rows of docs/reference/codes.md, in alphabetical order. */
-export const codeCatalogue: readonly CodeEntry[] = page
-  .split('\n')
-  .filter((line) => line.startsWith('| `'))
-  .map((line) => {
-    const cells = line.slice(2).split(/(?<!\\)\|/);
-    const [code, meaning, cause, remedy, exit] = cells.map((cell) =>
-      cell.trim().replaceAll('\\|', '|'),
-    );
-    const exitCode = exit === '' ? null : (Number(exit) as ExitCode);
-    return {
-      code: code!.replaceAll('`', ''),
-      meaning: meaning!,
-      cause: cause!,
-      remedy: remedy!,
-      exitCode,
-    };
-  });
+/** All codes, in alphabetical order. */
+export const codeCatalogue: readonly CodeEntry[] = Object.entries(codeTable).map(
+  ([code, [meaning, cause, remedy, exit]]) => ({
+    code,
+    meaning,
+    cause,
+    remedy,
+    exitCode: exit === null ? null : exitCodes[exit],
+  }),
+);
 
 const byCode = new Map(codeCatalogue.map((entry) => [entry.code, entry]));
 

@@ -2,6 +2,7 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { codesPage } from './codes.ts';
 import { commandsPage, commandTree } from './commands.ts';
 import { readExports } from './exports.ts';
 import { readFieldComments } from './field-comments.ts';
@@ -19,6 +20,7 @@ export type ReferencePages = Readonly<Record<string, string>>;
 export async function generatePages(): Promise<ReferencePages> {
   const tree = await commandTree();
   return {
+    'codes.md': codesPage(),
     'commands.md': commandsPage(tree),
     'settings.md': settingsPage(tree),
     'http.md': httpPage(readFieldComments(root)),

@@ -12,7 +12,7 @@
  * 4. It writes its result to standard output, and notes, progress and errors to standard error
  *    (`output.ts`). With `--json` the result is one JSON document.
  * 5. It returns an exit code or throws an error with a stable code. `error.ts` lists the exit codes,
- *    docs/reference/codes.md what each error means and what to do.
+ *    `node/base/code-table.ts` what each error means and what to do.
  *
  * Interrupting a command (Ctrl+C, a signal, a closed pipe) aborts its signal, runs its cleanups and
  * sets its exit code. Commands that run until they are stopped, such as `node start`, get time to

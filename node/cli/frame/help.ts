@@ -1,6 +1,6 @@
 /** Lays out the help: everyday commands and options first, and everything with `--help-all`. */
 import { type Command as CommanderCommand, Help, Option } from 'commander';
-import { exitCodeMeanings } from './error.ts';
+import { exitCodeMeanings } from '../../base/exit-codes.ts';
 
 export const helpAllFlag = '--help-all';
 

@@ -105,11 +105,10 @@ describe('explain', () => {
   test('knows every code that appears in the sources', () => {
     const known = new Set(codeCatalogue.map(({ code }) => code));
     const missing = ['protocol', 'node', 'contracts-sim']
-      .flatMap((room) => sources(join(root, room)))
-      .filter((path) => !path.includes(join('cli', 'codes')))
+      .flatMap((folder) => sources(join(root, folder)))
       .flatMap((path) => codesIn(readFileSync(path, 'utf8')))
       .filter((code) => !known.has(code));
-    expect([...new Set(missing)].sort(), 'codes without an entry in node/cli/codes/').toEqual([]);
+    expect([...new Set(missing)].sort(), 'codes without an entry in code-table.ts').toEqual([]);
   });
 
   test('the source scan finds codes wherever they are used, and nothing else', () => {

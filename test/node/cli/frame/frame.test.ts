@@ -2,8 +2,9 @@
 // JSON document, stable exit codes, no stack trace for expected errors, and cleanup on every exit path.
 // Method: test commands in a fake environment.
 import { describe, expect, test } from 'vitest';
+import { exitCodeMeanings } from '../../../../node/base/exit-codes.ts';
 import { defineCommand } from '../../../../node/cli/frame/command.ts';
-import { CliError, exitCodeMeanings, exitCodes } from '../../../../node/cli/frame/error.ts';
+import { CliError, exitCodes } from '../../../../node/cli/frame/error.ts';
 import { callerDirectory } from '../../../../node/cli/frame/frame.ts';
 import {
   openOutput,

@@ -1,0 +1,25 @@
+/** Generates the reference of error and exit codes. */
+import { codeCatalogue } from '../../node/base/codes.ts';
+import { exitCodeMeanings } from '../../node/base/exit-codes.ts';
+import { inlineCode, page, table } from './markdown.ts';
+
+export function codesPage(): string {
+  return page('Codes', 'node/base/code-table.ts and node/base/exit-codes.ts', [
+    'All codes in messages, JSON documents and receipts. `anwansi explain CODE` prints the same text.',
+    table(
+      ['code', 'meaning', 'cause', 'what to do', 'exit'],
+      codeCatalogue.map(({ code, meaning, cause, remedy, exitCode }) => [
+        inlineCode(code),
+        meaning,
+        cause,
+        remedy,
+        String(exitCode ?? ''),
+      ]),
+    ),
+    '## Exit codes',
+    table(
+      ['exit', 'meaning'],
+      exitCodeMeanings.map(([exit, meaning]) => [String(exit), meaning]),
+    ),
+  ]);
+}

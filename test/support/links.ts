@@ -1,0 +1,41 @@
+/** Finds the broken relative links of a Markdown page. */
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+
+const root = join(import.meta.dirname, '../..');
+
+/** The page that is generated for the package, and is not in the repository. */
+export const libraryReference = 'docs/reference/library.md';
+
+const withoutCode = (page: string): string => page.replace(/^```[\s\S]*?^```/gm, '');
+
+/** The anchors of a page, as GitHub derives them from its headings. */
+function anchors(page: string): string[] {
+  return [...withoutCode(page).matchAll(/^#+ (.*)$/gm)].map(([, heading]) =>
+    heading!
+      .toLowerCase()
+      .replace(/[^\p{L}\p{N} _-]/gu, '')
+      .replaceAll(' ', '-'),
+  );
+}
+
+/** A cache, because many links lead to the same page. */
+const anchorsByFile = new Map<string, string[]>();
+
+/** Relative links in the text of the page at `path` whose file or anchor does not exist. */
+export function brokenLinks(path: string, page: string): string[] {
+  const prose = withoutCode(page).replace(/`[^`\n]*`/g, '');
+  const own = anchors(page);
+  const links = [...prose.matchAll(/\]\((?!\w+:)([^)\s]+)\)/g)].map(([, link]) => link!);
+  return links.filter((link) => {
+    const [file, anchor] = link.split('#');
+    const target = join(root, dirname(path), file!);
+    if (!file) return !own.includes(anchor!);
+    // A reader of the repository does not have this page, even if this checkout does.
+    if (target === join(root, libraryReference) || !existsSync(target)) return true;
+    if (anchor === undefined) return false;
+    if (!anchorsByFile.has(target))
+      anchorsByFile.set(target, anchors(readFileSync(target, 'utf8')));
+    return !anchorsByFile.get(target)!.includes(anchor);
+  });
+}
