@@ -55,7 +55,8 @@ function largeCat(): Uint8Array {
     Uint8Array.of(0x0b),
   ]);
   for (const id of [...cat.sections.keys(), 11]) {
-    const [old, content] = [sectionReader(cat, id), new Writer()];
+    const old = sectionReader(cat, id);
+    const content = new Writer();
     const more = id === 3 || id === 10 ? 5 : Number(id === 11);
     content.unsigned(old.u32() + more);
     // Set the initial memory to 256 pages.
