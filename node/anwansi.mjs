@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-/** Run main: by this Node, or by one of its own where this one is too old. */
-// Plain JavaScript, which an old Node can read.
+/** Starts the command line, with a separately installed Node if the current one is too old. */
+// This file is plain JavaScript, so that old versions of Node can parse it.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { constants } from 'node:os';
@@ -8,18 +8,18 @@ import { delimiter, dirname, isAbsolute, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-// Node reads no TypeScript below node_modules: what is installed is compiled.
+// Node does not run TypeScript inside node_modules, so an installed package is compiled.
 const isClone = existsSync(join(root, 'node', 'main.ts'));
-/** The version in packaging/node/. As a dependency, it would become the `node` of the user's project. */
-const own = { name: `node-linux-${process.arch}`, version: '24.21.0' };
+/** The version in packaging/node/. It is not a dependency, because it would replace the user's `node`. */
+const fallback = { name: `node-linux-${process.arch}`, version: '24.21.0' };
 const fetchMsMax = 600_000;
 
 const [major, minor] = process.versions.node.split('.').map(Number);
-// 23.6 is where its line learnt to run TypeScript.
-const runs = major > 23 || (major === 23 && minor >= 6) || (major === 22 && minor >= 18);
+// Node runs TypeScript without a flag since versions 22.18 and 23.6.
+const runsTypeScript = major > 23 || (major === 23 && minor >= 6) || (major === 22 && minor >= 18);
 
-function stop(sentence) {
-  process.stderr.write(`${sentence}\n`);
+function stop(message) {
+  process.stderr.write(`${message}\n`);
   process.exit(2);
 }
 
@@ -27,38 +27,40 @@ function tooOld(remedy) {
   stop(`anwansi needs Node 22.18 or later; this is ${process.versions.node}. ${remedy}`);
 }
 
-/** The path of a Node that suffices: that of a clone, or one that is fetched once. */
-function ownNode() {
+/** The path of a recent Node: the one that `npm ci` installed, or one that is downloaded once. */
+function fallbackNode() {
   if (process.platform !== 'linux' || !['x64', 'arm64'].includes(process.arch))
     tooOld('Install a newer one.');
-  const installed = join(root, 'node_modules', own.name, 'bin', 'node');
-  const places = cacheFolders().map((folder) => join(folder, `${own.name}-${own.version}`));
+  const installed = join(root, 'node_modules', fallback.name, 'bin', 'node');
+  const places = cacheFolders().map((folder) =>
+    join(folder, `${fallback.name}-${fallback.version}`),
+  );
   const found = [installed, ...places].find((path) => existsSync(path));
   if (found !== undefined) return found;
   if (process.report.getReport().header.glibcVersionRuntime === undefined)
     tooOld('Install a newer one: this system has musl, and the Node that npm has needs glibc.');
   if (isClone) tooOld('`npm ci` in the clone brings one along.');
   for (const place of places) {
-    const draft = draftBeside(place);
-    if (draft === null) continue;
-    const failure = fetchNode(draft, place);
+    const temporary = temporaryFolderBeside(place);
+    if (temporary === null) continue;
+    const failure = fetchNode(temporary, place);
     if (failure !== null) tooOld(`Install a newer one, or try again when npm works: ${failure}.`);
     return place;
   }
   return tooOld(`Install a newer one, or let this user write to ${cacheFolders().join(' or ')}.`);
 }
 
-/** In the package, where it serves all users and goes with it; else in the user's cache. */
+/** The package's folder comes first: it serves all users, and is removed with the package. */
 function cacheFolders() {
   const { XDG_CACHE_HOME: cache, HOME: home = '' } = process.env;
   const folders = [join(root, '.cache'), join(cache || join(home, '.cache'), 'anwansi')];
   return folders.filter((folder) => isAbsolute(folder));
 }
 
-/** A new folder on the disk of a path; null if none can be made. */
-function draftBeside(path) {
+/** Creates a temporary folder on the same file system as a path. Returns null if that fails. */
+function temporaryFolderBeside(path) {
   try {
-    // Not recursively, which never ends below /proc.
+    // A recursive mkdir would loop forever under /proc.
     for (const folder of [dirname(dirname(path)), dirname(path)])
       if (!existsSync(folder)) mkdirSync(folder);
     return mkdtempSync(`${path}.draft-`);
@@ -67,41 +69,47 @@ function draftBeside(path) {
   }
 }
 
-/** Has npm fetch the Node, with the user's registry and proxy. Returns why it failed, or null. */
-function fetchNode(draft, place) {
+/** Downloads Node with npm, which knows the user's registry and proxy. Returns an error message or null. */
+function fetchNode(temporary, place) {
   process.stderr.write(
-    `Node ${process.versions.node} is too old for anwansi: npm fetches ${own.version} for it, once, to ${place}\n`,
+    `Node ${process.versions.node} is too old for anwansi: npm fetches ${fallback.version} for it, once, to ${place}\n`,
   );
-  const words = ['install', `${own.name}@${own.version}`, '--prefix', draft, '--global=false'];
-  const plain = ['--ignore-scripts', '--no-audit', '--prefer-offline', '--loglevel=error'];
+  const install = [
+    'install',
+    `${fallback.name}@${fallback.version}`,
+    '--prefix',
+    temporary,
+    '--global=false',
+  ];
+  const flags = ['--ignore-scripts', '--no-audit', '--prefer-offline', '--loglevel=error'];
   const PATH = [process.env.PATH, dirname(process.execPath)].filter(Boolean).join(delimiter);
-  // Ctrl+C ends npm, and the draft is still removed.
+  // Ctrl+C ends npm, and the temporary folder is still removed.
   const ignoreInterrupt = () => {};
   process.on('SIGINT', ignoreInterrupt);
   try {
-    const { status, signal, error } = spawnSync('npm', [...words, ...plain], {
+    const { status, signal, error } = spawnSync('npm', [...install, ...flags], {
       env: { ...process.env, PATH },
       stdio: ['ignore', 'ignore', 'inherit'],
       timeout: fetchMsMax,
     });
     if (status !== 0) return error?.message ?? `npm ended with ${status ?? signal}`;
-    renameSync(join(draft, 'node_modules', own.name, 'bin', 'node'), place);
+    renameSync(join(temporary, 'node_modules', fallback.name, 'bin', 'node'), place);
     return null;
   } catch (error) {
     return error.message;
   } finally {
-    rmSync(draft, { recursive: true, force: true });
+    rmSync(temporary, { recursive: true, force: true });
     process.off('SIGINT', ignoreInterrupt);
   }
 }
 
-/** Runs the same words by another Node, and ends as that one does. */
-function runBy(node) {
-  // The link that was called stays: messages name it.
-  // The IPC channel closes when this process is killed, and then a node or a network stops.
+/** Runs the same command with another Node, and exits with its exit code or signal. */
+function runWith(node) {
+  // The script's path is passed on unresolved, because messages show the name that the user typed.
+  // The IPC channel closes when this process is killed, which stops a running node or network.
   const stdio = ['inherit', 'inherit', 'inherit', 'ipc'];
   const child = spawn(node, process.argv.slice(1), { stdio });
-  // What a terminal sends to both arrives twice; `node/cli/frame/frame.ts` takes it as one.
+  // The child gets a terminal's signal twice; `node/cli/frame/frame.ts` counts it once.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     process.on(signal, () => child.kill(signal));
   child.on('error', ({ message }) => stop(`anwansi cannot start ${node}: ${message}`));
@@ -113,22 +121,22 @@ function runBy(node) {
   });
 }
 
-/** npm ends the shell between itself and us, which passes no signal on: its end is one for us. */
+/** npm signals only the shell that started this process, so treat the shell's exit as SIGTERM. */
 function endWithShell() {
   const { npm_package_name: name, npm_lifecycle_event: script } = process.env;
   if (name !== 'anwansi' || !['anwansi', 'demo'].includes(script)) return;
   const shell = process.ppid;
-  const look = setInterval(() => {
+  const timer = setInterval(() => {
     if (process.ppid === shell) return;
-    clearInterval(look);
+    clearInterval(timer);
     process.kill(process.pid, 'SIGTERM');
   }, 500);
-  look.unref();
+  timer.unref();
 }
 
 endWithShell();
-if (runs) {
-  // Removing the types takes a second at each start. The cache is as trusted as the modules beside it.
+if (runsTypeScript) {
+  // Stripping types takes a second, so cache the result. The cache is as trusted as node_modules.
   const modules = join(root, 'node_modules');
   if (isClone && existsSync(modules))
     process.getBuiltinModule('node:module').enableCompileCache(join(modules, '.cache', 'anwansi'));
@@ -138,4 +146,4 @@ if (runs) {
       stop(`anwansi is not installed yet: run \`npm ci\` in its directory first. ${error.message}`);
     throw error;
   });
-} else runBy(ownNode());
+} else runWith(fallbackNode());

@@ -1,14 +1,15 @@
 /**
- * Make what npm packs. Node reads no TypeScript below node_modules, so a package has the compiled
- * files in dist/, with all that they read at run time, and a package.json whose exports name them.
- * The clone goes on from its sources: its own package.json is put back when the package is made.
+ * Builds the npm packages. Node does not run TypeScript inside node_modules, so a package has compiled
+ * files in dist/, the data that they read, and a package.json whose exports point to them. The
+ * repository's own package.json is restored after packing.
  *
  *     node packaging/build.mjs pack | packed | copy | verifier | replicate | audit-page | console-page
  *
- * `pack` and `packed` come before and after `npm pack`, `verifier` and `replicate` before that of the
- * small packages in anwansi-verify/ and anwansi-replicate/. `copy` is for `npm install git+URL`, which
- * packs a copy of its own below npm's cache; anywhere else it only sees to the link to the clone's
- * Node. `audit-page` and `console-page` write a page to standard output.
+ * - `pack` runs before `npm pack`, and also writes the library reference. `packed` runs after it.
+ * - `verifier` and `replicate` run before anwansi-verify/ and anwansi-replicate/ are packed.
+ * - `copy` builds the package for `npm install git+URL`, which packs a clone inside npm's cache.
+ *   Anywhere else, it only repairs the link to the project's Node.
+ * - `audit-page` and `console-page` write a page to standard output.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -28,16 +29,16 @@ import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const at = (path) => join(root, path);
-/** The manifest of the clone, while that of the package stands in its place. */
+/** Where the repository's package.json is kept while the package's version replaces it. */
 const kept = at('package.json.kept');
 
-/** What compiled files read at run time, by the same relative paths. */
+/** The data that compiled files read at run time, under the same relative paths. */
 const data = ['programs', 'spec'];
 
-/** The file of the package in place of one of the clone. */
+/** The path in the package that corresponds to a source path. */
 const packaged = (path) => path.replace(/^\.\//, './dist/').replace(/\.ts$/, '.js');
 
-/** Loaded when it is needed: it takes a Node that runs TypeScript, and all that a clone installs. */
+/** Loaded on demand, because it needs the development dependencies and a Node that runs TypeScript. */
 const bundles = () => import('./bundle.ts').catch(tooOld);
 const tooOld = (error) => {
   if (error.code !== 'ERR_UNKNOWN_FILE_EXTENSION') throw error;
@@ -46,12 +47,12 @@ const tooOld = (error) => {
   );
 };
 
-function stop(sentence) {
-  process.stderr.write(`${sentence}\n`);
+function stop(message) {
+  process.stderr.write(`${message}\n`);
   process.exit(2);
 }
 
-/** The script of the compiler. */
+/** The path of the TypeScript compiler's script. */
 function typescript() {
   try {
     return join(createRequire(import.meta.url).resolve('typescript/package.json'), '../bin/tsc');
@@ -65,13 +66,13 @@ async function build() {
   rmSync(at('dist'), { recursive: true, force: true });
   const tsc = [compiler, '-p', at('packaging/tsconfig.json')];
   execFileSync(process.execPath, tsc, { stdio: 'inherit' });
-  const isRead = (path) =>
+  const isNeededAtRunTime = (path) =>
     path !== at('programs/runtime/python/pins.ts') &&
     !['', 'runtime/wasi/', 'runtime/outputs/', 'runtime/python/'].some(
       (folder) => path === at(`programs/${folder}build.ts`),
     );
   for (const path of data)
-    cpSync(at(path), at(`dist/${path}`), { recursive: true, filter: isRead });
+    cpSync(at(path), at(`dist/${path}`), { recursive: true, filter: isNeededAtRunTime });
   const { version, imports } = JSON.parse(readFileSync(at('package.json'), 'utf8'));
   // A file resolves `#job-host` by the nearest package.json, which is this one.
   const inner = JSON.stringify({ version, type: 'module', imports }).replaceAll('.ts"', '.js"');
@@ -91,13 +92,13 @@ async function writeLibraryReference() {
 }
 
 async function pack() {
-  // Left by one that was interrupted.
-  unpack();
+  // An interrupted run may have left the package's manifest in place.
+  restoreManifest();
   await build();
   await writeLibraryReference();
   const manifest = JSON.parse(readFileSync(at('package.json'), 'utf8'));
   const exports = Object.entries(manifest.exports).map(([name, path]) => [name, packaged(path)]);
-  // The worker of a page as one text, so that no bundler of a user has to make it.
+  // The web worker as a string, so that users need not configure their bundler for it.
   exports.push(['./browser/worker-source', './dist/worker-source.js']);
   renameSync(at('package.json'), kept);
   const { prepare: _, ...scripts } = manifest.scripts;
@@ -105,11 +106,11 @@ async function pack() {
   writeFileSync(at('package.json'), `${JSON.stringify(packed, null, 2)}\n`);
 }
 
-function unpack() {
+function restoreManifest() {
   if (existsSync(kept)) renameSync(kept, at('package.json'));
 }
 
-/** npm 10 gives the link to the Node of another processor, and then removes both. */
+/** npm 10 links `node` to the build for another architecture, and then removes the build and the link. */
 function linkNode() {
   const node = `node-${process.platform}-${process.arch}/bin/node`;
   const link = at('node_modules/.bin/node');
@@ -122,8 +123,8 @@ switch (process.argv[2]) {
     await pack();
     break;
   case 'packed':
-    unpack();
-    // Nobody is to mistake it for the sources as they are later.
+    restoreManifest();
+    // Remove the compiled files, which would become stale when the sources change.
     rmSync(at('dist'), { recursive: true, force: true });
     break;
   case 'verifier': {
@@ -149,7 +150,7 @@ switch (process.argv[2]) {
     linkNode();
     const cache = process.env.npm_config_cache;
     if (!cache || !existsSync(cache) || relative(realpathSync(cache), root).startsWith('..')) break;
-    // npm would install the copy itself, and delete it while that is used.
+    // npm would install a link to the temporary clone, and then delete the clone.
     if (process.env.npm_config_global === 'true')
       stop(
         'npm cannot install a repository that it has to build for all projects. Make the package, ' +

@@ -1,4 +1,4 @@
-/** Bundle sources into texts that need no other file. */
+/** Bundles the verifier, the web worker and the web pages into self-contained files. */
 
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -52,7 +52,7 @@ export function verifierText(): string {
   });
 }
 
-/** The audit page: one HTML file that needs no other, and may reach no other. */
+/** The audit page: one self-contained HTML file that may not use the network. */
 export function auditPageText(): string {
   return pageText('audit', {
     define: {
@@ -63,19 +63,19 @@ export function auditPageText(): string {
   });
 }
 
-/** The console: one HTML file, which asks only the node that served it. */
+/** The console: one HTML file, which connects only to the node that served it. */
 export async function consolePageText(): Promise<string> {
   const sqlEngineText = quoted(Buffer.from(await sqlEngine()).toString('base64'));
   return pageText('console', {
     define: { codes: codesOf(/^(AUDIT|RECEIPT|INPUT|JOB|NETWORK|CLIENT|API)_/), sqlEngineText },
-    // The browser itself refuses to take a text for markup.
+    // With trusted types, the browser refuses to interpret a string as markup.
     policy: ["connect-src 'self'", "require-trusted-types-for 'script'", 'trusted-types worker'],
   });
 }
 
 type PageParts = {
   readonly define: Readonly<Record<string, string>>;
-  /** Directives of its own. */
+  /** Additional directives for the content security policy. */
   readonly policy: readonly string[];
 };
 
@@ -109,8 +109,8 @@ function pageText(name: string, { define, policy: own }: PageParts): string {
 
 /** Meaning and remedy of some codes, as source text. */
 function codesOf(pattern: RegExp): string {
-  const told = codeCatalogue.filter(({ code }) => pattern.test(code));
-  const codes = told.map(({ code, meaning, remedy }) => [code, [meaning, remedy]]);
+  const matching = codeCatalogue.filter(({ code }) => pattern.test(code));
+  const codes = matching.map(({ code, meaning, remedy }) => [code, [meaning, remedy]]);
   return quoted(Object.fromEntries(codes));
 }
 
@@ -118,7 +118,7 @@ function quoted(value: unknown): string {
   return JSON.stringify(value);
 }
 
-/** A text as a content security policy names it. */
+/** The hash by which a content security policy allows a script or style. */
 function digestOf(text: string): string {
   return `sha256-${createHash('sha256').update(text).digest('base64')}`;
 }

@@ -1,4 +1,4 @@
-/** Build the example programs from their sources: `npm run programs [name ...]`. */
+/** Builds the example programs from their sources: `npm run programs [name ...]`. */
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -11,7 +11,7 @@ export { hasClang };
 
 const here = dirname(fileURLToPath(import.meta.url));
 
-/** What all programs in C share, except for those that bring their own. */
+/** Shared by all C programs, except those that have their own. */
 const sharedC = join(here, 'shared-c', 'source');
 
 type Example = Pick<BuildSettings, 'language' | 'version' | 'cut' | 'input'> & {
@@ -35,13 +35,13 @@ export const programs = {
   topwords: { language: 'as', version: '2.0.0', ...text },
 } as const satisfies Record<string, Example>;
 
-/** Programs once more, in the other language: their values are those of the first, byte for byte. */
+/** Ports of programs to the other language. Their results are identical to those of the originals. */
 export const twins = {
   'mean-c': { of: 'mean', language: 'c', version: '3.0.0', ...column, shared: sharedC },
   'nqueens-as': { of: 'nqueens', language: 'as', version: '1.0.0', cut: { kind: 'whole' } },
 } as const satisfies Record<string, Example & { readonly of: keyof typeof programs }>;
 
-/** Programs with noise on the input, which need rules 4. Their values are those of the plain ones. */
+/** Programs with noise on the input, which need rules 4. Their results equal those without noise. */
 export const masked = {
   'matmul-masked': { language: 'c', version: '1.0.0', ...numbers, shared: sharedC },
 } as const satisfies Record<string, Example>;
@@ -50,12 +50,12 @@ const builds: Readonly<Record<string, Example>> = { ...programs, ...twins, ...ma
 
 export type ProgramName = keyof typeof programs | keyof typeof twins | keyof typeof masked;
 
-/** Where a program lies. */
+/** The location of a program. */
 export function programPath(name: ProgramName): string {
   return join(here, name, `${name}.wasm`);
 }
 
-/** Compiles one program and appends its manifest. The same sources and tools, the same bytes. */
+/** Compiles one program and appends its manifest. The build is reproducible. */
 export function buildProgram(name: ProgramName): Promise<Uint8Array> {
   const { language, version, cut, input, shared } = builds[name]!;
   const source = join(here, name, 'source');

@@ -7,6 +7,9 @@ export type Brand<T, Name extends string> = T & { readonly [name]: Name };
 /** Bytes as a lowercase hexadecimal string, the form in which bytes are used as map keys. */
 export type Hex = Brand<string, 'Hex'>;
 
+/** The byte that ends a line. */
+export const lineFeed = 0x0a;
+
 const digits = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 
 /** Writes bytes as lower-case hexadecimal. */

@@ -12,7 +12,7 @@ const workSliceMs = 8;
  * Runs work to completion, yielding to the event loop every few milliseconds.
  * @throws the signal's reason if it is aborted before the work ends
  */
-export async function unhurried<T>(work: Resumable<T>, signal?: AbortSignal): Promise<T> {
+export async function runInSlices<T>(work: Resumable<T>, signal?: AbortSignal): Promise<T> {
   let untilMs = performance.now() + workSliceMs;
   for (;;) {
     const { done, value } = work.next();

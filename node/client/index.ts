@@ -16,11 +16,11 @@
 export { ProtocolError as AnwansiError } from '../../protocol/errors.ts';
 export { InputError } from '../../protocol/input/error.ts';
 export { TrustError } from '../../protocol/receipt/error.ts';
+export { SqlError } from '../base/sql-error.ts';
 export type { FiledExecutor } from '../executor/thread.ts';
 export { JobError } from '../program/job-error.ts';
 export { type Adapter, type Delivery, MachineError } from '../program/machine.ts';
 export { PythonError } from '../python/error.ts';
-export { SqlError } from '../reader/error.ts';
 export { formatResult } from '../sql/format.ts';
 export type { SqlResult } from '../sql/result.ts';
 export { CommandError } from '../wasi/error.ts';

@@ -14,7 +14,7 @@ import {
 } from '../../protocol/merkle/blob.ts';
 import { listCodec, manifestBlockCodec } from '../../protocol/merkle/cid.ts';
 import { blobBlockBytes } from '../../protocol/params.ts';
-import { abortable, unhurried } from '../base/async.ts';
+import { abortable, runInSlices } from '../base/async.ts';
 import type { Network } from '../base/interfaces.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { StorageError } from '../storage/error.ts';
@@ -284,7 +284,7 @@ async function wholeList(
     if (answer.size !== bytes.length || answer.bytes.length !== due) return 'lie';
     bytes.set(answer.bytes, index * blobBlockBytes);
   }
-  const read = await unhurried(readListStretches(cid, bytes), one[1].signal);
+  const read = await runInSlices(readListStretches(cid, bytes), one[1].signal);
   return read === null ? 'lie' : { got: bytes };
 }
 

@@ -1,8 +1,8 @@
 /** Finds the lines that make an item fail, by running parts of it in the sandbox. */
-import { concatBytes } from '../../protocol/bytes.ts';
+import { concatBytes, lineFeed } from '../../protocol/bytes.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
 import { programForm } from '../../protocol/input/form.ts';
-import { linesOfFile, headerLength } from '../../protocol/input/input.ts';
+import { headerLength, linesOfFile } from '../../protocol/input/input.ts';
 import type { FailureClass } from '../base/interfaces.ts';
 import type { FailingLines } from './failure.ts';
 import type { SandboxedProgram } from './program.ts';
@@ -25,8 +25,6 @@ const callCountMax = 64;
 const searchMsMax = 3_000;
 /** Maximum number of bytes kept from the last line. */
 const textBytesMax = 512;
-
-const lineFeed = 0x0a;
 
 /**
  * Searches for the smallest range of whole lines that fails in the same way as the item. It first

@@ -1,5 +1,5 @@
 /** Cuts one file into the numbered items that commands read, with or without a repeated header row. */
-import { concatBytes, hex, unhex, utf8 } from '../../protocol/bytes.ts';
+import { concatBytes, hex, lineFeed, unhex, utf8 } from '../../protocol/bytes.ts';
 import { Cutter } from '../../protocol/input/cut.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { numberedItem } from '../../protocol/input/numbered.ts';
@@ -30,7 +30,6 @@ type Keep = (bytes: Uint8Array, line: number, layout?: ItemLayout) => Promise<un
 /** The rule of the job, and the index of the file's first item. */
 type FilePlace = { readonly cut: CutRule; readonly index: number };
 
-const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
 const nothing: Uint8Array = new Uint8Array(0);
 /** The number of bytes from which the type of a file is detected. */

@@ -1,6 +1,6 @@
 /** A program's declared output kind, and the listing format for results that contain files. */
 
-import { concatBytes, utf8 } from '../../protocol/bytes.ts';
+import { concatBytes, lineFeed, utf8 } from '../../protocol/bytes.ts';
 import { formSection } from '../../protocol/input/form.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { readModule } from '../../protocol/wasm/sections.ts';
@@ -54,7 +54,6 @@ export function takesFiles(program: Uint8Array): boolean {
 /** A file in a result. Its path is untrusted. */
 export type ResultFile = { readonly path: string; readonly bytes: Uint8Array };
 
-const lineFeed = 0x0a;
 const headPattern = /^==> (.+) \((\d{1,9}) bytes(, base64)?\) <==$/s;
 
 /**

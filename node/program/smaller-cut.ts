@@ -1,13 +1,11 @@
 /** Checks whether a program's result depends on where its input is split, before a job is paid for. */
-import { concatBytes, sameBytes } from '../../protocol/bytes.ts';
+import { concatBytes, lineFeed, sameBytes } from '../../protocol/bytes.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
 import { type InputForm, programForm } from '../../protocol/input/form.ts';
 import { headerLength } from '../../protocol/input/input.ts';
 import { shownBytes } from './laws/property.ts';
 import type { JobItems, Measured } from './measure.ts';
 import type { SandboxedProgram } from './program.ts';
-
-const lineFeed = 0x0a;
 
 /** Splits an item by lines into up to `countMax` items. Each repeats the header row, if there is one. */
 export function itemParts(item: Uint8Array, form: InputForm, countMax: number): Uint8Array[] {

@@ -4,11 +4,11 @@
  * Cells of one shape have the same traits. The shape of a number ignores which digits it has, that of a
  * timestamp ignores its time of day, and that of any other cell is the cell itself.
  */
+import { lineFeed } from '../../protocol/bytes.ts';
 import { decodeText } from './rows.ts';
 import { type CellKind, type CellTally, cellKinds, isNumeric } from './tally.ts';
 
 const tab = 9;
-const lineFeed = 10;
 const comma = 44;
 const minus = 45;
 const point = 46;

@@ -1,7 +1,8 @@
 /** Decides whether a column can be used in a certain way, or whether the user must settle it first. */
+
+import { SqlError } from '../base/sql-error.ts';
 import { shellWord } from '../base/text.ts';
 import type { DecidedColumn } from './column-type.ts';
-import { SqlError } from './error.ts';
 import { cellKinds, type ExampleCell, isNumeric, isTemporal } from './tally.ts';
 import {
   type CellRemark,

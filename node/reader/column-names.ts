@@ -1,5 +1,5 @@
 /** Matches the columns of a table's files by name. Both versions of the reader depend on these rules. */
-import { SqlError } from './error.ts';
+import { SqlError } from '../base/sql-error.ts';
 
 /** SQLite's own limit. */
 const columnCountMax = 2_000;

@@ -151,9 +151,7 @@ function numberType(
       ? (fraction ?? examples.infinite)
       : given === 'decimal' && examples.infinite;
   if (misfit) return blocked('open', misfit, `which is not of the type ${given}: change --type`);
-  // Doubles are printed with up to 17 digits, and with many and varying decimal places.
-  const looksExact =
-    declaredDecimal || veryLong || scales >>> 7 === 0 || (scales & (scales - 1)) === 0;
+  const looksExact = declaredDecimal || veryLong || !hasScalesOfDoubles(scales);
   const isReal = examples.real || examples.infinite || (long && !looksExact);
   const type = given ?? (isReal ? 'real' : fraction ? 'decimal' : 'integer');
   const isDeclared = type === 'decimal' && (given ?? declaredDecimal) !== undefined;
@@ -209,4 +207,16 @@ function dateType(examples: CellExamples, given: GivenColumn): TypeDecision {
     ambiguous,
     `and no cell shows the order of day, month and year: add ${choices}`,
   );
+}
+
+/** The most decimal places that count as few. */
+const shortScaleMax = 6;
+
+/**
+ * Whether a column has many and varying decimal places, as printed doubles do.
+ * @param scales - Bit n is set if a cell has n decimal places.
+ */
+function hasScalesOfDoubles(scales: number): boolean {
+  const places = [...Array(32).keys()].filter((count) => (scales & (1 << count)) !== 0);
+  return places.length > 1 && Math.max(...places) > shortScaleMax;
 }

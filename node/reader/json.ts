@@ -1,11 +1,10 @@
 /** Reads JSON Lines, or a single JSON array of any length, into one row per object. */
-import { joinBytes, utf8 } from '../../protocol/bytes.ts';
+import { joinBytes, lineFeed, utf8 } from '../../protocol/bytes.ts';
 import { itemBytesMax } from '../../protocol/params.ts';
-import { SqlError } from './error.ts';
+import { SqlError } from '../base/sql-error.ts';
 import { JsonParser, jsonCell, jsonDepthMax, keysOf } from './json-parser.ts';
 import type { CellWriter, FormatContext, RowChunks } from './source.ts';
 
-const lineFeed = 0x0a;
 const blank = 0x20;
 const quote = 0x22;
 const comma = 0x2c;

@@ -1,12 +1,10 @@
 /** Empties the cells of a large file that a query does not read, so that far less is uploaded and scanned. */
-import { hex, joinBytes, utf8 } from '../../protocol/bytes.ts';
+import { hex, joinBytes, lineFeed, utf8 } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { itemBytesMax } from '../../protocol/params.ts';
 import { narrowRows } from './kernel.ts';
 import { cutItems, splitRows } from './rows.ts';
 import type { RowChunks } from './source.ts';
-
-const lineFeed = 10;
 
 /** The first bytes of a file's rows stay complete, and are examined in all columns. */
 export const completeBytes: number = itemBytesMax;

@@ -1,10 +1,10 @@
 /** Adds the columns that come from a file's path: Hive partitions such as `year=2024/`, and `filename`. */
+import { lineFeed } from '../../protocol/bytes.ts';
 import { lineEnds } from '../../protocol/input/text.ts';
 import type { InputFile } from '../program/input.ts';
 import { nameKey } from './column-names.ts';
 
 const tab = 9;
-const lineFeed = 10;
 const noBytes = new Uint8Array(0);
 
 export type PathColumn = readonly [name: string, value: string | null];

@@ -1,9 +1,9 @@
 /** The columns that a program declares, and the reader's options in the parameters of its job. */
 import type { TypedColumns } from '../../protocol/input/form.ts';
+import { SqlError } from '../base/sql-error.ts';
 import { checkColumn } from './check-column.ts';
 import { nameKey } from './column-names.ts';
 import type { DecidedColumn } from './column-type.ts';
-import { SqlError } from './error.ts';
 import { pickReadOptions, type ReadOptions, readOptionNames } from './options.ts';
 import { decodeText } from './rows.ts';
 import { currencyOf, isNumeric } from './tally.ts';

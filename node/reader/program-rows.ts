@@ -13,6 +13,7 @@ import { shownCells } from '../../protocol/input/header-row.ts';
 import { lineEnds } from '../../protocol/input/text.ts';
 import { itemBytesMax } from '../../protocol/params.ts';
 import { type CutRule, programManifest } from '../../protocol/wasm/manifest.ts';
+import { SqlError } from '../base/sql-error.ts';
 import { ClientError } from '../program/error.ts';
 import {
   cutterInput,
@@ -28,7 +29,6 @@ import {
 import { nameKey } from './column-names.ts';
 import { type DecidedColumn, decideColumn, type TypedColumn } from './column-type.ts';
 import { TableColumns } from './columns.ts';
-import { SqlError } from './error.ts';
 import { pathColumns } from './path-columns.ts';
 import {
   checkDeclared,

@@ -14,6 +14,7 @@
  * and types that it gives a file must never change. Version 1 is in `node/sql/legacy/`.
  */
 import { joinBytes } from '../../protocol/bytes.ts';
+import { SqlError } from '../base/sql-error.ts';
 import { peeked, unpacked } from '../program/decompress.ts';
 import { counted, type InputFile, type InputOf } from '../program/input.ts';
 import { nameKey } from './column-names.ts';
@@ -21,7 +22,6 @@ import { type ColumnLayout, FileColumns } from './columns.ts';
 import { type CsvRequest, csvRows } from './csv/csv.ts';
 import { settleDecimalSigns } from './decimal-sign.ts';
 import { decoded } from './decode.ts';
-import { SqlError } from './error.ts';
 import { jsonRows, jsonTestBytes, startsLikeJson } from './json.ts';
 import { surveyText } from './kernel.ts';
 import { narrowed } from './narrow.ts';

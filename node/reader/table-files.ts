@@ -1,6 +1,7 @@
 /** Selects the files of a folder, prefix or pattern that hold the rows of a table. */
+
+import { SqlError } from '../base/sql-error.ts';
 import type { InputFile } from '../program/input.ts';
-import { SqlError } from './error.ts';
 
 /** A table whose log decides which of its files and rows are current. */
 export type ManagedTable = {

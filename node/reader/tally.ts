@@ -21,20 +21,32 @@ export type CellTrait =
   | 'fromPath'
   /** The example's text is the reason. */
   | 'unreadable'
-  /** A marker that is NULL in every column; one that is NULL only among typed values; one like NA. */
-  | ('null' | 'marker' | 'likelyMarker')
+  /** A marker that is NULL in every column. */
+  | 'null'
+  /** A marker that is NULL only among typed values. */
+  | 'marker'
+  /** A word such as NA, which probably marks a missing value. */
+  | 'likelyMarker'
   | ('number' | 'fraction' | 'real' | 'declaredDecimal' | 'infinite')
-  /** 16 or 17 digits, as doubles have; more digits; an integer beyond 64 bits. */
+  /** `long` has 16 or 17 digits, like a double, and `veryLong` has more. `huge` exceeds 64 bits. */
   | ('long' | 'veryLong' | 'huge')
-  /** 007 or a telephone number; a number that may be a code; one that shows that they are amounts. */
+  /** A `code` is 007 or a telephone number. An `amount` shows that the column does not hold codes. */
   | ('code' | 'mayBeCode' | 'amount')
   | ('formatted' | 'currency' | 'otherCurrency')
-  /** A clear decimal sign; one as in 1,234; the meaning that its file gives the latter. */
-  | `${'clear' | 'ambiguous' | 'means'}${DecimalSign}`
+  /** A sign that can only be a decimal sign, as in 1,5. */
+  | `clear${DecimalSign}`
+  /** A sign that could also separate thousands, as in 1,234. */
+  | `ambiguous${DecimalSign}`
+  /** The decimal sign that was chosen for the ambiguous numbers of a file. */
+  | `means${DecimalSign}`
   | ('openSign' | 'assumedPoint' | 'doubtedPoint' | 'mixedSigns' | 'mayBeList')
   | ('date' | 'time' | 'timestamp' | 'offset' | 'noOffset' | 'shortYear')
-  /** Not ISO 8601; valid in several orders, without or with a custom; invalid in one order. */
-  | ('localDate' | 'ambiguousDate' | 'customaryDate' | `not-${DateOrder}`)
+  /** A date that is not in ISO 8601 format. */
+  | 'localDate'
+  /** A date that is valid in several orders. The format of a `customaryDate` suggests one of them. */
+  | ('ambiguousDate' | 'customaryDate')
+  /** A date that is invalid in this order. */
+  | `not-${DateOrder}`
   | ('booleanWord' | 'booleanLetter' | 'yesOrNo' | 'wordMarker' | 'declaredBoolean');
 
 /** A cell for a message: `place` names its file and line. Line 0 stands for the file itself. */

@@ -2,7 +2,7 @@
 import { zipSync } from 'fflate';
 import { readSheet } from 'read-excel-file/universal';
 import { utf8 } from '../../protocol/bytes.ts';
-import { SqlError } from './error.ts';
+import { SqlError } from '../base/sql-error.ts';
 import type { SeekableFile } from './source.ts';
 import { rewrittenRows, type SheetSource, sharedStringsOf } from './workbook/cells.ts';
 import { openWorkbook, type Sheet, tooLarge, type Workbook, xmlText } from './workbook/workbook.ts';

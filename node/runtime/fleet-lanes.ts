@@ -10,7 +10,7 @@ import type { EndedJob } from '../../protocol/ledger/jobs/end.ts';
 import { listBlobBytesMax, readListStretches } from '../../protocol/merkle/blob.ts';
 import { listCid } from '../../protocol/merkle/cid.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
-import { unhurried } from '../base/async.ts';
+import { runInSlices } from '../base/async.ts';
 import type { Executor, SubtaskOutcome } from '../base/interfaces.ts';
 import type { Fleet, Testimony } from '../fleet/fleet.ts';
 import { runLane } from './lanes/execute.ts';
@@ -101,7 +101,7 @@ async function inquire(
   const cid = listCid(laneRoot);
   await fetch(parts, cid, listBlobBytesMax, signal, { absentMsMax }).catch(() => undefined);
   const bytes = await parts.blobs.read(cid);
-  const leaves = bytes && (await unhurried(readListStretches(cid, bytes), signal));
+  const leaves = bytes && (await runInSlices(readListStretches(cid, bytes), signal));
   const differs = ([at, { valueHash }]: readonly [number, Testimony]): boolean => {
     if (leaves === null || at >= leaves.count) return false;
     const { result } = laneLeafCodec.decode(leaves.entry(at));

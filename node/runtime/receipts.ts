@@ -26,7 +26,7 @@ import { omitsProgram } from '../../protocol/receipt/job/named-program.ts';
 import { receiptCodec } from '../../protocol/receipt/job/receipt.ts';
 import { issueStateProof, stateProofCodec } from '../../protocol/receipt/state/proof.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
-import { unhurried } from '../base/async.ts';
+import { runInSlices } from '../base/async.ts';
 import type { Store } from '../base/interfaces.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { readHandovers } from '../storage/handovers.ts';
@@ -164,7 +164,7 @@ export async function lanePieces(
     const cid = listCid(claim.laneRoot);
     await fetch(cid, listBlobBytesMax);
     const bytes = await blobs.read(cid);
-    const list = bytes === null ? null : await unhurried(readListStretches(cid, bytes));
+    const list = bytes === null ? null : await runInSlices(readListStretches(cid, bytes));
     const leaves: LaneLeaf[] = Array.from({ length: list?.count ?? 0 }, (_, at) =>
       laneLeafCodec.decode(list!.entry(at)),
     );

@@ -1,7 +1,7 @@
 /** Decides whether a query runs as one job or in stages, once its tables have been read. */
 import { joinBytes } from '../../protocol/bytes.ts';
 import { itemBytesMax, programBytesMax } from '../../protocol/params.ts';
-import { SqlError } from '../reader/error.ts';
+import { SqlError } from '../base/sql-error.ts';
 import { checkTables, disclosureWarning, noRows, readingLine } from './job.ts';
 import { withTables } from './linked-tables.ts';
 import type { LoadedTable } from './load-tables.ts';

@@ -1,6 +1,6 @@
 /** The statement DESCRIBE, which lists the columns of a table instead of running a query. */
 import { utf8 } from '../../protocol/bytes.ts';
-import { SqlError } from '../reader/error.ts';
+import { SqlError } from '../base/sql-error.ts';
 import { parseQuery } from './planner/parse.ts';
 import { findNode } from './planner/syntax.ts';
 import type { SqlTable } from './table.ts';

@@ -1,5 +1,5 @@
 /** Formats the result of a query as a human-readable table, CSV, TSV, JSON or JSON Lines. */
-import { SqlError } from '../reader/error.ts';
+import { SqlError } from '../base/sql-error.ts';
 import { readSqlResult, type SqlResult } from './result.ts';
 
 export type ResultFormat = 'table' | 'csv' | 'tsv' | 'json' | 'jsonl';

@@ -22,6 +22,7 @@ import {
   itemCountMax,
   programBytesMax,
 } from '../../protocol/params.ts';
+import { SqlError } from '../base/sql-error.ts';
 import {
   type FileCutter,
   fewNotes,
@@ -32,7 +33,6 @@ import {
   type ReadItem,
 } from '../program/input.ts';
 import { nameKey } from '../reader/column-names.ts';
-import { SqlError } from '../reader/error.ts';
 import { withTables } from './linked-tables.ts';
 import type { SqlQuery } from './planner/parse.ts';
 import { checkNames, planQuery, type SqlPlan } from './planner/plan.ts';

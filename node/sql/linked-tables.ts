@@ -10,6 +10,7 @@ import { joinBytes, sameBytes, utf8 } from '../../protocol/bytes.ts';
 import { programBytesMax } from '../../protocol/params.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
 import { moduleMagic } from '../../protocol/wasm/sections.ts';
+import { SqlError } from '../base/sql-error.ts';
 import {
   encodeData,
   encodeList,
@@ -20,7 +21,6 @@ import {
   sectionParts,
   word,
 } from '../linker/sections.ts';
-import { SqlError } from '../reader/error.ts';
 import { columnCode, columnOfCode } from './planner/planned-table.ts';
 import { type LinkedTable, type SqlTable, sqlTypes } from './table.ts';
 

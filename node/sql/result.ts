@@ -1,7 +1,7 @@
 /** Reads the rendered result of the SQL engine: JSON with one row on each line. */
 
+import { SqlError } from '../base/sql-error.ts';
 import { utf8Text } from '../base/text.ts';
-import { SqlError } from '../reader/error.ts';
 
 /** Integers are `bigint`, reals are `number`. In the JSON, a real has a point or an exponent. */
 export type SqlValue = null | bigint | number | string;

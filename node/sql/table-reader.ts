@@ -1,11 +1,11 @@
 /** Reads the files of one table of a query, behind an interface that both versions of the reader have. */
 
 import type { AstNode, FromClause } from 'sqlite3-parser';
+import { SqlError } from '../base/sql-error.ts';
 import { type InputFile, type InputOf, naming } from '../program/input.ts';
 import { type ColumnDemand, checkColumn, checkLowest } from '../reader/check-column.ts';
 import { nameKey } from '../reader/column-names.ts';
 import { type ColumnsOfFile, TableColumns } from '../reader/columns.ts';
-import { SqlError } from '../reader/error.ts';
 import { type ReadOptions, readOptionNames } from '../reader/options.ts';
 import { pathColumns } from '../reader/path-columns.ts';
 import { readFile } from '../reader/read-file.ts';

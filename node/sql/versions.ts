@@ -1,7 +1,7 @@
 /** The released engines, and the reader and the options that go with each. */
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { formatCid } from '../../protocol/merkle/cid.ts';
-import { SqlError } from '../reader/error.ts';
+import { SqlError } from '../base/sql-error.ts';
 import { pickReadOptions } from '../reader/options.ts';
 import { firstReader, type TableOptions } from './legacy/read-table.ts';
 import type { SqlQuery } from './planner/parse.ts';

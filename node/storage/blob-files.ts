@@ -30,7 +30,7 @@ import {
 } from '../../protocol/merkle/blob.ts';
 import { cidCodec, listCodec } from '../../protocol/merkle/cid.ts';
 import { blobBlockBytes } from '../../protocol/params.ts';
-import { unhurried } from '../base/async.ts';
+import { runInSlices } from '../base/async.ts';
 import { nativeSha256 } from '../base/crypto.ts';
 import { flushFolder, makeFolder } from '../base/folders.ts';
 import { systemCode } from '../base/system-error.ts';
@@ -359,7 +359,7 @@ export function isList(cid: Cid): boolean {
 /** Verifies that `bytes` are the complete blob or list `cid`, and returns its metadata; null if not. */
 export async function nameAs(cid: Cid, bytes: Uint8Array): Promise<FinishedBlob | null> {
   if (isList(cid)) {
-    const list = await unhurried(readListStretches(cid, bytes));
+    const list = await runInSlices(readListStretches(cid, bytes));
     return list === null ? null : { cid, size: bytes.length, manifest: null };
   }
   const finished = nameBlob(bytes);

@@ -14,7 +14,7 @@ import {
   pushBlock,
 } from '../../protocol/merkle/blob.ts';
 import { blobBlockBytes } from '../../protocol/params.ts';
-import { type Turns, turns, unhurried } from '../base/async.ts';
+import { runInSlices, type Turns, turns } from '../base/async.ts';
 import { nativeSha256 } from '../base/crypto.ts';
 import { systemCode } from '../base/system-error.ts';
 import {
@@ -120,7 +120,7 @@ function blobs(folder: BlobFolder, quota: Quota, packs: PackIndex, checks: BlobC
     },
     putStream: (chunks) => storeStream(folder, quota, changes, checks, chunks),
     putList: async (entries) => {
-      const { cid, bytes } = await unhurried(listBlobStretches(entries));
+      const { cid, bytes } = await runInSlices(listBlobStretches(entries));
       await store(formatCid(cid), bytes, null, true);
       return cid;
     },

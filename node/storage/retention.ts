@@ -9,7 +9,7 @@ import { readListStretches } from '../../protocol/merkle/blob.ts';
 import { cidDigest, isCid, listCid } from '../../protocol/merkle/cid.ts';
 import { digestBytes, jobLifeMsMax } from '../../protocol/params.ts';
 import { openJobs } from '../../protocol/replica/block-content.ts';
-import { immediate, unhurried } from '../base/async.ts';
+import { immediate, runInSlices } from '../base/async.ts';
 import type { Bucket, Store, StoreChange } from '../base/interfaces.ts';
 import type { BlobHold, Blobs } from './blobs.ts';
 import type { Submission } from './jobs.ts';
@@ -140,7 +140,7 @@ export function jobPins(blobs: Blobs): JobPins {
 async function pinItems(blobs: Blobs, root: Uint8Array, hold: BlobHold): Promise<void> {
   const cid = listCid(root);
   const bytes = await blobs.read(cid).catch(() => null);
-  const items = bytes === null ? null : await unhurried(readListStretches(cid, bytes));
+  const items = bytes === null ? null : await runInSlices(readListStretches(cid, bytes));
   for (let index = 0; index < (items?.count ?? 0); index++) {
     if (index % stretchItemCount === 0) await immediate();
     hold.add(items!.entry(index));

@@ -1,4 +1,4 @@
-/** Make dist/ of this package: the code that its entries reach, and their types. */
+/** Builds dist/ of this package: the code that its entry points import, and their types. */
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ type PackageManifest = {
 const manifestIn = (folder: string): PackageManifest =>
   JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
 
-/** @param tsc - The script of the compiler. */
+/** @param tsc - The path of the TypeScript compiler's script. */
 export function buildReplicate(tsc: string): void {
   const { exports, dependencies } = manifestIn(here);
   const entries = Object.values(exports).map(

@@ -24,7 +24,7 @@ import { programOrigin } from '../../node/wasi/origin.ts';
 import { readCommand } from '../../node/wasi/read-command.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 
-/** Put here by the bundler. */
+/** Defined by the bundler. */
 declare const keeperText: string;
 declare const shim1Text: string;
 declare const shim2Text: string;
@@ -98,7 +98,7 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
   const bytes = await readProof(file);
   const trust = await readTrust(values.trust ?? null, { resolvePath: resolve });
   const { out = null, source = null } = values;
-  // In the order of the line: `--input a b` gives the second file as an argument.
+  // Keep the command line's order: in `--input a b`, the second file is a positional argument.
   const paths = tokens.flatMap((one) =>
     ('name' in one && one.name !== 'input') || !('value' in one) || one === receiptWord
       ? []
@@ -145,7 +145,7 @@ function programSource(path: string): ProgramSource {
   };
 }
 
-/** A module, or the one that was built in a folder: this command has no compiler. */
+/** Reads a module, or the one already built in a folder, because this command has no compiler. */
 async function readModule(path: string, ran: Uint8Array): Promise<FileContent> {
   const inside = (await stat(path)).isDirectory() ? await readdir(path) : null;
   const built = inside?.filter((name) => name.endsWith('.wasm')).map((name) => join(path, name));
@@ -159,13 +159,13 @@ async function readModule(path: string, ran: Uint8Array): Promise<FileContent> {
   return { name, bytes };
 }
 
-/** What a worker of a page has, for a thread. */
+/** Provides the globals of a web worker in a Node thread. */
 const scope = `const { parentPort } = require('node:worker_threads');
 globalThis.postMessage = (answer) => parentPort.postMessage(answer);
 parentPort.on('message', (data) => globalThis.onmessage({ data }));
 `;
 
-/** A thread that behaves as the worker of a page. Programs import nothing, so they reach nothing. */
+/** A thread that acts as a web worker. Programs have no imports, so they cannot access the host. */
 function startThread(source: string): PageWorker {
   const thread = new Thread(scope + source, { eval: true, env: {} });
   const worker: PageWorker = {
@@ -206,7 +206,7 @@ const output = openOutput({
   verbosity: Number(args.includes('-v') || args.includes('--verbose')),
   color: true,
 });
-// Whoever reads us may stop reading.
+// The reader of the output may close the pipe early.
 for (const stream of [process.stdout, process.stderr])
   stream.on('error', () => process.exit(exitCodes.unread));
 try {

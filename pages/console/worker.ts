@@ -1,5 +1,6 @@
 /** The web worker of the console: runs jobs, audits receipts, and folds provisional results. */
 
+import { SqlError } from '../../node/base/sql-error.ts';
 import { queryEvents, type SqlRequest } from '../../node/client/engines/sql/generator.ts';
 import { isSameTable } from '../../node/client/engines/sql/table-sources.ts';
 import { type RunEvent, runJob } from '../../node/client/jobs/generator.ts';
@@ -9,7 +10,6 @@ import { type VerifyReport, verifyFile } from '../../node/client/verify/verify.t
 import { threadExecutor } from '../../node/executor/thread.ts';
 import { foldWork } from '../../node/program/audit-result.ts';
 import { memoryFile } from '../../node/program/input.ts';
-import { SqlError } from '../../node/reader/error.ts';
 import { filesNamed } from '../../node/sql/match-files.ts';
 import { parseQuery } from '../../node/sql/planner/parse.ts';
 import { concatBytes, utf8 } from '../../protocol/bytes.ts';

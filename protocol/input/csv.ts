@@ -1,6 +1,6 @@
 /** Parses CSV and other delimited text into tab-separated records. */
 import { mark } from '../assert.ts';
-import { concatBytes } from '../bytes.ts';
+import { concatBytes, lineFeed } from '../bytes.ts';
 import { itemBytesMax } from '../params.ts';
 import { type DecimalSign, readDecimal } from './decimal.ts';
 import { InputError } from './error.ts';
@@ -8,7 +8,6 @@ import type { FirstRows } from './header-row.ts';
 
 const nothing = new Uint8Array(0);
 const tab = 0x09;
-const lineFeed = 0x0a;
 const blank = 0x20;
 const quote = 0x22;
 const comma = 0x2c;

@@ -1,10 +1,10 @@
 /** Cuts an input into items at separators, so that no word is split. */
+
 import { assert, mark } from '../assert.ts';
+import { lineFeed } from '../bytes.ts';
 import { itemBytesMax, itemBytesTarget, itemCountMax } from '../params.ts';
 import type { CutRule } from '../wasm/manifest.ts';
 import { InputError } from './error.ts';
-
-const lineFeed = 0x0a;
 
 /** Whether text may be cut after a byte: it is ASCII, and neither a letter nor a digit. */
 function separates(byte: number): boolean {

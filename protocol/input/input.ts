@@ -16,7 +16,7 @@
  */
 
 import { mark } from '../assert.ts';
-import { concatBytes, utf8 } from '../bytes.ts';
+import { concatBytes, lineFeed, utf8 } from '../bytes.ts';
 import { parseJson } from '../json.ts';
 import { itemBytesMax } from '../params.ts';
 import { ProgramError } from '../wasm/error.ts';
@@ -52,7 +52,6 @@ import { type RowHeader, rowHeader } from './rows.ts';
 import { lineEnds, TextReader } from './text.ts';
 
 const nothing = new Uint8Array(0);
-const lineFeed = Uint8Array.of(0x0a);
 
 /** Reads an input for a program, in chunks of any size. */
 export class InputReader {
@@ -117,7 +116,7 @@ export class InputReader {
     const items = this.#cut(rest);
     if (this.#form.kind === 'lines' && !this.#endsLine) {
       mark('X99');
-      items.push(...this.#cut(lineFeed));
+      items.push(...this.#cut(Uint8Array.of(lineFeed)));
     }
     items.push(...this.#titled(this.#cutter.finish()));
     if (this.#form.kind === 'numbers' || isColumnForm(this.#form)) this.#check(table!);

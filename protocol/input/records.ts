@@ -1,14 +1,13 @@
 /** Separates a table's data from its header row, captions and totals, and reports what is not data. */
 
 import { mark } from '../assert.ts';
-import { joinBytes, sameBytes, utf8 } from '../bytes.ts';
+import { joinBytes, lineFeed, sameBytes, utf8 } from '../bytes.ts';
 import { cellsOf, escapedLineEnds } from './csv.ts';
 import { type DecimalSign, readDecimal } from './decimal.ts';
 import { shownCells, type TableLayout } from './header-row.ts';
 import { rowLabels, type SummedColumn, TotalFinder } from './totals.ts';
 
 const tab = 0x09;
-const lineFeed = 0x0a;
 const blank = 0x20;
 const byteOrderMark = utf8('\ufeff');
 

@@ -1,10 +1,9 @@
 /** Cuts delimited text between rows without changing its bytes, for the form `numbered header`. */
 import { mark } from '../assert.ts';
-import { joinBytes, sameBytes } from '../bytes.ts';
+import { joinBytes, lineFeed, sameBytes } from '../bytes.ts';
 import { itemBytesMax } from '../params.ts';
 import { InputError } from './error.ts';
 
-const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
 const space = 0x20;
 const quote = 0x22;

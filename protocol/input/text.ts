@@ -1,10 +1,9 @@
 /** Decodes text files, converting their encodings and line endings to UTF-8 with line feeds. */
 import { mark } from '../assert.ts';
-import { concatBytes, utf8 } from '../bytes.ts';
+import { concatBytes, lineFeed, utf8 } from '../bytes.ts';
 import { InputError } from './error.ts';
 
 const nothing = new Uint8Array(0);
-const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
 
 /** Number of bytes that are inspected to detect the file type. */

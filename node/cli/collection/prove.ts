@@ -6,7 +6,7 @@ import { defaultLoss } from '../../base/defaults.ts';
 import type { Client } from '../../client/http/http.ts';
 import { makeCut, type Sequencer } from '../../collections/cuts.ts';
 import { keyFile, ownKeys } from '../account/keys.ts';
-import { askNode, nodeOptions, openClient, shortened, toldError } from '../connection/connect.ts';
+import { askNode, nodeOptions, openClient, shortened, toCliError } from '../connection/connect.ts';
 import { findNode } from '../connection/find-node.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -163,7 +163,7 @@ export const collectionProve = defineCommand({
         },
       );
     const proved = await proving().catch(async (error: unknown) => {
-      throw await toldError(error);
+      throw await toCliError(error);
     });
     if (values.receipt !== undefined) await writeTarget(values.receipt, proved.receipt);
     const document = provedDocument(values.program, proved);
@@ -186,7 +186,7 @@ export async function nodeFor(
     import('../job/embedded-network.ts'),
     import('../../embedded/local-node.ts'),
   ]);
-  const networkOptions = { seats: 7, faulty: 0, fault: null, seed: null, looking: true };
+  const networkOptions = { seats: 7, faulty: 0, fault: null, seed: null, seatsCheckLaws: true };
   return localNode(await startNetwork(networkOptions, context));
 }
 

@@ -82,12 +82,12 @@ export async function askNode<T>(
 ): Promise<T> {
   const client = await openClient(values, context);
   return ask(client).catch(async (error: unknown) => {
-    throw await toldError(error);
+    throw await toCliError(error);
   });
 }
 
 /** Converts a node's API error to a CliError. Other errors are returned unchanged. */
-export async function toldError(error: unknown): Promise<unknown> {
+export async function toCliError(error: unknown): Promise<unknown> {
   if (!(error instanceof ApiError)) return error;
   const { code, status, remedy } = error.detail;
   const entry = codeEntry(code);

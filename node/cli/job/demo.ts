@@ -43,7 +43,7 @@ export const demo = defineCommand({
     const folder = scratchFolder(context);
     const text = join(folder, 'spec.md');
     const words = await writeSpecification(text);
-    const networkOptions = { seats: 7, faulty: 0, fault: null, seed: null, looking: false };
+    const networkOptions = { seats: 7, faulty: 0, fault: null, seed: null, seatsCheckLaws: false };
     const connection = await embeddedConnection(
       await startNetwork({ ...networkOptions, overLibp2p: true }, context),
       context,

@@ -28,7 +28,7 @@ export type EmbeddedJobOptions = {
   readonly fault: FaultName | null;
   readonly seed: string | null;
   /** Whether the seats check the laws of programs; unnecessary if this process checks them first. */
-  readonly looking: boolean;
+  readonly seatsCheckLaws: boolean;
   /** The version of the network's rules. Defaults to `defaultRules`. */
   readonly rules?: number | undefined;
   /** Whether the seats use libp2p, as real nodes do. By default they pass messages in memory. */
@@ -44,8 +44,15 @@ export async function startNetwork(
 ): Promise<Embedded> {
   const { output, onExit } = context;
   const nonce = options.seed === null ? randomBytes(32) : sha256(utf8(options.seed));
-  const { seats, faulty, fault, looking, rules = defaultRules, stores = [] } = options;
-  const common = { nonce, readable: [], unchecked: !looking, rules, sharesItems: true, stores };
+  const { seats, faulty, fault, seatsCheckLaws, rules = defaultRules, stores = [] } = options;
+  const common = {
+    nonce,
+    readable: [],
+    unchecked: !seatsCheckLaws,
+    rules,
+    sharesItems: true,
+    stores,
+  };
   const starting = startEmbedded({
     seats,
     faulty,

@@ -11,7 +11,7 @@ import { cacheRewritten } from '../../executor/rewrite.ts';
 import { openHost } from '../../job-host/host.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import { installHashes } from '../../runtime/hashes.ts';
-import { openClient, retriesOf, shortened, toldError } from '../connection/connect.ts';
+import { openClient, retriesOf, shortened, toCliError } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkApart } from '../frame/files.ts';
@@ -76,7 +76,7 @@ export async function runJobCommand(
       context,
     );
   } catch (error) {
-    throw await toldError(error);
+    throw await toCliError(error);
   }
 }
 
@@ -147,7 +147,9 @@ async function connectEmbedded(
   values: Pick<JobValues, 'seed' | 'rules' | 'unchecked'> & ReturnType<typeof checkFaults>,
   context: Context,
 ): Promise<JobConnection> {
-  const { nodes: seats, faulty, fault, seed = null, rules, unchecked: looking } = values;
+  const { nodes: seats, faulty, fault, seed = null, rules, unchecked } = values;
+  // With --unchecked this process skips the check of the laws, so the seats must run it.
+  const seatsCheckLaws = unchecked;
   if (!featuresOf(rules ?? defaultRules).tiers && tier === 'none')
     throw usageError(
       '--loss none needs --rules 2 or later',
@@ -155,7 +157,10 @@ async function connectEmbedded(
     );
   // Imported late, because only an embedded network needs the code of a node.
   const { embeddedConnection } = await import('./embedded-network.ts');
-  const network = await start({ seats, faulty, fault, seed, looking, rules, stores }, context);
+  const network = await start(
+    { seats, faulty, fault, seed, seatsCheckLaws, rules, stores },
+    context,
+  );
   return embeddedConnection(network, context);
 }
 

@@ -12,7 +12,7 @@ import { cutRemedy } from '../../client/jobs/submit.ts';
 import { ClientError } from '../../program/error.ts';
 import { limitsOf } from '../../program/fuel.ts';
 import { JobError } from '../../program/job-error.ts';
-import { toldError } from '../connection/connect.ts';
+import { toCliError } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
@@ -79,7 +79,7 @@ export function jobPrinter(named: NamedJob, context: Context): JobPrinter {
     }
     if (error instanceof JobError && error.detail.stopped !== undefined)
       return stoppedStages(error, output);
-    if (!(error instanceof ClientError)) return toldError(error);
+    if (!(error instanceof ClientError)) return toCliError(error);
     if (error.detail.code === 'JOB_REFUSED') return refused(error.detail.refusal);
     if (output.json && 'failure' in error.detail) {
       const failure = foreseenDocument(error.detail.failure);

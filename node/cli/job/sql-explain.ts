@@ -2,13 +2,13 @@
 import { planOf } from '../../../protocol/ledger/jobs/draw.ts';
 import { segmentLossDigits } from '../../../protocol/receipt/job/bundle.ts';
 import { defaultSeatCount } from '../../base/defaults.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import { oneLine } from '../../base/text.ts';
 import { obstacleToStages } from '../../client/engines/sql/arrange.ts';
 import { estimateQuery, type QueryEstimate } from '../../client/engines/sql/estimate.ts';
 import { localTables } from '../../client/engines/sql/local.ts';
 import { openQuery } from '../../client/engines/sql/open-query.ts';
 import { defaultFee, formatFuel, priceOf } from '../../program/fuel.ts';
-import { SqlError } from '../../reader/error.ts';
 import { privateJob, singleJob, stagedPlan } from '../../sql/choose-run.ts';
 import { tooLargeForOneJob } from '../../sql/job.ts';
 import type { Context } from '../frame/command.ts';

@@ -9,7 +9,7 @@ import { queryWork } from '../../client/engines/sql/work.ts';
 import type { EngineContext } from '../../client/jobs/engine.ts';
 import { ClientError } from '../../program/error.ts';
 import { describedQuery } from '../../sql/describe.ts';
-import { toldError } from '../connection/connect.ts';
+import { toCliError } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkApart, readableFiles, standardInput } from '../frame/files.ts';
@@ -50,7 +50,7 @@ export async function runQuery(
         : (await import('./sql-local.ts')).runLocalQuery;
   const engine = engineContext(values, jobPrinter(named, context).emit, context);
   return run({ request, values, engine }, context).catch(async (error: unknown) => {
-    throw await toldError(error);
+    throw await toCliError(error);
   });
 }
 

@@ -10,7 +10,7 @@ import { genesisOf } from '../../operator/genesis.ts';
 import { readKey } from '../../operator/keys.ts';
 import { settledApi } from '../../operator/local-settings.ts';
 import { operatorPaths } from '../../operator/paths.ts';
-import { nodeOptions, openClient, toldError } from '../connection/connect.ts';
+import { nodeOptions, openClient, toCliError } from '../connection/connect.ts';
 import { dataDirectory, dataDirOption, ownNodeOptions } from '../connection/data-directory.ts';
 import { turnText } from '../connection/print-seats.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -48,7 +48,7 @@ export const nodeRules = defineCommand({
     if (requested === undefined) {
       const seen = await rulesAt(client, signal).catch(async (error: unknown) => {
         await noteKept(directory, context);
-        throw await toldError(error);
+        throw await toCliError(error);
       });
       output.result(rulesData(seen), rulesLines(seen).join('\n'));
       return undefined;

@@ -1,12 +1,16 @@
 /** The command `program check`: tests the laws of a program and shows the smallest counterexample. */
 
 import { randomBytes } from 'node:crypto';
+import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { estimateItems, openItems, sandboxProgram, sizedItems } from '../../authoring/workspace.ts';
 import { shellWord } from '../../base/text.ts';
+import { lawCache } from '../../job-host/laws.ts';
 import type { PredictedFailure } from '../../program/failure.ts';
 import { isTableProgram } from '../../program/kind.ts';
+import { standsForQuick } from '../../program/laws/cache.ts';
+import type { Check } from '../../program/laws/check.ts';
 import { checkLaws } from '../../program/laws/check.ts';
-import { seedLengthMax } from '../../program/laws/report.ts';
+import { lawBlob, seedLengthMax } from '../../program/laws/report.ts';
 import {
   combinesNothing,
   refusedText,
@@ -16,9 +20,12 @@ import {
 } from '../../program/laws/text.ts';
 import { foreseenCode, foreseenSentence } from '../../program/predict-failure.ts';
 import type { Program } from '../../program/program.ts';
+import { dataDirectory } from '../connection/data-directory.ts';
+import type { Context } from '../frame/command.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { programArgument } from '../frame/options.ts';
+import type { Output } from '../frame/output.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import {
   closerLine,
@@ -28,8 +35,6 @@ import {
   type NamedJob,
 } from '../job/print-forecast.ts';
 import { foreseenOf } from '../job/print-fuel.ts';
-import { checkProgress } from './check-progress.ts';
-import { rememberCheck } from './remember-check.ts';
 import { checkTableProgram } from './table-check.ts';
 
 export const programCheck = defineCommand({
@@ -158,4 +163,60 @@ function failedLines(
     ...failures.map((failure) => `FAIL  ${foreseenSentence(failure)}`),
     ...[...failureHints(first, program), ...closer].map((hint) => `      ${hint}`),
   ];
+}
+
+/** Caches the result of `program check` if it refutes a law or can replace the check before a job. */
+async function rememberCheck(
+  { report, blob }: Check,
+  parameters: Uint8Array,
+  context: Pick<Context, 'environment' | 'resolvePath'>,
+): Promise<void> {
+  if (report.verdict !== 'refuted' && (blob === null || !standsForQuick(report))) return;
+  const remembered = await lawCache({ ...context, dataDir: dataDirectory(context, undefined) });
+  await remembered.write(report.program as Cid, parameters, blob ?? lawBlob(report));
+}
+
+/** Milliseconds before progress is shown, and between two updates. */
+const quietMs = 2_000;
+const tickMs = 500;
+
+/** A running check. */
+export type CheckProgress = {
+  readonly trying: (count: number) => void;
+  /** Reports that a law is violated and the counterexample is being shrunk. */
+  readonly broke: () => void;
+  readonly end: () => void;
+};
+
+/** Starts the display: a few lines redrawn in place on a terminal, otherwise one line per stage. */
+export function checkProgress(output: Pick<Output, 'progress'>, runs: number): CheckProgress {
+  const startedAt = performance.now();
+  const shown = output.progress();
+  let tried = 0;
+  let broken = false;
+  const timer = setInterval(() => {
+    const elapsedMs = performance.now() - startedAt;
+    if (elapsedMs < quietMs) return;
+    shown.show({
+      state: broken ? 'a law is broken: shrinking the counterexample' : 'checking the laws',
+      elapsedMs,
+      lanes: [],
+      subtasks: { done: tried, total: broken ? 0 : runs, name: 'statements' },
+      bound: null,
+      guess: null,
+      awaited: null,
+    });
+  }, tickMs);
+  return {
+    trying: (count) => {
+      tried = count;
+    },
+    broke: () => {
+      broken = true;
+    },
+    end: () => {
+      clearInterval(timer);
+      shown.end();
+    },
+  };
 }

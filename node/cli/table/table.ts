@@ -17,7 +17,8 @@ import { type BatchCost, TableError } from '../../client/tables/error.ts';
 import type { TableRefusal } from '../../client/tables/read.ts';
 import { batchIn, rowsIn } from '../../client/tables/rows-file.ts';
 import type { TableSettings } from '../../client/tables/tables.ts';
-import { tallyText, versionText } from '../../client/tables/text.ts';
+import { howMany, tallyText, versionText } from '../../client/tables/text.ts';
+import { findFiles } from '../../program/find-files.ts';
 import { tableProgram } from '../../program/kind.ts';
 import { accountKey, keyForms, parseTokens } from '../account/keys.ts';
 import { dataDirectory } from '../connection/data-directory.ts';
@@ -34,13 +35,37 @@ import {
   printResult,
   provingOptions,
   tableArgument as table,
+  tableArgument,
   tableOptions,
   textOption,
   withTables,
 } from './open.ts';
 import { batchProgress } from './progress.ts';
 import { tableLines, tableReadCommands } from './read.ts';
-import { restore } from './restore.ts';
+
+const restore = defineCommand({
+  name: 'table restore',
+  summary: 'Restore lost pages from an export. This is free, and changes no row.',
+  examples: [['anwansi table restore bank bank.jsonl', 'Use a file that `table export` wrote.']],
+  arguments: { table: tableArgument, file: { kind: 'source', describe: 'The export.' } },
+  options: tableOptions,
+  run: (context, values) =>
+    withTables(context, values, true, async ({ tables, table }) => {
+      const { output, signal } = context;
+      const [file, another] = await findFiles([values.file]);
+      if (another !== undefined)
+        throw usageError(`${values.file} is several files`, 'Give one file.');
+      const { messagesIn } = await import('../../client/tables/json-file.ts');
+      const rows = messagesIn(file!, 'value', { note: (text) => output.warn(text), signal });
+      const result = await tables.restore(table, rows);
+      const { version, available, restored } = result;
+      printResult(context, result, [
+        `version ${version}: restored ${howMany(restored, 'page')}, ${available} already available`,
+      ]);
+      if (restored > 0)
+        output.note('The holders start to fetch them within a minute. Check with `table status`.');
+    }),
+});
 
 /** Limits how many refusals are printed. */
 const shownCountMax = 5;

@@ -6,6 +6,7 @@ import { largeProgramBytesMax } from '../../../protocol/params.ts';
 import { claimedJob } from '../../../protocol/receipt/job/bundle.ts';
 import { sourceOf } from '../../../protocol/receipt/job/question.ts';
 import { shellWord } from '../../base/text.ts';
+import { deliver } from '../../client/jobs/fetch-outputs.ts';
 import { TableError } from '../../client/tables/error.ts';
 import type { JobReport } from '../../client/verify/chain.ts';
 import { VerifyError } from '../../client/verify/error.ts';
@@ -13,7 +14,8 @@ import { fileKindOf, fileKinds } from '../../client/verify/kinds.ts';
 import type { FileContent, ReaderCopies, VerifyRequest } from '../../client/verify/request.ts';
 import { sideFileCheck } from '../../client/verify/table-input.ts';
 import { type VerifyReport, verifyFile } from '../../client/verify/verify.ts';
-import { checkFolder } from '../../outputs/folder.ts';
+import { digestOf, filesFor, unwritten } from '../../outputs/files.ts';
+import { checkFolder, folderSink } from '../../outputs/folder.ts';
 import { findFiles, findLinkedFiles } from '../../program/find-files.ts';
 import { hasFiles } from '../../program/output.ts';
 import { usageError } from '../frame/error.ts';
@@ -21,7 +23,6 @@ import type { Output } from '../frame/output.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { printReport } from './print-report.ts';
 import { programBeside } from './read-proof.ts';
-import { writeFolder } from './write-folder.ts';
 
 /**
  * Reads a file that could be a program; null for a folder, a missing file, or a file that is too
@@ -145,4 +146,26 @@ async function saveProved(
   output.note(
     `${source} contains ${what} embedded in the program; use --program to check that this code is what ran`,
   );
+}
+
+/** The file that is written when a result contains only the hashes of its files. */
+const sumsName = 'SHA256SUMS';
+
+/**
+ * Writes the files contained in a receipt or, if it has only their hashes, a checksum file.
+ * @returns The number of files written.
+ * @throws JobError OUTPUT_UNWRITABLE
+ */
+export async function writeFolder(
+  folder: string,
+  result: Uint8Array,
+  replaces: boolean,
+): Promise<number> {
+  const named = filesFor(folder, result);
+  const files = named.some(({ bytes }) => bytes === null)
+    ? [{ path: sumsName, place: sumsName, digest: digestOf(result), bytes: result }]
+    : named;
+  const { refusals } = await deliver(files, await folderSink(folder, replaces), null);
+  if (refusals.length > 0) throw unwritten(folder, refusals);
+  return files.length;
 }

@@ -1,8 +1,9 @@
 /** Reads rows from delimited text, Parquet or Excel: once to decide the types, and then for the values. */
+
+import { SqlError } from '../../base/sql-error.ts';
 import type { InputFile } from '../../program/input.ts';
 import { type ColumnNames, nameKey } from '../../reader/column-names.ts';
 import { TableColumns } from '../../reader/columns.ts';
-import { SqlError } from '../../reader/error.ts';
 import type { ReadOptions } from '../../reader/options.ts';
 import { type OpenedFile, readFile } from '../../reader/read-file.ts';
 import { decodeText, unescapeCell } from '../../reader/rows.ts';

@@ -8,9 +8,9 @@ import { claimedJob, readBundle } from '../../../protocol/receipt/job/bundle.ts'
 import { type InputCopy, isInputOf } from '../../../protocol/receipt/job/question.ts';
 import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { ProgramError } from '../../../protocol/wasm/error.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import { ClientError } from '../../program/error.ts';
 import type { InputOf, JobInput } from '../../program/input.ts';
-import { SqlError } from '../../reader/error.ts';
 import { TableError } from '../tables/error.ts';
 import type { CopyComparison } from './evidence.ts';
 import type { JobProgram } from './program.ts';

@@ -12,7 +12,7 @@ import {
   sameResult,
 } from '../../../protocol/receipt/job/reexecution.ts';
 import { readModule } from '../../../protocol/wasm/sections.ts';
-import { unhurried } from '../../base/async.ts';
+import { runInSlices } from '../../base/async.ts';
 import type { Executor, Files, ItemSource } from '../../base/interfaces.ts';
 
 type ReexecutionParts = {
@@ -81,6 +81,6 @@ async function runTask(
   if (outcome.kind === 'local') return null;
   const { states, hashes, folds, mapFuel } = outcome;
   const trace = { subtask, first, plan, states, hashes, folds };
-  const { result } = await unhurried(subtaskWorkStretches(trace, new Uint8Array(32)));
+  const { result } = await runInSlices(subtaskWorkStretches(trace, new Uint8Array(32)));
   return { result, mapFuel };
 }

@@ -11,9 +11,9 @@
  * repaired: they are an error if rows could be lost, and otherwise make their column unusable.
  */
 import { RecordFilter } from '../../../protocol/input/records.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import { peeked } from '../../program/decompress.ts';
 import { writersMarkers } from '../columns.ts';
-import { SqlError } from '../error.ts';
 import { chunkBytesMax } from '../kernel.ts';
 import { type DetectedCsv, detectDialect } from './dialect.ts';
 import { findHeader } from './header.ts';

@@ -1,6 +1,6 @@
 /** Splits delimited text of a known dialect into *records*: rows before the header row is known. */
 
-import { concatBytes, utf8 } from '../../../protocol/bytes.ts';
+import { concatBytes, lineFeed, utf8 } from '../../../protocol/bytes.ts';
 import { InputError } from '../../../protocol/input/error.ts';
 import { lineEnds } from '../../../protocol/input/text.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
@@ -32,7 +32,6 @@ export type QuoteFault = {
 };
 
 const tab = 9;
-const lineFeed = 10;
 const carriageReturn = 13;
 const space = 32;
 const hash = 35;

@@ -1,9 +1,9 @@
 /** Turns records into rows: leaves out those that are not data, and counts the cells of the others. */
-import { joinBytes, utf8 } from '../../../protocol/bytes.ts';
+import { joinBytes, lineFeed, utf8 } from '../../../protocol/bytes.ts';
 import { escapedLineEnds } from '../../../protocol/input/csv.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import { CellCounter } from '../cell-counter.ts';
 import type { FileColumns } from '../columns.ts';
-import { SqlError } from '../error.ts';
 import { locateCells } from '../kernel.ts';
 import { completeBytes } from '../narrow.ts';
 import type { ReadOptions } from '../options.ts';
@@ -12,7 +12,6 @@ import type { CsvHeader } from './header.ts';
 import { commentRecord, hasByte, startsWith } from './records.ts';
 
 const tab = 9;
-const lineFeed = 10;
 const space = 32;
 const hash = 35;
 const backslash = 92;

@@ -1,6 +1,6 @@
 /** Reads the footer of a Parquet file: its row groups, and its columns with their leaves. */
 import { parquetMetadata, parquetSchema, type RowGroup, type SchemaTree } from 'hyparquet';
-import { SqlError } from '../error.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import type { SeekableFile } from '../source.ts';
 import type { LeafColumn } from './leaf.ts';
 import {

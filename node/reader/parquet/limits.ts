@@ -2,8 +2,8 @@
 
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import { ClientError } from '../../program/error.ts';
-import { SqlError } from '../error.ts';
 
 /** The estimated memory for the pages that are open at once. Garbage takes about as much again. */
 export const pageMemoryBytesMax = 512 * 2 ** 20;

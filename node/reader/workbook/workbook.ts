@@ -12,7 +12,7 @@
  * `../xlsx.ts` chooses the sheet, and passes its rows on as CSV.
  */
 import { XMLParser } from 'fast-xml-parser';
-import { SqlError } from '../error.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import type { SeekableFile } from '../source.ts';
 import { kindOfFormat, type NumberKind } from './numbers.ts';
 import { damaged, type ZipEntry, zipEntries } from './zip.ts';

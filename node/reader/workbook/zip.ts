@@ -1,8 +1,8 @@
 /** Reads single entries of a zip archive, and checks their sizes and CRCs. */
 import { Inflate } from 'fflate';
+import { SqlError } from '../../base/sql-error.ts';
 import { ClientError } from '../../program/error.ts';
 import { crc32 } from '../crc32.ts';
-import { SqlError } from '../error.ts';
 import type { SeekableFile } from '../source.ts';
 
 export type ZipEntry = {

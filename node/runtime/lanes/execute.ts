@@ -22,7 +22,7 @@ import { inlineValueBytesMax } from '../../../protocol/params.ts';
 import type { Duty } from '../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../protocol/replica/input.ts';
 import { type Resumable, stretchHashCount } from '../../../protocol/steps.ts';
-import { unhurried } from '../../base/async.ts';
+import { runInSlices } from '../../base/async.ts';
 import type { Executor, ItemSource, SubtaskRun } from '../../base/interfaces.ts';
 import type { KeptOutputs } from '../../storage/kept-outputs.ts';
 import type { DoneOutcome, LaneJournal } from '../../storage/lane-journal.ts';
@@ -191,7 +191,7 @@ async function execute(
 /** Runs long work while yielding to the event loop. An aborted lane abstains as `killed`. */
 async function runYielding<T>(work: Resumable<T>, signal: AbortSignal): Promise<T> {
   try {
-    return await unhurried(work, signal);
+    return await runInSlices(work, signal);
   } catch (error) {
     if (signal.aborted) throw new Abstention('killed');
     throw error;

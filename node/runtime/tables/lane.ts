@@ -16,7 +16,7 @@ import type { Duty } from '../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../protocol/replica/input.ts';
 import type { TableReply, TableRequest } from '../../../protocol/table/host.ts';
 import { gatheredCodec } from '../../../protocol/table/round-formats.ts';
-import { abortable, boundedWork, immediate, unhurried } from '../../base/async.ts';
+import { abortable, boundedWork, immediate, runInSlices } from '../../base/async.ts';
 import { nativeSha256 } from '../../base/crypto.ts';
 import { tuneHeapForStreaming } from '../../base/heap.ts';
 import type { Executor } from '../../base/interfaces.ts';
@@ -237,7 +237,7 @@ function seatHost(duty: Duty, task: TableTask, parts: SeatHostParts, signal: Abo
       case 'write':
         return write(request);
       case 'write-list': {
-        const { cid, bytes } = await unhurried(listBlobStretches(request.entries), signal);
+        const { cid, bytes } = await runInSlices(listBlobStretches(request.entries), signal);
         await store(cid, bytes, null);
         return [cid];
       }

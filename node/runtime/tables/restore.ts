@@ -3,7 +3,7 @@ import { mark } from '../../../protocol/assert.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { blobCid, listBlobBytesMax, readListStretches } from '../../../protocol/merkle/blob.ts';
 import type { RestoreState } from '../../api-schema/table-views.ts';
-import { unhurried } from '../../base/async.ts';
+import { runInSlices } from '../../base/async.ts';
 import type { Blobs } from '../../storage/blobs.ts';
 import { retiredMs } from '../../storage/page-store.ts';
 import type { HolderParts } from './holder.ts';
@@ -29,7 +29,7 @@ export async function restorePage(
   const limits = { signal, fetchTimeoutMs: 0 };
   if (prefix === null) {
     if ((await supply.blob(cid, listBlobBytesMax, limits)) !== null) return 'available';
-    if ((await unhurried(readListStretches(cid, bytes), signal)) === null) return 'lost';
+    if ((await runInSlices(readListStretches(cid, bytes), signal)) === null) return 'lost';
     const untilMs = final().chain.header.timeMs + retiredMs;
     await shelf.pin(of.table, cid, bytes.length, { untilMs });
     await blobs.putAs(cid, bytes);

@@ -8,7 +8,7 @@ import { listBlobBytesMax, readListStretches } from '../../../protocol/merkle/bl
 import { type Resumable, stretchHashCount } from '../../../protocol/steps.ts';
 import { bucketOf } from '../../../protocol/table/holders.ts';
 import { emptyTableList, pageCodec, type TablePage } from '../../../protocol/table/page.ts';
-import { boundedWork, unhurried } from '../../base/async.ts';
+import { boundedWork, runInSlices } from '../../base/async.ts';
 import type { PageFetch, PageFetcher } from '../../network/page-fetch.ts';
 import { askedPageCountMax, type PageBases } from '../../network/page-requests.ts';
 import type { Blobs } from '../../storage/blobs.ts';
@@ -163,7 +163,7 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
       const known = lists.get(hex(root));
       if (known !== undefined && (await blobs.has(root))) return known;
       const bytes = await blob(root, listBlobBytesMax, limits);
-      const listing = bytes && (await unhurried(listingOf(root, bytes), limits.signal));
+      const listing = bytes && (await runInSlices(listingOf(root, bytes), limits.signal));
       if (listing !== null) lists.set(hex(root), listing);
       return listing;
     },

@@ -1,6 +1,7 @@
 /** The columns of a table across all its files: their names, statistics about their cells, and their types. */
+
+import { SqlError } from '../../base/sql-error.ts';
 import { ColumnNames, nameKey } from '../../reader/column-names.ts';
-import { SqlError } from '../../reader/error.ts';
 import type { SqlType } from '../table.ts';
 
 /** A cell for a message: `place` is its file and line. */

@@ -1,9 +1,9 @@
 /** Reads CSV and other delimited text into rows, and collects column statistics in the same pass. */
 
-import { joinBytes, sameBytes, utf8 } from '../../../protocol/bytes.ts';
+import { joinBytes, lineFeed, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { type DecimalSign, readDecimal } from '../../../protocol/input/decimal.ts';
 import { shownCells } from '../../../protocol/input/header-row.ts';
-import { SqlError } from '../../reader/error.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import { type ColumnTally, fits64Bits, missingWord, type NamedCell } from './columns.ts';
 import {
   filledCount,
@@ -15,7 +15,6 @@ import {
 import type { RowSource, SourceOptions } from './source.ts';
 
 const tab = 9;
-const lineFeed = 10;
 const blank = 32;
 const minus = 45;
 const point = 46;

@@ -2,7 +2,7 @@
 
 import { utf8 } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
-import { SqlError } from '../../reader/error.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import { jsonObjects } from '../../reader/json.ts';
 import { numberCell, type RowSource, type SourceOptions, valueCell } from './source.ts';
 

@@ -3,8 +3,8 @@ import type { SchemaElement } from 'hyparquet';
 import { parquetMetadataAsync, parquetRead, parquetSchema } from 'hyparquet';
 import { compressors } from 'hyparquet-compressors';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import { ClientError } from '../../program/error.ts';
-import { SqlError } from '../../reader/error.ts';
 import type { ColumnTally } from './columns.ts';
 import { numberCell, type RowSource, type SourceOptions, valueCell } from './source.ts';
 

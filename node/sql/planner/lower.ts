@@ -1,7 +1,7 @@
 /** Lowers a query to the statement that the planners work with: SQLite's syntax and the engine's functions. */
 import type { Select } from 'sqlite3-parser';
+import { SqlError } from '../../base/sql-error.ts';
 import { missingWord } from '../../reader/cells/words.ts';
-import { SqlError } from '../../reader/error.ts';
 import { escapeCell } from '../../reader/rows.ts';
 import { legacySqlVersion, type SqlTable, type SqlVersion } from '../table.ts';
 import type { QueryReading, UsedColumn } from '../table-reader.ts';

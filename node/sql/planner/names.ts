@@ -19,9 +19,9 @@ import type {
   SelectTable,
   Span,
 } from 'sqlite3-parser';
+import { SqlError } from '../../base/sql-error.ts';
 import { cutText, nearestWord } from '../../base/text.ts';
 import type { TypedColumn } from '../../reader/column-type.ts';
-import { SqlError } from '../../reader/error.ts';
 import type { SqlTable } from '../table.ts';
 import { choosing, computing, functionName, tableFunctionColumns } from './allowed-functions.ts';
 import {

@@ -1,8 +1,8 @@
 /** Parses a query, and refuses what the engine must not run. */
 import { type AstNode, parse, type Select } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../../protocol/params.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import { cutText, nearestWord } from '../../base/text.ts';
-import { SqlError } from '../../reader/error.ts';
 import type { ReadOptions } from '../../reader/options.ts';
 import { currentSqlVersion, legacySqlVersion, type SqlTable, type SqlVersion } from '../table.ts';
 import {

@@ -23,7 +23,7 @@
  * this one.
  */
 import { parameterBytesMax } from '../../../protocol/params.ts';
-import { SqlError } from '../../reader/error.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import { byName } from '../linked-tables.ts';
 import { currentSqlVersion, legacySqlVersion, type SqlTable, type SqlVersion } from '../table.ts';
 import type { QueryReading, UsedColumn } from '../table-reader.ts';

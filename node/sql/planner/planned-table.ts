@@ -1,6 +1,7 @@
 /** How the parameters of a job, and its program, describe the columns of a table. */
+
+import { SqlError } from '../../base/sql-error.ts';
 import type { TypedColumn } from '../../reader/column-type.ts';
-import { SqlError } from '../../reader/error.ts';
 import { legacySqlVersion, type SqlTable, type SqlVersion } from '../table.ts';
 import { folded } from './syntax.ts';
 import { storageType } from './types/typed.ts';

@@ -1,8 +1,8 @@
 /** Splits a query into what runs on each item, how results merge, and what runs at the end. */
 import type { AstNode, Expr, Select, SelectFrom, SelectTable } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../../protocol/params.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import { cutText } from '../../base/text.ts';
-import { SqlError } from '../../reader/error.ts';
 import { functionName, isAggregate, mergeableAggregates } from './allowed-functions.ts';
 import { scanFilters } from './filters.ts';
 import { fileName, joinBits, joinType, positionOf, type SqlNames } from './names.ts';

@@ -1,12 +1,26 @@
 /** Walks and prints the syntax tree of a query, and reports positions in its text. */
-import type { AstNode, Expr, FunctionCallExpr, FunctionCallStarExpr, Span } from 'sqlite3-parser';
-import { SqlError } from '../../reader/error.ts';
+import type {
+  AstNode,
+  Expr,
+  FunctionCallExpr,
+  FunctionCallStarExpr,
+  OneSelect,
+  Select,
+  Span,
+} from 'sqlite3-parser';
+import { SqlError } from '../../base/sql-error.ts';
 
 export type SqlCall = FunctionCallExpr | FunctionCallStarExpr;
 
 export function isCall(node: AstNode): node is SqlCall {
   return node.type === 'FunctionCallExpr' || node.type === 'FunctionCallStarExpr';
 }
+
+/** The simple SELECTs of a query: one, or those that UNION, INTERSECT or EXCEPT combine. */
+export const coresOf = ({ select, compounds = [] }: Select): OneSelect[] => [
+  select,
+  ...compounds.map((next) => next.select),
+];
 
 export function argumentsOf(call: SqlCall): readonly Expr[] {
   return call.type === 'FunctionCallExpr' ? (call.args ?? []) : [];

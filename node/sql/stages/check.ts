@@ -1,7 +1,7 @@
 /** Checks that verified jobs are the stages of a query, and that each read what the others wrote. */
 import { mark } from '../../../protocol/assert.ts';
 import { type Hex, sameBytes } from '../../../protocol/bytes.ts';
-import { SqlError } from '../../reader/error.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import { parseQuery } from '../planner/parse.ts';
 import { readClaim, type StagedClaim } from '../planner/stages/claim.ts';
 import { type StagePlan, stagePlanner } from '../planner/stages/plan.ts';

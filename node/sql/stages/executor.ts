@@ -2,7 +2,7 @@
 import { type Hex, joinBytes } from '../../../protocol/bytes.ts';
 import { lineEnds } from '../../../protocol/input/text.ts';
 import { fuelCallMax, valueBytesMax } from '../../../protocol/params.ts';
-import { SqlError } from '../../reader/error.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import {
   type RowOrder,
   type Stage,

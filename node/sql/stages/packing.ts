@@ -2,7 +2,7 @@
 
 import { itemBytesMax } from '../../../protocol/params.ts';
 import { groupBy } from '../../base/group-by.ts';
-import { SqlError } from '../../reader/error.ts';
+import { SqlError } from '../../base/sql-error.ts';
 import { type ExchangedTable, type Stage, sourcesOf } from '../planner/stages/stage.ts';
 import { itemHead, type PieceRange } from './exchange.ts';
 

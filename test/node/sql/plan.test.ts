@@ -3,7 +3,7 @@
 // Method: lists of queries with their expected outcomes; a pinned hash of the plans of many queries.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { SqlError } from '../../../node/reader/error.ts';
+import { SqlError } from '../../../node/base/sql-error.ts';
 import { allowedFunctions } from '../../../node/sql/planner/allowed-functions.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import { planQuery, type SqlPlan } from '../../../node/sql/planner/plan.ts';

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, expect, test } from 'vitest';
-import { writeFolder } from '../../../node/cli/verify/write-folder.ts';
+import { writeFolder } from '../../../node/cli/verify/verify-files.ts';
 import { checkFolder } from '../../../node/outputs/folder.ts';
 import { filesInput, memoryFile } from '../../../node/program/input.ts';
 import type { Measured } from '../../../node/program/measure.ts';

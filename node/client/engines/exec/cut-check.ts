@@ -1,5 +1,5 @@
 /** Detects commands such as `sort`, `uniq`, `head` and `wc`, whose result depends on the cut. */
-import { concatBytes, joinBytes, sameBytes } from '../../../../protocol/bytes.ts';
+import { concatBytes, joinBytes, lineFeed, sameBytes } from '../../../../protocol/bytes.ts';
 import { numberedItem } from '../../../../protocol/input/numbered.ts';
 import { RowScanner } from '../../../../protocol/input/row-cutter.ts';
 import { fuelCallMax, itemBytesMax } from '../../../../protocol/params.ts';
@@ -7,8 +7,6 @@ import type { JobItems, Measured } from '../../../program/measure.ts';
 import type { SandboxedProgram } from '../../../program/program.ts';
 import { resultOf } from '../../../program/smaller-cut.ts';
 import type { CommandSetting } from '../../../wasi/origin.ts';
-
-const lineFeed = 0x0a;
 
 /** Returns a warning if the result depends on the cut. */
 export async function checkCut(

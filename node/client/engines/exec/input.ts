@@ -1,5 +1,5 @@
 /** Reads the input of a command, and warns where cutting and joining changes what the command sees. */
-import { hex } from '../../../../protocol/bytes.ts';
+import { hex, lineFeed } from '../../../../protocol/bytes.ts';
 import {
   cutterInput,
   type FileCutter,
@@ -24,7 +24,6 @@ type FileFacts = {
 type FileSummary = { readonly numbered: NumberedSummary; readonly facts: FileFacts | null };
 type SeenFile = FileFacts & { readonly path: string; readonly doubtfulLine: number | null };
 
-const lineFeed = 0x0a;
 /** The number of bytes in which a header row and the row after it are looked for. */
 const sampleBytes = 16_384;
 

@@ -1,8 +1,8 @@
 /** Reads the tables of a query into a network, and arranges one job or stages for it. */
 import { lossExponentMax, rewriterVersion } from '../../../../protocol/params.ts';
 import { segmentLossDigits } from '../../../../protocol/receipt/job/bundle.ts';
+import { SqlError } from '../../../base/sql-error.ts';
 import { admittedProgram } from '../../../program/admitted.ts';
-import { SqlError } from '../../../reader/error.ts';
 import { privateJob, type SingleRun, singleJob, stagedPlan } from '../../../sql/choose-run.ts';
 import type { TableInput } from '../../../sql/load-tables.ts';
 import { stageProgram } from '../../../sql/stages/engine-program.ts';

@@ -1,7 +1,7 @@
 /** Runs a SQL query on a network, from its tables to the verified rows: `runSql`. */
 
+import { SqlError } from '../../../base/sql-error.ts';
 import { type InputData, memoryFile } from '../../../program/input.ts';
-import { SqlError } from '../../../reader/error.ts';
 import { pickReadOptions, type ReadOptions } from '../../../reader/options.ts';
 import type { SqlSource } from '../../../sql/job.ts';
 import type { SqlResult } from '../../../sql/result.ts';

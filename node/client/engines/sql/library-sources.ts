@@ -1,6 +1,6 @@
 /** Finds the files of the tables that the library's `sql` reads. */
 
-import { SqlError } from '../../../reader/error.ts';
+import { SqlError } from '../../../base/sql-error.ts';
 import type { SqlSource } from '../../../sql/job.ts';
 import type { EngineContext } from '../../jobs/engine.ts';
 import { listOf } from '../../jobs/library.ts';

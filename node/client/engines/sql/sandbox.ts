@@ -1,10 +1,10 @@
 /** Runs items of a query in the sandbox of this computer. */
 import { placeStates } from '../../../../protocol/execution/evaluate.ts';
 import { fuelCallMax } from '../../../../protocol/params.ts';
+import { SqlError } from '../../../base/sql-error.ts';
 import { formatFuel } from '../../../program/fuel.ts';
 import { JobError } from '../../../program/job-error.ts';
 import type { MeasuredItem } from '../../../program/measure.ts';
-import { SqlError } from '../../../reader/error.ts';
 import { trapOf } from '../../jobs/explain-failure.ts';
 import type { JobSession } from '../../jobs/plan.ts';
 

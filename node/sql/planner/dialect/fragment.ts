@@ -1,6 +1,6 @@
 /** Translated SQL, as a tree of the user's tokens and of generated strings. */
 import { parameterBytesMax } from '../../../../protocol/params.ts';
-import { SqlError } from '../../../reader/error.ts';
+import { SqlError } from '../../../base/sql-error.ts';
 import { depthMax } from '../names.ts';
 import type { QueryToken, TokenCursor } from './tokens.ts';
 

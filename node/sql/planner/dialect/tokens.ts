@@ -1,7 +1,7 @@
 /** Splits a query into tokens, and reads them one by one. */
 import type { Span } from 'sqlite3-parser';
+import { SqlError } from '../../../base/sql-error.ts';
 import { cutText } from '../../../base/text.ts';
-import { SqlError } from '../../../reader/error.ts';
 import { depthMax, tooDeep } from '../names.ts';
 import { errorAt, folded } from '../syntax.ts';
 

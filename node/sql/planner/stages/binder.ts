@@ -1,11 +1,11 @@
 /** Gives each column of a query its term, and finds what a SELECT uses of the queries around it. */
 import type { AstNode, Expr, OneSelect, Over, Select, SelectFrom, Window } from 'sqlite3-parser';
+import { SqlError } from '../../../base/sql-error.ts';
 import type { TypedColumn } from '../../../reader/column-type.ts';
-import { SqlError } from '../../../reader/error.ts';
 import { isAggregate } from '../allowed-functions.ts';
 import type { LoweredQuery } from '../lower.ts';
 import type { SqlField, SqlNames, SqlOutput } from '../names.ts';
-import { bare, childrenOf, errorAt, findNode, folded, isCall } from '../syntax.ts';
+import { bare, childrenOf, coresOf, errorAt, findNode, folded, isCall } from '../syntax.ts';
 import { columnType, isTagged, storageType, typedCollation } from '../types/typed.ts';
 import { type TermScope, termOfExpr } from './expressions.ts';
 import {
@@ -20,11 +20,6 @@ import {
   uniqueTerm,
   untyped,
 } from './terms.ts';
-
-export const coresOf = ({ select, compounds = [] }: Select): OneSelect[] => [
-  select,
-  ...compounds.map((next) => next.select),
-];
 
 export function fileColumn(column: TypedColumn): Term {
   const collation = isTagged(columnType(column).kind) ? typedCollation : 'binary';

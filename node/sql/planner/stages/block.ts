@@ -1,6 +1,6 @@
 /** The clauses of one SELECT as terms. */
 import type { Expr, OneSelect, Select, SortedColumn } from 'sqlite3-parser';
-import { SqlError } from '../../../reader/error.ts';
+import { SqlError } from '../../../base/sql-error.ts';
 import { positionOf } from '../names.ts';
 import { noLimit } from '../parameters.ts';
 import { bare, integerOf } from '../syntax.ts';

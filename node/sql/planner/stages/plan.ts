@@ -16,7 +16,7 @@
  * and every answer gives a correct plan. The submitter answers from samples (`advice.ts`, `sample.ts`),
  * and the receipt lists the answers (`claim.ts`). So a release freezes the planner, but not the advice.
  */
-import { SqlError } from '../../../reader/error.ts';
+import { SqlError } from '../../../base/sql-error.ts';
 import { currentSqlVersion, type SqlTable } from '../../table.ts';
 import type { QueryReading } from '../../table-reader.ts';
 import { type LoweredQuery, lowerQuery } from '../lower.ts';

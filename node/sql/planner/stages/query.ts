@@ -15,7 +15,7 @@
  *   cells these tables have, and in which order, does not depend on any choice.
  */
 import type { CommonTableExpr, Select } from 'sqlite3-parser';
-import { SqlError } from '../../../reader/error.ts';
+import { SqlError } from '../../../base/sql-error.ts';
 import type { SqlTable } from '../../table.ts';
 import type { LoweredQuery } from '../lower.ts';
 import { findNode, folded, isInside, quoted } from '../syntax.ts';

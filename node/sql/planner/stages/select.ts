@@ -1,8 +1,9 @@
 /** Plans a SELECT that reads no outer row, clause by clause, and combines the parts of a UNION. */
+
 import type { CompoundOperator, OneSelect, Select } from 'sqlite3-parser';
-import { SqlError } from '../../../reader/error.ts';
+import { SqlError } from '../../../base/sql-error.ts';
 import { noLimit } from '../parameters.ts';
-import { coresOf } from './binder.ts';
+import { coresOf } from '../syntax.ts';
 import {
   blockOf,
   isLimited,

@@ -2,7 +2,7 @@
 import { type Hex, hex, utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
 import { parameterBytesMax, subtaskCountMax } from '../../../../protocol/params.ts';
-import { SqlError } from '../../../reader/error.ts';
+import { SqlError } from '../../../base/sql-error.ts';
 import { currentSqlVersion } from '../../table.ts';
 import { orderedSteps, type SqlShape, type SqlSteps } from '../parameters.ts';
 import type { SqlPlannedTable } from '../planned-table.ts';

@@ -25,8 +25,8 @@ import type {
   Window,
 } from 'sqlite3-parser';
 import { parameterBytesMax } from '../../../../protocol/params.ts';
+import { SqlError } from '../../../base/sql-error.ts';
 import { type ColumnDemand, nullsFirstAdvice } from '../../../reader/check-column.ts';
-import { SqlError } from '../../../reader/error.ts';
 import {
   depthMax,
   type SqlField,
@@ -38,6 +38,7 @@ import {
 import {
   bare,
   childrenOf,
+  coresOf,
   findNode,
   isExpr,
   isInside,
@@ -90,11 +91,6 @@ export function rewriteTypes(
   rewriter.checkJoins(query.select);
   return { text, usages: rewriter.usages, warnings: [...rewriter.warnings.values()] };
 }
-
-const coresOf = ({ select, compounds = [] }: Select): OneSelect[] => [
-  select,
-  ...compounds.map((next) => next.select),
-];
 
 /** A reference to a value that is computed elsewhere. */
 function referenceTo(value: TypedExpr, text: string): TypedExpr {

@@ -14,8 +14,7 @@ import {
   startProgress,
 } from '../../../../node/cli/frame/output.ts';
 import { unlookedLine, untestedLines } from '../../../../node/cli/job/print-laws.ts';
-import { programCheck } from '../../../../node/cli/program/check.ts';
-import { checkProgress } from '../../../../node/cli/program/check-progress.ts';
+import { checkProgress, programCheck } from '../../../../node/cli/program/check.ts';
 import { type ChildPool, createExecutor } from '../../../../node/executor/pool.ts';
 import { checkLaws, quickBounds } from '../../../../node/program/laws/check.ts';
 import { readLawReport } from '../../../../node/program/laws/report.ts';

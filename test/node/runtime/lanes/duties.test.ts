@@ -3,7 +3,7 @@
 // Method: lanes whose program never arrives, so that each runs until the test releases it. The tests
 // count events instead of measuring time.
 import { describe, expect, test } from 'vitest';
-import { immediate, unhurried } from '../../../../node/base/async.ts';
+import { immediate, runInSlices } from '../../../../node/base/async.ts';
 import { type DutiesParts, startDuties } from '../../../../node/runtime/lanes/duties.ts';
 import type { LaneParts } from '../../../../node/runtime/lanes/execute.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
@@ -114,7 +114,7 @@ describe('the lanes of a node', () => {
   });
 });
 
-describe('unhurried work', () => {
+describe('runInSlices', () => {
   function* work(stretches: number): Generator<void, string> {
     for (let at = 0; at < stretches; at++) {
       const untilMs = performance.now() + 4;
@@ -131,10 +131,10 @@ describe('unhurried work', () => {
       timer = setImmediate(beat);
     };
     let timer = setImmediate(beat);
-    expect(await unhurried(work(12))).toBe('done');
+    expect(await runInSlices(work(12))).toBe('done');
     expect(others).toBeGreaterThan(3);
     const stop = new AbortController();
-    const broken = unhurried(work(1_000), stop.signal);
+    const broken = runInSlices(work(1_000), stop.signal);
     stop.abort(new Error('enough'));
     await expect(broken).rejects.toThrow('enough');
     clearImmediate(timer);

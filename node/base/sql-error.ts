@@ -1,7 +1,7 @@
-/** The error for a problem with a query or with the tables that it reads. */
+/** The error that the SQL engine and the reader share. */
 import { ProtocolError } from '../../protocol/errors.ts';
 
-/** An error in a query or in the files that it reads. */
+/** An error in a query, or in a file that is read as a table, such as a CSV file or a workbook. */
 export class SqlError extends ProtocolError<{ readonly code: string; readonly reason: string }> {
   constructor(code: string, reason: string, options?: ErrorOptions) {
     super({ code, reason }, reason, options);
