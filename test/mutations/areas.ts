@@ -1,0 +1,34 @@
+/** The code that decides safety, and the tests that belong to a source file. */
+import { globSync, statSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+
+/** Each area gets the same share of the sample. */
+export const areas: Readonly<Record<string, readonly string[]>> = {
+  consensus: ['protocol/consensus'],
+  lanes: ['protocol/lane', 'protocol/sampling'],
+  money: ['contracts-sim', 'protocol/ledger/accounts', 'protocol/ledger/jobs'],
+  epochs: ['protocol/ledger/epochs'],
+  receipts: ['protocol/receipt'],
+  snapshots: ['protocol/snapshot'],
+  stages: ['node/sql/stages/check.ts', 'node/sql/stages/exchange.ts'],
+  verifier: ['node/client/verify'],
+};
+
+export function sourceFiles(path: string): readonly string[] {
+  return statSync(path).isDirectory() ? globSync(join(path, '**/*.ts')).sort() : [join(path)];
+}
+
+/** `test/` is laid out like the code. A folder without tests of its own uses those of its parent. */
+export function testFolder(file: string): string {
+  let folder = dirname(join('test', file));
+  while (globSync(join(folder, '*.test.ts')).length === 0) folder = dirname(folder);
+  return `${folder}/`;
+}
+
+/** Moves the tests that are named after a source file to the front, and keeps the order of the rest. */
+export function closestFirst(tests: readonly string[], file: string): readonly string[] {
+  const words = (path: string): string[] => basename(path).split('.')[0]!.split('-');
+  const shared = (test: string): number =>
+    words(test).filter((word) => words(file).includes(word)).length;
+  return tests.toSorted((a, b) => shared(b) - shared(a));
+}
