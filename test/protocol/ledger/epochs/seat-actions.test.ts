@@ -32,13 +32,13 @@ function doubleVote(world: LedgerWorld): Action {
   const seat = world
     .nextRules()
     .seats.findIndex(({ publicKey }) => sameBytes(publicKey, keys.publicKey));
-  const [first, second] = ['one', 'another'].map((name) => {
+  const vote = (name: string): Uint8Array => {
     const block = hash('dev', name);
     const subject = { kind: 'final', epoch: epochOf(world), view: 9, block } as const;
     const signature = keys.sign(voteMessage(world.rules.network, subject, seat));
     return voteCodec.encode({ ...subject, seat, signature });
-  });
-  return { kind: 'accuse', about: 'votes', first: first!, second: second! };
+  };
+  return { kind: 'accuse', about: 'votes', first: vote('one'), second: vote('another') };
 }
 
 test.each([
