@@ -40,10 +40,15 @@ export async function privateJob<Table extends LoadedTable>(
 ): Promise<SingleRun<Table> | null> {
   const { query, tables, options } = request;
   if (tables.length > 1) return null;
-  const { whyWhole, disclosure } = planQuery(query, { ...request, input: tables[0]!, linked: [] });
+  const { whyWhole, disclosure } = planQuery(query, {
+    options,
+    versions: request,
+    input: tables[0]!,
+    linked: [],
+  });
   if (
     whyWhole !== null &&
-    tables[0]!.bytes > oneItemBytesMax(lowerQuery(query, tables, options, request.version))
+    tables[0]!.bytes > oneItemBytesMax(lowerQuery(query, tables, options, request))
   )
     return null;
   if (disclosure === null) return singleJob(request);
@@ -71,7 +76,7 @@ export async function singleJob<Table extends LoadedTable>(
   const linked = await Promise.all(
     others.map(async (one) => ({ ...one, rows: await rowsOf(one) })),
   );
-  const plan = planQuery(query, { ...request, input, linked });
+  const plan = planQuery(query, { options, versions: request, input, linked });
   if (plan.whyWhole !== null && !fitsOneItem(input)) return null;
   let program: Uint8Array;
   try {
@@ -98,9 +103,10 @@ async function rowsOf({ items, item }: LoadedTable): Promise<Uint8Array> {
 }
 
 /** @throws SqlError */
-export function stagedPlan({ query, tables, options }: QueryTables<LoadedTable>): StagedPlan {
+export function stagedPlan(request: QueryTables<LoadedTable>): StagedPlan {
+  const { query, tables, options } = request;
   const described = tables.map(({ name, columns, nulls }): SqlTable => ({ name, columns, nulls }));
-  const planner = stagePlanner(query, described, options);
+  const planner = stagePlanner(query, described, options, request);
   return {
     kind: 'stages',
     planner,

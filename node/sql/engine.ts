@@ -2,37 +2,43 @@
 import { packForm } from '../../protocol/input/form.ts';
 import { packProgram } from '../../protocol/wasm/manifest.ts';
 import { remembered } from '../cache/memo.ts';
+import { currentVersions, type SqlVersion, type SqlVersions } from './features.ts';
 import { linkEngine } from './link-engine.ts';
-import { currentSqlVersion, legacySqlVersion, type SqlVersion } from './table.ts';
 
-const made = new Map<SqlVersion, Promise<Uint8Array>>();
+/** Our part of each engine. */
+const sides: Readonly<Record<SqlVersion, string>> = { 1: 'side-1', 2: 'side' };
+const made = new Map<string, Promise<Uint8Array>>();
 
 /** Builds an engine, once per process. The bytes are the same on every machine. Requires Node. */
-export function sqlEngine(version = currentSqlVersion): Promise<Uint8Array> {
-  if (!made.has(version)) made.set(version, makeEngine(version));
-  return made.get(version)!;
+export function sqlEngine(versions = currentVersions): Promise<Uint8Array> {
+  const name = manifestVersion(versions);
+  if (!made.has(name)) made.set(name, makeEngine(versions.version, name));
+  return made.get(name)!;
 }
 
-async function makeEngine(version: SqlVersion): Promise<Uint8Array> {
+/** Differs for all combinations of versions, so that each combination has its own engine bytes. */
+function manifestVersion({ version, planner, reader }: SqlVersions): string {
+  return planner === version && reader === version
+    ? `${version}.0.0`
+    : `${version}.${planner}.${reader}`;
+}
+
+async function makeEngine(version: SqlVersion, name: string): Promise<Uint8Array> {
   // Avoid `import`, so that browser bundlers skip these modules.
   const { readFile } = process.getBuiltinModule('node:fs/promises');
   const { createRequire } = process.getBuiltinModule('node:module');
   const { resolve } = createRequire(import.meta.url);
   const [sqlite, side] = await Promise.all([
     readFile(resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm')),
-    readFile(
-      resolve(
-        `../../programs/runtime/sql/${version === legacySqlVersion ? 'side-1' : 'side'}.wasm`,
-      ),
-    ),
+    readFile(resolve(`../../programs/runtime/sql/${sides[version]}.wasm`)),
   ]);
   const linked = await remembered('sql', [sqlite, side], async () =>
-    linkEngine(new Uint8Array(sqlite), new Uint8Array(side), version !== legacySqlVersion),
+    linkEngine(new Uint8Array(sqlite), new Uint8Array(side), version !== 1),
   );
   const manifest = {
     abi: 1,
     name: 'sql',
-    version: `${version}.0.0`,
+    version: name,
     cut: { kind: 'lines' },
   } as const;
   return packForm(packProgram(linked, manifest), { kind: 'sql' });

@@ -33,10 +33,11 @@ import {
   type ReadItem,
 } from '../program/input.ts';
 import { nameKey } from '../reader/column-names.ts';
+import { currentVersions, pickVersions, readerFeatures } from './features.ts';
 import { withTables } from './linked-tables.ts';
 import type { SqlQuery } from './planner/parse.ts';
 import { checkNames, planQuery, type SqlPlan } from './planner/plan.ts';
-import { currentSqlVersion, type LinkedTable, legacySqlVersion, type SqlTable } from './table.ts';
+import type { LinkedTable, SqlTable } from './table.ts';
 import type { KeepRows, QueryReading, QueryTableReader } from './table-reader.ts';
 import { knownEngine, openReader, type VersionedQuery } from './versions.ts';
 
@@ -85,15 +86,15 @@ export async function sqlJob(
   obstacle?: string,
 ): Promise<SqlJob> {
   checkSources(sources);
-  const version = knownEngine(engine)?.version ?? currentSqlVersion;
-  const { select } = openReader({ query, version, options: given });
+  const versions = pickVersions(knownEngine(engine) ?? currentVersions);
+  const { select } = openReader({ query, ...versions, options: given });
   const sizes = sources.map(({ files }) => bytesOf(select(files).files));
   const large = sources[sizes.indexOf(Math.max(...sizes))]!;
   const options: QueryReading =
-    large.data !== undefined && version !== legacySqlVersion
+    large.data !== undefined && readerFeatures(versions).projection
       ? { ...given, allColumns: true }
       : given;
-  const request = { query, version, options, obstacle };
+  const request = { query, ...versions, options, obstacle };
   const linked: SmallTable[] = [];
   for (const source of sources.filter((one) => one !== large))
     linked.push(await smallTable(request, source, signal));
@@ -178,12 +179,12 @@ export function sqlInput(
   const { query, options } = request;
   const { files, notes: skipped } = openReader(request).select(found);
   const planFor = ({ table }: QueryTableReader): SqlPlan =>
-    planQuery(query, { ...request, input: { name, ...table() }, linked });
+    planQuery(query, { options, versions: request, input: { name, ...table() }, linked });
   const whyWhole = (names: readonly string[]): string | null =>
     checkNames(
       query,
       [{ name, columns: names.map((one) => ({ name: one, type: 'text' })) }, ...linked],
-      request.version,
+      request,
     ) ?? (options.oneItem ? 'it runs on one item' : null);
   const checkSplit = (why: string | null): void => {
     if (why === null) return;

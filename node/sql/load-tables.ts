@@ -41,7 +41,7 @@ export function tableInputs(
         checkNames(
           request.query,
           sources.map((one) => named.get(one.name)!),
-          request.version,
+          request,
         );
     }),
   );

@@ -1,27 +1,21 @@
 /** Determines which query a job of the SQL engine answers, without trusting the submitter. */
 import { hex, sameBytes } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
+import { programForm } from '../../protocol/input/form.ts';
 import { parameterBytesMax, programBytesMax } from '../../protocol/params.ts';
+import { ProgramError } from '../../protocol/wasm/error.ts';
 import { markersOf, writersMarkers } from '../reader/columns.ts';
+import { pickVersions, readerFeatures, type SqlVersions, unknownVersion } from './features.ts';
 import { withoutTables } from './linked-tables.ts';
 import type { SqlParameters } from './planner/parameters.ts';
 import { parseQuery } from './planner/parse.ts';
 import { planQuery } from './planner/plan.ts';
 import { tableOfPlan } from './planner/planned-table.ts';
-import {
-  type LinkedTable,
-  legacySqlVersion,
-  type SqlTable,
-  type SqlType,
-  type SqlVersion,
-  sqlTypes,
-} from './table.ts';
+import { type LinkedTable, type SqlTable, type SqlType, sqlTypes } from './table.ts';
 import { knownEngine, knownOptions, openReader } from './versions.ts';
 
-export type SqlQuestion = {
+export type SqlQuestion = SqlVersions & {
   readonly engine: string;
-  /** The version of the reader, the planner and the engine. */
-  readonly version: SqlVersion;
   /** Null unless replanning the query gives exactly the job's parameters. */
   readonly query: string | null;
   /** The statements that the engine runs. If `query` is null, this is the full parameters as text. */
@@ -46,35 +40,46 @@ export function sqlQuestionOf(program: Uint8Array, parameters: Uint8Array): SqlQ
     input: { name: '', columns: [] },
     options: null,
   };
-  const { name, version } = engine;
+  const versions = pickVersions(engine);
   return {
-    engine: name,
-    version,
+    engine: engine.name,
+    ...versions,
     linked,
-    ...(replanned(text, parameters, linked, version) ?? unknown),
+    ...(replanned(text, parameters, linked, versions) ?? unknown),
   };
+}
+
+/** Names a version that the job of any SQL engine states, and that this release lacks; else null. */
+export function unknownJobVersion(program: Uint8Array, parameters: Uint8Array): string | null {
+  const unknown = unknownVersion(parameters);
+  try {
+    return unknown !== null && programForm(program).kind === 'sql' ? unknown : null;
+  } catch (error) {
+    if (error instanceof ProgramError) return null;
+    throw error;
+  }
 }
 
 function replanned(
   text: string,
   parameters: Uint8Array,
   linked: readonly SqlTable[],
-  version: SqlVersion,
-): Omit<SqlQuestion, 'engine' | 'version' | 'linked'> | null {
+  versions: SqlVersions,
+): Omit<SqlQuestion, 'engine' | keyof SqlVersions | 'linked'> | null {
   try {
     const { tables, query, options, partial, final }: SqlParameters = JSON.parse(text);
     const input = tableOfPlan(tables[0]!);
-    if (![input, ...linked].every((table) => isOfReader(table, options, version))) return null;
-    const parsed = parseQuery(String(query));
+    if (![input, ...linked].every((table) => isOfReader(table, options, versions))) return null;
+    const parsed = parseQuery(String(query), versions);
     // This throws if the options contradict those in the query.
-    openReader({ query: parsed, version, options: knownOptions(options, version) ?? {} });
+    openReader({ query: parsed, ...versions, options: knownOptions(options, versions) ?? {} });
     // Reject a table that is listed but never read, or shadowed by one with the same name. It would
     // mislead.
     const given = [input, ...linked].map((table) => table.name);
     const isRead = (table: string): boolean => parsed.tables.includes(table);
     if (parsed.tables.length > 0 && (given.length !== parsed.tables.length || !given.every(isRead)))
       return null;
-    if (!sameBytes(planQuery(parsed, { input, linked, options, version }).parameters, parameters))
+    if (!sameBytes(planQuery(parsed, { input, linked, options, versions }).parameters, parameters))
       return null;
     return { query, statements: [partial, final].filter((one) => one !== ''), input, options };
   } catch {
@@ -87,12 +92,12 @@ function replanned(
 export function isOfReader(
   { columns, nulls }: SqlTable,
   options: unknown,
-  version: SqlVersion,
+  versions: SqlVersions,
 ): boolean {
-  if (version === legacySqlVersion)
+  if (!readerFeatures(versions).typedColumns)
     return nulls === undefined && columns.every(({ type }) => sqlTypes.includes(type as SqlType));
   const possible = [
-    ...markersOf(knownOptions(options, version) ?? {}),
+    ...markersOf(knownOptions(options, versions) ?? {}),
     ...Object.values(writersMarkers),
   ];
   return (nulls ?? []).every((marker) => possible.includes(marker));

@@ -11,6 +11,7 @@ import { pathColumns } from '../reader/path-columns.ts';
 import { readFile } from '../reader/read-file.ts';
 import { cutItems } from '../reader/rows.ts';
 import { tableFiles } from '../reader/table-files.ts';
+import { readerFeatures, type SqlVersions } from './features.ts';
 import { fileName, joinBits, joinType, type SqlColumnUse } from './planner/names.ts';
 import type { SqlQuery } from './planner/parse.ts';
 import { findNode } from './planner/syntax.ts';
@@ -64,7 +65,11 @@ export type QueryTableReader<Found = unknown> = {
   readonly check: (uses: readonly UsedColumn[], rowCount: number) => readonly string[];
 };
 
-export function tableReader(query: SqlQuery, given: QueryReading): QueryTableReader<ColumnsOfFile> {
+export function tableReader(
+  query: SqlQuery,
+  given: QueryReading,
+  versions: SqlVersions,
+): QueryTableReader<ColumnsOfFile> {
   const options = { ...given, ...query.reading };
   const differing = readOptionNames.find(
     (name) => (given[name] ?? options[name]) !== options[name],
@@ -76,11 +81,12 @@ export function tableReader(query: SqlQuery, given: QueryReading): QueryTableRea
     );
   const table = new TableColumns(options);
   const { named, readsAll } = namesIn(query);
-  const isProjected = !readsAll && options.allColumns !== true;
+  const isProjected =
+    readerFeatures(versions).projection && !readsAll && options.allColumns !== true;
   let isPartial = false;
   return {
     isPartial: () => isPartial,
-    form: ['sql-2', options, isProjected ? [...named] : null],
+    form: [`sql-${versions.reader}`, options, isProjected ? [...named] : null],
     context: (file) => JSON.stringify([table.layout(), pathColumns(file, named)]),
     select: tableFiles,
     cut: async (file, job, keep) => {

@@ -6,11 +6,6 @@
  */
 import type { TypedColumn } from '../reader/column-type.ts';
 
-/** The version of the reader, the planner and the engine, which change together. */
-export type SqlVersion = 1 | 2;
-export const legacySqlVersion: SqlVersion = 1;
-export const currentSqlVersion: SqlVersion = 2;
-
 /** The types that SQLite has. They are the only ones in version 1. */
 export const sqlTypes = ['integer', 'real', 'text'] as const;
 export type SqlType = (typeof sqlTypes)[number];

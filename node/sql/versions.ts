@@ -1,24 +1,25 @@
-/** The released engines, and the reader and the options that go with each. */
+/** The released engines, and the planner, the reader and the options that go with each. */
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { formatCid } from '../../protocol/merkle/cid.ts';
 import { SqlError } from '../base/sql-error.ts';
 import { pickReadOptions } from '../reader/options.ts';
+import { legacyVersions, readerFeatures, type SqlVersions } from './features.ts';
 import { firstReader, type TableOptions } from './legacy/read-table.ts';
 import type { SqlQuery } from './planner/parse.ts';
-import { legacySqlVersion, type SqlType, type SqlVersion, sqlTypes } from './table.ts';
+import { type SqlType, sqlTypes } from './table.ts';
 import { type QueryReading, type QueryTableReader, tableReader } from './table-reader.ts';
 
-export type KnownEngine = { readonly name: string; readonly version: SqlVersion };
+export type KnownEngine = SqlVersions & { readonly name: string };
 
 /** By content id. Released entries are never changed or removed. */
 export const knownEngines: ReadonlyMap<string, KnownEngine> = new Map([
   [
     'bafyreihee6amn7vsaoqmow7zlbn2wxknqriuopuzbeeleldy27auhdnhiq',
-    { name: 'SQLite 3.55.0', version: 1 },
+    { name: 'SQLite 3.55.0', ...legacyVersions },
   ],
   [
     'bafyreihyzid5x4wrkg46tdyzbvfqdvu4icul55vilksapvpisd4ipogc44',
-    { name: 'SQLite 3.55.0', version: 2 },
+    { name: 'SQLite 3.55.0', version: 2, planner: 2, reader: 2 },
   ],
 ]);
 
@@ -27,16 +28,16 @@ export function knownEngine(engine: Uint8Array): KnownEngine | undefined {
 }
 
 /** A query, and how its files are read. */
-export type VersionedQuery = {
+export type VersionedQuery = SqlVersions & {
   readonly query: SqlQuery;
-  readonly version: SqlVersion;
   readonly options: QueryReading;
 };
 
 /** @throws SqlError SQL_UNSUPPORTED for options that the version does not have */
-export function openReader({ query, version, options }: VersionedQuery): QueryTableReader {
-  if (version !== legacySqlVersion) return tableReader(query, options);
-  if (knownOptions(options, 1) !== null) return firstReader(options as TableOptions);
+export function openReader(request: VersionedQuery): QueryTableReader {
+  const { query, options } = request;
+  if (readerFeatures(request).typedColumns) return tableReader(query, options, request);
+  if (knownOptions(options, request) !== null) return firstReader(options as TableOptions);
   throw new SqlError(
     'SQL_UNSUPPORTED',
     'this run uses the engine of version 0.2, whose reader has only --header-line, --decimal and three types: start a new --since file, or pass the current engine',
@@ -44,19 +45,18 @@ export function openReader({ query, version, options }: VersionedQuery): QueryTa
 }
 
 /** Validates the options in untrusted parameters. Returns null unless a user could have given them. */
-export function knownOptions(given: unknown, version: SqlVersion): QueryReading | null {
+export function knownOptions(given: unknown, versions: SqlVersions): QueryReading | null {
   if (typeof given !== 'object' || given === null) return null;
+  const { typedColumns } = readerFeatures(versions);
   try {
     const { types = {}, ...picked } = pickReadOptions(given, (name) => {
       throw new RangeError(name);
     });
-    const others =
-      version === legacySqlVersion
-        ? ['headerLine', 'decimal']
-        : [...Object.keys(picked), 'allColumns', 'oneItem'];
+    const others = typedColumns
+      ? [...Object.keys(picked), 'allColumns', 'oneItem']
+      : ['headerLine', 'decimal'];
     const hasTypes =
-      version !== legacySqlVersion ||
-      Object.values(types).every((type) => sqlTypes.includes(type as SqlType));
+      typedColumns || Object.values(types).every((type) => sqlTypes.includes(type as SqlType));
     return hasTypes && Object.keys(given).every((name) => name === 'types' || others.includes(name))
       ? given
       : null;

@@ -536,7 +536,7 @@ describe('a query in stages', () => {
 test.each([1, 2] as const)(
   'engine %i skips admission only because it would pass',
   async (version) => {
-    const engine = await sqlEngine(version);
+    const engine = await sqlEngine({ version, planner: version, reader: version });
     expect({ ...engineProgram(engine), bytes: null }).toEqual({
       ...admittedProgram(engine),
       bytes: null,

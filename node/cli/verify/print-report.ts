@@ -72,7 +72,7 @@ function bodyLines(report: VerifyReport, out: string | null, output: Output): re
   const { result, proved, outputs, sql } = report;
   if (sql !== null)
     output.detail(
-      `note  input files were parsed with version ${sql.version} of the rules for column types`,
+      `note  input files were parsed with version ${sql.reader} of the rules for column types`,
     );
   if (result !== null) output.detail(`note  input noise: ${inputNoiseText(report.audit)}`);
   return [

@@ -7,7 +7,7 @@ import type { InputFile, JobInput } from '../../program/input.ts';
 import { takesFiles } from '../../program/output.ts';
 import { readEnvelope } from '../../python/receipt/envelope.ts';
 import { programInput } from '../../reader/program-input.ts';
-import { type SqlQuestion, sqlQuestionOf } from '../../sql/question.ts';
+import { type SqlQuestion, sqlQuestionOf, unknownJobVersion } from '../../sql/question.ts';
 import type { SqlTable } from '../../sql/table.ts';
 import { type PythonJob, pythonJob } from '../engines/python/verify/python.ts';
 import { type PythonFacts, pythonFacts } from '../engines/python/verify/python-facts.ts';
@@ -30,6 +30,8 @@ export type JobComparison = {
   readonly program: JobProgram;
   readonly python: (PythonJob & PythonFacts) | null;
   readonly sql: SqlQuestion | null;
+  /** A version of the SQL engine, planner or reader that the job names and this release lacks. */
+  readonly unknownVersion: string | null;
   /** What the audit compares with the job's root. */
   readonly input: InputCopy | undefined;
   readonly tables: Omit<ComparedQuery, 'copy'>;
@@ -65,6 +67,7 @@ export async function compareJob(file: Uint8Array, request: VerifyRequest): Prom
       program,
       python,
       sql: null,
+      unknownVersion: null,
       input: undefined,
       tables: nothingCompared,
       linkedFiles: [],
@@ -94,6 +97,7 @@ export async function compareJob(file: Uint8Array, request: VerifyRequest): Prom
     program,
     python,
     sql,
+    unknownVersion: unknownJobVersion(work.program, work.parameters),
     input: isExport ? { refusal: looksLikeExport } : copy,
     tables,
     linkedFiles,

@@ -16,7 +16,7 @@ import {
   readBundle,
   unprovedAudit,
 } from '../../../protocol/receipt/job/bundle.ts';
-import { type Finding, findingOf } from '../../../protocol/receipt/verdict.ts';
+import { cannotTell, type Finding, findingOf } from '../../../protocol/receipt/verdict.ts';
 import { summedFiles } from '../../program/kept-outputs.ts';
 import { hasFiles } from '../../program/output.ts';
 import { readEnvelope } from '../../python/receipt/envelope.ts';
@@ -115,7 +115,11 @@ export async function jobEvidence(
       isSound && side.findings.some(({ status }) => status === 'failed')
         ? `the side file of ${job || 'the jobs'}`
         : job,
-    findings: [...withRecipe(conclusion.findings, compared), ...side.findings],
+    findings: [
+      ...withRecipe(conclusion.findings, compared),
+      ...versionFindings(compared),
+      ...side.findings,
+    ],
     parts: [...(audit.segments ?? [audit]).flatMap(jobParts), ...side.parts],
     bounds:
       audit.assurance === null ? [] : [{ kind: 'job', assurance: audit.assurance }, ...side.bounds],
@@ -133,6 +137,12 @@ function withRecipe(findings: readonly Finding[], { python }: JobComparison): re
     check === 'program' &&
     (status === 'ok' || (own.status !== 'ok' && code === 'AUDIT_PROGRAM_NEEDED'));
   return findings.map((finding) => (isReplaced(finding) ? own : finding));
+}
+
+function versionFindings({ unknownVersion }: JobComparison): readonly Finding[] {
+  if (unknownVersion === null) return [];
+  const reason = `the query ran with ${unknownVersion}, which this release does not know`;
+  return [findingOf('program', cannotTell('AUDIT_UNKNOWN_ENGINE', reason))];
 }
 
 const loneStage =

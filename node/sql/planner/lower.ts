@@ -3,7 +3,8 @@ import type { Select } from 'sqlite3-parser';
 import { SqlError } from '../../base/sql-error.ts';
 import { missingWord } from '../../reader/cells/words.ts';
 import { escapeCell } from '../../reader/rows.ts';
-import { legacySqlVersion, type SqlTable, type SqlVersion } from '../table.ts';
+import { plannerFeatures, type SqlVersions } from '../features.ts';
+import type { SqlTable } from '../table.ts';
 import type { QueryReading, UsedColumn } from '../table-reader.ts';
 import { functionName } from './allowed-functions.ts';
 import { resolveNames, type SqlNames, type SqlOrigin } from './names.ts';
@@ -22,6 +23,7 @@ export type LoweredQuery = {
   /** For each table, the columns that the query reads, each with the markers that it keeps. */
   readonly read: readonly ReadonlyMap<number, readonly string[]>[];
   readonly warnings: readonly string[];
+  readonly versions: SqlVersions;
 };
 
 /** A short query can compare very many, which would stall verifiers. */
@@ -32,16 +34,17 @@ export function lowerQuery(
   query: SqlQuery,
   tables: readonly SqlTable[],
   options: unknown,
-  version: SqlVersion,
+  versions: SqlVersions,
 ): LoweredQuery {
-  const statement = parseStatement(query.text, tables, version);
+  const features = plannerFeatures(versions);
+  const statement = parseStatement(query.text, tables, versions);
   const written = resolveNames(statement.text, statement.select, tables);
-  if (version !== legacySqlVersion && written.joinedFields.length > joinedColumnsMax)
+  if (features.joinLimit && written.joinedFields.length > joinedColumnsMax)
     throw new SqlError(
       'SQL_TOO_LARGE',
       `USING and NATURAL compare more than ${joinedColumnsMax} columns`,
     );
-  const typed = version === legacySqlVersion ? undefined : rewriteTypes(statement, written);
+  const typed = features.types ? rewriteTypes(statement, written) : undefined;
   const { text } = typed ?? statement;
   const select = text === statement.text ? statement.select : parseSelect(text);
   const names = text === statement.text ? written : resolveNames(text, select, tables);
@@ -59,7 +62,7 @@ export function lowerQuery(
         literals: [...literals],
       };
     });
-  return { text, select, names, uses, read, warnings: typed?.warnings ?? [] };
+  return { text, select, names, uses, read, warnings: typed?.warnings ?? [], versions };
 }
 
 /**
@@ -69,9 +72,9 @@ export function lowerQuery(
 export function outlineQuery(
   query: SqlQuery,
   tables: readonly SqlTable[],
-  version: SqlVersion,
+  versions: SqlVersions,
 ): Pick<LoweredQuery, 'text' | 'select' | 'names'> {
-  const { text, select } = parseStatement(query.text, tables, version);
+  const { text, select } = parseStatement(query.text, tables, versions);
   findNode(select, (node) => {
     const kind = isCall(node) && dialectFunctions.get(functionName(node))?.kind;
     if (kind && kind !== 'scalar')

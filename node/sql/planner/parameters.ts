@@ -1,6 +1,6 @@
 /** The parameters of an SQL job: JSON with a fixed field order, read by programs/runtime/sql/source/plan.c. */
 import { utf8 } from '../../../protocol/bytes.ts';
-import type { SqlVersion } from '../table.ts';
+import { type SqlVersions, versionFields } from '../features.ts';
 import type { SqlPlannedTable } from './planned-table.ts';
 
 /** Means no limit, because a 16 MiB result cannot have this many rows. */
@@ -43,8 +43,6 @@ export type SqlSteps = {
 };
 
 export type SqlParameters = SqlSteps & {
-  /** The planner's output for a query must never change within a released version. */
-  readonly version: SqlVersion;
   /** The input, followed by the linked tables sorted by name. */
   readonly tables: readonly SqlPlannedTable[];
   /** The input is one item, whose value is the rendered result. */
@@ -68,9 +66,17 @@ export function orderedSteps(given: SqlSteps): SqlSteps {
   return { filters, sources, bound, partial, shape, final };
 }
 
-export function writeParameters(given: SqlParameters): Uint8Array {
-  const { version, tables, finishes, query, options = null } = given;
+export function writeParameters(given: SqlParameters, versions: SqlVersions): Uint8Array {
+  const { tables, finishes, query, options = null } = given;
   return utf8(
-    JSON.stringify({ version, tables, ...orderedSteps(given), finishes, query, options }),
+    JSON.stringify({
+      version: versions.version,
+      tables,
+      ...orderedSteps(given),
+      finishes,
+      query,
+      options,
+      ...versionFields(versions),
+    }),
   );
 }

@@ -4,7 +4,8 @@ import { parameterBytesMax } from '../../../protocol/params.ts';
 import { SqlError } from '../../base/sql-error.ts';
 import { cutText, nearestWord } from '../../base/text.ts';
 import type { ReadOptions } from '../../reader/options.ts';
-import { currentSqlVersion, legacySqlVersion, type SqlTable, type SqlVersion } from '../table.ts';
+import { currentVersions, legacyVersions, plannerFeatures, type SqlVersions } from '../features.ts';
+import type { SqlTable } from '../table.ts';
 import {
   allowedFunctions,
   dateFunctions,
@@ -36,23 +37,27 @@ export type ParsedStatement = Omit<SqlQuery, 'tables'>;
 /** Each SELECT uses space on SQLite's stack, and multiplies the planner's work. */
 const selectCountMax = 200;
 
-/** @throws SqlError SQL_SYNTAX, SQL_UNSUPPORTED, SQL_UNKNOWN_NAME, SQL_TOO_LARGE */
-export function parseQuery(text: string): SqlQuery {
+/**
+ * @param versions - Those of a receipt. A submitter parses the query before it knows its engine.
+ * @throws SqlError SQL_SYNTAX, SQL_UNSUPPORTED, SQL_UNKNOWN_NAME, SQL_TOO_LARGE
+ */
+export function parseQuery(text: string, versions?: SqlVersions): SqlQuery {
   if (text.length > parameterBytesMax)
     throw new SqlError('SQL_TOO_LARGE', `the query has more than ${parameterBytesMax} characters`);
   if (text.includes('\0') || !text.isWellFormed())
     throw new SqlError('SQL_SYNTAX', 'the query has a NUL character or half a surrogate pair');
-  const read = (version: SqlVersion): SqlQuery => {
-    const statement = parseStatement(text, [], version);
+  const read = (tried: SqlVersions): SqlQuery => {
+    const statement = parseStatement(text, [], tried);
     const { references } = resolveNames(statement.text, statement.select, null);
     return { ...statement, text, tables: [...new Set(references)] };
   };
+  if (versions !== undefined) return read(versions);
   try {
-    return read(currentSqlVersion);
+    return read(currentVersions);
   } catch (error) {
-    // Receipts of version 1 may have a query that is refused now. Planning it as version 2 fails again.
+    // A file of receipts may continue a query that is refused now. The current planner refuses it again.
     try {
-      return read(legacySqlVersion);
+      return read(legacyVersions);
     } catch {
       throw error;
     }
@@ -63,14 +68,14 @@ export function parseQuery(text: string): SqlQuery {
 export function parseStatement(
   query: string,
   files: readonly SqlTable[],
-  version: SqlVersion,
+  versions: SqlVersions,
 ): ParsedStatement {
-  const isLegacy = version === legacySqlVersion;
-  const { text, reading, locate }: QueryTranslation = isLegacy
-    ? { text: query, reading: {} }
-    : translated(query, files);
+  const { dialect } = plannerFeatures(versions);
+  const { text, reading, locate }: QueryTranslation = dialect
+    ? translated(query, files)
+    : { text: query, reading: {} };
   const select = parseSelect(text, locate);
-  checkTree(select, isLegacy ? new Map() : dialectFunctions, locate);
+  checkTree(select, dialect ? dialectFunctions : new Map(), locate);
   return { text, select, reading };
 }
 

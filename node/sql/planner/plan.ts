@@ -19,13 +19,14 @@
  *
  * The parameters (`parameters.ts`) also contain the text of the query, but the engine never runs that
  * text. So a verifier plans the query again, and shows it only if the resulting parameters are identical
- * (`question.ts`). This is why the planner's output is frozen: a change requires a new version alongside
- * this one.
+ * (`question.ts`). This is why the planner's output is frozen: a change requires a new version
+ * (`node/sql/features.ts`).
  */
 import { parameterBytesMax } from '../../../protocol/params.ts';
 import { SqlError } from '../../base/sql-error.ts';
+import { currentVersions, plannerFeatures, type SqlVersions } from '../features.ts';
 import { byName } from '../linked-tables.ts';
-import { currentSqlVersion, legacySqlVersion, type SqlTable, type SqlVersion } from '../table.ts';
+import type { SqlTable } from '../table.ts';
 import type { QueryReading, UsedColumn } from '../table-reader.ts';
 import { lowerQuery, outlineQuery } from './lower.ts';
 import type { SqlNames } from './names.ts';
@@ -53,17 +54,22 @@ export type SqlPlanSettings = {
   readonly linked: readonly SqlTable[];
   /** How the files were read. It is copied into the parameters. */
   readonly options: unknown;
-  readonly version?: SqlVersion;
+  readonly versions?: SqlVersions;
 };
 
 /** @throws SqlError SQL_UNKNOWN_NAME, SQL_UNSUPPORTED, SQL_TOO_LARGE, SQL_CELL */
 export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
-  const { input, linked, options, version = currentSqlVersion } = settings;
+  const { input, linked, options, versions = currentVersions } = settings;
   const tables = [input, ...byName(linked)];
-  const { text, select, names, uses, read, warnings } = lowerQuery(query, tables, options, version);
+  const { text, select, names, uses, read, warnings } = lowerQuery(
+    query,
+    tables,
+    options,
+    versions,
+  );
   const split = splitQuery(text, select, names, input.name);
   const finishes =
-    version !== legacySqlVersion && (options as QueryReading | null)?.oneItem === true
+    plannerFeatures(versions).stages && (options as QueryReading | null)?.oneItem === true
       ? true
       : undefined;
   const whyWhole =
@@ -76,16 +82,18 @@ export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
     typeof split === 'string' ? unsplit(text, names, split) : split;
   const write = (hasAllNames: boolean): Uint8Array => {
     const planned = tables.map((one, at) =>
-      plannedTable(one, { version, read: read[at]!, hasAllNames: hasAllNames && at === 0 }),
+      plannedTable(one, { versions, read: read[at]!, hasAllNames: hasAllNames && at === 0 }),
     );
-    return writeParameters({
-      ...steps,
-      finishes,
-      version,
-      tables: planned,
-      query: query.text,
-      options,
-    });
+    return writeParameters(
+      {
+        ...steps,
+        finishes,
+        tables: planned,
+        query: query.text,
+        options,
+      },
+      versions,
+    );
   };
   let parameters = write(true);
   if (parameters.length > parameterBytesMax) parameters = write(false);
@@ -124,9 +132,9 @@ function unsplit(text: string, names: SqlNames, reason: string): SqlSplit {
 export function checkNames(
   query: SqlQuery,
   tables: readonly SqlTable[],
-  version = currentSqlVersion,
+  versions = currentVersions,
 ): string | null {
-  const { text, select, names } = outlineQuery(query, tables, version);
+  const { text, select, names } = outlineQuery(query, tables, versions);
   const split = splitQuery(text, select, names, tables[0]!.name);
   return typeof split === 'string' ? split : null;
 }

@@ -2,7 +2,8 @@
 
 import { SqlError } from '../../base/sql-error.ts';
 import type { TypedColumn } from '../../reader/column-type.ts';
-import { legacySqlVersion, type SqlTable, type SqlVersion } from '../table.ts';
+import { plannerFeatures, type SqlVersions } from '../features.ts';
+import type { SqlTable } from '../table.ts';
 import { folded } from './syntax.ts';
 import { storageType } from './types/typed.ts';
 
@@ -58,7 +59,7 @@ export function columnOfCode(name: string, [letter, sign]: string): TypedColumn 
 }
 
 type TableReading = {
-  readonly version: SqlVersion;
+  readonly versions: SqlVersions;
   /** The columns that the query reads, each with the markers that it keeps. */
   readonly read: ReadonlyMap<number, readonly string[]>;
   /** The names of the other columns may be left empty, so that wide tables fit. */
@@ -67,7 +68,7 @@ type TableReading = {
 
 export function plannedTable(
   { name, columns, nulls = [] }: SqlTable,
-  { version, read, hasAllNames }: TableReading,
+  { versions, read, hasAllNames }: TableReading,
 ): SqlPlannedTable {
   const seen = new Set<string>();
   for (const at of read.keys()) {
@@ -87,7 +88,7 @@ export function plannedTable(
     types: codes.map(([letter]) => letter).join(''),
     columns: columns.map((column, at) => (hasAllNames || read.has(at) ? column.name : '')),
   };
-  if (version === legacySqlVersion) return common;
+  if (!plannerFeatures(versions).types) return common;
   const kept = [...read].flatMap(([at, cells]) => cells.map((cell) => [at, cell] as const));
   return { ...common, notations: codes.map(([, sign]) => sign).join(''), nulls, kept };
 }

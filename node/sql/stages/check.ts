@@ -2,6 +2,7 @@
 import { mark } from '../../../protocol/assert.ts';
 import { type Hex, sameBytes } from '../../../protocol/bytes.ts';
 import { SqlError } from '../../base/sql-error.ts';
+import { currentVersions, type SqlVersions } from '../features.ts';
 import { parseQuery } from '../planner/parse.ts';
 import { readClaim, type StagedClaim } from '../planner/stages/claim.ts';
 import { type StagePlan, stagePlanner } from '../planner/stages/plan.ts';
@@ -45,10 +46,12 @@ export type CheckedStages = {
 export function checkStages(
   claim: Uint8Array,
   proved: readonly (readonly ProvedJob[])[],
+  versions = currentVersions,
 ): CheckedStages | { readonly fault: string } {
   mark('I6');
-  const claimed = readClaim(claim);
-  const plan = claimed === null ? 'the description of the query is damaged' : replan(claimed);
+  const claimed = readClaim(claim, versions);
+  const plan =
+    claimed === null ? 'the description of the query is damaged' : replan(claimed, versions);
   if (typeof plan === 'string') return { fault: plan };
   const { stages, rowOrder } = plan;
   if (proved.length !== stages.length)
@@ -65,19 +68,22 @@ export function checkStages(
 }
 
 /** Returns the plan, or why there is none. */
-function replan({ query: text, tables, options, choices }: StagedClaim): StagePlan | string {
+function replan(
+  { query: text, tables, options, choices }: StagedClaim,
+  versions: SqlVersions,
+): StagePlan | string {
   try {
-    const query = parseQuery(text);
+    const query = parseQuery(text, versions);
     if (
       tables.length !== query.tables.length ||
       tables.some(({ name }, at) => name !== query.tables[at])
     )
       return 'the receipt lists other tables than the query reads';
     // This throws if the options contradict those in the query.
-    tableReader(query, options);
+    tableReader(query, options, versions);
     mark('I7');
     let asked = 0;
-    const plan = stagePlanner(query, tables, options).plan(() => choices[asked++] ?? -1);
+    const plan = stagePlanner(query, tables, options, versions).plan(() => choices[asked++] ?? -1);
     return asked === choices.length ? plan : 'the receipt has more choices than the plan';
   } catch (error) {
     // A RangeError is a stack overflow here.

@@ -2,8 +2,8 @@
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { moduleMagic } from '../../../protocol/wasm/sections.ts';
 import { packOutput } from '../../program/output.ts';
+import { plannerFeatures } from '../features.ts';
 import { enginePages, withPages } from '../linked-tables.ts';
-import { legacySqlVersion } from '../table.ts';
 import { type KnownEngine, knownEngine } from '../versions.ts';
 
 /** Room for an item of a file and its pieces. The executor reuses an instance only if it has not grown. */
@@ -18,7 +18,9 @@ export function knownStageEngine(program: Uint8Array): KnownEngine | undefined {
   try {
     const bytes = withPages(program.subarray(0, -markBytes), enginePages);
     const engine = knownEngine(bytes);
-    return engine?.version !== legacySqlVersion && sameBytes(stageProgram(bytes), program)
+    return engine !== undefined &&
+      plannerFeatures(engine).stages &&
+      sameBytes(stageProgram(bytes), program)
       ? engine
       : undefined;
   } catch {

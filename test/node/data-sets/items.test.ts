@@ -2,6 +2,7 @@
 // only once.
 // Method: cut folders of files in common formats both directly and through manifests, before and after
 // changing them.
+import { currentVersions } from '../../../node/sql/features.ts';
 import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -173,7 +174,7 @@ test('one manifest serves all queries, with the columns and types of all files',
     program: new Uint8Array(),
     input: (files) =>
       sqlInput(
-        { query: parseQuery(text), version: 2, options: { allColumns: true } },
+        { query: parseQuery(text), ...currentVersions, options: { allColumns: true } },
         { name: 't', files },
         [],
       ),

@@ -1,6 +1,7 @@
 // Goal: large files lose the cells that a query does not name, but their items still depend on every cell.
 // Method: read generated files of more than 16 MiB, and compare their rows.
 import { expect, test } from 'vitest';
+import { currentVersions } from '../../../node/sql/features.ts';
 import { memoryFile } from '../../../node/program/input.ts';
 import { completeBytes, narrowed } from '../../../node/reader/narrow.ts';
 import { splitRows } from '../../../node/reader/rows.ts';
@@ -40,7 +41,7 @@ async function rowsOf(query: string, text: string, chunkBytes = 1_000_000) {
     for (let at = 0; at < bytes.length; at += chunkBytes) yield bytes.slice(at, at + chunkBytes);
   }
   const items: Uint8Array[] = [];
-  await tableReader(parseQuery(query), {}).cut(
+  await tableReader(parseQuery(query), {}, currentVersions).cut(
     { ...memoryFile('t', bytes), open },
     {},
     async (item) => items.push(item),

@@ -3,6 +3,7 @@
 // Method: small tables with one row per item; JavaScript's number parsing and exact sums are the
 // oracles.
 import { expect, test } from 'vitest';
+import { currentVersions, legacyVersions } from '../../../node/sql/features.ts';
 import { sqlEngine } from '../../../node/sql/engine.ts';
 import { wholeSteps, writeParameters } from '../../../node/sql/planner/parameters.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
@@ -35,8 +36,8 @@ function runText(text: string, columns: string, ...items: string[]): Run {
 }
 
 test('the engines are the known ones', async () => {
-  expect(knownEngine(await sqlEngine())?.version).toBe(2);
-  expect(formatCid(blobCid(await sqlEngine(1)))).toBe(
+  expect(knownEngine(await sqlEngine())).toMatchObject(currentVersions);
+  expect(formatCid(blobCid(await sqlEngine(legacyVersions)))).toBe(
     'bafyreihee6amn7vsaoqmow7zlbn2wxknqriuopuzbeeleldy27auhdnhiq',
   );
 });
@@ -186,10 +187,9 @@ test('the deepest queries run, and a deeper statement cannot overflow the stack'
   const tables = [{ name: 't', types: '', columns: [], notations: '', nulls: [], kept: [] }];
   const parameters = writeParameters({
     ...wholeSteps(chain(5_000)),
-    version: 2,
     tables,
     query: '',
     options: null,
-  });
+  }, currentVersions);
   expect(() => runItems(program, parameters, [utf8('\n')])).toThrow('too deep');
 });

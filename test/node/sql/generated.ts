@@ -1,4 +1,5 @@
 /** Generates tables and queries from a seed, and compares the engine with `node:sqlite` on them. */
+import { currentVersions } from '../../../node/sql/features.ts';
 import { isDeepStrictEqual } from 'node:util';
 import type { OpenedProgram } from '../../../node/executor/program.ts';
 import { lowerQuery } from '../../../node/sql/planner/lower.ts';
@@ -289,7 +290,7 @@ function divided(draw: Draw, rows: Rows): Uint8Array[] {
 export function convertsLiteral(text: string, tables: readonly Table[]): boolean {
   const count = (query: string) =>
     query.replace(/ as "(""|[^"])*"/g, '').match(/' ?[\d.e]+'/g)?.length ?? 0;
-  return count(lowerQuery(parseQuery(text), tables, null, 2).text) < count(text);
+  return count(lowerQuery(parseQuery(text), tables, null, currentVersions).text) < count(text);
 }
 
 export type Trial = {

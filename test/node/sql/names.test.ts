@@ -2,6 +2,7 @@
 // item.
 // Method: fixed queries with one row per item, compared with node:sqlite; item counts of jobs on
 // synthetic files.
+import { currentVersions } from '../../../node/sql/features.ts';
 import { expect, test } from 'vitest';
 import type { InputFile } from '../../../node/program/input.ts';
 import { sqlInput } from '../../../node/sql/job.ts';
@@ -61,7 +62,7 @@ async function itemCount(text: string, ...contents: string[]): Promise<number> {
   const job = { program: new Uint8Array(), parameters: new Uint8Array() };
   let count = 0;
   await sqlInput(
-    { query: parseQuery(text), version: 2, options: {} },
+    { query: parseQuery(text), ...currentVersions, options: {} },
     { name: 't', files },
     [],
   ).read(job, async () => ++count);

@@ -6,7 +6,7 @@ import { sqlEngine } from '../../../node/sql/engine.ts';
 import { formatResult } from '../../../node/sql/format.ts';
 import { sqlJob } from '../../../node/sql/job.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
-import type { SqlVersion } from '../../../node/sql/table.ts';
+import { currentVersions } from '../../../node/sql/features.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { runItems } from './run-query.ts';
 
@@ -36,12 +36,12 @@ export async function queryFiles(
   query: string,
   tables: Readonly<Record<string, TableContent>>,
   options: ReadOptions = {},
-  version: SqlVersion = 2,
+  versions = currentVersions,
 ) {
   const parsed = parseQuery(query);
   const sources = parsed.tables.map((name) => ({ name, files: filesOf(name, tables[name]!) }));
   const { program, input, explanation } = await sqlJob(
-    await sqlEngine(version),
+    await sqlEngine(versions),
     parsed,
     sources,
     options,

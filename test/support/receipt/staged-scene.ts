@@ -1,7 +1,9 @@
 /** Runs a staged query on the real engine as a submitter who may cheat, and issues its receipts. */
+
 import { combine, mapItem, openProgram } from '../../../node/executor/program.ts';
 import { memoryFile } from '../../../node/program/input.ts';
 import { sqlEngine } from '../../../node/sql/engine.ts';
+import { currentVersions } from '../../../node/sql/features.ts';
 import { readTable } from '../../../node/sql/job.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import type { Choose } from '../../../node/sql/planner/stages/choices.ts';
@@ -21,7 +23,7 @@ import {
   sumDigest,
   sumsOf,
 } from '../../../node/sql/stages/exchange.ts';
-import { currentSqlVersion, type SqlTable } from '../../../node/sql/table.ts';
+import type { SqlTable } from '../../../node/sql/table.ts';
 import { type Hex, utf8 } from '../../../protocol/bytes.ts';
 import type { Job } from '../../../protocol/job/job.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
@@ -55,7 +57,7 @@ export async function plannedQuery(
   const tables: SqlTable[] = [];
   for (const name of query.tables) {
     const items: Uint8Array[] = [];
-    const request = { query, version: currentSqlVersion, options: {} };
+    const request = { query, ...currentVersions, options: {} };
     const { reader } = await readTable(
       request,
       [memoryFile(name, utf8(files[name]!))],
@@ -65,7 +67,7 @@ export async function plannedQuery(
     rows.set(name, items);
     tables.push({ name, ...reader.table() });
   }
-  return { ...stagePlanner(query, tables, {}).plan(choose), rows };
+  return { ...stagePlanner(query, tables, {}, currentVersions).plan(choose), rows };
 }
 
 /** The ways in which a submitter can deviate. Later stages are packed from whatever comes out. */
@@ -139,9 +141,17 @@ type Issuing = {
 export function stagedReceipt(
   claim: Uint8Array,
   stages: readonly (readonly ProvedJob[])[],
-  { world = devWorld(4), job, program }: Issuing = {},
+  issuing: Issuing = {},
 ): Uint8Array {
-  const signed = stages.flat().map(({ parameters, root, items, values }) =>
+  const receipts = jobReceipts(stages.flat(), issuing);
+  return encodeStaged({ claim, stages: stages.map(({ length }) => receipts.splice(0, length)) });
+}
+
+export function jobReceipts(
+  jobs: readonly ProvedJob[],
+  { world = devWorld(4), job, program }: Issuing,
+): Uint8Array[] {
+  const signed = jobs.map(({ parameters, root, items, values }) =>
     world.job(
       {
         program: stageEngine,
@@ -158,8 +168,5 @@ export function stagedReceipt(
       },
     ),
   );
-  const receipts = world
-    .run(signed)
-    .map((id) => receiptCodec.encode(issueReceipt(world.pieces(id))));
-  return encodeStaged({ claim, stages: stages.map(({ length }) => receipts.splice(0, length)) });
+  return world.run(signed).map((id) => receiptCodec.encode(issueReceipt(world.pieces(id))));
 }

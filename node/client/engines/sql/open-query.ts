@@ -5,10 +5,15 @@ import { admittedProgram } from '../../../program/admitted.ts';
 import type { Program } from '../../../program/program.ts';
 import type { ReadOptions } from '../../../reader/options.ts';
 import { sqlEngine } from '../../../sql/engine.ts';
+import {
+  currentVersions,
+  pickVersions,
+  readerFeatures,
+  type SqlVersions,
+} from '../../../sql/features.ts';
 import { checkSources, type SqlJob, sqlJob } from '../../../sql/job.ts';
 import { withoutTables } from '../../../sql/linked-tables.ts';
 import { parseQuery } from '../../../sql/planner/parse.ts';
-import { currentSqlVersion, legacySqlVersion, type SqlVersion } from '../../../sql/table.ts';
 import { knownEngine, type VersionedQuery } from '../../../sql/versions.ts';
 import type { EngineContext, JobWork } from '../../jobs/engine.ts';
 import { type SourceRequest, type TableSources, tableSources } from './table-sources.ts';
@@ -32,11 +37,12 @@ export async function openQuery(
   const query = parseQuery(request.query);
   const { sources, proof } = await tableSources(query.tables, request, context);
   checkSources(sources);
-  const engine = request.engine ?? (await sqlEngine(await versionFor(request.since, context)));
-  const version = knownEngine(engine)?.version ?? currentSqlVersion;
-  const hasDataSet = version !== legacySqlVersion && sources.some(({ data }) => data !== undefined);
+  const engine = request.engine ?? (await sqlEngine(await versionsFor(request.since, context)));
+  const versions = pickVersions(knownEngine(engine) ?? currentVersions);
+  const hasDataSet =
+    readerFeatures(versions).projection && sources.some(({ data }) => data !== undefined);
   const options = hasDataSet ? { ...request.reading, allColumns: true as const } : request.reading;
-  return { query, version, options, sources, proof, engine };
+  return { query, ...versions, options, sources, proof, engine };
 }
 
 /** Admitting a program rewrites all its code. A released engine is known to pass, so it skips that. */
@@ -64,21 +70,21 @@ export async function linkedWork(
   };
 }
 
-/** A file of receipts continues with the reader and engine that began it. */
-async function versionFor(
+/** A file of receipts continues with the engine, planner and reader that began it. */
+async function versionsFor(
   since: string | undefined,
   { host, emit }: EngineContext,
-): Promise<SqlVersion> {
+): Promise<SqlVersions> {
   const read = (path: string) => host.readFile(path, bundleBytesMax);
   const earlier =
     since === undefined ? null : ((await read(since)) ?? (await read(`${since}.part`)));
   const program = earlier instanceof Uint8Array ? claimedJob(earlier, [])?.program : undefined;
   const parts = program && withoutTables(program);
-  const version = (parts && knownEngine(parts.engine)?.version) ?? currentSqlVersion;
-  if (version !== currentSqlVersion)
+  const versions = (parts && knownEngine(parts.engine)) ?? currentVersions;
+  if (!readerFeatures(versions).typedColumns)
     emit({
       kind: 'warning',
-      text: `${since} continues with reader version ${version}, which compares dates and booleans as strings and adds decimals in floating point; start a new file to use the current reader`,
+      text: `${since} continues with reader version ${versions.reader}, which compares dates and booleans as strings and adds decimals in floating point; start a new file to use the current reader`,
     });
-  return version;
+  return versions;
 }

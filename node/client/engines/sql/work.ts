@@ -22,9 +22,9 @@
 
 import { jobNameMax } from '../../../base/interfaces.ts';
 import { plainText } from '../../../base/text.ts';
+import { plannerFeatures } from '../../../sql/features.ts';
 import { sqlFuel } from '../../../sql/job.ts';
 import { tableInputs } from '../../../sql/load-tables.ts';
-import { legacySqlVersion } from '../../../sql/table.ts';
 import type { EngineWork } from '../../jobs/arrangement.ts';
 import type { EngineContext, Explanation, JobFault } from '../../jobs/engine.ts';
 import { trapOf } from '../../jobs/explain-failure.ts';
@@ -38,7 +38,7 @@ export async function queryWork(
 ): Promise<EngineWork> {
   const { host, option, signal } = context;
   const opened = await openQuery(request, context);
-  const { sources, proof, engine, version } = opened;
+  const { sources, proof, engine } = opened;
   const title = plainText(request.query.replace(/\s+/g, ' '), jobNameMax);
   const common = {
     title,
@@ -48,7 +48,7 @@ export async function queryWork(
     tables: proof,
     explain,
   };
-  if (request.since !== undefined || version === legacySqlVersion) {
+  if (request.since !== undefined || !plannerFeatures(opened).stages) {
     const obstacle = request.since === undefined ? 'the engine of version 0.2' : option('since');
     return { ...common, ...(await linkedWork(opened, obstacle, signal)) };
   }

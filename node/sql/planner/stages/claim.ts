@@ -1,7 +1,8 @@
 /** What the receipt of a staged query claims: all that a verifier needs to plan the query again. */
 import { sameBytes, utf8 } from '../../../../protocol/bytes.ts';
+import { type SqlVersions, versionFields } from '../../features.ts';
 import { isOfReader } from '../../question.ts';
-import { currentSqlVersion, type SqlTable } from '../../table.ts';
+import type { SqlTable } from '../../table.ts';
 import type { QueryReading } from '../../table-reader.ts';
 import { knownOptions } from '../../versions.ts';
 import { columnCode, columnOfCode } from '../planned-table.ts';
@@ -21,7 +22,10 @@ type ClaimedTable = {
   readonly nulls: readonly string[];
 };
 
-export function writeClaim({ query, tables, options, choices }: StagedClaim): Uint8Array {
+export function writeClaim(
+  { query, tables, options, choices }: StagedClaim,
+  versions: SqlVersions,
+): Uint8Array {
   const claimed = tables.map(
     ({ name, columns, nulls = [] }): ClaimedTable => ({
       name,
@@ -30,21 +34,28 @@ export function writeClaim({ query, tables, options, choices }: StagedClaim): Ui
     }),
   );
   return utf8(
-    JSON.stringify({ version: currentSqlVersion, query, tables: claimed, options, choices }),
+    JSON.stringify({
+      version: versions.version,
+      query,
+      tables: claimed,
+      options,
+      choices,
+      ...versionFields(versions),
+    }),
   );
 }
 
-/** Null unless `writeClaim` could have written these untrusted bytes. */
-export function readClaim(bytes: Uint8Array): StagedClaim | null {
+/** Null unless `writeClaim` could have written these untrusted bytes with these versions. */
+export function readClaim(bytes: Uint8Array, versions: SqlVersions): StagedClaim | null {
   try {
     const given = JSON.parse(new TextDecoder().decode(bytes));
-    const options = knownOptions(given.options, currentSqlVersion);
+    const options = knownOptions(given.options, versions);
     const tables = (given.tables as ClaimedTable[]).map(({ name, columns, nulls }) => ({
       name: String(name),
       columns: columns.map(([title, code]) => columnOfCode(String(title), code)),
       nulls: nulls.map(String),
     }));
-    if (options === null || !tables.every((table) => isOfReader(table, options, currentSqlVersion)))
+    if (options === null || !tables.every((table) => isOfReader(table, options, versions)))
       return null;
     const claim = {
       query: String(given.query),
@@ -52,7 +63,7 @@ export function readClaim(bytes: Uint8Array): StagedClaim | null {
       options,
       choices: given.choices.map(Number),
     };
-    return sameBytes(writeClaim(claim), bytes) ? claim : null;
+    return sameBytes(writeClaim(claim, versions), bytes) ? claim : null;
   } catch {
     // The JSON can have any shape.
     return null;

@@ -12,12 +12,13 @@
  * The submitter is not trusted. Each stage reports a hash of the pieces that it read and of those that
  * it wrote (`exchange.ts`). A verifier plans the query again and compares the hashes (`check.ts`).
  *
- * The planner (`planner/`) sees no sizes. Where it has a *choice*, such as the order of joins, it asks,
+ * The planner (`query.ts`) sees no sizes. Where it has a *choice*, such as the order of joins, it asks,
  * and every answer gives a correct plan. The submitter answers from samples (`advice.ts`, `sample.ts`),
  * and the receipt lists the answers (`claim.ts`). So a release freezes the planner, but not the advice.
  */
 import { SqlError } from '../../../base/sql-error.ts';
-import { currentSqlVersion, type SqlTable } from '../../table.ts';
+import type { SqlVersions } from '../../features.ts';
+import type { SqlTable } from '../../table.ts';
 import type { QueryReading } from '../../table-reader.ts';
 import { type LoweredQuery, lowerQuery } from '../lower.ts';
 import type { SqlQuery } from '../parse.ts';
@@ -49,11 +50,12 @@ export function stagePlanner(
   query: SqlQuery,
   given: readonly SqlTable[],
   options: QueryReading,
+  versions: SqlVersions,
 ): StagePlanner {
   const claimed = { query: query.text, tables: given, options, choices: [] };
   // Plan with no more than a verifier will know.
-  const { tables } = readClaim(writeClaim(claimed)) ?? claimed;
-  const lowered = lowerQuery(query, tables, options, currentSqlVersion);
+  const { tables } = readClaim(writeClaim(claimed, versions), versions) ?? claimed;
+  const lowered = lowerQuery(query, tables, options, versions);
   const canSplit = (table: string): boolean =>
     typeof splitQuery(lowered.text, lowered.select, lowered.names, table) !== 'string';
   const plan = (answer: Choose): StagePlan => {
@@ -78,7 +80,7 @@ export function stagePlanner(
     return {
       stages: stagesUpTo(last),
       rowOrder,
-      claim: writeClaim({ ...claimed, choices }),
+      claim: writeClaim({ ...claimed, choices }, versions),
       warnings,
     };
   };

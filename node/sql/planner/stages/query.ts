@@ -77,6 +77,7 @@ function newPlanning(query: LoweredQuery, tables: readonly SqlTable[], choose: C
     tables,
     choose,
     read: query.read,
+    versions: query.versions,
     binder: new QueryBinder(query),
     prefix: freePrefix(
       [query.text, ...tables.flatMap(({ columns }) => columns.map(({ name }) => name))].join(),

@@ -3,7 +3,7 @@ import { type Hex, hex, utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
 import { parameterBytesMax, subtaskCountMax } from '../../../../protocol/params.ts';
 import { SqlError } from '../../../base/sql-error.ts';
-import { currentSqlVersion } from '../../table.ts';
+import type { SqlVersion } from '../../features.ts';
 import { orderedSteps, type SqlShape, type SqlSteps } from '../parameters.ts';
 import type { SqlPlannedTable } from '../planned-table.ts';
 
@@ -36,6 +36,8 @@ export type Partitioning = {
 };
 
 export type StageWork = {
+  /** The version of the engine. Those of the planner and the reader are in the claim. */
+  readonly version: SqlVersion;
   /** A scan reads a file. A merge combines partial groups. The last stage renders the result. */
   readonly kind: 'scan' | 'exchange' | 'merge' | 'last';
   readonly label: string;
@@ -87,6 +89,7 @@ export function tooManyJobs(): SqlError {
 }
 
 function fieldsOf({
+  version,
   kind,
   tables,
   inputs,
@@ -111,7 +114,7 @@ function fieldsOf({
     scattersNulls: Number(partitioning?.scattersNulls ?? false),
     names,
   };
-  return { version: currentSqlVersion, tables, ...orderedSteps(steps), stage };
+  return { version, tables, ...orderedSteps(steps), stage };
 }
 
 /**

@@ -1,6 +1,5 @@
 /** Completes a fragment to a stage: prints its statement, and describes the tables that it reads. */
 
-import { currentSqlVersion } from '../../table.ts';
 import { type SqlShape, wholeSteps } from '../parameters.ts';
 import { plannedTable, type SqlPlannedTable } from '../planned-table.ts';
 import { type Fragment, type Planning, readsFile, sourceClauses } from './fragment.ts';
@@ -99,6 +98,7 @@ export function stageOf(planning: Planning, fragment: Fragment, output: StageOut
   const kind = names !== undefined ? 'last' : readsFile(fragment) ? 'scan' : 'exchange';
   const steps = [...(kind === 'scan' ? [`scan ${tables[0]!.name}`] : []), ...fragment.steps];
   return newStage({
+    version: planning.versions.version,
     kind,
     label: steps.join(', ') || 'compute columns',
     // The engine expects a table, even if the statement reads none.
@@ -111,7 +111,7 @@ export function stageOf(planning: Planning, fragment: Fragment, output: StageOut
 }
 
 function fileTable(
-  { tables, read }: Planning,
+  { tables, read, versions }: Planning,
   file: number,
   { columns }: TermTable,
   { names }: StatementPrinter,
@@ -128,7 +128,7 @@ function fileTable(
   const width = (used.at(-1)?.[0] ?? 0) + 1;
   return plannedTable(
     { ...table, columns: named.slice(0, width) },
-    { version: currentSqlVersion, read: new Map(used), hasAllNames: false },
+    { versions, read: new Map(used), hasAllNames: false },
   );
 }
 

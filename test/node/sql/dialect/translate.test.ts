@@ -5,7 +5,7 @@ import { translateQuery } from '../../../../node/sql/planner/dialect/translate.t
 import { lowerQuery } from '../../../../node/sql/planner/lower.ts';
 import { parseQuery } from '../../../../node/sql/planner/parse.ts';
 import { checkNames, planQuery } from '../../../../node/sql/planner/plan.ts';
-import type { SqlVersion } from '../../../../node/sql/table.ts';
+import { currentVersions, legacyVersions } from '../../../../node/sql/features.ts';
 import { drawing, generatedPlan, linkedTables } from '../generated.ts';
 import { table } from '../run-query.ts';
 
@@ -14,8 +14,8 @@ const input = table(
   'g text, n integer, x real, date date, qualify integer, interval integer',
   [],
 );
-const lowered = (text: string, version: SqlVersion = 2) =>
-  lowerQuery(parseQuery(text), [input], null, version);
+const lowered = (text: string, versions = currentVersions) =>
+  lowerQuery(parseQuery(text), [input], null, versions);
 const decoded = (parameters: Uint8Array) => JSON.parse(new TextDecoder().decode(parameters));
 
 test("generated queries in SQLite's dialect stay as they are", () => {
@@ -40,13 +40,13 @@ test.each(['n::int', 'stddev(n)', 'mode(n)', 'n as a, a', '* exclude (n)', "g re
   'only version 2 accepts %s',
   (list) => {
     expect(() => lowered(`select ${list} from t`)).not.toThrow();
-    expect(() => lowered(`select ${list} from t`, 1)).toThrow(/line 1/);
+    expect(() => lowered(`select ${list} from t`, legacyVersions)).toThrow(/line 1/);
   },
 );
 
 test('version 1 still plans what it accepted', () => {
   const text = "select date '2024-01-01', g[1] from t";
-  expect(lowered(text, 1).text).toBe(text);
+  expect(lowered(text, legacyVersions).text).toBe(text);
   expect(() => lowered(text)).toThrow('subscripts');
 });
 

@@ -8,6 +8,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { nativeSha256, nativeSuite } from '../../../../node/base/crypto.ts';
 import { auditStaged } from '../../../../node/client/engines/sql/verify/staged-audit.ts';
 import { verify } from '../../../../node/client/index.ts';
+import { legacyVersions } from '../../../../node/sql/features.ts';
 import { sqlEngine } from '../../../../node/sql/engine.ts';
 import type { Choose } from '../../../../node/sql/planner/stages/choices.ts';
 import { type Stage, sourcesOf } from '../../../../node/sql/planner/stages/stage.ts';
@@ -345,7 +346,7 @@ test('a damaged claim gives a fault, never an error', () => {
 });
 
 test('shows no query for a program that is not the stage engine', async () => {
-  for (const program of [await sqlEngine(), stageProgram(await sqlEngine(1)), utf8('x')]) {
+  for (const program of [await sqlEngine(), stageProgram(await sqlEngine(legacyVersions)), utf8('x')]) {
     const report = await verify(stagedReceipt(plan.claim, honest, { program: { program } }), {
       trust: 'dev',
     });

@@ -1,4 +1,5 @@
 /** Runs the stages of a query in this process. The proof of a job is what its receipt would prove. */
+import { currentVersions } from '../../../../node/sql/features.ts';
 import { createHash } from 'node:crypto';
 import { SqlError } from '../../../../node/base/sql-error.ts';
 import { mapItem, type OpenedProgram, openProgram } from '../../../../node/executor/program.ts';
@@ -92,7 +93,7 @@ export async function scannedFile(
   name: string,
   file: InputFile,
 ): Promise<ScannedTable> {
-  const reader = tableReader(parseQuery(query), {});
+  const reader = tableReader(parseQuery(query), {}, currentVersions);
   const items: Uint8Array[] = [];
   reader.add((await reader.cut(file, {}, async (item) => items.push(item))).columns);
   return withItems({ name, ...reader.table() }, items);
@@ -121,7 +122,7 @@ export function closeItem({ partitions, own, broadcast }: OpenItem): Uint8Array 
 function plannerFor(text: string, all: readonly ScannedTable[]) {
   const query = parseQuery(text);
   const tables = query.tables.map((name) => all.find((table) => table.name === name)!);
-  return { planner: stagePlanner(query, tables, {}), tables };
+  return { planner: stagePlanner(query, tables, {}, currentVersions), tables };
 }
 
 export function verified(run: StagedRun<ProvedJob>) {

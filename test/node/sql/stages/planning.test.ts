@@ -1,5 +1,6 @@
 // Goal: planning notices what one job would disclose or take too long for, and bounds its own work.
 // Method: plan queries over an empty table.
+import { currentVersions } from '../../../../node/sql/features.ts';
 import { expect, test } from 'vitest';
 import { lowerQuery } from '../../../../node/sql/planner/lower.ts';
 import { parseQuery } from '../../../../node/sql/planner/parse.ts';
@@ -9,7 +10,7 @@ import { itemBytesMax } from '../../../../protocol/params.ts';
 import { table } from '../run-query.ts';
 
 const input = table('t', 'g text, x integer', []);
-const lowered = (text: string) => lowerQuery(parseQuery(text), [input], {}, 2);
+const lowered = (text: string) => lowerQuery(parseQuery(text), [input], {}, currentVersions);
 
 test.each([
   ['select g, count(*), round(avg(x), 2) from t group by g order by 2', false],

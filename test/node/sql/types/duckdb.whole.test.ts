@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { DuckDBInstance } from '@duckdb/node-api';
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
-import type { SqlVersion } from '../../../../node/sql/table.ts';
+import { currentVersions, legacyVersions } from '../../../../node/sql/features.ts';
 import { queryFiles } from '../query-files.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-duckdb-'));
@@ -78,7 +78,7 @@ const otherQueries = [
 async function differences(
   copyOptions: string,
   seed: number,
-  version: SqlVersion,
+  version: 1 | 2,
 ): Promise<string[]> {
   const all = Object.entries(columns);
   const rows = fc.sample(fc.noBias(fc.tuple(...all.map(([, [, values]]) => fc.option(values)))), {
@@ -103,7 +103,7 @@ async function differences(
   const found: string[] = [];
   for (const query of [...queries, ...otherQueries]) {
     const expected = (await duckdb.runAndReadAll(query)).getRows().flat().map(plain).join();
-    const actual = await queryFiles(query, { t }, {}, version).then(
+    const actual = await queryFiles(query, { t }, {}, version === 1 ? legacyVersions : currentVersions).then(
       ({ rows, decimals }) =>
         rows
           .flat()

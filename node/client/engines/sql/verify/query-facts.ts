@@ -1,10 +1,11 @@
 /** The rows of a report that say what a query was, and which tables and columns it read. */
 
 import { oneLine } from '../../../../base/text.ts';
+import { readerFeatures } from '../../../../sql/features.ts';
 import { lowerQuery } from '../../../../sql/planner/lower.ts';
 import { parseQuery } from '../../../../sql/planner/parse.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
-import { legacySqlVersion, type SqlTable } from '../../../../sql/table.ts';
+import type { SqlTable } from '../../../../sql/table.ts';
 import {
   type CopyComparison,
   type Dependency,
@@ -18,25 +19,26 @@ export function queryRows(
   sql: SqlQuestion,
   tables: readonly SqlTable[] = [sql.input, ...sql.linked],
 ): readonly (Fact | Dependency)[] {
-  const { engine, version, query, statements, options } = sql;
+  const { engine, query, statements, options } = sql;
   // The planner sets `oneItem`, which does not change how a file is read.
   const reading = JSON.stringify({ ...Object(options), oneItem: undefined });
   return [
     { role: 'engine', description: `${engine}, an official Anwansi build`, status: 'released' },
     query === null ? statementsRow(statements) : queryRow(query),
     ...queryWarnings(sql, tables).map((text) => ({ name: 'caution', text, doubtful: true })),
-    ...(version === legacySqlVersion ? [] : notationRows(tables)),
+    ...(readerFeatures(sql).typedColumns ? notationRows(tables) : []),
     ...(reading === '{}' ? [] : [{ name: 'read with', text: oneLine(reading) }]),
   ];
 }
 
 /** What the submitter was told about the query itself, such as an integer division. */
 export function queryWarnings(
-  { query, options, version, input, linked }: SqlQuestion,
-  tables: readonly SqlTable[] = [input, ...linked],
+  sql: SqlQuestion,
+  tables: readonly SqlTable[] = [sql.input, ...sql.linked],
 ): readonly string[] {
+  const { query, options } = sql;
   if (query === null) return [];
-  return lowerQuery(parseQuery(query), tables, options, version).warnings.map(oneLine);
+  return lowerQuery(parseQuery(query, sql), tables, options, sql).warnings.map(oneLine);
 }
 
 /** The notation of a column changes the meaning of its cells, so the report shows it. */

@@ -7,6 +7,7 @@
 import { sameBytes } from '../../../../../protocol/bytes.ts';
 import type { InputCopy } from '../../../../../protocol/receipt/job/question.ts';
 import { type InputFile, pathsOf } from '../../../../program/input.ts';
+import { pickVersions } from '../../../../sql/features.ts';
 import { smallTable, sqlInput } from '../../../../sql/job.ts';
 import { describeTable } from '../../../../sql/linked-tables.ts';
 import { filesOfTable, namedBelow, rootOf } from '../../../../sql/match-files.ts';
@@ -83,12 +84,16 @@ export async function compareQuery(
   copies: QueryCopies,
   work: ClaimedWork,
 ): Promise<ComparedQuery> {
-  const options = knownOptions(question.options, question.version);
+  const options = knownOptions(question.options, question);
   if (question.query === null || options === null) {
     const refusal = 'the job does not match the plan that this version produces for its query';
     return { input: notCompared, columns: notCompared, linked: [], copy: { refusal } };
   }
-  const request = { query: parseQuery(question.query), version: question.version, options };
+  const request = {
+    query: parseQuery(question.query, question),
+    ...pickVersions(question),
+    options,
+  };
   const given = dataAmong(copies.files, request);
   const named = [question.input, ...question.linked].map(({ name }) =>
     namedCopy(name, { ...copies, files: given }),

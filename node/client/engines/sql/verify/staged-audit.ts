@@ -20,16 +20,16 @@ import {
   holds,
   verdictOf,
 } from '../../../../../protocol/receipt/verdict.ts';
+import { pickVersions, type SqlVersions, unknownVersion } from '../../../../sql/features.ts';
 import { readClaim } from '../../../../sql/planner/stages/claim.ts';
 import type { RowOrder } from '../../../../sql/planner/stages/stage.ts';
 import { checkStages, type ProvedJob, type ScannedInput } from '../../../../sql/stages/check.ts';
 import { knownStageEngine } from '../../../../sql/stages/engine-program.ts';
-import type { SqlTable, SqlVersion } from '../../../../sql/table.ts';
+import type { SqlTable } from '../../../../sql/table.ts';
 import type { QueryReading } from '../../../../sql/table-reader.ts';
 
-export type StagedQuery = {
+export type StagedQuery = SqlVersions & {
   readonly engine: string;
-  readonly version: SqlVersion;
   readonly query: string;
   /** Their column names and types are claims until the reader's files are compared. */
   readonly tables: readonly SqlTable[];
@@ -73,6 +73,12 @@ function checkQuery({
   stages,
 }: NonNullable<StagedJobs['content']>): CheckOutcome<{ query: StagedQuery; result: Uint8Array }> {
   mark('I5');
+  const unknown = unknownVersion(claim);
+  if (unknown !== null)
+    return cannotTell(
+      'AUDIT_UNKNOWN_ENGINE',
+      `the query ran with ${unknown}, which this release does not know`,
+    );
   const engine = knownStageEngine(program);
   if (engine === undefined)
     return cannotTell(
@@ -82,9 +88,10 @@ function checkQuery({
   const checked = checkStages(
     claim,
     stages.map((jobs) => jobs.map(provedJob)),
+    engine,
   );
   if (checked.fault !== null) return fails('AUDIT_STAGES', checked.fault);
-  const { query, tables, options } = readClaim(claim)!;
+  const { query, tables, options } = readClaim(claim, engine)!;
   const { result, rowOrder, scans, labels } = checked;
   return holds(
     "the stages match the query's plan, and each stage read exactly the output of its sources",
@@ -92,7 +99,7 @@ function checkQuery({
       result,
       query: {
         engine: engine.name,
-        version: engine.version,
+        ...pickVersions(engine),
         query,
         tables,
         options,

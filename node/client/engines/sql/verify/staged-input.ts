@@ -10,6 +10,7 @@ import { listRoot } from '../../../../../protocol/merkle/list.ts';
 import { itemBytesMax, itemCountMax } from '../../../../../protocol/params.ts';
 import { SqlError } from '../../../../base/sql-error.ts';
 import { fewNotes, type InputFile, pathsOf } from '../../../../program/input.ts';
+import { pickVersions } from '../../../../sql/features.ts';
 import { readTable } from '../../../../sql/job.ts';
 import { describeTable } from '../../../../sql/linked-tables.ts';
 import { namedBelow } from '../../../../sql/match-files.ts';
@@ -53,8 +54,8 @@ export async function compareStagedTables(
   signal: AbortSignal,
 ): Promise<ComparedTables> {
   mark('I16');
-  const { version, options, tables, scans } = staged;
-  const request = { query: parseQuery(staged.query), version, options };
+  const { options, tables, scans } = staged;
+  const request = { query: parseQuery(staged.query, staged), ...pickVersions(staged), options };
   const { compare, notes } = tableComparer(staged, request, signal);
   const results = new Map<string, SavedCopy>();
   for (const table of tables.filter(({ name }) => scans.has(name))) {

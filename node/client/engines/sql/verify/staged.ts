@@ -3,6 +3,7 @@ import { hex } from '../../../../../protocol/bytes.ts';
 import type { Question } from '../../../../../protocol/receipt/job/question.ts';
 import { cannotTell } from '../../../../../protocol/receipt/verdict.ts';
 import { pathsOf } from '../../../../program/input.ts';
+import { pickVersions } from '../../../../sql/features.ts';
 import { tableOf } from '../../../../sql/format.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
 import { type FileEvidence, notCompared, reportFinding } from '../../../verify/evidence.ts';
@@ -125,7 +126,7 @@ async function compareCopies(
 
 /** The fields that a query of one job has. As there, the input is the largest table. */
 function sqlQuestion(staged: StagedQuery): SqlQuestion {
-  const { engine, version, query, options, tables, stages } = staged;
+  const { engine, query, options, tables, stages } = staged;
   const [input = { name: '', columns: [] }] = tables.toSorted(
     (a, b) => scannedItems(staged, b) - scannedItems(staged, a),
   );
@@ -134,7 +135,7 @@ function sqlQuestion(staged: StagedQuery): SqlQuestion {
       ({ jobs }): string => JSON.parse(new TextDecoder().decode(jobs[0]!.job!.parameters)).partial,
     )
     .filter((statement) => statement !== '');
-  return { engine, version, query, statements, input, linked: [], options };
+  return { engine, ...pickVersions(staged), query, statements, input, linked: [], options };
 }
 
 /** The comparison covers all tables. */

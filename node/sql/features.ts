@@ -1,0 +1,90 @@
+/**
+ * The versions of the SQL engine, planner and reader, and the features of each. Other code checks for a
+ * feature, never for a version number.
+ *
+ * A verifier plans a query and reads its files again, so a released version never changes. To fix the
+ * planner or the reader, add a version with a feature that selects the fix, and make it current. The
+ * engine's manifest names all three versions, so the engine gets new bytes, which `versions.ts` must
+ * list. Older verifiers do not know those bytes, and so they never refute the new receipts.
+ */
+import { assert } from '../../protocol/assert.ts';
+
+export type SqlVersion = 1 | 2;
+
+export type SqlVersions = {
+  /** The version of the engine, and of the parameters that it reads. */
+  readonly version: SqlVersion;
+  readonly planner: number;
+  readonly reader: number;
+};
+
+export type PlannerFeatures = {
+  /** Accepts the syntax and the functions of DuckDB. */
+  readonly dialect: boolean;
+  /** Rewrites a query for booleans, dates and decimals, and tells the engine how cells are written. */
+  readonly types: boolean;
+  /** Limits the number of columns that USING and NATURAL compare. */
+  readonly joinLimit: boolean;
+  /** Runs a query in stages, or on one item, where a job would disclose more than the result. */
+  readonly stages: boolean;
+};
+
+export type ReaderFeatures = {
+  /** Has the types and options of `node/reader/`; without it, `legacy/` reads the files. */
+  readonly typedColumns: boolean;
+  /** Reads only the Parquet columns that a query names, unless the option `allColumns` is set. */
+  readonly projection: boolean;
+};
+
+const engines: readonly unknown[] = [1, 2] satisfies SqlVersion[];
+const planners = new Map<unknown, PlannerFeatures>([
+  [1, { dialect: false, types: false, joinLimit: false, stages: false }],
+  [2, { dialect: true, types: true, joinLimit: true, stages: true }],
+]);
+const readers = new Map<unknown, ReaderFeatures>([
+  [1, { typedColumns: false, projection: false }],
+  [2, { typedColumns: true, projection: true }],
+]);
+
+/** Those of release 0.2. */
+export const legacyVersions: SqlVersions = { version: 1, planner: 1, reader: 1 };
+/** Those that new queries use. */
+export const currentVersions: SqlVersions = { version: 2, planner: 2, reader: 2 };
+
+export function plannerFeatures({ planner }: SqlVersions): PlannerFeatures {
+  assert(planners.has(planner), 'the version of the planner is known');
+  return planners.get(planner)!;
+}
+
+export function readerFeatures({ reader }: SqlVersions): ReaderFeatures {
+  assert(readers.has(reader), 'the version of the reader is known');
+  return readers.get(reader)!;
+}
+
+/** Copies the versions out of a larger object. */
+export function pickVersions({ version, planner, reader }: SqlVersions): SqlVersions {
+  return { version, planner, reader };
+}
+
+/** The fields with which a receipt records the planner and the reader, if their number is not `version`. */
+export function versionFields({ version, planner, reader }: SqlVersions): Partial<SqlVersions> {
+  return { ...(planner !== version && { planner }), ...(reader !== version && { reader }) };
+}
+
+/** Names a version in untrusted parameters or an untrusted claim that this release lacks; else null. */
+export function unknownVersion(json: Uint8Array): string | null {
+  let stated: Readonly<Record<string, unknown>>;
+  try {
+    stated = Object(JSON.parse(new TextDecoder().decode(json)));
+  } catch {
+    // Bytes that are not JSON name no version.
+    return null;
+  }
+  const parts = [
+    ['engine', stated.version, engines.includes(stated.version)],
+    ['planner', stated.planner, planners.has(stated.planner)],
+    ['reader', stated.reader, readers.has(stated.reader)],
+  ] as const;
+  const unknown = parts.find(([, number, isKnown]) => !isKnown && Number.isSafeInteger(number));
+  return unknown === undefined ? null : `version ${unknown[1]} of the SQL ${unknown[0]}`;
+}

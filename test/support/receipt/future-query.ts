@@ -1,0 +1,39 @@
+/** Honest receipts of a query, as a release with other SQL versions would issue them. */
+import { sqlEngine } from '../../../node/sql/engine.ts';
+import { currentVersions, type SqlVersions } from '../../../node/sql/features.ts';
+import { writeParameters } from '../../../node/sql/planner/parameters.ts';
+import { parseQuery } from '../../../node/sql/planner/parse.ts';
+import { planQuery } from '../../../node/sql/planner/plan.ts';
+import { readClaim, writeClaim } from '../../../node/sql/planner/stages/claim.ts';
+import { stageProgram } from '../../../node/sql/stages/engine-program.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { listRoot } from '../../../protocol/merkle/list.ts';
+
+import { jobReceipts, mapStage, plannedQuery, runPlanned, stagedReceipt } from './staged-scene.ts';
+
+export const tableFile = 'k,v\n1,20\n2,22\n';
+const query = 'select sum(v) from t';
+const plan = await plannedQuery(query, { t: tableFile });
+const claimed = readClaim(plan.claim, currentVersions)!;
+
+/** @param stated - The versions in the claim. @param built - Those of the engine that ran. */
+export async function stagedWith(stated: SqlVersions, built = stated): Promise<Uint8Array> {
+  const claim = writeClaim(claimed, stated);
+  const program = stageProgram(await sqlEngine(built));
+  return stagedReceipt(claim, runPlanned({ ...plan, claim }), { program: { program } });
+}
+
+/** @param stated - The versions in the parameters. @param built - Those of the engine that ran. */
+export async function singleJobWith(stated: SqlVersions, built = stated): Promise<Uint8Array> {
+  const settings = { input: claimed.tables[0]!, linked: [], options: {} };
+  const planned = new TextDecoder().decode(planQuery(parseQuery(query), settings).parameters);
+  const parameters = writeParameters(JSON.parse(planned), stated);
+  const [item] = plan.rows.get('t')!;
+  const job = {
+    parameters,
+    root: listRoot([blobCid(item!)]),
+    items: 1,
+    values: [mapStage(parameters, item!)],
+  };
+  return jobReceipts([job], { program: { program: await sqlEngine(built) } })[0]!;
+}
