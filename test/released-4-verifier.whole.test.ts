@@ -35,7 +35,7 @@ describe.skipIf(!hasCommit('a4aa3fdc'))('the verifier of 0.3.0', () => {
 
     test('gives CANNOT TELL for a query in stages', async () => {
       expect(await reportOf(stagedWith(later))).toMatchObject({
-        verdict: 'unknown',
+        verdict: 'cannot-tell',
         code: 'AUDIT_UNKNOWN_ENGINE',
       });
     });
@@ -49,7 +49,7 @@ describe.skipIf(!hasCommit('a4aa3fdc'))('the verifier of 0.3.0', () => {
         verdict: 'verified',
         sql: null,
       });
-      expect((await reportOf(singleJobWith(later), { input })).verdict).toBe('unknown');
+      expect((await reportOf(singleJobWith(later), { input })).verdict).toBe('cannot-tell');
     });
   });
 });

@@ -15,7 +15,7 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 45
     container:
       # .ci/run installs Debian 12 packages. The tests kill processes, which an init process must reap.
       image: node:20-bookworm
@@ -33,5 +33,10 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get -qq update
-          apt-get -qq install --no-install-recommends chromium sqlite3 zstd
+          apt-get -qq install --no-install-recommends sqlite3 zstd
       - run: .ci/run
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: timings
+          path: reports/

@@ -2,6 +2,7 @@
 // and has a receipt that reveals only its result.
 // Method: the library on embedded networks. Hidden cells contain the word "secret", and each search for it
 // is repeated on the single-job receipt of `runSql`, where it must be found.
+
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { runSql, type SqlRequest } from '../../node/client/engines/sql/generator.ts';
@@ -14,6 +15,7 @@ import { blobCid } from '../../protocol/merkle/blob.ts';
 import { compare, ratio } from '../../protocol/ratio.ts';
 import { isStaged } from '../../protocol/receipt/job/staged.ts';
 import { devTrust } from '../../protocol/receipt/trust/trust.ts';
+import { isLong } from '../support/effort.ts';
 import { sqlInStages } from '../support/programs/forced-stages.ts';
 
 let network: EmbeddedNetwork;
@@ -74,6 +76,7 @@ describe('a receipt reveals only the result', () => {
   ])('%s', async (query, expected) => {
     const others = query === join ? { customers } : {};
     for (const [size, data] of Object.entries(orders)) {
+      if (size === '18 MB' && !isLong && query !== join) continue;
       const { rows, receipt, warnings } = await sql(query, {
         ...network,
         tables: { orders: data, ...others },
@@ -89,7 +92,7 @@ describe('a receipt reveals only the result', () => {
     expect(notes).toEqual([expect.stringContaining('its receipt reveals more than the result')]);
   });
 
-  test.each([
+  test.runIf(isLong).each([
     { seats: 7, rules: 4, loss: 1e-9 },
     { seats: 7, rules: 3, loss: 'none' },
     { seats: 4, rules: 2, loss: 1e-9 },
@@ -136,7 +139,7 @@ describe('a receipt reveals only the result', () => {
   });
 });
 
-describe('stages', () => {
+describe.runIf(isLong)('stages', () => {
   const twice = 'select count(*) n from orders where card > (select min(card) from orders)';
 
   test('upload a compressed stream once, and keep within the loss', async () => {

@@ -34,6 +34,7 @@ import { sqlJob } from '../../node/sql/job.ts';
 import { parseQuery } from '../../node/sql/planner/parse.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 import { runWords, type World } from '../support/cli/command-line.ts';
+import { isLong } from '../support/effort.ts';
 import { wordsOf } from '../support/pages/commands.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-sql-'));
@@ -107,7 +108,7 @@ const near = (rows: readonly unknown[][]) =>
     row.map((cell) => (typeof cell === 'number' ? Number(cell.toPrecision(12)) : cell)),
   );
 
-describe('real files', () => {
+describe.runIf(isLong)('real files', () => {
   test.each([
     [
       'zipcodes.csv',
@@ -345,7 +346,7 @@ describe('a receipt', () => {
   });
 });
 
-test.each([
+test.runIf(isLong).each([
   ["select sum(x) from 'odd.csv'", 2, /line 4 of \S*odd\.csv has "3o" .*SQL_CELL/s],
   ["select sum(y) from 'odd.csv'", 2, /\by\b/],
   ["select x from 'none.csv'", 3, /INPUT_NOT_FOUND/],
@@ -370,24 +371,27 @@ test.each([
   expect(ended.err).not.toContain('anwansi program');
 });
 
-test('a failure that the sampled items miss is reported with the SQLite error message', async () => {
-  const rows = Array.from(
-    { length: 40_000 },
-    (_, at) => `${at === 31_000 ? '{' : at},${2n ** 48n},${'x'.repeat(999)}\n`,
-  );
-  put('late.csv', `j,n,filler\n${rows.join('')}`);
-  for (const [query, words] of [
-    ["select max(json(j)) from 'late.csv'", 'malformed JSON'],
-    ["select sum(n) from 'late.csv'", 'integer overflow'],
-    ["select * from 'late.csv'", '16 MiB'],
-  ] as const) {
-    const { exitCode, err } = await anwansi(['sql', query, '--type', 'j=text']);
-    expect([exitCode, err]).toEqual([
-      8,
-      expect.stringMatching(`SQL_FAILED the query failed: .*${words}`),
-    ]);
-  }
-});
+test.runIf(isLong)(
+  'a failure that the sampled items miss is reported with the SQLite error message',
+  async () => {
+    const rows = Array.from(
+      { length: 40_000 },
+      (_, at) => `${at === 31_000 ? '{' : at},${2n ** 48n},${'x'.repeat(999)}\n`,
+    );
+    put('late.csv', `j,n,filler\n${rows.join('')}`);
+    for (const [query, words] of [
+      ["select max(json(j)) from 'late.csv'", 'malformed JSON'],
+      ["select sum(n) from 'late.csv'", 'integer overflow'],
+      ["select * from 'late.csv'", '16 MiB'],
+    ] as const) {
+      const { exitCode, err } = await anwansi(['sql', query, '--type', 'j=text']);
+      expect([exitCode, err]).toEqual([
+        8,
+        expect.stringMatching(`SQL_FAILED the query failed: .*${words}`),
+      ]);
+    }
+  },
+);
 
 test('handles an empty table and standard input, and refuses an --out that overwrites a table', async () => {
   expect(await rowsOf(`select count(*), max(a) from '${put('bare.csv', 'a,b\n')}'`)).toEqual([
@@ -410,7 +414,7 @@ test('handles an empty table and standard input, and refuses an --out that overw
   expect(out).toMatch(/^bare\.csv: 0 rows; a text, b text; 1 item\n./);
 });
 
-describe('a query in stages', () => {
+describe.runIf(isLong)('a query in stages', () => {
   const query = "select count(*) as n from 'left.csv' join 'right.csv' using (id)";
   beforeAll(() => {
     const rows = Array.from({ length: 20_000 }, (_, at) => `${at},${'x'.repeat(220)}\n`).join('');
@@ -547,41 +551,47 @@ test.each([1, 2] as const)(
   },
 );
 
-test('--local, --file and DESCRIBE need no network, and save no receipt', async () => {
-  const unreachable = () => Promise.reject(new Error('a network was requested'));
-  const command = sqlOn({ start: unreachable, find: unreachable });
-  const folder = dirname(
-    join(directory, put('alone/t.csv', 'day,paid,total\n2024-01-31,true,1.50\n')),
-  );
-  put('alone/q.sql', "\ufeff-- A comment\r\nselect total from 't.csv';\r\n");
-  const run = (...words: string[]) => runWords([command], ['sql', ...words], { directory: folder });
-  for (const file of [['--file', 'q.sql'], ['--file=q.sql']])
-    expect((await run(...file, '--local')).out).toBe('total\n1.5\n');
-  for (const text of ["describe 't.csv'", "DESCRIBE SELECT * FROM 't.csv';"])
-    expect((await run(text)).out).toBe(
-      'column_name,column_type\nday,date\npaid,boolean\ntotal,decimal\n',
+test.runIf(isLong)(
+  '--local, --file and DESCRIBE need no network, and save no receipt',
+  async () => {
+    const unreachable = () => Promise.reject(new Error('a network was requested'));
+    const command = sqlOn({ start: unreachable, find: unreachable });
+    const folder = dirname(
+      join(directory, put('alone/t.csv', 'day,paid,total\n2024-01-31,true,1.50\n')),
     );
-  expect(readdirSync(folder).sort()).toEqual(['q.sql', 't.csv']);
-  for (const [exitCode, ...words] of [
-    [1, '--file', 'q.sql'],
-    [2],
-    [2, 'select 1', '--file', 'q.sql'],
-    [2, '--file', 'q.sql', '--local', '--receipt', 'r'],
-    [2, '--file', '.'],
-    [2, '--file', 'q.sql', '--local', '--out', 'q.sql', '--format', 'csv'],
-    [2, '--file', '-', '--table', 't=-'],
-    [3, '--file', 'missing.sql'],
-    [8, "select json('{' || total) from 't.csv'", '--local'],
-  ] as const)
-    expect((await run(...words)).exitCode, words.join(' ')).toBe(exitCode);
-});
+    put('alone/q.sql', "\ufeff-- A comment\r\nselect total from 't.csv';\r\n");
+    const run = (...words: string[]) =>
+      runWords([command], ['sql', ...words], { directory: folder });
+    for (const file of [['--file', 'q.sql'], ['--file=q.sql']])
+      expect((await run(...file, '--local')).out).toBe('total\n1.5\n');
+    for (const text of ["describe 't.csv'", "DESCRIBE SELECT * FROM 't.csv';"])
+      expect((await run(text)).out).toBe(
+        'column_name,column_type\nday,date\npaid,boolean\ntotal,decimal\n',
+      );
+    expect(readdirSync(folder).sort()).toEqual(['q.sql', 't.csv']);
+    for (const [exitCode, ...words] of [
+      [1, '--file', 'q.sql'],
+      [2],
+      [2, 'select 1', '--file', 'q.sql'],
+      [2, '--file', 'q.sql', '--local', '--receipt', 'r'],
+      [2, '--file', '.'],
+      [2, '--file', 'q.sql', '--local', '--out', 'q.sql', '--format', 'csv'],
+      [2, '--file', '-', '--table', 't=-'],
+      [3, '--file', 'missing.sql'],
+      [8, "select json('{' || total) from 't.csv'", '--local'],
+    ] as const)
+      expect((await run(...words)).exitCode, words.join(' ')).toBe(exitCode);
+  },
+);
 
-test.each([
-  'README.md',
-  'docs/guides/sql.md',
-  'docs/start/first-query.md',
-  'docs/start/verify-a-receipt.md',
-])('the examples in %s print the output shown', async (page) => {
+test
+  .runIf(isLong)
+  .each([
+    'README.md',
+    'docs/guides/sql.md',
+    'docs/start/first-query.md',
+    'docs/start/verify-a-receipt.md',
+  ])('the examples in %s print the output shown', async (page) => {
   const text = readFileSync(join(packageRoot, page), 'utf8');
   const folder = mkdtempSync(join(directory, 'page-'));
   mkdirSync(join(folder, 'node_modules'));

@@ -23,6 +23,7 @@ import { devGenesis, devSeatSeed } from '../../protocol/receipt/trust/dev-keys.t
 import { bucketOf } from '../../protocol/table/holders.ts';
 import { runTransition } from '../../protocol/table/table.ts';
 import { defaultRules } from '../../protocol/versions.ts';
+import { isLong } from '../support/effort.ts';
 import { signedTransfer } from '../support/ledger/transactions.ts';
 import { createMemoryNetworks } from '../support/network/memory-network.ts';
 import { createMachines, until } from '../support/nodes/in-process.ts';
@@ -166,33 +167,36 @@ test('a lying or stopped seat changes no root and catches up, and deletion remov
   expect(node.tables.list()).toEqual([]);
 });
 
-test('with two liars among seven, a partition in each stage of a transition changes no root', async () => {
-  const { nodes, start, rootInMemory, apart } = await seatsOf(7);
-  await Promise.all([start(range(5)), start([5, 6], lying)]);
-  const node = nodes[0]!;
-  const table = await createTableAt(node, 'bank', bank);
-  const edit = await applyAt(node, table, { batch: accounts, isEdit: true }, fetchTimeoutMs);
-  expect(rootOf(edit)).toBe(await rootInMemory(table, edit, accounts));
-  const cuts: string[] = [];
-  let healed = Promise.resolve();
-  node.watch(({ kind }) => {
-    const run = tablesAt(node).run(table).get();
-    const stage = `${run?.stage.kind} ${run?.round}`;
-    if (kind !== 'final' || run === null || cuts.includes(stage)) return;
-    // Alternate between a split where neither side has a quorum and one that cuts off two honest
-    // seats.
-    apart.clear();
-    for (const seat of cuts.push(stage) % 2 === 0 ? [1, 3, 5] : [2, 4]) apart.add(seat);
-    const count = cuts.length;
-    healed = wait(2_500).then(() => void (cuts.length === count && apart.clear()));
-  });
-  const record = await applyAt(node, table, { batch: transfers }, fetchTimeoutMs);
-  await healed;
-  expect(cuts).toEqual(['computing 0', 'computing 1', 'computing 2', 'storing 2']);
-  expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
-  await untilHeld(nodes, table);
-  expect(await lostPages(nodes[2]!, table)).toEqual([]);
-});
+test.runIf(isLong)(
+  'with two liars among seven, a partition in each stage of a transition changes no root',
+  async () => {
+    const { nodes, start, rootInMemory, apart } = await seatsOf(7);
+    await Promise.all([start(range(5)), start([5, 6], lying)]);
+    const node = nodes[0]!;
+    const table = await createTableAt(node, 'bank', bank);
+    const edit = await applyAt(node, table, { batch: accounts, isEdit: true }, fetchTimeoutMs);
+    expect(rootOf(edit)).toBe(await rootInMemory(table, edit, accounts));
+    const cuts: string[] = [];
+    let healed = Promise.resolve();
+    node.watch(({ kind }) => {
+      const run = tablesAt(node).run(table).get();
+      const stage = `${run?.stage.kind} ${run?.round}`;
+      if (kind !== 'final' || run === null || cuts.includes(stage)) return;
+      // Alternate between a split where neither side has a quorum and one that cuts off two honest
+      // seats.
+      apart.clear();
+      for (const seat of cuts.push(stage) % 2 === 0 ? [1, 3, 5] : [2, 4]) apart.add(seat);
+      const count = cuts.length;
+      healed = wait(2_500).then(() => void (cuts.length === count && apart.clear()));
+    });
+    const record = await applyAt(node, table, { batch: transfers }, fetchTimeoutMs);
+    await healed;
+    expect(cuts).toEqual(['computing 0', 'computing 1', 'computing 2', 'storing 2']);
+    expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
+    await untilHeld(nodes, table);
+    expect(await lostPages(nodes[2]!, table)).toEqual([]);
+  },
+);
 
 test('control: if all seats lie, the transition fails and the head does not move', async () => {
   const { nodes, start } = await seatsOf(4);
@@ -203,26 +207,29 @@ test('control: if all seats lie, the transition fails and the head does not move
   expect(tablesAt(nodes[0]!).head(table).get()!.version).toBe(0);
 });
 
-test('seats that are several waves late continue their work and do not repeat it', async () => {
-  const { nodes, start } = await seatsOf(4);
-  const calls = [0, 0, 0, 0];
-  const isLate = (): boolean => {
-    const cursor = new StateCursor(nodes[0]!.state().final.map);
-    return cursor.open().some((job) => (cursor.hidden(job, 0)?.waves.length ?? 0) >= 3);
-  };
-  const late = (options: NodeOptions): NodeOptions => {
-    const render: Executor['render'] = async (...call) => {
-      calls[options.seat!]! += 1;
-      await until('all seats are drawn anew', isLate);
-      return options.executor.render(...call);
+test.runIf(isLong)(
+  'seats that are several waves late continue their work and do not repeat it',
+  async () => {
+    const { nodes, start } = await seatsOf(4);
+    const calls = [0, 0, 0, 0];
+    const isLate = (): boolean => {
+      const cursor = new StateCursor(nodes[0]!.state().final.map);
+      return cursor.open().some((job) => (cursor.hidden(job, 0)?.waves.length ?? 0) >= 3);
     };
-    return { ...options, executor: { ...options.executor, render } };
-  };
-  await start(range(4), late);
-  const table = await createTableAt(nodes[0]!, 'bank', bank);
-  await applyAt(nodes[0]!, table, { batch: utf8('["a",{"kind":"work","turns":1}]\n') });
-  expect(calls).toEqual([1, 1, 1, 1]);
-});
+    const late = (options: NodeOptions): NodeOptions => {
+      const render: Executor['render'] = async (...call) => {
+        calls[options.seat!]! += 1;
+        await until('all seats are drawn anew', isLate);
+        return options.executor.render(...call);
+      };
+      return { ...options, executor: { ...options.executor, render } };
+    };
+    await start(range(4), late);
+    const table = await createTableAt(nodes[0]!, 'bank', bank);
+    await applyAt(nodes[0]!, table, { batch: utf8('["a",{"kind":"work","turns":1}]\n') });
+    expect(calls).toEqual([1, 1, 1, 1]);
+  },
+);
 
 test('no page is lost with any K disks, but a page is lost with the disks of all its holders', async () => {
   const { nodes, start, stop, losePages } = await seatsOf(4);

@@ -1,6 +1,6 @@
 // Goal: the 22 queries of TPC-H, in DuckDB's wording, give DuckDB's results with receipts that verify.
 // Method: scale 0.01 on an embedded network, with size targets so small that it is partitioned like a
-// larger scale; and one query at scale 0.1 on separate processes.
+// larger scale.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { verify } from '../../node/client/verify/library.ts';
@@ -16,7 +16,6 @@ import {
   tpchNumbers,
   tpchTables,
 } from '../support/tpch/tpch.ts';
-import { testWithLiar } from '../support/tpch/with-liar.ts';
 
 test('the comparison notices a missing, moved or changed row', () => {
   const expected = [
@@ -66,5 +65,3 @@ describe.skipIf(lacksTpch)('TPC-H at scale 0.01 in stages', () => {
     expect((await verify(receipt, { trust: devTrust })).verdict).toBe('verified');
   });
 });
-
-testWithLiar([13]);

@@ -20,7 +20,10 @@ const chunks = campaigns.flatMap(({ seats, crashes, from, count }) =>
   })).flatMap((one) => [1, 2, 4].map((version) => ({ ...one, version }))),
 );
 
-test.each(chunks)(
+// Each part of test:long runs one share of the chunks, such as the third of eight for SHARE=3/8.
+const [share = 1, shares = 1] = (process.env.SHARE ?? '1/1').split('/').map(Number);
+
+test.each(chunks.filter((_, at) => at % shares === share - 1))(
   'rules $version, $seats seats, crashes $crashes, no violation in 100 seeds from $from',
   (one) => {
     const { seats, crashes, from, version } = one;

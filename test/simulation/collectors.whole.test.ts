@@ -1,6 +1,7 @@
 // Goal: above 17 seats, votes and statements go to the seats that need them. No fault on that path costs
 // safety, a leader's view, a payment, or more than a bounded delay.
 // Method: whole replicas in virtual time with few connections each, under the faults of `routing.ts`.
+
 import { afterEach, expect, test } from 'vitest';
 import { jobId } from '../../protocol/job/job.ts';
 import {
@@ -15,6 +16,7 @@ import { isLeaderAbsent } from '../../protocol/replica/leader-timeout.ts';
 import { usesCollectors } from '../../protocol/replica/presence.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 import { defaultRules } from '../../protocol/versions.ts';
+import { isLong } from '../support/effort.ts';
 import { reachEveryLine } from '../support/spec/lines.ts';
 import { adversary } from './adversaries.ts';
 import { epochWorld, runEpochs } from './epochs.ts';
@@ -281,7 +283,7 @@ test.each([
   expect(new StateCursor(observer.final.map).changes()).toHaveLength(count - 1);
 });
 
-test.each([
+test.runIf(isLong).each([
   { seed: 2, seats: 18, weather: 'calm', role: 'none', crashes: false, epochs: 8 },
   { seed: 4, seats: 19, weather: 'calm', role: 'equivocating', crashes: false, epochs: 4 },
   { seed: 6, seats: 19, weather: 'lossy', role: 'lying', crashes: false, epochs: 6 },

@@ -1,11 +1,13 @@
 // Goal: 4 replicas agree, end every job and accept only the model's results, under any network
 // conditions, when all are honest or f are silent, equivocating, lying or miscounting.
-// Method: 30 seeded worlds in virtual time (thousands under test:long). checker.ts checks every
+// Method: seeded worlds in virtual time (thousands under test:long). checker.ts checks every
 // invariant during the run. SEED=… runs a single seed. Equal seeds give equal worlds.
+
 import { expect, test } from 'vitest';
+import { rounds } from '../support/effort.ts';
 import { caseOf, casesOf, faultsOf, traceOf } from './campaign.ts';
 
-test.each(casesOf(4, 30))('4 seats keep all invariants: %s', (_title, cases) => {
+test.each(casesOf(4, rounds(30, 10)))('4 seats keep all invariants: %s', (_title, cases) => {
   expect(faultsOf(cases)).toEqual([]);
 });
 

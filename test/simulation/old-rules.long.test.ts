@@ -4,12 +4,11 @@
 import crypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { nativeSha256 } from '../../node/base/crypto.ts';
 import type { Executor } from '../../node/base/interfaces.ts';
 import { jobBytesPerSecondMax, judgeByChain } from '../../node/runtime/gossip-admission.ts';
 import { type LaneParts, runLane } from '../../node/runtime/lanes/execute.ts';
 import { hex } from '../../protocol/bytes.ts';
-import { hash, installSha256, sha256, uint64 } from '../../protocol/crypto/hash.ts';
+import { hash, sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { evaluatePlan } from '../../protocol/execution/evaluate.ts';
 import { jobId, signedJobCodec } from '../../protocol/job/job.ts';
 import type { SignedStatement } from '../../protocol/job/statement.ts';
@@ -25,8 +24,6 @@ import { HiddenScene } from '../support/lane/scene.ts';
 import { fakeWorld, type LedgerWorld, smallProgram } from '../support/ledger/world.ts';
 import { simulatedJob, simulatedNetwork, strangerJob } from './network.ts';
 import { chance } from './random.ts';
-
-installSha256(nativeSha256);
 
 const seeds = Array.from({ length: 12 }, (_, seed) => seed);
 const worldOf = (version: number, seats: number, seed: number): LedgerWorld =>

@@ -1,11 +1,7 @@
 // Goal: the laws of peers.whole.test.ts hold for many more seeds.
 // Method: 20,000 further seeds. A failure names its seed.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../node/base/crypto.ts';
-import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { violationsOf } from './peer-laws.ts';
-
-installSha256(nativeSha256);
 
 test.each(Array.from({ length: 20 }, (_, at) => 36 + 1_000 * at))(
   '1,000 worlds from seed %i break no law',

@@ -3,13 +3,9 @@
 // Method: seeded worlds with 30% loss, duplicates, reordering, overlapping partitions, wrong clocks,
 // wiped and cloned disks, and a liar. Each planted bug must break its law.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../node/base/crypto.ts';
 import { putDraft } from '../../protocol/collections/verbs.ts';
-import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { violationsOf } from './peer-laws.ts';
 import { coreWithout, type PeerCore, PeerWorld, realCore } from './peers.ts';
-
-installSha256(nativeSha256);
 
 test('36 seeded worlds break no law', () => {
   for (let seed = 0; seed < 36; seed++) expect(violationsOf(seed), `seed ${seed}`).toEqual([]);

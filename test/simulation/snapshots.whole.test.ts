@@ -15,6 +15,7 @@ import { StateCursor } from '../../protocol/ledger/state.ts';
 import { renewTrust } from '../../protocol/receipt/trust/renewal.ts';
 import { nextRestoreWait, restoreStart } from '../../protocol/replica/restore.ts';
 import { ballotCodec } from '../../protocol/replica/wire.ts';
+import { rounds } from '../support/effort.ts';
 import { openMemoryStore } from '../support/storage/memory-store.ts';
 import {
   copySnapshot,
@@ -117,7 +118,7 @@ function scene(seed: number, machine = realMachine) {
 test('nodes skip pruned history, and lost disks are restored, without a violation', async () => {
   let openJobs = 0;
   let changes = 0;
-  for (let seed = 0; seed < 3; seed++) {
+  for (let seed = 0; seed < rounds(3); seed++) {
     const { world, laws, pick, work, prune, skip, catchesUp } = scene(seed);
     work(12_000);
     const absent = world.nodes[pick.below(5)]!;

@@ -2,10 +2,12 @@
 // replica that lacks the new rules stops, but only once the switch is final.
 // Method: seeded worlds in virtual time whose machines run different releases. A planted bug must be
 // caught.
+
 import { expect, test } from 'vitest';
 import { signedJobCodec } from '../../protocol/job/job.ts';
 import { readyCodec, readyMessage } from '../../protocol/ledger/switch-certificate.ts';
 import { judgeGossip, judgeRules } from '../../protocol/replica/validate-gossip.ts';
+import { rounds } from '../support/effort.ts';
 import { asRelease } from '../support/ledger/rules-switch.ts';
 import { linesElsewhere } from '../support/spec/line-shares.ts';
 import { reachEveryLine } from '../support/spec/lines.ts';
@@ -53,14 +55,14 @@ test('a switch needs five sixths of the seats, not just a quorum, and the rest f
   expect([new Set(versionsOf(scene)), scene.violations()]).toEqual([new Set([4]), []]);
 });
 
-test('twelve worlds change their rules while seats come and go, lie and crash', () => {
-  const switched = Array.from({ length: 12 }, (_, seed) => {
+test('worlds change their rules while seats come and go, lie and crash', () => {
+  const switched = Array.from({ length: rounds(12, 4) }, (_, seed) => {
     const one = { ...epochCaseOf(seed, 5), seats: 4 + (Math.floor(seed / 2) % 4) };
     const scene = switchWorld(one, { version: 2 + (seed % 2), newcomers: 2 });
     expect(runEpochs(one, scene.world).violations, JSON.stringify(one)).toEqual([]);
     return versionsOf(scene).includes(4);
   });
-  expect(switched.filter(Boolean).length).toBeGreaterThan(6);
+  expect(switched.filter(Boolean).length).toBeGreaterThan(rounds(6, 2));
 });
 
 test.each(['one', 'all'])(

@@ -1,14 +1,14 @@
 /** Seeds the property tests, and resets the process state that an earlier test file may have changed. */
 
-import { sha256 } from '@noble/hashes/sha2.js';
 import fc from 'fast-check';
+import { nativeSha256 } from '../../node/base/crypto.ts';
 import { installMemo } from '../../node/cache/memo.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { failOnItemFaults } from './ledger/item-faults.ts';
 
 // Property tests try the same values in every run. SEED=N selects other values.
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) });
-installSha256(sha256);
+installSha256(nativeSha256);
 installMemo(undefined);
 // The commands that tests start must not use the developer's own node, key or trust file.
 for (const name of ['API', 'KEY_FILE', 'TRUST']) delete process.env[`ANWANSI_${name}`];

@@ -13,6 +13,7 @@ import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
+import { rounds } from '../../support/effort.ts';
 import { join, keyOf, rekey } from '../../support/ledger/changing-world.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';
 import { hiddenWorld, type LedgerWorld } from '../../support/ledger/world.ts';
@@ -97,10 +98,10 @@ test('law: seats start and stop voting in the predicted epochs', () => {
         nextEpoch(world);
       }
     }),
-    { numRuns: 10, seed: 1 },
+    { numRuns: rounds(10, 3), seed: 1 },
   );
   // Without enough seat changes, the property would hold trivially.
-  expect(changes).toBeGreaterThan(10);
+  expect(changes).toBeGreaterThan(rounds(10, 3));
 }, 60_000);
 
 test('a bond is shown in every epoch until it is returned in the predicted epoch', () => {

@@ -1,18 +1,18 @@
 // Goal: a job view explains the job's state: what it is waiting for, from which seats, and until when.
 // Method: build chains with honest and faulty seats, and compare the view at each height with the
 // blocks.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { awaitedText, jobView } from '../../../node/api/job-view.ts';
 import { type JobView, jobSchema } from '../../../node/api-schema/schemas.ts';
 import { codeEntry } from '../../../node/base/codes.ts';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { hex } from '../../../protocol/bytes.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { jobId, type SignedJob } from '../../../protocol/job/job.ts';
 import type { Statement } from '../../../protocol/job/statement.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { describeJob } from '../../../protocol/replica/job-progress.ts';
+import { rounds } from '../../support/effort.ts';
 import {
   fakeWorld,
   type LedgerWorld,
@@ -21,8 +21,6 @@ import {
 } from '../../support/ledger/world.ts';
 import { type ChainRun, runOf, saidIn } from '../../support/nodes/duty-oracle.ts';
 import { type NodeSetup, viewNode } from '../../support/nodes/view-node.ts';
-
-installSha256(nativeSha256);
 
 const roles = ['honest', 'lie', 'silent', 'abstain', 'equivocate', 'unopened', 'late'] as const;
 
@@ -130,7 +128,7 @@ test('law: a job view matches the chain at every height and names the awaited se
         expect(text === null).toBe(view!.awaits === null);
       }
     }),
-    { numRuns: 12, examples: [[7, someUnopened]] },
+    { numRuns: rounds(12, 4), examples: [[7, someUnopened]] },
   );
   expect([...phases].sort()).toEqual(['closed', 'committing', 'drawing', 'opening', 'revealing']);
 });

@@ -2,19 +2,19 @@
 // these claims cover.
 // Method: build chains with honest and faulty seats, and compare the view at each height with the
 // blocks. Fetch the leading values from a node that only has them in the reveals of its blocks.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { jobView } from '../../../node/api/job-view.ts';
 import { revealedValues } from '../../../node/api/results.ts';
 import { type JobView, jobSchema } from '../../../node/api-schema/schemas.ts';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { guessText, jobLines } from '../../../node/cli/job/print-job.ts';
 import type { AnwansiNode, FinalBlock } from '../../../node/runtime/node-interface.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { blobCid, formatCid, parseCid } from '../../../protocol/merkle/blob.ts';
+import { rounds } from '../../support/effort.ts';
 import {
   fakeWorld,
   type LedgerWorld,
@@ -26,8 +26,6 @@ import { ask, type Document, deviations, testApi } from '../../support/nodes/api
 import { type ChainRun, runOf, saidIn } from '../../support/nodes/duty-oracle.ts';
 import { viewNode } from '../../support/nodes/view-node.ts';
 import { openMemoryBlobs } from '../../support/storage/memory-blobs.ts';
-
-installSha256(nativeSha256);
 
 const roles = ['honest', 'lie', 'silent', 'abstain', 'equivocate', 'unopened', 'late'] as const;
 const items = 8;
@@ -144,7 +142,7 @@ test('law: the leading claim, its votes and the coverage match the blocks', asyn
       },
     ),
     {
-      numRuns: 16,
+      numRuns: rounds(16, 6),
       // Together, these examples produce every case that is asserted below.
       examples: [0, 1, 2, 3, 7].flatMap((seed) =>
         programs.map((program): [number, SeatRole[], WorldProgram] => [seed, quarrel, program]),

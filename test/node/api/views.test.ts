@@ -16,13 +16,11 @@ import {
   stateEntrySchema,
   statusSchema,
 } from '../../../node/api-schema/schemas.ts';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { seatsText } from '../../../node/base/text.ts';
 import { findingsOf } from '../../../node/operator/health-checks.ts';
 import type { AnwansiNode } from '../../../node/runtime/node-interface.ts';
 import { StorageError } from '../../../node/storage/error.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { mapEntries } from '../../../protocol/merkle/map.ts';
 import type { ReplicaState } from '../../../protocol/replica/state.ts';
@@ -30,8 +28,6 @@ import { busy } from '../../support/ledger/steps.ts';
 import { hiddenWorld, smallProgram } from '../../support/ledger/world.ts';
 import { runOf } from '../../support/nodes/duty-oracle.ts';
 import { type NodeSetup, viewNode } from '../../support/nodes/view-node.ts';
-
-installSha256(nativeSha256);
 
 const { world, draft } = busy(1);
 const run = runOf(world);

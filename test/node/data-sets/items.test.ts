@@ -2,7 +2,7 @@
 // only once.
 // Method: cut folders of files in common formats both directly and through manifests, before and after
 // changing them.
-import { currentVersions } from '../../../node/sql/features.ts';
+
 import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -13,6 +13,7 @@ import { listItems } from '../../../node/data-sets/items.ts';
 import { manifestsIn } from '../../../node/data-sets/manifest.ts';
 import { findFiles } from '../../../node/program/find-files.ts';
 import { filesInput, type InputFile, type JobInput } from '../../../node/program/input.ts';
+import { currentVersions } from '../../../node/sql/features.ts';
 import { sqlInput } from '../../../node/sql/job.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import { commandProgram } from '../../../node/wasi/command.ts';

@@ -1,6 +1,7 @@
 // Goal: a call to a program cannot detect that its instance was used before.
 // Method: programs that modify every kind of state, and random call sequences on the example programs,
 // run once with reused instances and once with a new instance per call.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { engine } from '../../../node/executor/engine.ts';
@@ -9,6 +10,7 @@ import { renewable, renewalOf, renewInstances } from '../../../node/executor/ins
 import { judgeProgram, type OpenedProgram, openProgram } from '../../../node/executor/program.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { op, program } from '../../fixtures/programs/assemble.ts';
+import { rounds } from '../../support/effort.ts';
 import {
   exampleNames,
   exampleProgram,
@@ -137,7 +139,7 @@ describe('instances are reused', () => {
         for (const [export_, a, b] of calls)
           expect(called(shared, export_, a, b)).toEqual(called(single, export_, a, b));
       }),
-      { numRuns: 40, seed: 7 },
+      { numRuns: rounds(40), seed: 7 },
     );
   });
 });

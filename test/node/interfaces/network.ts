@@ -221,9 +221,12 @@ export function networkLaws(name: string, make: () => Promise<NetworkWorld>): vo
       const [a, b] = (await inLine({}, { answer })) as [Ear, Ear];
       const ask = (body: Uint8Array, signal: AbortSignal) =>
         a.network.request(b.network.self, 'sync', body, signal);
-      const late = Array.from({ length: 4 }, () => ask(Uint8Array.of(1), soon(150)));
+      // Their deadline may pass before the next response arrives, so they need a handler at once.
+      const late = Array.from({ length: 4 }, () =>
+        ask(Uint8Array.of(1), soon(150)).catch((error: unknown) => error),
+      );
       expect(await ask(Uint8Array.of(2), soon())).toEqual(Uint8Array.of(2));
-      for (const one of late) await expect(one).rejects.toMatchObject({ code: 'NETWORK_TIMEOUT' });
+      for (const one of late) expect(await one).toMatchObject({ code: 'NETWORK_TIMEOUT' });
       await expect(ask(Uint8Array.of(3), AbortSignal.abort())).rejects.toMatchObject({
         code: 'NETWORK_TIMEOUT',
       });

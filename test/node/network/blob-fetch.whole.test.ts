@@ -3,7 +3,6 @@
 // Method: an in-memory network whose answers the test counts and corrupts; one test uses libp2p.
 import { hash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import type { Network, NetworkHandlers } from '../../../node/base/interfaces.ts';
 import {
   type BlobRequest,
@@ -19,7 +18,7 @@ import {
 } from '../../../node/network/blob-fetch.ts';
 import { createLibp2pNetwork } from '../../../node/network/network.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
-import { installSha256, sha256 } from '../../../protocol/crypto/hash.ts';
+import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { accept } from '../../../protocol/errors.ts';
 import { listBlob, manifestCodec, rawCid } from '../../../protocol/merkle/blob.ts';
 import { cidOf, manifestBlockCodec } from '../../../protocol/merkle/cid.ts';
@@ -28,8 +27,6 @@ import { createMemoryNetworks } from '../../support/network/memory-network.ts';
 import { reachEveryLine, specLines } from '../../support/spec/lines.ts';
 import { type MemoryBlobs, openMemoryBlobs } from '../../support/storage/memory-blobs.ts';
 import { eventually } from '../interfaces/network.ts';
-
-installSha256(nativeSha256);
 
 const elsewhere =
   'test/node/network*.test.ts; W26 blobs-fetch-answers, W36 and W47 blobs-fetch-hedge';

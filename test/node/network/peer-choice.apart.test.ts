@@ -3,7 +3,6 @@
 // time. The control keeps no peer statistics between blobs and never hedges.
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { wait } from '../../../node/base/async.ts';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import type { NetworkHandlers } from '../../../node/base/interfaces.ts';
 import { answerBlob, fetchBlob } from '../../../node/network/blob-fetch.ts';
 import { NetworkError } from '../../../node/network/error.ts';
@@ -14,14 +13,11 @@ import {
   standing,
 } from '../../../node/network/peer-choice.ts';
 import { sameBytes, utf8 } from '../../../protocol/bytes.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { accept } from '../../../protocol/errors.ts';
 import { blobBlockBytes } from '../../../protocol/params.ts';
 import { type MemoryBlobs, openMemoryBlobs } from '../../support/storage/memory-blobs.ts';
 import { eventually } from '../interfaces/network.ts';
 import { type Ours, ours, soon } from './hosts.ts';
-
-installSha256(nativeSha256);
 
 type Answer = (body: Uint8Array) => Promise<Uint8Array>;
 type Giver = { readonly host: Ours; readonly store: MemoryBlobs; asked: number };

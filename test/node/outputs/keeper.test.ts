@@ -2,6 +2,7 @@
 // the laws.
 // Method: a linked command runs in this process, and is compared with the same command without the
 // keeper and with Node's SHA-256.
+
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -17,6 +18,7 @@ import { programOutput } from '../../../node/program/output.ts';
 import { refuseUnkept } from '../../../node/program/predict-failure.ts';
 import { commandProgram } from '../../../node/wasi/command.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
+import { rounds } from '../../support/effort.ts';
 import { catGuest, defaultSetting, resultOn } from '../../support/execution/wasi-guests.ts';
 
 const keeper = await readKeeper();
@@ -51,7 +53,7 @@ test('files that fit yield the same listing as without the keeper, in any combin
       const pick = (count: number): number => picks.next().value % count;
       expect(resultOn(after, items, { paths, pick })).toEqual(resultOn(before, items, { paths }));
     }),
-    { seed: 1, numRuns: 15 },
+    { seed: 1, numRuns: rounds(15) },
   );
 });
 

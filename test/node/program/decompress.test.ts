@@ -1,11 +1,13 @@
 // Goal: a valid gzip or zstd file gives its bytes, and a damaged one never gives other bytes.
 // Method: generated files in chunks of any size, and every flipped bit and truncation of a sample.
+
 import { buffer } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { unpacked } from '../../../node/program/decompress.ts';
 import { decompressed, hideZlib, zstd } from '../../support/decompress.ts';
+import { isLong } from '../../support/effort.ts';
 
 const skippable = Buffer.from('5e2a4d1803000000010203', 'hex');
 const sample = Buffer.from('name,cents\nada,1000\nbob,25\n'.repeat(3));
@@ -33,7 +35,7 @@ describe.each([
   test('never returns other bytes after a bit has flipped', async () => {
     prepare();
     const file = compress(sample);
-    for (let bit = 32; bit < file.length * 8; bit++) {
+    for (let bit = 32; bit < file.length * 8; bit += isLong ? 1 : 5) {
       const flipped = file.with(bit >> 3, file[bit >> 3]! ^ (1 << (bit & 7)));
       await decompressed(flipped).then(
         (read) => expect(read).toEqual(sample),

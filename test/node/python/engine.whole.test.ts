@@ -2,6 +2,7 @@
 // that names it.
 // Method: run scripts in a real sandbox; rebuild the engine in other surroundings (with the Node that
 // OTHER_NODE names, if it is set); compare the stack use of each function with its depth charge.
+
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,6 +19,7 @@ import { planCalls, summarize } from '../../../protocol/wasm/call-graph.ts';
 import { parseModule } from '../../../protocol/wasm/parse.ts';
 import { walkBody } from '../../../protocol/wasm/scan.ts';
 import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
+import { isLong } from '../../support/effort.ts';
 import { type PythonSandbox, pythonSandbox } from '../../support/python-sandbox.ts';
 
 const { directory, remove } = newPlace();
@@ -31,7 +33,7 @@ afterAll(async () => {
 });
 
 describe('the build', () => {
-  test('gives the pinned engine with another Node, time zone and locale', () => {
+  test.runIf(isLong)('gives the pinned engine with another Node, time zone and locale', () => {
     const code = `const { commandEngine } = await import('./node/python/engine.ts');
       console.log(crypto.hash('sha256', await commandEngine({ tell: console.log })));`;
     const words = [
@@ -47,7 +49,7 @@ describe('the build', () => {
     expect(run()).toBe(`${pythonRelease.command}\n`);
   });
 
-  test('refuses a package with one changed byte, and a damaged one', async () => {
+  test.runIf(isLong)('refuses a package with one changed byte, and a damaged one', async () => {
     const folder = join(directory, 'changed');
     cpSync(findPyodide(), folder, { recursive: true });
     const path = join(folder, 'pyodide.asm.wasm');

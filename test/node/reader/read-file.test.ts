@@ -1,6 +1,7 @@
 // Goal: cells survive every dialect and chunk size, the shortcuts in counting miss nothing, and the
 // engine gives each cell the value that the reader does.
 // Method: seeded tables and spellings, against Papa Parse's writer, a slow count, and known values.
+
 import fc from 'fast-check';
 import Papa from 'papaparse';
 import { expect, test } from 'vitest';
@@ -14,6 +15,7 @@ import { splitRows, unescapeCell } from '../../../node/reader/rows.ts';
 import { CellTally } from '../../../node/reader/tally.ts';
 import { cellValue } from '../../../node/reader/values.ts';
 import { joinBytes, utf8 } from '../../../protocol/bytes.ts';
+import { rounds } from '../../support/effort.ts';
 import { queryFiles } from '../sql/query-files.ts';
 
 async function valuesOf(text: string, options: ReadOptions = {}) {
@@ -102,7 +104,7 @@ test('counting by shapes finds the evidence that examining every cell finds', ()
       expect(fast!.evidence).toEqual(slow!.evidence);
     },
   );
-  fc.assert(law, { numRuns: 300 });
+  fc.assert(law, { numRuns: rounds(300) });
 });
 
 const column = (cells: readonly string[]): string =>
@@ -131,7 +133,7 @@ test.each<[string, (date: Date) => string]>([
   ),
 ])('timestamps in the form of %s', async (_, write) => {
   const seconds = fc.sample(fc.noBias(fc.integer({ min: -2e9, max: 5e9 })), {
-    numRuns: 150,
+    numRuns: rounds(150),
     seed: 1,
   });
   const dates = [...seconds.map((one) => 1_000 * one), '2024-02-29T23:59Z', '2025-01-01'].map(

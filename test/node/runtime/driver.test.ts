@@ -4,12 +4,11 @@
 
 import { expect, test } from 'vitest';
 import { immediate } from '../../../node/base/async.ts';
-import { nativeKeys, nativeSha256 } from '../../../node/base/crypto.ts';
+import { nativeKeys } from '../../../node/base/crypto.ts';
 import type { StoreChange } from '../../../node/base/interfaces.ts';
 import { drive } from '../../../node/runtime/driver.ts';
 import { suite } from '../../../node/runtime/resources.ts';
 import { StorageError } from '../../../node/storage/error.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { ledgerRules } from '../../../protocol/ledger/chain.ts';
 import { contractsOf } from '../../../protocol/ledger/contract-calls.ts';
 import { devGenesis, devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
@@ -17,7 +16,6 @@ import { boot, nothingKept } from '../../../protocol/replica/boot.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
 import { openMemoryStore } from '../../support/storage/memory-store.ts';
 
-installSha256(nativeSha256);
 const change: StoreChange = { bucket: 'meta', key: Uint8Array.of(1), value: Uint8Array.of(1) };
 
 const paces = { repeatMs: 1_000, retryMs: 200, standstillMs: 3_000 };

@@ -2,10 +2,8 @@
 // can order. Funded jobs pass, and no peer is penalized for messages that it only forwards.
 // Method: real signed jobs and a real replica state, with a fake clock.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { jobBytesPerSecondMax, judgeByChain } from '../../../node/runtime/gossip-admission.ts';
 import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { accept, ignore } from '../../../protocol/errors.ts';
 import { type Job, signedJobCodec } from '../../../protocol/job/job.ts';
 import { genesisChain } from '../../../protocol/ledger/chain.ts';
@@ -17,7 +15,6 @@ import { signedTransfer } from '../../support/ledger/transactions.ts';
 import { linesElsewhere } from '../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
-installSha256(nativeSha256);
 reachEveryLine(
   'network',
   linesElsewhere('network', [

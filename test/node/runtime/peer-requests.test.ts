@@ -2,16 +2,13 @@
 // fails.
 // Method: peers with scripted answers are asked many times, in random order.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import type { Network } from '../../../node/base/interfaces.ts';
 import { NetworkError } from '../../../node/network/error.ts';
 import { askPeers, type RequestEffect } from '../../../node/runtime/sync.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { type SyncResponse, syncResponseCodec } from '../../../protocol/replica/wire.ts';
 import { laboratory } from '../../simulation/lone.ts';
 import { past, truth } from '../../simulation/sync-liar.ts';
 
-installSha256(nativeSha256);
 const lab = laboratory(4);
 const history = past(lab, 4);
 const nothing: Readonly<Record<string, SyncResponse>> = {

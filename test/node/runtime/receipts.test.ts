@@ -3,14 +3,13 @@
 // Method: jobs that run for a thousand blocks on a bare ledger; stores with all, some or none of the job
 // log's rows; block reads are counted.
 import { beforeAll, describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import type { Store } from '../../../node/base/interfaces.ts';
 import { makeReceipt } from '../../../node/runtime/receipts.ts';
 import { appendHashes } from '../../../node/storage/history.ts';
 import { endedChanges, jobLogChanges, readJobLog } from '../../../node/storage/jobs.ts';
 import { storeChanges } from '../../../node/storage/records.ts';
 import { laneLeafCodec } from '../../../protocol/algebra/result.ts';
-import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
+import { hash } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { type EndedJob, proveEnd } from '../../../protocol/ledger/jobs/end.ts';
 import { emptyFrontier } from '../../../protocol/merkle/list.ts';
@@ -22,8 +21,6 @@ import { fakeWorld, type LedgerWorld, smallProgram } from '../../support/ledger/
 import { codeOf } from '../../support/receipt/scene.ts';
 import { openMemoryBlobs } from '../../support/storage/memory-blobs.ts';
 import { openMemoryStore } from '../../support/storage/memory-store.ts';
-
-installSha256(nativeSha256);
 
 const openBlocks = 1_000;
 

@@ -3,8 +3,8 @@
 // Method: small tables with one row per item; JavaScript's number parsing and exact sums are the
 // oracles.
 import { expect, test } from 'vitest';
-import { currentVersions, legacyVersions } from '../../../node/sql/features.ts';
 import { sqlEngine } from '../../../node/sql/engine.ts';
+import { currentVersions, legacyVersions } from '../../../node/sql/features.ts';
 import { wholeSteps, writeParameters } from '../../../node/sql/planner/parameters.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import { planQuery } from '../../../node/sql/planner/plan.ts';
@@ -185,11 +185,14 @@ test('the deepest queries run, and a deeper statement cannot overflow the stack'
   expect(rowsOf(chain(195))).toEqual([[1n]]);
   expect(rowsOf(`select ${Array(490).fill('n').join('+')} from t`)).toEqual([[490n]]);
   const tables = [{ name: 't', types: '', columns: [], notations: '', nulls: [], kept: [] }];
-  const parameters = writeParameters({
-    ...wholeSteps(chain(5_000)),
-    tables,
-    query: '',
-    options: null,
-  }, currentVersions);
+  const parameters = writeParameters(
+    {
+      ...wholeSteps(chain(5_000)),
+      tables,
+      query: '',
+      options: null,
+    },
+    currentVersions,
+  );
   expect(() => runItems(program, parameters, [utf8('\n')])).toThrow('too deep');
 });

@@ -30,7 +30,7 @@ test.each(kinds)('a query %s with an unknown version gives CANNOT TELL', async (
     [nextReader, currentVersions, 'reader'],
   ] as const)
     expect(await reportOf(receiptWith(stated, built))).toMatchObject({
-      verdict: 'unknown',
+      verdict: 'cannot-tell',
       code: 'AUDIT_UNKNOWN_ENGINE',
       reason: expect.stringContaining(`version ${stated[part]} of the SQL ${part}`),
       result: null,
@@ -43,7 +43,9 @@ test('a claim cannot select a known planner that does not go with its engine', a
     verdict: 'refuted',
     code: 'AUDIT_STAGES',
   });
-  expect((await reportOf(singleJobWith(stated, currentVersions))).sql.query).toBeNull();
+  expect(await reportOf(singleJobWith(stated, currentVersions))).toMatchObject({
+    sql: { query: null },
+  });
 });
 
 test('each combination of versions has its own engine bytes', async () => {

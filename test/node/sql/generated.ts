@@ -1,7 +1,8 @@
 /** Generates tables and queries from a seed, and compares the engine with `node:sqlite` on them. */
-import { currentVersions } from '../../../node/sql/features.ts';
+
 import { isDeepStrictEqual } from 'node:util';
 import type { OpenedProgram } from '../../../node/executor/program.ts';
+import { currentVersions, legacyVersions } from '../../../node/sql/features.ts';
 import { lowerQuery } from '../../../node/sql/planner/lower.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import { planQuery } from '../../../node/sql/planner/plan.ts';
@@ -362,6 +363,10 @@ export function tryQuery(
 export function generatedPlan(linked: readonly Table[], seed: number): Uint8Array {
   const draw = drawing(seed);
   const input = inputTable(draw);
-  return planQuery(parseQuery(queryOf(draw).text), { input, linked, options: null, version: 1 })
-    .parameters;
+  return planQuery(parseQuery(queryOf(draw).text), {
+    input,
+    linked,
+    options: null,
+    versions: legacyVersions,
+  }).parameters;
 }

@@ -2,9 +2,10 @@
 // item.
 // Method: fixed queries with one row per item, compared with node:sqlite; item counts of jobs on
 // synthetic files.
-import { currentVersions } from '../../../node/sql/features.ts';
+
 import { expect, test } from 'vitest';
 import type { InputFile } from '../../../node/program/input.ts';
+import { currentVersions } from '../../../node/sql/features.ts';
 import { sqlInput } from '../../../node/sql/job.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import { utf8 } from '../../../protocol/bytes.ts';

@@ -16,7 +16,12 @@ import { table } from './run-query.ts';
 const input = table('t', 'g text, n integer, delay real, s text', []);
 const linked = [table('u', 'g text, w real', [])];
 const plan = (text: string, version: 1 | 2 = 2): SqlPlan =>
-  planQuery(parseQuery(text), { input, linked, options: null, versions: { version, planner: version, reader: version } });
+  planQuery(parseQuery(text), {
+    input,
+    linked,
+    options: null,
+    versions: { version, planner: version, reader: version },
+  });
 
 test('the files of a query are found as its tables, at any depth', () => {
   const text = `with w as (select * from 'a/b.csv') select (select 1 from flights.csv)

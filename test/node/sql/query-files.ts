@@ -3,10 +3,10 @@ import { type OpenedProgram, openProgram } from '../../../node/executor/program.
 import { type InputFile, memoryFile } from '../../../node/program/input.ts';
 import type { ReadOptions } from '../../../node/reader/options.ts';
 import { sqlEngine } from '../../../node/sql/engine.ts';
+import { currentVersions } from '../../../node/sql/features.ts';
 import { formatResult } from '../../../node/sql/format.ts';
 import { sqlJob } from '../../../node/sql/job.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
-import { currentVersions } from '../../../node/sql/features.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { runItems } from './run-query.ts';
 

@@ -1,8 +1,3 @@
-// Goal: seats agree on results regardless of noise, and a transcript can be opened only to the work
-// done.
-// Method: use lanes of a program that adds, with and without failing items. Flip every bit of an
-// opening, and build transcripts whose hashes match but that no seat could have produced.
-import { hash as nodeHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
@@ -30,7 +25,7 @@ import {
 } from '../../../protocol/algebra/transcript.ts';
 import { itemLeaf, itemOutcomes, leafOfWork, workLeaf } from '../../../protocol/algebra/work.ts';
 import { codec, tryDecode } from '../../../protocol/codec/codec.ts';
-import { hash, installSha256, sha256, uint64 } from '../../../protocol/crypto/hash.ts';
+import { hash, sha256, uint64 } from '../../../protocol/crypto/hash.ts';
 import { inclusionProof, listRoot, verifyInclusion } from '../../../protocol/merkle/list.ts';
 import {
   laneTranscript,
@@ -40,8 +35,6 @@ import {
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('algebra');
-
-installSha256((bytes) => new Uint8Array(nodeHash('sha256', bytes, 'buffer')));
 
 const digest = (name: string | number): Uint8Array => hash('dev', name);
 const job = digest('job');

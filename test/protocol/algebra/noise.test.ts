@@ -1,15 +1,14 @@
 // Goal: noise changes how a seat computes but never its result, and it differs from seat to seat.
 // Method: test the laws as properties over random seeds. Run plans with real operations, using
 // operations that break the laws as controls. Recompute the specification independently.
-import { hash as nodeHash } from 'node:crypto';
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { combineEntry, foldPlan, noiseSeed } from '../../../protocol/algebra/execution-order.ts';
-import { hash, installSha256, sha256, uint64 } from '../../../protocol/crypto/hash.ts';
+import { hash, sha256, uint64 } from '../../../protocol/crypto/hash.ts';
 import { laneSubtasks, subtaskItems } from '../../../protocol/job/split.ts';
+import { isLong } from '../../support/effort.ts';
 import { foldDepth } from '../../support/lane/work-commitments.ts';
-
-installSha256((bytes) => new Uint8Array(nodeHash('sha256', bytes, 'buffer')));
 
 const digest = (name: string | number): Uint8Array => hash('dev', name);
 const job = digest('job');
@@ -181,7 +180,7 @@ describe('noise', () => {
     expect(() => foldDepth([0, 1])).toThrow('one value');
   });
 
-  test('plans the maximum number of items of a job', () => {
+  test.runIf(isLong)('plans the maximum number of items of a job', () => {
     const count = 2 ** 20;
     const plan = foldPlan(seedOf(0), count);
     const seen = new Uint8Array(count);

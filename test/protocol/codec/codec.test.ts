@@ -2,6 +2,7 @@
 // line.
 // Method: run random values and random corruption through one codec that has all shapes. Compare the
 // accepted encoding with handwritten CBOR for each alternative encoding.
+
 import * as dagCbor from '@ipld/dag-cbor';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -29,6 +30,7 @@ import {
   uint,
   union,
 } from '../../../protocol/codec/schema.ts';
+import { rounds } from '../../support/effort.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('codec');
@@ -121,7 +123,7 @@ describe('any value', () => {
         expect(read).not.toEqual(given);
         expect(hex(all.encode(read))).toBe(hex(written));
       }),
-      { numRuns: 2_000 },
+      { numRuns: rounds(2_000) },
     );
   });
 
@@ -144,7 +146,7 @@ test('arbitrary bytes are decoded or rejected, and never cause another kind of e
       const read = tryDecode(all, input);
       if (read !== null) expect(hex(all.encode(read))).toBe(hex(input));
     }),
-    { numRuns: 2_000 },
+    { numRuns: rounds(2_000) },
   );
 });
 

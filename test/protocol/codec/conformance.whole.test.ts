@@ -6,10 +6,9 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { concatBytes, hex, sameBytes } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
-import { installSha256, sha256, uint64 } from '../../../protocol/crypto/hash.ts';
+import { sha256, uint64 } from '../../../protocol/crypto/hash.ts';
 import { stagedMagic } from '../../../protocol/receipt/job/receipt.ts';
 import { stagedCodec } from '../../../protocol/receipt/job/staged.ts';
 import { presenceCodec } from '../../../protocol/replica/presence.ts';
@@ -20,8 +19,6 @@ import { machineTypes } from '../../support/spec/machine-cases.ts';
 import { snapshotTypes } from '../../support/spec/snapshot-cases.ts';
 import { tableTypes } from '../../support/spec/table-cases.ts';
 import { fourTypes, wireTypes as sealedTypes, wireType } from '../../support/spec/wire-cases.ts';
-
-installSha256(nativeSha256);
 
 const wireTypes = [
   ...sealedTypes,

@@ -2,20 +2,18 @@
 // messages.
 // Method: simulate peers whose messages go through the codec. Peers without these messages are the
 // control.
+
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { type PeerMessage, peerFrameCodec } from '../../../protocol/collections/message.ts';
 import { openSeal } from '../../../protocol/collections/seal.ts';
 import { putDraft } from '../../../protocol/collections/verbs.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import {
   type ExchangeCost,
   PeerWorld,
   realCore,
   type SimulatedPeer,
 } from '../../simulation/peers.ts';
-
-installSha256(nativeSha256);
+import { rounds } from '../../support/effort.ts';
 
 function apart(seed = 0) {
   const world = new PeerWorld(2, seed);
@@ -46,7 +44,7 @@ const keysSent = ({ messages }: Pick<ExchangeCost, 'messages'>): string[] =>
     .map(({ key }) => key);
 
 test('whatever two peers hold, one exchange makes them equal and sends no entry twice', () => {
-  for (let seed = 0; seed < 24; seed++) {
+  for (let seed = 0; seed < rounds(24, 8); seed++) {
     const { world, a, b, write } = apart(seed);
     const { below, percent } = world.chance;
     for (let burst = below(8); burst >= 0; burst--) {

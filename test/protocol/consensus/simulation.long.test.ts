@@ -1,12 +1,6 @@
-// Goal: across many seeds, no run breaks agreement or stays stuck after the network heals.
-// Method: as in consensus-simulation.test.ts, with more seeds and sizes. Prints the throughput.
-import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import * as engine from '../../../protocol/consensus/engine.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { healedBlocks, run } from '../../simulation/engine/run.ts';
-
-installSha256((bytes) => new Uint8Array(createHash('sha256').update(bytes).digest()));
 
 test.each([
   { seats: 4, fault: 'silent', count: 10_000 },

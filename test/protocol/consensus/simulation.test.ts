@@ -3,24 +3,22 @@
 // Method: run complete engines from a seed, with loss, delay, duplication, reordering, isolation,
 // crashes between any two effects, and f seats that are silent or sign anything. The same runs must
 // fail on engines with one rule removed from their source. A run is a pure function of its plan.
-import { createHash } from 'node:crypto';
+
 import { describe, expect, test } from 'vitest';
 import { AssertionError } from '../../../protocol/assert.ts';
 import * as engine from '../../../protocol/consensus/engine.ts';
 import { LogError } from '../../../protocol/consensus/error.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { load, mutants } from '../../simulation/engine/mutants.ts';
 import { healedBlocks, type Plan, run } from '../../simulation/engine/run.ts';
-
-installSha256((bytes) => new Uint8Array(createHash('sha256').update(bytes).digest()));
+import { rounds } from '../../support/effort.ts';
 
 const seeds = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 
 describe.each([
-  { seats: 4, fault: 'silent', count: 40 },
-  { seats: 4, fault: 'equivocate', count: 80 },
-  { seats: 7, fault: 'silent', count: 15 },
-  { seats: 7, fault: 'equivocate', count: 25 },
+  { seats: 4, fault: 'silent', count: rounds(40) },
+  { seats: 4, fault: 'equivocate', count: rounds(80) },
+  { seats: 7, fault: 'silent', count: rounds(15) },
+  { seats: 7, fault: 'equivocate', count: rounds(25) },
 ] as const)('$seats seats, f of them $fault', ({ seats, fault, count }) => {
   test(`agree and make progress, seeds 1 to ${count}`, () => {
     for (const seed of seeds(count)) {
@@ -89,7 +87,7 @@ describe('planted faults', () => {
 
   test('a network that never repeats its messages gets stuck', async () => {
     const twin = await load(mutants.withoutRepeats);
-    const stuck = seeds(20).filter((seed) => {
+    const stuck = seeds(rounds(20)).filter((seed) => {
       const { violations, progress } = run({ seed, seats: 4, fault: 'silent', engine: twin });
       expect(violations).toEqual([]);
       return progress < healedBlocks;
@@ -98,7 +96,7 @@ describe('planted faults', () => {
   });
 
   test('losing certificates in a crash never breaks agreement but can stall progress', () => {
-    const stuck = seeds(40).filter((seed) => {
+    const stuck = seeds(rounds(40, 20)).filter((seed) => {
       const plan: Plan = { seed, seats: 4, fault: 'equivocate', engine, loses: 'certificates' };
       const { violations, progress } = run(plan);
       expect(violations, `seed ${seed}`).toEqual([]);

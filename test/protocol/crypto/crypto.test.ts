@@ -3,6 +3,7 @@
 // library. Each check has a control that must fail.
 import { createHash, createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { sha256 as portableSha256 } from '@noble/hashes/sha2.js';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { AssertionError } from '../../../protocol/assert.ts';
@@ -27,6 +28,9 @@ import {
 } from '../../../protocol/crypto/vrf.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
+
+// The other tests use the host's hash. Web pages use this one.
+installSha256(portableSha256);
 
 reachEveryLine('crypto');
 

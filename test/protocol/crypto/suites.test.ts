@@ -2,6 +2,7 @@
 // contract, and the first two agree on every (key, message, signature).
 // Method: the examples of RFC 8032; signatures of keys from seeds; triples built from known discrete
 // logarithms and torsion; random bit flips.
+
 import { createPublicKey, verify as verifyNatively } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { mulAddUnsafe } from '@noble/curves/abstract/curve.js';
@@ -26,6 +27,7 @@ import { portableKeys, portableSuite } from '../../../protocol/crypto/signature.
 import type { CryptoSuite, SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { possessesVrfKey, vrfPossession } from '../../../protocol/crypto/vrf.ts';
 import { simulatedCrypto } from '../../simulation/crypto.ts';
+import { rounds } from '../../support/effort.ts';
 
 const bytes = (text: string): Uint8Array => unhex(text)!;
 const seed32 = fc.uint8Array({ minLength: 32, maxLength: 32 });
@@ -291,7 +293,7 @@ describe('both suites, on random triples', () => {
         const bent = flipped(whole, at % (8 * whole.length));
         expect(verdict(bent.subarray(0, 32), bent.subarray(96), bent.subarray(32, 96))).toBe(false);
       }),
-      { numRuns: 100 },
+      { numRuns: rounds(100) },
     );
   });
 

@@ -2,6 +2,7 @@
 // plan computes.
 // Method: use one broken module per rule, plus fuzzed bytes. Compare cuts with a second definition
 // under any chunking, and plans with a plain sum. Call small hostile modules in this process.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { validateModule } from '../../../node/executor/engine.ts';
@@ -39,6 +40,7 @@ import {
 } from '../../fixtures/programs/assemble.ts';
 import { cutAgain, isWord } from '../../fixtures/programs/cut.ts';
 import { shuffledPlan } from '../../fixtures/programs/plan.ts';
+import { rounds } from '../../support/effort.ts';
 import { linesBut } from '../../support/spec/execution-lines.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
@@ -213,7 +215,7 @@ describe('cutting', () => {
         expect(Buffer.compare(Buffer.concat(items), input)).toBe(0);
         for (const item of items.slice(0, -1)) expect(isWord(item.at(-1)!)).toBe(false);
       }),
-      { numRuns: 25 },
+      { numRuns: rounds(25) },
     );
   });
 

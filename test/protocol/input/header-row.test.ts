@@ -2,6 +2,7 @@
 // they omit. The forms that pass on every record keep their items and warn.
 // Method: pin the items of realistic tables, with a control for each rule that must stay unchanged.
 // Split files anywhere, and check that the job's own parameters read the file identically.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../../../protocol/bytes.ts';
@@ -10,6 +11,7 @@ import { everyRowParameters, InputReader, linesOfFile } from '../../../protocol/
 import { itemBytesTarget } from '../../../protocol/params.ts';
 import { defaultManifest, packProgram } from '../../../protocol/wasm/manifest.ts';
 import { program } from '../../fixtures/programs/assemble.ts';
+import { rounds } from '../../support/effort.ts';
 import { linesBut } from '../../support/spec/execution-lines.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
@@ -261,7 +263,7 @@ test('a table gives the same result under any chunking', () => {
       fc.property(fc.integer({ min: 50, max: 70_000 }), (bytes) => {
         expect(read(form, file, { column: 2 }, bytes)).toEqual(whole);
       }),
-      { numRuns: 4, seed: 1 },
+      { numRuns: rounds(4, 1), seed: 1 },
     );
   }
 });

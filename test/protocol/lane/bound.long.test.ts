@@ -4,15 +4,11 @@
 // and copying seats choose their statements and in which of several blocks a wave is drawn.
 
 import { describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { sameBytes } from '../../../protocol/bytes.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { slotVerdicts } from '../../../protocol/lane/votes.ts';
 import { paidSlots } from '../../../protocol/ledger/jobs/jobs.ts';
 import { acceptedRisk, planFor } from '../../../protocol/sampling/plan.ts';
 import { cast, type Habit, isLie, madeUp, play } from '../../simulation/habits.ts';
-
-installSha256(nativeSha256);
 
 describe('the bound', () => {
   const sizes = [16, 31, 64].flatMap((seats) => [1, 2].map((loss) => [seats, loss] as const));

@@ -2,13 +2,9 @@
 // cases where they beat a loss of 1e-9 under rules 2.
 // Method: the same liars and seeds on the real ledger and auditor of both versions.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { concludeAudit } from '../../../protocol/receipt/job/audit.ts';
 import { playLateDraws } from '../../support/lane/late-draws.ts';
 import { rendered } from '../../support/receipt/scene.ts';
-
-installSha256(nativeSha256);
 
 test('85 of 256 seats that wait 160,000 blocks a wave beat 1e-9 only under rules 2', () => {
   const play = (version: number, seed: number) =>

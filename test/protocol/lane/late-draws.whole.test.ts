@@ -1,14 +1,10 @@
 // Goal: liars who time the waves of a lane beat the signed loss under rules 2, and not under rules 4.
 // Method: the same liars and seeds on the real ledger and auditor of both versions.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { compare } from '../../../protocol/ratio.ts';
 import { concludeAudit } from '../../../protocol/receipt/job/audit.ts';
 import { playLateDraws } from '../../support/lane/late-draws.ts';
 import { rendered } from '../../support/receipt/scene.ts';
-
-installSha256(nativeSha256);
 
 const plays = (version: number) =>
   [1, 2, 3, 4].map((seed) =>

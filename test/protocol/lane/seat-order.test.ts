@@ -2,9 +2,9 @@
 // Its receipt verifies, and a receipt with another order does not.
 // Method: run seeded ledgers with faulty seats, late statements, skipped views, spare seats and
 // offsets. The test computes the order from the header of h + 1. Under rules 2 the same law fails.
+
 import { describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
-import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
+import { hash } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { type JobRecord, recordCodec } from '../../../protocol/ledger/job-record.ts';
 import { StateCursor, stateKeys } from '../../../protocol/ledger/state.ts';
@@ -15,11 +15,10 @@ import { issueReceipt } from '../../../protocol/receipt/job/issue.ts';
 import { type Receipt, receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { checkpointOf, devPolicy } from '../../../protocol/receipt/trust/trust.ts';
 import { drawSeats } from '../../../protocol/sampling/draw.ts';
+import { rounds } from '../../support/effort.ts';
 import { hiddenWorld, type LedgerWorld, smallProgram } from '../../support/ledger/world.ts';
 import { forge } from '../../support/receipt/forger.ts';
 import { redrawnScene, rendered } from '../../support/receipt/scene.ts';
-
-installSha256(nativeSha256);
 
 function conclude(world: LedgerWorld, receipt: Receipt) {
   const trust = checkpointOf(world.genesis, { ...devPolicy, loss: '1e-1' });
@@ -74,11 +73,11 @@ function timedLanes(version: number, seed: number) {
 }
 
 test('whatever the timing, a lane walks a prefix of its order, and its receipt verifies', () => {
-  const runs = Array.from({ length: 9 }, (_, seed) => timedLanes(4, seed));
+  const runs = Array.from({ length: rounds(9, 4) }, (_, seed) => timedLanes(4, seed));
   const lanes = runs.flatMap((run) => run.lanes);
   expect(lanes.filter(({ isPrefix }) => !isPrefix)).toEqual([]);
-  expect(lanes.filter(({ wraps }) => wraps).length).toBeGreaterThan(5);
-  expect(lanes.filter(({ isReopened }) => isReopened).length).toBeGreaterThan(2);
+  expect(lanes.filter(({ wraps }) => wraps).length).toBeGreaterThan(rounds(5, 2));
+  expect(lanes.filter(({ isReopened }) => isReopened).length).toBeGreaterThan(rounds(2, 0));
   for (const { world, ids } of runs)
     for (const id of ids)
       expect(conclude(world, issueReceipt(world.pieces(id))).verdict).toBe('verified');

@@ -3,9 +3,8 @@
 // once.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
-import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
+import { hash } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import {
   abstainClasses,
@@ -22,7 +21,6 @@ import { fakeWorld, smallProgram } from '../../support/ledger/world.ts';
 import { linesElsewhere } from '../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
-installSha256(nativeSha256);
 reachEveryLine('ledger', linesElsewhere('ledger', [[41, 42]]));
 
 describe('drafting', () => {

@@ -3,10 +3,9 @@
 // Method: draft chains as leaders do, then change one field or one byte at a time.
 import { describe, expect, test } from 'vitest';
 import { fees } from '../../../contracts-sim/fees.ts';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
-import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
+import { hash } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { blockItemCodec, itemsRoot, jobsIn, statementsIn } from '../../../protocol/ledger/block.ts';
 import { genesisChain, ledgerRules } from '../../../protocol/ledger/chain.ts';
@@ -33,7 +32,6 @@ import { fakeWorld, smallProgram } from '../../support/ledger/world.ts';
 import { linesElsewhere } from '../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
-installSha256(nativeSha256);
 reachEveryLine('ledger', linesElsewhere('ledger', [[1, 18]]));
 
 describe('a genesis', () => {

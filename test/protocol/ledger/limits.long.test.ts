@@ -2,8 +2,7 @@
 // lanes that are due together can stop the chain.
 // Method: run the same inputs with more seeds, and use a state whose agenda is already crowded.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
-import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
+import { hash } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { tickMs } from '../../../protocol/ledger/jobs/agenda.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
@@ -11,8 +10,6 @@ import { blockJobCountMax, seatCountMax } from '../../../protocol/params.ts';
 import { runJobsAtLimits } from '../../support/ledger/job-limits.ts';
 import { playAtLimits } from '../../support/ledger/limits.ts';
 import { hiddenWorld, smallProgram } from '../../support/ledger/world.ts';
-
-installSha256(nativeSha256);
 
 test('jobs at their limits are drawn and reach every possible end state', () => {
   const seeds = Array.from({ length: Number(process.env.WORLDS ?? 48) }, (_, seed) => seed);

@@ -1,19 +1,17 @@
 // Goal: no ordered input stops the chain, creates or loses tokens, or leaves work that never ends.
 // Method: seeded jobs, transactions, statements and lane results with each field at or beyond its limits,
 // on real blocks; each state is checked, and each block is applied again from bytes.
+
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
+import { isLong } from '../../support/effort.ts';
 import { runJobsAtLimits } from '../../support/ledger/job-limits.ts';
 import { playAtLimits } from '../../support/ledger/limits.ts';
-
-installSha256(nativeSha256);
 
 test.each([1, 2, 3, 4])('jobs at the limits of version %i are drawn and end', (version) => {
   expect(runJobsAtLimits(version - 1, 48)).toContain('settled');
 });
 
-test.each([3, 4, 'switch'] as const)(
+test.each(isLong ? ([3, 4, 'switch'] as const) : ([4] as const))(
   'the chain survives all inputs at their limits, under rules %s',
   (rules) => {
     const seen = new Map<string, number>();

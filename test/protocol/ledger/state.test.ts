@@ -6,9 +6,8 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { fees } from '../../../contracts-sim/fees.ts';
 import { none } from '../../../contracts-sim/none.ts';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { hex } from '../../../protocol/bytes.ts';
-import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
+import { hash } from '../../../protocol/crypto/hash.ts';
 import { genesisChain, type LedgerRules, ledgerRules } from '../../../protocol/ledger/chain.ts';
 import { genesisCodec } from '../../../protocol/ledger/genesis.ts';
 import { headerCodec } from '../../../protocol/ledger/header.ts';
@@ -16,8 +15,6 @@ import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { applyBlock } from '../../../protocol/ledger/transition.ts';
 import { emptyMap, mapEntries, mapRoot, mapSize } from '../../../protocol/merkle/map.ts';
 import { fakeWorld, hiddenWorld, smallProgram } from '../../support/ledger/world.ts';
-
-installSha256(nativeSha256);
 
 const worlds = [
   { rules: 1, newWorld: fakeWorld },

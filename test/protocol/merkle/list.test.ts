@@ -1,15 +1,12 @@
 // Goal: for lists of 1 to 40 leaves, every true claim verifies and no false one does.
 // Method: compare all sizes and indexes with a literal implementation of RFC 9162. Pin exactly what a
 // root alone cannot prove: the size of its list.
-import { createHash, hash } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../../protocol/bytes.ts';
 import { codec } from '../../../protocol/codec/codec.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import * as list from '../../../protocol/merkle/list.ts';
-
-installSha256((bytes) => new Uint8Array(hash('sha256', bytes, 'buffer'))); // a million hashes
 
 const sizeMax = 40;
 const leaves = Array.from({ length: sizeMax + 2 }, (_, i) => Uint8Array.of(i, i * 7));

@@ -2,6 +2,7 @@
 // have changed. Nobody else can forge a handover.
 // Method: run jobs on real ledgers whose seats join, leave and change keys over many epochs. Then forge
 // one thing at a time in the handovers that a receipt carries.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { nativeSuite } from '../../../node/base/crypto.ts';
@@ -19,6 +20,7 @@ import {
 import { issueReceipt } from '../../../protocol/receipt/job/issue.ts';
 import { parseReceipt, type Receipt, receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { checkpointOf, devPolicy, devTrust } from '../../../protocol/receipt/trust/trust.ts';
+import { rounds } from '../../support/effort.ts';
 import {
   acts,
   changing,
@@ -103,9 +105,9 @@ describe('with any owner requests over ten or more epochs', () => {
         const proof = auditOf(world, proofOf(world, stateKeys.epoch()));
         expect(proof.findings.filter(({ status }) => status !== 'ok')).toEqual([]);
       }),
-      { numRuns: 12 },
+      { numRuns: rounds(12, 4) },
     );
-    expect(changes).toBeGreaterThan(20);
+    expect(changes).toBeGreaterThan(rounds(20, 6));
   }, 120_000);
 });
 

@@ -1,6 +1,7 @@
 // Goal: every check of the auditor is necessary: without it, some false receipt would be verified.
 // Method: a forger who holds all keys re-signs and re-proves everything around one lie, so that only
 // the check for that lie can detect it. Then corrupt each part of honest receipts in turn.
+
 import * as dagCbor from '@ipld/dag-cbor';
 import { describe, expect, test } from 'vitest';
 import type { LaneLeaf } from '../../../protocol/algebra/result.ts';
@@ -19,6 +20,7 @@ import {
   receiptCodec,
 } from '../../../protocol/receipt/job/receipt.ts';
 import { checkpointOf, devPolicy } from '../../../protocol/receipt/trust/trust.ts';
+import { rounds } from '../../support/effort.ts';
 import {
   fakeWorld,
   hiddenWorld,
@@ -173,11 +175,11 @@ describe('a corrupted receipt', () => {
     }
   });
 
-  test('is not verified after any of 500 bit flips per receipt', () => {
+  test('is not verified after any of many bit flips', () => {
     const hidden = scene({ seats: 4, roles: { 1: 'lie' }, network: hiddenWorld });
     for (const made of [failed, disturbed, hidden]) {
       const chance = stream(hash('dev', 'flips'));
-      for (let flip = 0; flip < 500; flip++) {
+      for (let flip = 0; flip < rounds(500); flip++) {
         const bytes = made.bytes.slice();
         const bit = chance.below(bytes.length * 8);
         bytes[bit >> 3]! ^= 1 << (bit & 7);

@@ -3,9 +3,7 @@
 // Method: compare the decision with the known origins of versions in a real ledger, for every start and
 // every subset of its records. Then audit valid and forged files.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { tableKeys, transitionCodec } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
@@ -22,7 +20,6 @@ import { proofOf } from '../../support/receipt/state-proof-scene.ts';
 import { reachEveryLine, specLines } from '../../support/spec/lines.ts';
 import { bankId, TableWorld } from '../../support/tables/world.ts';
 
-installSha256(nativeSha256);
 const otherLines = specLines('table').filter((line) => Number(line.slice(1)) < 54);
 reachEveryLine('table', Object.fromEntries(otherLines.map((line) => [line, 'table.test.ts'])));
 

@@ -1,8 +1,6 @@
 // Goal: a higher fee is served first, and gets into a pool that others have filled.
 // Method: fill a pool with cheap jobs, and distinguish jobs only by their fees.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../node/base/crypto.ts';
-import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { genesisChain } from '../../../protocol/ledger/chain.ts';
 import { offeredItems } from '../../../protocol/replica/block-content.ts';
 import {
@@ -15,7 +13,6 @@ import { simulatedJob, simulatedNetwork } from '../../simulation/network.ts';
 import { linesElsewhere } from '../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
-installSha256(nativeSha256);
 reachEveryLine('replica', linesElsewhere('replica', [[79, 79]]));
 
 const network = simulatedNetwork(4, 1, 2);

@@ -3,6 +3,7 @@
 // Method: give one replica an honest history and a liar that tells every possible lie about block
 // ranges and blocks, alone and among honest responses. Without the certificate check, the test must
 // fail.
+
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../../protocol/bytes.ts';
 import { headerHash } from '../../../protocol/ledger/header.ts';
@@ -13,6 +14,7 @@ import { realMachine } from '../../simulation/machine.ts';
 import { loadMachine } from '../../simulation/mutant.ts';
 import { chance } from '../../simulation/random.ts';
 import { blockLies, past, stretchLies, truth } from '../../simulation/sync-liar.ts';
+import { rounds } from '../../support/effort.ts';
 
 const lab = laboratory(4);
 const length = 40;
@@ -94,7 +96,7 @@ describe('a liar', () => {
   );
 
   test('telling all lies cannot stop catch-up if one response in four is honest', () => {
-    for (let seed = 0; seed < 20; seed++) {
+    for (let seed = 0; seed < rounds(20); seed++) {
       const lies = liar(null, seed);
       const { below } = chance(seed, 'peers');
       const peers: Peer = (question) => (below(4) === 0 ? honest(question) : lies(question));

@@ -2,10 +2,10 @@
 // Method: run transitions in memory against a simple interpreter and at their limits. Run scenarios on
 // a bare ledger, and check genuine, forged and corrupted proofs.
 import { describe, expect, test } from 'vitest';
-import { nativeSha256, nativeSuite } from '../../../node/base/crypto.ts';
+import { nativeSuite } from '../../../node/base/crypto.ts';
 import { publicSeat } from '../../../protocol/account/seat.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
-import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
+import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
 import { excessOf } from '../../../protocol/ledger/accounts/transaction-price.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
@@ -28,7 +28,6 @@ import { drawAsked, drawRows, interpret, rootOf, TableHost } from '../../support
 import { tableScene } from '../../support/tables/scene.ts';
 import { bankId, endOf, smallPages, TableWorld } from '../../support/tables/world.ts';
 
-installSha256(nativeSha256);
 const historyLines = ['Z54', 'Z55', 'Z56', 'Z57', 'Z58', 'Z59'];
 reachEveryLine(
   'table',

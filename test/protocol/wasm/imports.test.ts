@@ -1,12 +1,14 @@
 // Goal: the error for a program with imports names the import and the fix, and a hostile name cannot
 // affect the terminal that displays it.
 // Method: test the imports that compilers generate, and names of any characters and lengths.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { admitProgram } from '../../../protocol/wasm/admit.ts';
 import { shownName } from '../../../protocol/wasm/imports.ts';
 import { instrument } from '../../../protocol/wasm/instrument.ts';
 import { custom, i32, program, unsigned } from '../../fixtures/programs/assemble.ts';
+import { rounds } from '../../support/effort.ts';
 
 const kinds: Readonly<Record<string, readonly number[]>> = {
   function: [0, 0],
@@ -81,7 +83,7 @@ describe('an import', () => {
         const well = [module, name].map((text) => text.toWellFormed()) as [string, string];
         expect(reasonOf(importing([...well, kind]))).toMatch(/^[ -~…]{1,1200}$/);
       }),
-      { numRuns: 100 },
+      { numRuns: rounds(100) },
     );
     const other = program({}, [
       { name: `anw_${'\n'.repeat(20_000)}`, params: [], results: [], body: [] },

@@ -2,11 +2,13 @@
 // and returns the same value as the original.
 // Method: compare generated functions with an interpreter that counts each instruction. Count calls,
 // bulk instructions, growth and recursion manually.
+
 import { describe, expect, test } from 'vitest';
 import { engine } from '../../../node/executor/engine.ts';
 import { protocolLimits } from '../../../protocol/wasm/limits.ts';
 import { depthLimit } from '../../../protocol/wasm/outcome.ts';
 import { op, unsigned } from '../../fixtures/programs/assemble.ts';
+import { rounds } from '../../support/effort.ts';
 import {
   fuelOf,
   i32,
@@ -70,7 +72,7 @@ describe('generated functions', () => {
 
   test('match the interpreter in values, fuel and traps, and fail with one unit less', () => {
     const seen = { done: 0, trap: 0, spent: 0, long: 0 };
-    for (let seed = 0; seed < 1_500; seed++) {
+    for (let seed = 0; seed < rounds(1_500); seed++) {
       const made = makeUp(seed, 3);
       const functions = seed % 2 === 0 ? made : made.map((body) => [...loop, ...body]);
       const bytes = build(functions);
@@ -111,7 +113,8 @@ describe('generated functions', () => {
         expect(short.outcome, `seed ${seed}`).toBe('out-of-fuel');
       }
     }
-    for (const [kind, count] of Object.entries(seen)) expect(count, kind).toBeGreaterThan(25);
+    for (const [kind, count] of Object.entries(seen))
+      expect(count, kind).toBeGreaterThan(rounds(25, 4));
   });
 });
 

@@ -1,8 +1,10 @@
 // Goal: unrolling small loops changes nothing that a program or its host can observe.
 // Method: run loops shaped like compiler output, with stores, at each fuel limit, with and without
 // unrolling.
+
 import { describe, expect, test } from 'vitest';
 import { validateModule } from '../../../node/executor/engine.ts';
+import { rounds } from '../../support/effort.ts';
 import { i32, meter, moduleOf, type Run, rewritten } from '../../support/execution/modules.ts';
 import {
   bodyOf,
@@ -178,7 +180,7 @@ describe('unrolled loops', () => {
   test('match the interpreter at its exact fuel, one unit less, and other limits', () => {
     const seen: Record<string, number> = {};
     let grown = 0;
-    for (let seed = 0; seed < 6; seed++) {
+    for (let seed = 0; seed < rounds(6); seed++) {
       const pick = numbers(seed);
       const round = roundOf(pick, 0);
       const last: Statement[] = [{ kind: 'set', local: 2, to: constant(pick(5)) }];
@@ -211,9 +213,9 @@ describe('unrolled loops', () => {
         }
       }
     }
-    expect(grown).toBeGreaterThan(17);
+    expect(grown).toBeGreaterThan(rounds(17));
     expect(Object.keys(seen).sort()).toEqual(['ok', 'out-of-fuel', 'trap']);
-    for (const count of Object.values(seen)) expect(count).toBeGreaterThan(10);
+    for (const count of Object.values(seen)) expect(count).toBeGreaterThan(rounds(10));
   });
 });
 

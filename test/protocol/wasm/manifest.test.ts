@@ -1,5 +1,6 @@
 // Goal: a program's manifest is stored inside it, is read back unchanged, and affects nothing else.
 // Method: pack arbitrary manifests into a harmless program and read them back.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { validateModule } from '../../../node/executor/engine.ts';
@@ -17,6 +18,7 @@ import {
   programManifest,
 } from '../../../protocol/wasm/manifest.ts';
 import { custom, program } from '../../fixtures/programs/assemble.ts';
+import { rounds } from '../../support/effort.ts';
 
 const real = { validate: validateModule };
 
@@ -92,9 +94,9 @@ describe('manifest', () => {
         }
         agree(Uint8Array.from(content));
       }),
-      { numRuns: 3_000 },
+      { numRuns: rounds(3_000) },
     );
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), agree), { numRuns: 3_000 });
+    fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), agree), { numRuns: rounds(3_000) });
     const plain = [...oracle.encode(defaultManifest)];
     for (let at = 0; at < plain.length; at++)
       for (let byte = 0; byte < 256; byte++) agree(Uint8Array.from(plain.with(at, byte)));

@@ -1,7 +1,7 @@
 // Goal: `run` falls back to an embedded network only if there is no node. It waits for a slow node,
 // fails on a silent one, and reports a listener that is not a node.
 // Method: real loopback listeners that refuse, stay silent, hang up, respond late or speak another
-// protocol, with short timeouts.
+// protocol. A timeout is short only where it must expire, so that a busy computer changes nothing.
 import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import { codeEntry } from '../../../../node/base/codes.ts';
@@ -18,7 +18,8 @@ import {
   scriptedServer,
 } from '../../../support/nodes/scripted-server.ts';
 
-const waits = { probeMs: 60, slowProbeMs: 900 };
+const short = 60;
+const endless = 600_000;
 const closing: (() => Promise<void>)[] = [];
 afterEach(async () => {
   for (const close of closing.splice(0)) await close();
@@ -46,14 +47,22 @@ async function scripted(): Promise<ScriptedServer> {
 }
 
 /** Looks for a node at `url` as `run` does, and returns the outcome. */
-async function looked(url: string, patient = false, probeMs = waits.probeMs) {
+async function looked(
+  url: string,
+  { patient = false, probeMs = endless, slowProbeMs = endless, onNote = () => {} } = {},
+) {
   const seek = defineCommand({
     name: 'seek',
     summary: 'Look for a node.',
     examples: [],
     run: async (context: Context) => {
       const none = { api: undefined, tokenFile: undefined };
-      const client = await findNode(none, context, patient, { url, ...waits, probeMs });
+      const note = (text: string): void => {
+        onNote();
+        context.output.note(text);
+      };
+      const watched = { ...context, output: { ...context.output, note } };
+      const client = await findNode(none, watched, patient, { url, probeMs, slowProbeMs });
       context.output.result({ url: client?.url ?? null }, '');
       return 0;
     },
@@ -65,7 +74,7 @@ describe('looking for a node at the default address', () => {
   test('uses a node that responds, and silently finds none if nothing listens', async () => {
     const server = await scripted();
     server.on('GET /v1/status', says(status));
-    const found = await looked(server.url, false, 10_000);
+    const found = await looked(server.url);
     expect([found.document.data.url, found.err]).toEqual([server.url, '']);
     const url = await listener(() => {});
     for (const close of closing.splice(0)) await close();
@@ -75,10 +84,16 @@ describe('looking for a node at the default address', () => {
 
   test('waits for a slow node and prints a note', async () => {
     const server = await scripted();
+    let isAwake = false;
     server.on('GET /v1/status', (request, response) => {
-      if (server.asked.length > 1) return says(status)(request, response);
+      if (isAwake) return says(status)(request, response);
     });
-    const found = await looked(server.url);
+    const found = await looked(server.url, {
+      probeMs: short,
+      onNote: () => {
+        isAwake = true;
+      },
+    });
     expect(found.document.data.url).toBe(server.url);
     expect(found.err).toContain(`the server at ${server.url} has not responded in 60 ms`);
     expect(found.err).toContain('--api embedded');
@@ -101,11 +116,15 @@ describe('looking for a node at the default address', () => {
   ])('fails if the listener always %s, and shows how to choose with --api', async (_, meet) => {
     const url = await listener(meet);
     for (const patient of [false, true]) {
-      const { exitCode, document } = await looked(url, patient);
+      const { exitCode, document } = await looked(url, {
+        patient,
+        probeMs: short,
+        slowProbeMs: 300,
+      });
       expect(exitCode).toBe(6);
       const [error] = document.errors;
       expect(error).toMatchObject({ code: 'NODE_SILENT', retryable: true });
-      expect(error.message).toContain(`the server at ${url} did not respond within 0.9 s`);
+      expect(error.message).toContain(`the server at ${url} did not respond within 0.3 s`);
       expect(error.hint).toContain(`--api ${url}`);
       expect(error.hint).toContain('--api embedded');
     }

@@ -2,12 +2,14 @@
 // or stalled upload fails with the reason.
 // Method: a real listener that truncates, corrupts and rejects blobs, and property tests over lengths,
 // chunk sizes and flipped bits.
+
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { splitBlobs } from '../../../../node/api-schema/blob-set.ts';
 import { checkedBlob } from '../../../../node/client/http/blob-transfer.ts';
 import { createClient } from '../../../../node/client/http/http.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../../../protocol/merkle/blob.ts';
+import { rounds } from '../../../support/effort.ts';
 import { all, codeOf, problem, status } from '../../../support/nodes/client-answers.ts';
 import {
   bodyOf,
@@ -56,7 +58,7 @@ describe('blobs', () => {
           }
         },
       ),
-      { numRuns: 30 },
+      { numRuns: rounds(30) },
     );
   });
 

@@ -3,14 +3,13 @@
 // of a real chain adds up.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../../node/base/crypto.ts';
 import { dutyChanges } from '../../../../node/runtime/stats/duty-history.ts';
 import {
   drawChance,
   dutySummary,
   summaryJobsMax,
 } from '../../../../node/runtime/stats/duty-summary.ts';
-import { hash, installSha256 } from '../../../../protocol/crypto/hash.ts';
+import { hash } from '../../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../../protocol/job/job.ts';
 import type { JobPlan } from '../../../../protocol/ledger/job-record.ts';
 import { compare, one, ratio } from '../../../../protocol/ratio.ts';
@@ -18,8 +17,6 @@ import { cutLane, drawSeats, laneCut } from '../../../../protocol/sampling/draw.
 import { finished } from '../../../support/ledger/steps.ts';
 import { fakeWorld, smallProgram } from '../../../support/ledger/world.ts';
 import { bookOf, everyHeight, rowsOf, runOf } from '../../../support/nodes/duty-oracle.ts';
-
-installSha256(nativeSha256);
 
 const plan = (change: Partial<JobPlan>): JobPlan => ({
   ...{ seats: 10, seatSetHash: new Uint8Array(32), adversarial: 3, perLane: 3 },

@@ -1,18 +1,18 @@
 // Goal: the duty histories of all seats match the chain's draws, statements and payments.
 // Method: run chains with seats that lie, lag, abstain or stay silent; an oracle reads their blocks.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { dutyStates } from '../../../../node/api-schema/duty-view.ts';
-import { nativeSha256 } from '../../../../node/base/crypto.ts';
 import { dutyChanges, readDuties } from '../../../../node/runtime/stats/duty-history.ts';
 import { hex } from '../../../../protocol/bytes.ts';
-import { installSha256 } from '../../../../protocol/crypto/hash.ts';
 import { type ChainState, genesisChain } from '../../../../protocol/ledger/chain.ts';
 import type { EndedJob } from '../../../../protocol/ledger/jobs/end.ts';
 import { paidLegacySlots } from '../../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { applyBlock } from '../../../../protocol/ledger/transition.ts';
 import { runCase } from '../../../simulation/campaign.ts';
+import { rounds } from '../../../support/effort.ts';
 import {
   fakeWorld,
   type LedgerWorld,
@@ -29,8 +29,6 @@ import {
   rowsOf,
   runOf,
 } from '../../../support/nodes/duty-oracle.ts';
-
-installSha256(nativeSha256);
 
 const roles = ['honest', 'lie', 'silent', 'abstain', 'equivocate', 'unopened', 'late'] as const;
 
@@ -136,7 +134,7 @@ describe('invariants', () => {
         const whole = await bookOf(run, everyHeight(run), dutyChanges);
         expect(await rowsOf(whole)).toEqual(rows);
       }),
-      { numRuns: 25, examples: [[every, [2, 9, 30]]] },
+      { numRuns: rounds(25), examples: [[every, [2, 9, 30]]] },
     );
     // Check that every state occurred, because the property also holds for runs in which nothing
     // happens.
@@ -172,7 +170,7 @@ describe('invariants', () => {
     expect(count).toBe(mixed.jobs.length);
   });
 
-  test.each([0, 1, 2, 3])(
+  test.each([0, 1, 2, 3].slice(0, rounds(4)))(
     'the rows match the chain of a simulated network of replicas, seed %i',
     async (seed) => {
       const { world, violations } = runCase({

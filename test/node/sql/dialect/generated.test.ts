@@ -1,17 +1,19 @@
 // Goal: queries in DuckDB's dialect give DuckDB's answers, and the same bits for every division of the rows.
 // Method: generated and listed queries over one seeded table. The twins are documented differences.
+
 import { afterAll, expect, test } from 'vitest';
+import { rounds } from '../../../support/effort.ts';
 import { openComparison } from './duckdb.ts';
 
 const { faults, difference, run, close } = await openComparison(1);
 afterAll(close);
 
-test('200 generated queries equal DuckDB', async () => {
-  expect(await faults(0, 200)).toEqual([]);
+test('generated queries equal DuckDB', async () => {
+  expect(await faults(0, rounds(200))).toEqual([]);
 }, 60_000);
 
-test('20 generated queries equal DuckDB in random stages', async () => {
-  expect(await faults(200, 20, true)).toEqual([]);
+test('generated queries equal DuckDB in random stages', async () => {
+  expect(await faults(200, rounds(20), true)).toEqual([]);
 }, 60_000);
 
 test.each([

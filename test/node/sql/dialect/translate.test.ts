@@ -1,11 +1,11 @@
 // Goal: the translation leaves SQLite's queries alone, refers to the user's text, and bounds its work.
 // Method: plans of generated and listed queries, without running them.
 import { expect, test } from 'vitest';
+import { currentVersions, legacyVersions } from '../../../../node/sql/features.ts';
 import { translateQuery } from '../../../../node/sql/planner/dialect/translate.ts';
 import { lowerQuery } from '../../../../node/sql/planner/lower.ts';
 import { parseQuery } from '../../../../node/sql/planner/parse.ts';
 import { checkNames, planQuery } from '../../../../node/sql/planner/plan.ts';
-import { currentVersions, legacyVersions } from '../../../../node/sql/features.ts';
 import { drawing, generatedPlan, linkedTables } from '../generated.ts';
 import { table } from '../run-query.ts';
 

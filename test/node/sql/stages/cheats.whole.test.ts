@@ -5,11 +5,11 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
-import { nativeSha256, nativeSuite } from '../../../../node/base/crypto.ts';
+import { nativeSuite } from '../../../../node/base/crypto.ts';
 import { auditStaged } from '../../../../node/client/engines/sql/verify/staged-audit.ts';
 import { verify } from '../../../../node/client/index.ts';
-import { legacyVersions } from '../../../../node/sql/features.ts';
 import { sqlEngine } from '../../../../node/sql/engine.ts';
+import { legacyVersions } from '../../../../node/sql/features.ts';
 import type { Choose } from '../../../../node/sql/planner/stages/choices.ts';
 import { type Stage, sourcesOf } from '../../../../node/sql/planner/stages/stage.ts';
 import { checkStages, type ProvedJob } from '../../../../node/sql/stages/check.ts';
@@ -23,7 +23,7 @@ import {
   sumsOf,
 } from '../../../../node/sql/stages/exchange.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
-import { hash, installSha256 } from '../../../../protocol/crypto/hash.ts';
+import { hash } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';
 import { stagedCodec } from '../../../../protocol/receipt/job/staged.ts';
 import { devTrust } from '../../../../protocol/receipt/trust/trust.ts';
@@ -43,7 +43,6 @@ import { elementSum } from '../../../support/spec/stage-cases.ts';
 import { closeItem, type OpenItem, randomChoices, shuffled } from './local.ts';
 
 reachEveryLine('stages');
-installSha256(nativeSha256);
 const { directory, remove } = newPlace();
 afterAll(remove);
 const slow = { timeout: 240_000 };
@@ -346,7 +345,11 @@ test('a damaged claim gives a fault, never an error', () => {
 });
 
 test('shows no query for a program that is not the stage engine', async () => {
-  for (const program of [await sqlEngine(), stageProgram(await sqlEngine(legacyVersions)), utf8('x')]) {
+  for (const program of [
+    await sqlEngine(),
+    stageProgram(await sqlEngine(legacyVersions)),
+    utf8('x'),
+  ]) {
     const report = await verify(stagedReceipt(plan.claim, honest, { program: { program } }), {
       trust: 'dev',
     });

@@ -1,12 +1,14 @@
 // Goal: generated queries give the same result under every plan and packing, and that of SQLite.
 // Method: compare random plans, run in this process, with node:sqlite or with a second plan.
+
 import { expect, test } from 'vitest';
+import { rounds } from '../../../support/effort.ts';
 import { tryMany } from './generated.ts';
 
 test.each([
-  ['flat', 100],
-  ['nested', 150],
-  ['open', 50],
+  ['flat', rounds(100)],
+  ['nested', rounds(150)],
+  ['open', rounds(50)],
 ] as const)(
   '%s queries with random plans and shuffled pieces',
   async (kind, count) => {

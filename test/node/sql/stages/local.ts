@@ -1,10 +1,11 @@
 /** Runs the stages of a query in this process. The proof of a job is what its receipt would prove. */
-import { currentVersions } from '../../../../node/sql/features.ts';
+
 import { createHash } from 'node:crypto';
 import { SqlError } from '../../../../node/base/sql-error.ts';
 import { mapItem, type OpenedProgram, openProgram } from '../../../../node/executor/program.ts';
 import type { InputFile } from '../../../../node/program/input.ts';
 import { sqlEngine } from '../../../../node/sql/engine.ts';
+import { currentVersions } from '../../../../node/sql/features.ts';
 import { parseQuery } from '../../../../node/sql/planner/parse.ts';
 import type { Choose } from '../../../../node/sql/planner/stages/choices.ts';
 import { stagePlanner } from '../../../../node/sql/planner/stages/plan.ts';

@@ -1,7 +1,8 @@
 // Goal: planning notices what one job would disclose or take too long for, and bounds its own work.
 // Method: plan queries over an empty table.
-import { currentVersions } from '../../../../node/sql/features.ts';
+
 import { expect, test } from 'vitest';
+import { currentVersions } from '../../../../node/sql/features.ts';
 import { lowerQuery } from '../../../../node/sql/planner/lower.ts';
 import { parseQuery } from '../../../../node/sql/planner/parse.ts';
 import { planQuery } from '../../../../node/sql/planner/plan.ts';

@@ -75,11 +75,7 @@ const otherQueries = [
   'select count(*) from (select d from t union select ts from t)',
 ];
 
-async function differences(
-  copyOptions: string,
-  seed: number,
-  version: 1 | 2,
-): Promise<string[]> {
+async function differences(copyOptions: string, seed: number, version: 1 | 2): Promise<string[]> {
   const all = Object.entries(columns);
   const rows = fc.sample(fc.noBias(fc.tuple(...all.map(([, [, values]]) => fc.option(values)))), {
     numRuns: 60,
@@ -103,7 +99,12 @@ async function differences(
   const found: string[] = [];
   for (const query of [...queries, ...otherQueries]) {
     const expected = (await duckdb.runAndReadAll(query)).getRows().flat().map(plain).join();
-    const actual = await queryFiles(query, { t }, {}, version === 1 ? legacyVersions : currentVersions).then(
+    const actual = await queryFiles(
+      query,
+      { t },
+      {},
+      version === 1 ? legacyVersions : currentVersions,
+    ).then(
       ({ rows, decimals }) =>
         rows
           .flat()

@@ -1,6 +1,8 @@
 // Goal: typed values keep their meaning through every construct, and right answers of version 1 stay.
 // Method: queries over one small file, against known results and against version 1.
+
 import { expect, test } from 'vitest';
+import { legacyVersions } from '../../../../node/sql/features.ts';
 import { sqlQuestionOf } from '../../../../node/sql/question.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { queryFiles } from '../query-files.ts';
@@ -30,7 +32,7 @@ test.each([
   'select "x*2" from (select x*2 from t)',
   'select cast(id as numeric), id * 0.5 from t where x > id',
 ])('version 1 gave the same output: %s', async (query) => {
-  const { columns, rows, isWhole } = await queryFiles(query, { t }, {}, 1);
+  const { columns, rows, isWhole } = await queryFiles(query, { t }, {}, legacyVersions);
   expect(await queryFiles(query, { t })).toMatchObject({ columns, rows, isWhole });
 });
 

@@ -1,11 +1,13 @@
 // Goal: a lane's outcome depends on which statements are in each block, not on their order within it.
 // Method: play random plans for seven seats with each block in several orders, plus one example per
 // outcome.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import type { Statement } from '../../../../protocol/job/statement.ts';
 import { ratio } from '../../../../protocol/ratio.ts';
+import { rounds } from '../../../support/effort.ts';
 import { LaneScene } from '../../../support/lane/legacy-scene.ts';
 
 describe('acceptance depends only on the set of statements', () => {
@@ -87,7 +89,7 @@ describe('acceptance depends only on the set of statements', () => {
         expect(facts(play(plan, (said) => [...said].reverse(), adversarial))).toEqual(facts(first));
         outcomes.add(first.lane.outcome);
       }),
-      { numRuns: 40, examples },
+      { numRuns: rounds(40), examples },
     );
     for (const outcome of ['accepted', 'contradiction', 'abstained', 'open'])
       expect(outcomes).toContain(outcome);

@@ -2,6 +2,7 @@
 // signs conflicting messages is slashed.
 // Method: run complete ledgers over many epochs with random owner requests and check laws. Then test
 // each rejection.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { publicSeat } from '../../../../protocol/account/seat.ts';
@@ -28,6 +29,7 @@ import { applyBlock, draftBlock } from '../../../../protocol/ledger/transition.t
 import { boot, nothingKept } from '../../../../protocol/replica/boot.ts';
 import { step } from '../../../../protocol/replica/replica.ts';
 import { judgeGossip, judgeRules } from '../../../../protocol/replica/validate-gossip.ts';
+import { rounds } from '../../../support/effort.ts';
 import {
   acts,
   changing,
@@ -214,7 +216,7 @@ describe('with any requests from owners', () => {
           expect(new Set(after).size).toBe(after.length);
         }
       }),
-      { numRuns: 25 },
+      { numRuns: rounds(25, 10) },
     );
   }, 120_000);
 

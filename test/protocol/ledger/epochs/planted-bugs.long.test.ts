@@ -2,9 +2,8 @@
 // of four seats, and the handover checks. For other rules, see test/simulation/epochs.long.test.ts.
 // Method: seeded laws on bare ledgers hold for the real code and catch each planted bug.
 import { describe, expect, test } from 'vitest';
-import { nativeSha256 } from '../../../../node/base/crypto.ts';
 import { hex } from '../../../../protocol/bytes.ts';
-import { hash, installSha256 } from '../../../../protocol/crypto/hash.ts';
+import { hash } from '../../../../protocol/crypto/hash.ts';
 import {
   epochCodec,
   type Member,
@@ -29,8 +28,6 @@ import {
   seatOf,
 } from '../../../support/ledger/changing-world.ts';
 import { smallProgram } from '../../../support/ledger/world.ts';
-
-installSha256(nativeSha256);
 
 const seeds = Array.from({ length: 8 }, (_, seed) => seed);
 const forAllSeeds =

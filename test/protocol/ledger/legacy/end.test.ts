@@ -1,13 +1,12 @@
 // Goal: a job ends once, with a named reason, and no token is created or lost on the way.
 // Method: run real chains with honest and faulty seats. Count tokens after every block of random
 // chains.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Contracts } from '../../../../contracts-sim/contracts.ts';
 import { fees } from '../../../../contracts-sim/fees.ts';
 import { none } from '../../../../contracts-sim/none.ts';
-import { nativeSha256 } from '../../../../node/base/crypto.ts';
-import { installSha256 } from '../../../../protocol/crypto/hash.ts';
 import { instanceFuel } from '../../../../protocol/execution/fuel.ts';
 import { jobId, type SignedJob } from '../../../../protocol/job/job.ts';
 import {
@@ -31,6 +30,7 @@ import { listRoot } from '../../../../protocol/merkle/list.ts';
 import { mapEntries } from '../../../../protocol/merkle/map.ts';
 import { drawPlan } from '../../../../protocol/sampling/plan.ts';
 import { simulatedFuel } from '../../../simulation/lane.ts';
+import { rounds } from '../../../support/effort.ts';
 import { finished, nextBlock } from '../../../support/ledger/steps.ts';
 import {
   fakeWorld,
@@ -41,7 +41,6 @@ import {
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 
-installSha256(nativeSha256);
 reachEveryLine('ledger', linesElsewhere('ledger', [[34, 40]]));
 
 /** All tokens of a chain, in accounts and in the escrow of jobs. */
@@ -279,7 +278,7 @@ describe('tokens', () => {
         for (const chain of made.chains) expect(tokensOf(chain)).toBe(total);
         for (const id of ids) ends.add(made.record(id)!.state);
       }),
-      { numRuns: 6, examples },
+      { numRuns: rounds(6, 2), examples },
     );
     for (const end of ['settled', 'voided']) expect(ends).toContain(end);
   });

@@ -7,8 +7,7 @@ import { describe, expect, test } from 'vitest';
 import type { Contracts } from '../../../../contracts-sim/contracts.ts';
 import { fees } from '../../../../contracts-sim/fees.ts';
 import { none } from '../../../../contracts-sim/none.ts';
-import { nativeSha256 } from '../../../../node/base/crypto.ts';
-import { hash, installSha256 } from '../../../../protocol/crypto/hash.ts';
+import { hash } from '../../../../protocol/crypto/hash.ts';
 import { type Job, jobId, type SignedJob } from '../../../../protocol/job/job.ts';
 import type { LegacyLane } from '../../../../protocol/lane/legacy/lane.ts';
 import { type BlockContext, leadersSince } from '../../../../protocol/ledger/context.ts';
@@ -23,7 +22,6 @@ import { fakeWorld, type LedgerWorld, smallProgram } from '../../../support/ledg
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 
-installSha256(nativeSha256);
 reachEveryLine('ledger', linesElsewhere('ledger', [[19, 33]]));
 
 const worlds = [1, 2, defaultRules].map((rules) => ({

@@ -2,8 +2,6 @@
 // each law.
 // Method: run the same worlds with random programs, for WORLDS seeds starting at SEED.
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../../node/base/crypto.ts';
-import { installSha256 } from '../../../../protocol/crypto/hash.ts';
 import {
   loadMachineTwin,
   plantedBugs,
@@ -12,8 +10,6 @@ import {
   worldRules,
   writers,
 } from '../../../support/machines/laws.ts';
-
-installSha256(nativeSha256);
 
 const first = Number(process.env.SEED ?? 1_000);
 const seeds = Array.from({ length: Number(process.env.WORLDS ?? 100) }, (_, at) => first + at);

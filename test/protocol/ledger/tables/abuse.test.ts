@@ -3,9 +3,8 @@
 // Method: use the most expensive batches and answers of each kind, each with a control that is allowed.
 
 import { expect, test } from 'vitest';
-import { nativeSha256 } from '../../../../node/base/crypto.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
-import { hash, installSha256 } from '../../../../protocol/crypto/hash.ts';
+import { hash } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';
 import { machineLedger } from '../../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
@@ -20,8 +19,6 @@ import { emptyTableList } from '../../../../protocol/table/page.ts';
 import { runTransition, type TransitionInput } from '../../../../protocol/table/table.ts';
 import { TableHost } from '../../../support/tables/model.ts';
 import { TableWorld } from '../../../support/tables/world.ts';
-
-installSha256(nativeSha256);
 
 /** The failure of a batch on an empty table (or null), and the number of calls that it took. */
 function transit(batch: string, input: Partial<TransitionInput>, answer = '=1\n', fuel = 1n) {

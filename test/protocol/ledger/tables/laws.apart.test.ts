@@ -3,8 +3,6 @@
 // Method: run seeded table lifetimes on a bare ledger, checked after each block. Each law must catch a
 // bug that is planted in the rules.
 import { afterEach, expect, test, vi } from 'vitest';
-import { nativeSha256 } from '../../../../node/base/crypto.ts';
-import { installSha256 } from '../../../../protocol/crypto/hash.ts';
 import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { tableFailure } from '../../../../protocol/table/failure.ts';
 import { gather } from '../../../../protocol/table/gather-and-split.ts';
@@ -14,8 +12,6 @@ import { loadCutFile } from '../../../support/cut-file.ts';
 import { liveTable, tableLaws } from '../../../support/tables/laws.ts';
 import { TableHost } from '../../../support/tables/model.ts';
 import { smallPages } from '../../../support/tables/world.ts';
-
-installSha256(nativeSha256);
 
 const planted = vi.hoisted(() => ({ bug: '' }));
 afterEach(() => {

@@ -45,7 +45,7 @@ reachEveryLine('laws', {
   T8: folds,
   T9: folds,
   T10: folds,
-  T15: 'test/node/cli/program/advice.whole.test.ts',
+  T15: 'test/node/cli/program/advice.long.test.ts',
 });
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-laws-'));

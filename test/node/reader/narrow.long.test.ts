@@ -1,10 +1,10 @@
 // Goal: large files lose the cells that a query does not name, but their items still depend on every cell.
 // Method: read generated files of more than 16 MiB, and compare their rows.
 import { expect, test } from 'vitest';
-import { currentVersions } from '../../../node/sql/features.ts';
 import { memoryFile } from '../../../node/program/input.ts';
 import { completeBytes, narrowed } from '../../../node/reader/narrow.ts';
 import { splitRows } from '../../../node/reader/rows.ts';
+import { currentVersions } from '../../../node/sql/features.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
 import { tableReader } from '../../../node/sql/table-reader.ts';
 import { joinBytes, sameBytes, utf8 } from '../../../protocol/bytes.ts';

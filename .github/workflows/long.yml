@@ -1,0 +1,63 @@
+name: Long tests
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  long:
+    strategy:
+      fail-fast: false
+      matrix:
+        # The parts of vitest.long.config.ts.
+        part:
+          - seeds
+          - large
+          - tpch
+          - sql
+          - python
+          - programs
+          - servers
+          - consensus
+          - protocol
+          - simulation
+          - networks
+          - others
+          - worlds-1
+          - worlds-2
+          - worlds-3
+          - worlds-4
+          - worlds-5
+          - worlds-6
+          - worlds-7
+          - worlds-8
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      # .ci/long installs Debian 12 packages. The tests kill processes, which an init process must reap.
+      image: node:20-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The compatibility tests run earlier releases from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Prepare the container
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          apt-get -qq update
+          apt-get -qq install --no-install-recommends sqlite3 zstd
+      - run: .ci/long ${{ matrix.part }}
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: timings-${{ matrix.part }}
+          path: reports/

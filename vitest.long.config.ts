@@ -1,0 +1,63 @@
+/** The parts of `npm run test:long`. Select one with `--project NAME`; each takes less than an hour. */
+import { globSync, readFileSync } from 'node:fs';
+import { defineConfig } from 'vitest/config';
+import { shared } from './vitest.config.ts';
+
+const inRoot = (pattern: string): string[] => globSync(pattern, { cwd: import.meta.dirname });
+const campaign = 'test/simulation/campaign.long.test.ts';
+const campaignShares = 8;
+
+/** A file belongs to the first part that matches it, so the last part takes all the others. */
+const patterns = {
+  // Each fills two cores with its nodes, so they run one at a time.
+  large: '**/{havoc,lake,replacement,large-network,collectors}',
+  tpch: 'integration/tpch',
+  sql: '**/{sql/**/*,reader/*,sql,sql-*}',
+  python: '**/{python/*,python-*}',
+  programs: '**/{programs/*,program/*,authoring/*,engines/*,programs*,programming,exec*,output*}',
+  servers: '**/{fleet/*,object-store/*,job-host/*,data,router}',
+  consensus: 'protocol/consensus/*',
+  protocol: 'protocol/**/*',
+  simulation: 'simulation/*',
+  networks: 'integration/*',
+  others: '**/*',
+};
+
+const taken = new Set([campaign]);
+const parts = Object.entries(patterns).map(([name, pattern]) => {
+  const include = inRoot(`test/${pattern}.long.test.ts`).filter((path) => !taken.has(path));
+  for (const path of include) taken.add(path);
+  return { name, include, env: {} };
+});
+
+/** The files of the other suites that do more work here. */
+const seeds = inRoot('test/**/*.test.ts').filter(
+  (path) =>
+    !taken.has(path) &&
+    readFileSync(`${import.meta.dirname}/${path}`, 'utf8').includes("/support/effort.ts'"),
+);
+
+const worlds = Array.from({ length: campaignShares }, (_, at) => ({
+  name: `worlds-${at + 1}`,
+  include: [campaign],
+  env: { SHARE: `${at + 1}/${campaignShares}` },
+}));
+
+export const longParts = [{ name: 'seeds', include: seeds, env: {} }, ...parts, ...worlds];
+
+export default defineConfig({
+  test: {
+    projects: longParts.map(({ name, include, env }) => ({
+      test: {
+        ...shared,
+        name,
+        include,
+        env: { ...env, ANWANSI_LONG: '1' },
+        testTimeout: 3_600_000,
+        hookTimeout: 900_000,
+        maxWorkers: name === 'large' ? 1 : 3,
+        sequence: { groupOrder: name === 'large' ? 1 : 0 },
+      },
+    })),
+  },
+});
