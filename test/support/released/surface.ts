@@ -9,18 +9,22 @@ export type Surface = Record<string, string>;
 
 /** @param api - Address of a running node of that checkout. */
 export async function surfaceOf(root: string, api: string): Promise<Surface> {
-  const { codeCatalogue } = await import(join(root, 'node', 'codes.ts'));
+  const openApi = (await (await fetch(`${api}/openapi.json`)).json()) as OpenApi;
+  return { ...(await offlineSurfaceOf(root)), ...Object.fromEntries(routesOf(openApi)) };
+}
+
+/** The interface without the HTTP routes, which only a running node lists. */
+export async function offlineSurfaceOf(root: string): Promise<Surface> {
+  // Releases up to 0.3 have no folder for the utilities.
+  const base = existsSync(join(root, 'node', 'base')) ? ['node', 'base'] : ['node'];
+  const { codeCatalogue } = await import(join(root, ...base, 'codes.ts'));
   const codes = (codeCatalogue as { code: string; exitCode: number | null }[]).map(
     ({ code, exitCode }) => [`code ${code}`, `${exitCode}`] as const,
   );
-  const openApi = (await (await fetch(`${api}/openapi.json`)).json()) as OpenApi;
-  return Object.fromEntries([
-    ...(await exportsOf(root)),
-    ...(await commandsOf(root)),
-    ...codes,
-    ...routesOf(openApi),
-  ]);
+  return Object.fromEntries([...(await exportsOf(root)), ...(await commandsOf(root)), ...codes]);
 }
+
+export const isOfRoute = (name: string): boolean => /^(route|parameter|field|value) /.test(name);
 
 /** The parts of a released interface that are missing or different. Additions are allowed. */
 export function surfaceFaults(was: Surface, is: Surface): readonly string[] {
