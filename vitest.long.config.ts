@@ -1,4 +1,4 @@
-/** The parts of `npm run test:long`. Select one with `--project NAME`; each takes less than an hour. */
+/** The parts of `npm run test:long`. Select one with `--project NAME`. */
 import { globSync, readFileSync } from 'node:fs';
 import { defineConfig } from 'vitest/config';
 import { shared } from './vitest.config.ts';

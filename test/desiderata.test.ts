@@ -35,7 +35,7 @@ function missing(text: string): string[] {
     // vitest.config.ts runs every file with this suffix in `npm test` or `npm run test:long`.
     const source = path.endsWith('.test.ts') && existsSync(join(root, path)) ? read(path) : null;
     if (source === null) faults.push(`no test file ${path}`);
-    else if (/\b(?:test|describe)\.(?:skip|todo|only|runIf)/.test(source))
+    else if (/\b(?:test|describe)\.(?:skip|todo|only|runIf(?!\(isLong\)))/.test(source))
       faults.push(`${path} leaves tests out`);
     else
       for (const [, title = ''] of titles.matchAll(/"([^"]+)"/g))

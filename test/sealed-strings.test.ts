@@ -269,7 +269,7 @@ describe('released programs', () => {
   // `knownEngines`, and the WASI shim and the keeper by the tests of their linkers. A changed source is
   // a new version of its program, with a new pin there and here.
   test.each([
-    ['javascript', '3de9afdc16c54f85c7f392b3d763580b'],
+    ['runtime/javascript', '3de9afdc16c54f85c7f392b3d763580b'],
     ['matmul/source', '0406b404580860eb7235eaf83422e7a6'],
     ['matmul-masked/source', '3646293fe71fdecf754a2dbbee9a9da1'],
     ['mean/source', 'de3cd66b3ddbbfe21839abc80cb1cd47'],

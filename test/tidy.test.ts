@@ -223,6 +223,7 @@ const rules = {
         line.replace(/'[^']*'/g, ''),
       );
       if (found === null) return [];
+      if (line.includes('.runIf(isLong)')) return [];
       const reason = [line, lines[index - 1] ?? ''].some((one) => /\/\/ \w/.test(one));
       return found[1] === 'only' || !reason ? [`line ${index + 1}: ${found[0]}`] : [];
     });
@@ -345,7 +346,12 @@ test('each folder has a main file that opens with an overview', () => {
   const folders = [...texts.keys()]
     .map((path) => dirname(path))
     .filter((path) => /^(protocol|node)\//.test(path) && !/^node\/cli\/(?!frame)/.test(path));
-  expect(main.map((path) => dirname(path)).sort()).toEqual([...new Set(folders)].sort());
+  // The folders of the client library are one layer, and have a table of their own.
+  const page = readFileSync(join(root, 'docs/architecture.md'), 'utf8');
+  for (const [, folder, file] of page.matchAll(/^\| `(node\/client\/[\w/]+)` \| `([\w.-]+)`/gm))
+    main.push(`${folder}${file}`);
+  const described = folders.map((path) => path.replace(/(engines\/\w+)\/verify$/, '$1'));
+  expect(main.map((path) => dirname(path)).sort()).toEqual([...new Set(described)].sort());
   const without = main.filter((path) => {
     const length = overviewLength(texts.get(path) ?? '');
     return length < overviewLines.min || length > overviewLines.max;

@@ -2,7 +2,7 @@
 import { packForm } from '../../protocol/input/form.ts';
 import { packProgram } from '../../protocol/wasm/manifest.ts';
 import { remembered } from '../cache/memo.ts';
-import { currentVersions, type SqlVersion, type SqlVersions } from './features.ts';
+import { currentVersions, legacyVersions, type SqlVersion, type SqlVersions } from './features.ts';
 import { linkEngine } from './link-engine.ts';
 
 /** Our part of each engine. */
@@ -33,7 +33,7 @@ async function makeEngine(version: SqlVersion, name: string): Promise<Uint8Array
     readFile(resolve(`../../programs/runtime/sql/${sides[version]}.wasm`)),
   ]);
   const linked = await remembered('sql', [sqlite, side], async () =>
-    linkEngine(new Uint8Array(sqlite), new Uint8Array(side), version !== 1),
+    linkEngine(new Uint8Array(sqlite), new Uint8Array(side), version !== legacyVersions.version),
   );
   const manifest = {
     abi: 1,

@@ -1,6 +1,6 @@
 /**
- * The versions of the SQL engine, planner and reader, and the features of each. Other code checks for a
- * feature, never for a version number.
+ * The versions of the SQL engine, planner and reader, and the features of each.
+ * Other code checks for a feature, never for a version number.
  *
  * A verifier plans a query and reads its files again, so a released version never changes. To fix the
  * planner or the reader, add a version with a feature that selects the fix, and make it current. The

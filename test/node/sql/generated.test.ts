@@ -3,21 +3,18 @@
 // Method: `node:sqlite` with exact sums is the oracle; a lost row and rounded sums must be detected.
 
 import { expect, test } from 'vitest';
-import { rounds } from '../../support/effort.ts';
 import { drawing, linkedTables, type Twin, tryQuery } from './generated.ts';
 import { openEngine } from './run-query.ts';
 
 const linked = linkedTables(drawing(0));
 const program = await openEngine(linked);
-const seeds = Array.from({ length: rounds(300, 75) }, (_, seed) => seed);
+const seeds = Array.from({ length: 300 }, (_, seed) => seed);
 
 test('generated queries match SQLite', () => {
   const trials = seeds.map((seed) => tryQuery(program, linked, seed));
   expect(trials.flatMap(({ fault }) => fault ?? []).slice(0, 2)).toEqual([]);
   for (const way of ['direct', 'groups', 'rows', 'whole'])
-    expect(trials.filter((one) => one.way === way && one.rowCount > 0).length).toBeGreaterThan(
-      rounds(4),
-    );
+    expect(trials.filter((one) => one.way === way && one.rowCount > 0).length).toBeGreaterThan(4);
 });
 
 test.for<Twin>([{ losesRow: true }, { hasFloatSums: true }])(

@@ -35,6 +35,8 @@ test('an honest job shows its query and its tables', () => {
     ...{
       engine: 'SQLite 3.55.0',
       version: 2,
+      planner: 2,
+      reader: 2,
       query,
       input: { ...input, nulls: [] },
       linked,

@@ -1,3 +1,7 @@
+// Goal: seats agree on results regardless of noise, and a transcript can be opened only to the work
+// done.
+// Method: use lanes of a program that adds, with and without failing items. Flip every bit of an
+// opening, and build transcripts whose hashes match but that no seat could have produced.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {

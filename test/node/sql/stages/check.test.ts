@@ -1,7 +1,9 @@
 // Goal: jobs are accepted as the stages of a query only if each ran the plan on exactly the right input.
 // Method: plan a query that scans one table twice. Make up the values that honest jobs would have,
 // without running the engine, and break one condition at a time.
+
 import { describe, expect, test } from 'vitest';
+import { currentVersions } from '../../../../node/sql/features.ts';
 import { parseQuery } from '../../../../node/sql/planner/parse.ts';
 import type { Choose } from '../../../../node/sql/planner/stages/choices.ts';
 import { stagePlanner } from '../../../../node/sql/planner/stages/plan.ts';
@@ -32,7 +34,7 @@ const partitionJoin: Choose = (_, ask) => {
   if (question.kind === 'join') return Math.max(0, question.methods.indexOf('partition'));
   return question.kind === 'partitions' && question.rows.length > 1 ? 2 : 0;
 };
-const { stages, claim } = stagePlanner(query, tables, {}).plan(partitionJoin);
+const { stages, claim } = stagePlanner(query, tables, {}, currentVersions).plan(partitionJoin);
 
 const result = utf8('the result');
 const nothing = addSums([]);
@@ -111,7 +113,12 @@ test.each<[string, string | RegExp, string, string]>([
 
 test('refutes a claim whose options contradict its query', () => {
   const text = "select count(*) from read_csv('a', delim = ';')";
-  const plan = stagePlanner(parseQuery(text), [{ name: 'a', columns }], { delimiter: ',' });
+  const plan = stagePlanner(
+    parseQuery(text),
+    [{ name: 'a', columns }],
+    { delimiter: ',' },
+    currentVersions,
+  );
   expect(checkStages(plan.plan(() => 0).claim, []).fault).toContain('different values');
 });
 
