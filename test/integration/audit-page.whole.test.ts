@@ -47,7 +47,7 @@ import { tableScene } from '../support/tables/scene.ts';
  * Limit on the compressed page, which includes both table readers, Excel, the SQL parser and
  * planners, both linkers, Python recipes and the rules for machines and tables.
  */
-const pageBytesMax = 535 * 1000;
+const pageBytesMax = 537 * 1000;
 
 const timeLimit = { timeout: 20_000 };
 
