@@ -12,7 +12,7 @@ import {
 } from '../../../protocol/receipt/state/answer-proof.ts';
 import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import type { StateTerms } from '../../../protocol/receipt/state/terms.ts';
-import { type CheckOutcome, fails, holds, cannotTell } from '../../../protocol/receipt/verdict.ts';
+import { type CheckOutcome, cannotTell, fails, holds } from '../../../protocol/receipt/verdict.ts';
 import { oneLine } from '../../base/text.ts';
 import { MachineError } from '../../program/machine-error.ts';
 import {

@@ -20,7 +20,12 @@ import {
 } from '../../../protocol/receipt/signers.ts';
 import { isOneSuccession, renewalOf } from '../../../protocol/receipt/trust/renewal.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
-import { type AuditVerdict, fails, cannotTell, verdictOf } from '../../../protocol/receipt/verdict.ts';
+import {
+  type AuditVerdict,
+  cannotTell,
+  fails,
+  verdictOf,
+} from '../../../protocol/receipt/verdict.ts';
 import { oneLine } from '../../base/text.ts';
 import { boundSentences, checkBound } from './bounds.ts';
 import { confidenceSentences, validatorWarnings } from './confidence.ts';

@@ -5,9 +5,9 @@ import { blobCid, type Cid } from '../../../../../protocol/merkle/blob.ts';
 import { claimedJob } from '../../../../../protocol/receipt/job/bundle.ts';
 import {
   type CheckOutcome,
+  cannotTell,
   fails,
   holds,
-  cannotTell,
 } from '../../../../../protocol/receipt/verdict.ts';
 import { PythonError } from '../../../../python/error.ts';
 import type { PythonTools } from '../../../../python/receipt/no-tools.ts';
@@ -85,7 +85,10 @@ async function confirmScript(
   });
   if (standIn === null) return damaged;
   if (!hasReleasedPrefix(recipe, standIn))
-    return cannotTell('AUDIT_OTHER_ENGINE', 'this version of Anwansi does not know that Python engine');
+    return cannotTell(
+      'AUDIT_OTHER_ENGINE',
+      'this version of Anwansi does not know that Python engine',
+    );
   if (!sameBytes(contentIdOf(recipe.summary, tailOf(standIn)), id)) return changed;
   const bytecode = await checkBytecode(recipe, host);
   const because = 'the released Python engine, with the options and files in the receipt';

@@ -1,6 +1,6 @@
 /** Links a job to the query before it in a chain. */
 import { mark } from '../../../../../protocol/assert.ts';
-import { holds, cannotTell } from '../../../../../protocol/receipt/verdict.ts';
+import { cannotTell, holds } from '../../../../../protocol/receipt/verdict.ts';
 import { oneLine } from '../../../../base/text.ts';
 import type { InputFile } from '../../../../program/input.ts';
 import { filesOfTable } from '../../../../sql/match-files.ts';
