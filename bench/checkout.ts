@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nativeKeys } from '../node/base/crypto.ts';
 import type * as ClientEntry from '../node/client/index.ts';
-import { freshNonce } from '../node/client/jobs/prepare.ts';
+import { freshNonce } from '../node/client/nonce.ts';
 import { freePort } from '../node/operator/dev-network.ts';
 import { unhex } from '../protocol/bytes.ts';
 import { type Digest, signedMessage } from '../protocol/index.ts';

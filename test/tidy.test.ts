@@ -25,6 +25,8 @@ const rows = [...layersSection.matchAll(/^\| (`[^|]*)\|([^|]*)\|/gm)].map(([, pa
 }));
 /** Groups of folders that must not import each other. */
 const independent = (layersSection.match(/^- `.*/gm) ?? []).map(quotedPaths);
+/** The files outside `node/client/engines/` that may import an engine's folder. */
+const engineImporters = (layersSection.match(/^\d\. `.*/gm) ?? []).flatMap(quotedPaths);
 /** The folders whose files must have a row. */
 const layered = /^(protocol|node|contracts-sim|pages)\//;
 
@@ -148,6 +150,10 @@ const rules = {
       .filter((target) => others.some((folder) => matches(folder, target)))
       .map((target) => `imports ${target}`);
   },
+  'engines are imported through their list': (path, text) =>
+    !layered.test(path) || path.startsWith('node/client/engines/') || engineImporters.includes(path)
+      ? []
+      : importedFiles(path, text).filter((target) => /^node\/client\/engines\/\w+\//.test(target)),
   'packages stay in their places': (path, text) =>
     importsOf(text).flatMap((specifier) => {
       if (specifier.startsWith('.')) return [];
@@ -259,6 +265,7 @@ const twins: Readonly<Record<keyof typeof rules, readonly [path: string, text: s
   // The row of the file is lower than that of its folder.
   'imports point down': ['protocol/ledger/state.ts', "from './jobs/order.ts'"],
   'independent folders do not import each other': ['node/client/a.ts', "from '../runtime/node.ts'"],
+  'engines are imported through their list': ['node/client/a.ts', "from './engines/sql/work.ts'"],
   'packages stay in their places': ['protocol/crypto/a.ts', "from 'node:crypto'"],
   'protocol/ is pure, synchronous and whole-numbered': ['protocol/job/a.ts', 'Date.now()'],
   'processes and workers share no memory': ['node/a.ts', 'new SharedArrayBuffer(8)'],
@@ -290,7 +297,7 @@ test.each(Object.entries<Rule>(rules))('%s', (name, rule) => {
 test('each path in the layers exists, and is in only one row', () => {
   const patterns = rows.flatMap(({ paths }) => paths);
   const isMissing = (path: string): boolean => !existsSync(join(root, path));
-  expect([...patterns, ...independent.flat()].filter(isMissing)).toEqual([]);
+  expect([...patterns, ...independent.flat(), ...engineImporters].filter(isMissing)).toEqual([]);
   expect(patterns.filter((path, at) => patterns.indexOf(path) !== at)).toEqual([]);
 });
 
@@ -346,12 +353,7 @@ test('each folder has a main file that opens with an overview', () => {
   const folders = [...texts.keys()]
     .map((path) => dirname(path))
     .filter((path) => /^(protocol|node)\//.test(path) && !/^node\/cli\/(?!frame)/.test(path));
-  // The folders of the client library are one layer, and have a table of their own.
-  const page = readFileSync(join(root, 'docs/architecture.md'), 'utf8');
-  for (const [, folder, file] of page.matchAll(/^\| `(node\/client\/[\w/]+)` \| `([\w.-]+)`/gm))
-    main.push(`${folder}${file}`);
-  const described = folders.map((path) => path.replace(/(engines\/\w+)\/verify$/, '$1'));
-  expect(main.map((path) => dirname(path)).sort()).toEqual([...new Set(described)].sort());
+  expect(main.map((path) => dirname(path)).sort()).toEqual([...new Set(folders)].sort());
   const without = main.filter((path) => {
     const length = overviewLength(texts.get(path) ?? '');
     return length < overviewLines.min || length > overviewLines.max;

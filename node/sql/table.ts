@@ -20,3 +20,8 @@ export type SqlTable = {
 
 /** A small table that is linked into the program, with all its rows. */
 export type LinkedTable = SqlTable & { readonly rows: Uint8Array };
+
+/** Whether two names of tables are the same for SQLite. */
+export function isSameTable(a: string, b: string): boolean {
+  return a.toLowerCase() === b.toLowerCase();
+}

@@ -2,7 +2,7 @@
 
 import type { JobReport } from '../../node/client/verify/chain.ts';
 import type { Fact, ReportFinding } from '../../node/client/verify/evidence.ts';
-import { jobParts } from '../../node/client/verify/job.ts';
+import { jobParts } from '../../node/client/verify/job-fields.ts';
 import { remainingWarnings } from '../../node/client/verify/report.ts';
 import { capitalized, sentence } from '../../node/client/verify/text.ts';
 import { validatorsOf } from '../../node/client/verify/validators.ts';

@@ -2,7 +2,6 @@
 
 import { SqlError } from '../../node/base/sql-error.ts';
 import { queryEvents, type SqlRequest } from '../../node/client/engines/sql/generator.ts';
-import { isSameTable } from '../../node/client/engines/sql/table-sources.ts';
 import { type RunEvent, runJob } from '../../node/client/jobs/generator.ts';
 import { fetchProgram } from '../../node/client/jobs/named-program.ts';
 import { executorHost } from '../../node/client/verify/host.ts';
@@ -12,6 +11,7 @@ import { foldWork } from '../../node/program/audit-result.ts';
 import { memoryFile } from '../../node/program/input.ts';
 import { filesNamed } from '../../node/sql/match-files.ts';
 import { parseQuery } from '../../node/sql/planner/parse.ts';
+import { isSameTable } from '../../node/sql/table.ts';
 import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 import { portableKeys } from '../../protocol/crypto/signature.ts';
 import { ProtocolError } from '../../protocol/errors.ts';

@@ -14,7 +14,7 @@ import { genesisNew } from '../../node/cli/network/genesis.ts';
 import { nodeNames } from '../../node/cli/node/names.ts';
 import { nodeDoctor, nodeInit, nodeStatus } from '../../node/cli/node/node.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
-import { jobParts } from '../../node/client/verify/job.ts';
+import { jobParts } from '../../node/client/verify/job-fields.ts';
 import { validatorsOf } from '../../node/client/verify/validators.ts';
 import { settleConfig } from '../../node/operator/config.ts';
 import { openLog } from '../../node/operator/log.ts';

@@ -1,7 +1,6 @@
 /** Converts the options of `exec` and `python` to requests for their engines, and runs them. */
 import { existsSync } from 'node:fs';
-import { commandWork, type InvocationRequest } from '../../client/engines/exec/work.ts';
-import { scriptWork } from '../../client/engines/python/work.ts';
+import { commandWork, type InvocationRequest, scriptWork } from '../../client/engines/engines.ts';
 import type { EngineContext } from '../../client/jobs/engine.ts';
 import { memoryMiBRange } from '../../wasi/origin.ts';
 import type { Context, Values } from '../frame/command.ts';

@@ -76,7 +76,7 @@ export function runOn(
     },
     run: async (context, values) => {
       const [{ programWork }, { runJobCommand }] = await Promise.all([
-        import('../../client/engines/program/work.ts'),
+        import('../../client/engines/engines.ts'),
         import('./job-command.ts'),
       ]);
       const { program, input, each, params } = values;

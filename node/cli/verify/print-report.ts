@@ -8,7 +8,7 @@ import { oneLine } from '../../base/text.ts';
 import { reportDocument } from '../../client/verify/document.ts';
 import type { Fact, ReportFinding } from '../../client/verify/evidence.ts';
 import { inputNoiseText } from '../../client/verify/input-noise.ts';
-import type { ComparedOutput } from '../../client/verify/job.ts';
+import type { ComparedOutput } from '../../client/verify/job-fields.ts';
 import { remainingWarnings } from '../../client/verify/report.ts';
 import type { VerifyReport } from '../../client/verify/verify.ts';
 import { tableLines } from '../../sql/format.ts';

@@ -22,7 +22,7 @@ import { replacementPrice, spentBy } from '../../../protocol/replica/bids.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
 import { ClientError } from '../../program/error.ts';
 import type { AccountView, Status } from '../http/http.ts';
-import { freshNonce } from '../jobs/prepare.ts';
+import { freshNonce } from '../nonce.ts';
 
 /** How long a transaction can be ordered, in milliseconds of chain time. */
 export const lifeMs = 30_000;

@@ -1,4 +1,4 @@
-/** Delays a submission while chain time catches up with the clock, so that it gets the right date. */
+/** Finds the rules and the date for a submission, waiting while chain time catches up with the clock. */
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
@@ -69,4 +69,9 @@ export function noQuorum({
     needed: quorum,
     missing,
   });
+}
+
+/** The network's current rules version. Older nodes only know the version in the genesis. */
+export function rulesOf(status: Pick<Status, 'rules'>, genesis: Pick<Genesis, 'version'>): number {
+  return status.rules ?? genesis.version;
 }

@@ -14,13 +14,13 @@ import {
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import type { LanePhase } from '../../../protocol/replica/job-progress.ts';
-import type { JobView, Status } from '../../api-schema/schemas.ts';
+import type { JobView } from '../../api-schema/schemas.ts';
 import type { StoreFailureView } from '../../api-schema/store-views.ts';
 import type { Files, StoredPlace } from '../../base/interfaces.ts';
 import { plainText } from '../../base/text.ts';
 import { encodePlaces, type StoreCause } from '../../object-store/places.ts';
 import { ClientError } from '../../program/error.ts';
-import { awaitChainTime } from '../http/catch-up.ts';
+import { awaitChainTime, rulesOf } from '../http/catch-up.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { type Retrier, retryStreamWhileDown, retryWhileDown } from '../http/retry.ts';
@@ -119,11 +119,6 @@ export type Gateway = {
   readonly record: (job: Uint8Array, signal: AbortSignal) => Promise<JobRecord | null>;
   readonly receipt: (job: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>;
 };
-
-/** The network's current rules version. Older nodes only know the version in the genesis. */
-export function rulesOf(status: Pick<Status, 'rules'>, genesis: Pick<Genesis, 'version'>): number {
-  return status.rules ?? genesis.version;
-}
 
 /** Concurrent uploads: enough to hide the round trip, and few enough to hold in memory. */
 const putsAtOnce = 6;

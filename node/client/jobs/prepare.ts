@@ -41,6 +41,7 @@ import { programOutput } from '../../program/output.ts';
 import { type MeasuredJob, paidFields, paidTerms } from '../../program/paid-combines.ts';
 import type { Program, SandboxedProgram } from '../../program/program.ts';
 import { trySmallerCut } from '../../program/smaller-cut.ts';
+import { freshNonce } from '../nonce.ts';
 import { fetcherCount, underLoad, withOpening } from './deadlines.ts';
 import { anchored, feeMaxOf, feeNotes } from './fee.ts';
 import type { Gateway } from './gateway.ts';
@@ -334,10 +335,6 @@ export function defaultSpare(
   if (!tiers || fixedOrder || tier === 'none') return 0;
   const adversarial = tolerableSeats(seats, adversaryDenominator(adversary));
   return planFor({ seats, adversarial, lossExponent, skippedViews: 0 }).certain ? 0 : 1;
-}
-
-export function freshNonce(): bigint {
-  return crypto.getRandomValues(new BigUint64Array(1))[0]!;
 }
 
 function signJob(

@@ -30,7 +30,7 @@ import {
   replyTo,
 } from '../../program/machine.ts';
 import { checkRecipient, IdentifierError } from '../accounts/identifiers.ts';
-import { freshNonce } from '../jobs/prepare.ts';
+import { freshNonce } from '../nonce.ts';
 import { trustOf } from '../trust-option.ts';
 import { openAnswers, type ReceivedEntry } from './answers.ts';
 import { type AskParts, askMachine } from './ask.ts';

@@ -19,7 +19,7 @@ import { awakeTimer } from '../../base/async.ts';
 import { MachineError, publicAddress, type ReadEntry, unpacking } from '../../program/machine.ts';
 import type { TransactionRequest } from '../accounts/transaction.ts';
 import { retryPolicyOf } from '../accounts/transaction.ts';
-import { rulesOf } from '../jobs/gateway.ts';
+import { rulesOf } from '../http/catch-up.ts';
 import type { MachineAccount } from './machine-account.ts';
 import { openOutbox, sharing } from './outbox.ts';
 

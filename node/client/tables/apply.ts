@@ -34,7 +34,7 @@ import {
 import { bytesOfLines } from '../../../protocol/table/row.ts';
 import { cidView, type TransitionView, transitionView } from '../../api-schema/table-views.ts';
 import type { Client } from '../http/http.ts';
-import { freshNonce } from '../jobs/prepare.ts';
+import { freshNonce } from '../nonce.ts';
 import { checkedValue, type TableBatch } from './batch.ts';
 import { budgetFor, fuelFor, withReserve } from './budget.ts';
 import { type BatchCost, quoted, TableError, type TableErrorDetail } from './error.ts';

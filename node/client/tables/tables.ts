@@ -31,8 +31,8 @@ import { type FiledExecutor, threadExecutor } from '../../executor/thread.ts';
 import { checkRecipient } from '../accounts/identifiers.ts';
 import type { TransactionRequest } from '../accounts/transaction.ts';
 import { retryPolicyOf } from '../accounts/transaction.ts';
+import { rulesOf } from '../http/catch-up.ts';
 import type { Page, PageOptions } from '../http/http.ts';
-import { rulesOf } from '../jobs/gateway.ts';
 import { type TrustOption, trustOf } from '../trust-option.ts';
 import {
   type AppliedBatch,

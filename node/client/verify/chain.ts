@@ -14,18 +14,12 @@ import {
 } from '../../outputs/compare.ts';
 import { digestOf, type OutputFile, outputFiles } from '../../outputs/files.ts';
 import { type InputFile, memoryFile } from '../../program/input.ts';
-import {
-  inputsByStep,
-  queryAfterQuery,
-  resultAsInput,
-  tableNames,
-} from '../engines/sql/verify/query-chain.ts';
 import { chainBound } from './bounds.ts';
 import { type FileEvidence, reportFinding } from './evidence.ts';
-import type { JobFields } from './job.ts';
+import { type JobFields, resultEvidence } from './job.ts';
+import { inputsByStep, queryAfterQuery, resultAsInput, tableNames } from './query-chain.ts';
 import { type CommonReport, conclude } from './report.ts';
 import type { FileContent, InputSource, SavedResult, VerifyRequest } from './request.ts';
-import { resultEvidence } from './result.ts';
 import { isSavedResult, savedResults } from './saved-result.ts';
 
 export type JobReport = CommonReport & JobFields;

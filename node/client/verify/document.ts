@@ -10,7 +10,6 @@ import type { Signers } from '../../../protocol/receipt/signers.ts';
 import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import type { SqlQuestion } from '../../sql/question.ts';
 import { commandDocument } from '../../wasi/rows.ts';
-import type { StagedQuery } from '../engines/sql/verify/staged-audit.ts';
 import type { ProvedAnswer } from './answer.ts';
 import type { JobReport } from './chain.ts';
 import { entryDocument } from './state-entry.ts';
@@ -106,7 +105,12 @@ function sqlDocument({ linked, ...rest }: SqlQuestion): JsonFields {
   };
 }
 
-function stagedDocument({ tables, scans, stages, rowOrder }: StagedQuery): JsonFields {
+function stagedDocument({
+  tables,
+  scans,
+  stages,
+  rowOrder,
+}: NonNullable<JobReport['staged']>): JsonFields {
   return {
     tables: tables.map((table) => ({
       ...table,

@@ -1,24 +1,19 @@
-/** Compares all of the reader's copies with what a receipt or bundle claims, before it is audited. */
+/** Compares the reader's input with what a receipt or bundle claims, before it is audited. */
 
 import { isNumberedForm, programForm } from '../../../protocol/input/form.ts';
 import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
 import { cannotTell } from '../../../protocol/receipt/verdict.ts';
 import type { InputFile, JobInput } from '../../program/input.ts';
 import { takesFiles } from '../../program/output.ts';
-import { readEnvelope } from '../../python/receipt/envelope.ts';
 import { programInput } from '../../reader/program-input.ts';
-import { type SqlQuestion, sqlQuestionOf, unknownJobVersion } from '../../sql/question.ts';
-import type { SqlTable } from '../../sql/table.ts';
-import { type PythonJob, pythonJob } from '../engines/python/verify/python.ts';
-import { type PythonFacts, pythonFacts } from '../engines/python/verify/python-facts.ts';
-import type { ComparedQuery, QueryCopies } from '../engines/sql/verify/query-input.ts';
 import { inputTableCountMax, isExportStart, pageFiles } from '../tables/input.ts';
-import { type CopyComparison, type Dependency, notCompared, reportFinding } from './evidence.ts';
+import { type CopyComparison, notCompared, reportFinding } from './evidence.ts';
 import { type ClaimedWork, claimedWork, compareInput, compareItems, mismatch } from './input.ts';
-import { linkedFileRows } from './linked-files.ts';
-import { type JobProgram, jobProgram } from './program.ts';
+import type { LinkedCopies } from './linked-files.ts';
+import type { JobProgram } from './program.ts';
 import type { VerifyRequest } from './request.ts';
 import {
+  type NetworkTable,
   noSideFile,
   type SideFileEvidence,
   sideFileCheck,
@@ -26,90 +21,81 @@ import {
 } from './table-input.ts';
 import { namedPaths } from './text.ts';
 
-export type JobComparison = {
+/** The reader's copies of a job's input. */
+export type InputCopies = {
+  /** What the report calls all files together. */
+  readonly name: string;
+  readonly files: readonly InputFile[];
+  readonly tables: readonly NetworkTable[];
+};
+
+export type JobCopies = {
   readonly program: JobProgram;
-  readonly python: (PythonJob & PythonFacts) | null;
-  readonly sql: SqlQuestion | null;
-  /** A version of the SQL engine, planner or reader that the job names and this release lacks. */
-  readonly unknownVersion: string | null;
-  /** What the audit compares with the job's root. */
-  readonly input: InputCopy | undefined;
-  readonly tables: Omit<ComparedQuery, 'copy'>;
-  readonly linkedFiles: readonly Dependency[];
-  readonly fromPrevious: readonly string[];
+  /** Null if the file cannot be read, or its program is missing. */
+  readonly work: ClaimedWork | null;
+  readonly given: InputCopies;
+  readonly linked: LinkedCopies;
   readonly side: SideFileEvidence;
 };
 
-const nothingCompared: ComparedQuery = {
-  input: notCompared,
-  columns: notCompared,
-  linked: [],
-  copy: undefined,
+export type InputComparison = {
+  readonly input: CopyComparison;
+  /** What the audit compares with the job's root; undefined if there is nothing to compare. */
+  readonly copy: InputCopy | undefined;
 };
 
-export async function compareJob(file: Uint8Array, request: VerifyRequest): Promise<JobComparison> {
-  const { copies, host } = request;
-  const { signal } = host;
-  const { proof: bytes = file, recipe } = readEnvelope(file)?.value ?? {};
-  const recipeJob = await pythonJob(bytes, recipe, request);
-  const program = recipeJob === null ? await jobProgram(bytes, request) : pythonProgram(recipeJob);
+export const inputNotCompared: InputComparison = { input: notCompared, copy: undefined };
+
+export async function readJobCopies(
+  proof: Uint8Array,
+  program: JobProgram,
+  request: VerifyRequest,
+): Promise<JobCopies> {
+  const { copies } = request;
+  const { signal } = request.host;
   const files = (await copies.input?.files(takesFiles(program.ran))) ?? [];
   const side =
     copies.table === undefined ? noSideFile : await sideFileEvidence(copies.table, request);
-  const linkedCopies = { files: copies.file ?? [], inputs: files, signal };
-  const python = recipeJob && {
-    ...recipeJob,
-    ...(await pythonFacts(recipeJob, copies.program, linkedCopies)),
-  };
-  const claimed = claimedWork(bytes, program);
-  if (claimed === null)
-    return {
-      program,
-      python,
-      sql: null,
-      unknownVersion: null,
-      input: undefined,
-      tables: nothingCompared,
-      linkedFiles: [],
-      fromPrevious: [],
-      side,
-    };
-  const work = { ...claimed, signal, keep: copies.reexecute?.keep };
-  const sql = sqlQuestionOf(work.program, work.parameters);
-  const results: QueryCopies['results'] =
-    sql && request.previous
-      ? await (await import('../engines/sql/verify/query-input.ts')).tablesFromResult(
-          sql,
-          request.previous,
-          work,
-        )
-      : new Map();
-  const given = { name: copies.input?.name ?? '', files, tables: side.tables, results };
-  const isGiven = copies.input !== undefined || side.tables.length + results.size > 0;
-  // If the side file is refused, the files alone are not the whole input.
-  const { copy, ...found } =
-    isGiven && side.findings.length === 0 ? await compareTables(sql, given, work) : nothingCompared;
-  const isExport =
-    copies.table === undefined && found.input.status !== 'same' && (await hasExport(files));
-  const tables = isExport ? { ...found, input: sideFileNeeded(given.name) } : found;
-  const linkedFiles = python === null ? await linkedFileRows(work.program, linkedCopies) : [];
+  const claimed = claimedWork(proof, program);
   return {
     program,
-    python,
-    sql,
-    unknownVersion: unknownJobVersion(work.program, work.parameters),
-    input: isExport ? { refusal: looksLikeExport } : copy,
-    tables,
-    linkedFiles,
-    fromPrevious: [...results.keys()],
-    side: withUse(side, sql && [sql.input, ...sql.linked], [tables.input, ...tables.linked]),
+    work: claimed && { ...claimed, signal, keep: copies.reexecute?.keep },
+    given: { name: copies.input?.name ?? '', files, tables: side.tables },
+    linked: { files: copies.file ?? [], inputs: files, signal },
+    side,
   };
 }
 
-/** The reader's copy is left out, because `pythonFacts` compares it. */
-function pythonProgram({ program }: PythonJob): JobProgram {
-  const { bytes, standsFor } = program.value ?? {};
-  return { ran: bytes ?? new Uint8Array(), supplied: bytes, standsFor, copy: undefined };
+/** @param resultCount - The number of results of an earlier query that can stand in for files. */
+export function canCompareInput(
+  { tables, findings }: SideFileEvidence,
+  { copies }: VerifyRequest,
+  resultCount = 0,
+): boolean {
+  // If the side file is refused, the files alone are not the whole input.
+  return findings.length === 0 && (copies.input !== undefined || tables.length + resultCount > 0);
+}
+
+/** Compares the input of a job that reads files or one table, as all jobs but queries do. */
+export async function compareJobInput(
+  { work, given, side }: JobCopies,
+  request: VerifyRequest,
+): Promise<InputComparison & Pick<JobCopies, 'side'>> {
+  if (work === null) return { ...inputNotCompared, side };
+  const found = canCompareInput(side, request) ? await compareFiles(given, work) : inputNotCompared;
+  const compared = await withExportHint(found, given, request);
+  return { ...compared, side: withUse(side, null, [compared.input]) };
+}
+
+/** Explains a mismatch if the reader gave the export of a table without the side file. */
+export async function withExportHint(
+  found: InputComparison,
+  { name, files }: InputCopies,
+  { copies }: VerifyRequest,
+): Promise<InputComparison> {
+  const isExport =
+    copies.table === undefined && found.input.status !== 'same' && (await hasExport(files));
+  return isExport ? { input: sideFileNeeded(name), copy: { refusal: looksLikeExport } } : found;
 }
 
 export async function hasExport(files: readonly InputFile[]): Promise<boolean> {
@@ -126,30 +112,18 @@ export function sideFileNeeded(copy: string): CopyComparison {
   return mismatch(copy, false, looksLikeExport);
 }
 
-async function compareTables(
-  sql: SqlQuestion | null,
-  copies: QueryCopies,
-  work: ClaimedWork,
-): Promise<ComparedQuery> {
-  // Loaded on demand: it brings the readers of all file formats.
-  if (sql !== null)
-    return (await import('../engines/sql/verify/query-input.ts')).compareQuery(sql, copies, work);
+async function compareFiles(copies: InputCopies, work: ClaimedWork): Promise<InputComparison> {
   const { tables } = copies;
   const name = [...tables.map(({ label }) => label), copies.name].filter(Boolean).join(', ');
-  const compared = (input: CopyComparison, copy: InputCopy | undefined): ComparedQuery => ({
-    ...nothingCompared,
-    input,
-    copy,
-  });
   if (work.items === 0)
-    return compared(mismatch(name, false, 'the job had no input'), { cids: [] });
+    return { input: mismatch(name, false, 'the job had no input'), copy: { cids: [] } };
   const isSingle = tables.length + namedPaths(copies.files).length === 1;
   // Where the pages are the items, their content ids are enough, and no page has to be read.
   const cids = tables
     .flatMap(({ pages }) => pages.filter(({ rows }) => rows > 0))
     .map(({ cid }) => cid);
   if (copies.files.length === 0 && work.keep === undefined && work.match(cids) === 'same')
-    return compared(compareItems({ name, isSingle }, cids, work), { cids });
+    return { input: compareItems({ name, isSingle }, cids, work), copy: { cids } };
   const files: readonly InputFile[] = [...tables.flatMap(pageFiles), ...copies.files];
   // Opened while it is read, so that refused files count as a mismatch.
   const source: JobInput = {
@@ -158,7 +132,7 @@ async function compareTables(
   };
   const { comparison, copy } = await compareInput({ name, source, isSingle }, work);
   const isRaw = comparison.status === 'same' && !parsesInput(work.program);
-  return compared(isRaw ? { ...comparison, isRaw } : comparison, copy);
+  return { input: isRaw ? { ...comparison, isRaw } : comparison, copy };
 }
 
 function parsesInput(program: Uint8Array): boolean {
@@ -169,7 +143,7 @@ function parsesInput(program: Uint8Array): boolean {
 /** Marks the tables of the side file that the job did not read, and reports rows that are missing. */
 export function withUse(
   side: SideFileEvidence,
-  queried: readonly SqlTable[] | null,
+  queried: readonly { readonly name: string }[] | null,
   comparisons: readonly CopyComparison[],
 ): SideFileEvidence {
   const read = queried?.map(({ name }) => name.toLowerCase());

@@ -2,10 +2,10 @@
 
 import { SqlError } from '../../../base/sql-error.ts';
 import type { SqlSource } from '../../../sql/job.ts';
+import { isSameTable } from '../../../sql/table.ts';
 import type { EngineContext } from '../../jobs/engine.ts';
 import { listOf } from '../../jobs/library.ts';
 import { type JobFile, openFiles } from '../../jobs/open-files.ts';
-import { isSameTable } from './table-sources.ts';
 
 export async function sourcesOf(
   names: readonly string[],

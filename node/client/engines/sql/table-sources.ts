@@ -3,6 +3,7 @@
 import { oneLine } from '../../../base/text.ts';
 import { invalidOptions } from '../../../program/job-error.ts';
 import type { SqlSource } from '../../../sql/job.ts';
+import { isSameTable } from '../../../sql/table.ts';
 import type { EngineContext } from '../../jobs/engine.ts';
 import type { DataSetInput } from '../../jobs/host.ts';
 import { openInputTables } from '../../jobs/table-input.ts';
@@ -22,11 +23,6 @@ export type TableSources = {
   /** The proof of the versions of the network's tables; absent if the query reads none. */
   readonly proof: Uint8Array | undefined;
 };
-
-/** Whether two names of tables are the same for SQLite. */
-export function isSameTable(a: string, b: string): boolean {
-  return a.toLowerCase() === b.toLowerCase();
-}
 
 /** Opens the tables in the order in which the query names them. @throws JobError, ClientError */
 export async function tableSources(

@@ -20,7 +20,7 @@ import {
 import { fileRows, type LinkedCopies } from '../../../verify/linked-files.ts';
 import { compareProgramCopy } from '../../../verify/program.ts';
 import type { FileContent, ProgramSource } from '../../../verify/request.ts';
-import type { ConfirmedProgram, PythonJob } from './python.ts';
+import type { ConfirmedProgram, PythonJob } from './recipe.ts';
 
 export type HashedSource = {
   readonly name: string;

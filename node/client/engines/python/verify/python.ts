@@ -1,159 +1,63 @@
-/** Checks that the recipe of a Python job leads to the job's program (see `node/python/receipt/`). */
-import { sameBytes } from '../../../../../protocol/bytes.ts';
-import { ProtocolError } from '../../../../../protocol/errors.ts';
-import { blobCid, type Cid } from '../../../../../protocol/merkle/blob.ts';
-import { claimedJob } from '../../../../../protocol/receipt/job/bundle.ts';
-import {
-  type CheckOutcome,
-  cannotTell,
-  fails,
-  holds,
-} from '../../../../../protocol/receipt/verdict.ts';
-import { PythonError } from '../../../../python/error.ts';
-import type { PythonTools } from '../../../../python/receipt/no-tools.ts';
-import { contentIdOf } from '../../../../python/receipt/prefix.ts';
-import {
-  hasReleasedPrefix,
-  readScriptRecipe,
-  recipeOf,
-  type ScriptRecipe,
-} from '../../../../python/receipt/receipt.ts';
-import { type RecipeParts, recipeSources } from '../../../../python/recipe.ts';
-import { pythonRelease } from '../../../../python/release.ts';
-import { linkStandIn, tailOf, variantOf, withEngine } from '../../../../python/script-layout.ts';
-import type { VerifyHost, VerifyRequest } from '../../../verify/request.ts';
-
-export type ConfirmedProgram = {
-  readonly bytes: Uint8Array;
-  /** Set if the bytes are the stand-in of a script: the content id of the real program. */
-  readonly standsFor?: Cid;
-  /** Set if the program has bytecode that was not compared with its sources: what to install. */
-  readonly unchecked?: string;
-};
-
-export type PythonJob = {
-  /** Only a claim, unless `program` has a value. Null if the recipe is damaged. */
-  readonly recipe: ScriptRecipe | RecipeParts | null;
-  readonly parameters: Uint8Array;
-  readonly program: CheckOutcome<ConfirmedProgram>;
-};
-
-const engineNeeded = 'AUDIT_PYTHON_NEEDED';
-const damaged = fails('RECEIPT_MALFORMED', 'the recipe of the Python program is damaged');
-const changed = fails(
-  'AUDIT_PROGRAM',
-  'the options or files in the receipt are not those of the program that ran',
-);
-
 /**
- * Null if the job has to be verified like any other.
- * @param enclosed - The recipe that came with the proof.
+ * Describes the receipt of a Python job to the verifier.
+ *
+ * A Python program is too large for a receipt. The receipt has its content id and a *recipe*: the sources
+ * and options from which the released engine builds that program.
+ *
+ * 1. `recipe.ts` checks that the recipe leads to the content id. Until then, the recipe is only a claim.
+ * 2. `python-facts.ts` compares the sources with the reader's copies, and has the rows of the report.
+ * 3. The input is compared like that of any other program.
+ *
+ * A verifier without the Python engine cannot compare bytecode with its source, and says so.
  */
-export async function pythonJob(
-  proof: Uint8Array,
-  enclosed: Uint8Array | undefined,
+import { type Finding, findingOf } from '../../../../../protocol/receipt/verdict.ts';
+import { compareJobInput, readJobCopies } from '../../../verify/job-copies.ts';
+import {
+  dateRow,
+  inputRow,
+  type JobDescription,
+  type UnauditedJob,
+} from '../../../verify/job-description.ts';
+import type { VerifyRequest } from '../../../verify/request.ts';
+import { type PythonQuestion, pythonFacts } from './python-facts.ts';
+import { pythonJob } from './recipe.ts';
+
+export type PythonFields = {
+  /** The source and the added files, if the job ran the released Python engine. */
+  readonly python?: PythonQuestion;
+};
+
+export async function describePythonJob(
+  { proof, recipe }: UnauditedJob,
   request: VerifyRequest,
-): Promise<PythonJob | null> {
-  const { copies, supplied = [], host } = request;
-  const claimed = claimedJob(proof);
-  if (claimed === null) return null;
-  const { lacking: id, parameters } = claimed;
-  if (id === null) return enclosed ? { recipe: null, parameters, program: changed } : null;
-  const found = claimedJob(proof, [(await copies.program?.read()) ?? undefined, ...supplied])!;
-  const isSupplied = found.lacking === null;
-  const bytes = enclosed ?? (isSupplied ? await recipeOf(found.program, host.linkedModules) : null);
-  if (bytes === null) return null;
-  const recipe = readScriptRecipe(bytes) ?? recipeSources(bytes);
-  if (recipe === null) return enclosed ? { recipe, parameters, program: damaged } : null;
-  const program =
-    'summary' in recipe
-      ? await confirmScript(recipe, id, request)
-      : await confirmProgram(bytes, id, host);
-  // With the whole program, the result can still be verified as that of an unknown program.
-  const isUnknown = program.code === engineNeeded || program.code === 'AUDIT_OTHER_ENGINE';
-  return isSupplied && isUnknown ? null : { recipe, parameters, program };
+): Promise<JobDescription<PythonFields> | null> {
+  const job = await pythonJob(proof, recipe, request);
+  if (job === null) return null;
+  const { bytes, standsFor } = job.program.value ?? {};
+  // The reader's copy is left out, because `pythonFacts` compares it.
+  const program = { ran: bytes ?? new Uint8Array(), supplied: bytes, standsFor, copy: undefined };
+  const copies = await readJobCopies(proof, program, request);
+  const facts = await pythonFacts(job, request.copies.program, copies.linked);
+  const compared = await compareJobInput(copies, request);
+  return {
+    ...compared,
+    program,
+    rows: ({ question }) => {
+      if (question !== null)
+        return [...facts.rows, inputRow(question, compared.input), dateRow(question)];
+      // The rows of a confirmed recipe are not marked as claims, so they need a proved job.
+      return facts.question === null ? facts.rows : [];
+    },
+    fields: ({ question }) => (question && facts.question ? { python: facts.question } : {}),
+    findings: (audited) => withRecipe(audited, findingOf('program', job.program)),
+    warnings: facts.warnings,
+  };
 }
 
-async function confirmScript(
-  recipe: ScriptRecipe,
-  id: Cid,
-  { copies, host }: VerifyRequest,
-): Promise<CheckOutcome<ConfirmedProgram>> {
-  const standIn = await linkStandIn(recipe, await host.linkedModules()).catch((error: unknown) => {
-    if (error instanceof ProtocolError) return null;
-    throw error;
-  });
-  if (standIn === null) return damaged;
-  if (!hasReleasedPrefix(recipe, standIn))
-    return cannotTell(
-      'AUDIT_OTHER_ENGINE',
-      'this version of Anwansi does not know that Python engine',
-    );
-  if (!sameBytes(contentIdOf(recipe.summary, tailOf(standIn)), id)) return changed;
-  const bytecode = await checkBytecode(recipe, host);
-  const because = 'the released Python engine, with the options and files in the receipt';
-  const program = { bytes: standIn.bytes, standsFor: id };
-  if (bytecode.code === engineNeeded && copies.reexecute === undefined)
-    return holds(because, { ...program, unchecked: bytecode.because });
-  if (bytecode.value === null) return { ...bytecode, value: null };
-  if (copies.reexecute === undefined) return holds(because, program);
-  return usingEngine(host, async ({ linkedEngine }) => {
-    const example = await linkedEngine(variantOf(recipe), host.signal);
-    return holds(because, { bytes: withEngine(standIn, example) });
-  });
-}
-
-async function checkBytecode(
-  { added, bytecode }: ScriptRecipe,
-  host: VerifyHost,
-): Promise<CheckOutcome<true>> {
-  if (bytecode.length === 0) return holds('there is no bytecode', true);
-  return usingEngine(host, async ({ compileAdded }) => {
-    const own = new Map(
-      (await compileAdded(added, host.signal)).map((one) => [one.name, one.bytes]),
-    );
-    const other = bytecode.find(
-      ({ name, bytes }) => !own.has(name) || !sameBytes(own.get(name)!, bytes),
-    );
-    return other === undefined
-      ? holds('the bytecode was compiled from the added files', true)
-      : cannotTell(
-          'AUDIT_OTHER_SOURCE',
-          `the bytecode of ${other.name} was not compiled from that file`,
-        );
-  });
-}
-
-function confirmProgram(
-  recipe: Uint8Array,
-  id: Cid,
-  host: VerifyHost,
-): Promise<CheckOutcome<ConfirmedProgram>> {
-  return usingEngine(host, async ({ buildProgram }) => {
-    const bytes = await buildProgram(recipe, host.signal);
-    return sameBytes(blobCid(bytes), id)
-      ? holds('built from the sources in the receipt, with the released Python engine', { bytes })
-      : cannotTell(
-          'AUDIT_OTHER_ENGINE',
-          'the program that ran does not match the released engine and the sources in the receipt',
-        );
-  });
-}
-
-async function usingEngine<T>(
-  { python }: VerifyHost,
-  use: (tools: PythonTools) => Promise<CheckOutcome<T>>,
-): Promise<CheckOutcome<T>> {
-  if (python === undefined)
-    return cannotTell(
-      engineNeeded,
-      `this verifier has no Python engine. Install the npm packages anwansi and pyodide@${pythonRelease.pyodide}, and use \`anwansi verify\``,
-    );
-  try {
-    return await use(python);
-  } catch (error) {
-    if (!(error instanceof PythonError)) throw error;
-    const isLocal = error.code === 'PYTHON_MISSING' || error.code === 'PYTHON_BUILD_FAILED';
-    return cannotTell(isLocal ? engineNeeded : 'AUDIT_OTHER_SOURCE', error.message);
-  }
+/** The audit only knows whether it was given a program. The check of the recipe says why. */
+function withRecipe(findings: readonly Finding[], own: Finding): readonly Finding[] {
+  const isReplaced = ({ check, status, code }: Finding): boolean =>
+    check === 'program' &&
+    (status === 'ok' || (own.status !== 'ok' && code === 'AUDIT_PROGRAM_NEEDED'));
+  return findings.map((finding) => (isReplaced(finding) ? own : finding));
 }

@@ -12,7 +12,7 @@ import {
   type Fact,
   notCompared,
 } from '../../../verify/evidence.ts';
-import type { CopyRole } from '../../../verify/kinds.ts';
+import { copyToGive } from '../../../verify/job-description.ts';
 
 /** The rows that take the place of the program and its parameters. */
 export function queryRows(
@@ -69,11 +69,6 @@ function statementsRow(statements: readonly string[]): Fact {
     details: statements.map((one) => oneLine(withoutQuery(one))),
     doubtful: true,
   };
-}
-
-/** What the reader has to give so that a table can be compared. */
-export function copyToGive(comparison: CopyComparison): CopyRole {
-  return 'code' in comparison && comparison.code === 'TABLE_ROWS_NEEDED' ? 'rows' : 'input';
 }
 
 export function linkedTableRows(

@@ -4,8 +4,8 @@
  * A table of the network is the one of its name in the side file. Files that have the name of a table are
  * that table, whatever they contain. The remaining files are told apart by their content.
  */
+
 import { sameBytes } from '../../../../../protocol/bytes.ts';
-import type { InputCopy } from '../../../../../protocol/receipt/job/question.ts';
 import { type InputFile, pathsOf } from '../../../../program/input.ts';
 import { pickVersions } from '../../../../sql/features.ts';
 import { smallTable, sqlInput } from '../../../../sql/job.ts';
@@ -25,27 +25,20 @@ import {
   mismatch,
   neededRows,
 } from '../../../verify/input.ts';
+import type { InputComparison, InputCopies } from '../../../verify/job-copies.ts';
 import type { SavedResult } from '../../../verify/request.ts';
 import { findSaved, type SavedCopy } from '../../../verify/saved-result.ts';
-import type { NetworkTable } from '../../../verify/table-input.ts';
 import { namedPaths } from '../../../verify/text.ts';
 
-export type QueryCopies = {
-  /** What the report calls all files together. */
-  readonly name: string;
-  readonly files: readonly InputFile[];
-  readonly tables: readonly NetworkTable[];
+export type QueryCopies = InputCopies & {
   /** By table: the previous result of a chain. It stands in for a file that the reader did not give. */
   readonly results: ReadonlyMap<string, SavedCopy>;
 };
 
-export type ComparedQuery = {
-  readonly input: CopyComparison;
+export type ComparedQuery = InputComparison & {
   readonly columns: CopyComparison;
   /** In the order of the query's linked tables. */
   readonly linked: readonly CopyComparison[];
-  /** What the audit compares; undefined while a table is missing. */
-  readonly copy: InputCopy | undefined;
 };
 
 /** One table of the query, and the copy that its name selects. */

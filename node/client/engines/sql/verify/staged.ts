@@ -7,8 +7,8 @@ import { pickVersions } from '../../../../sql/features.ts';
 import { tableOf } from '../../../../sql/format.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
 import { type FileEvidence, notCompared, reportFinding } from '../../../verify/evidence.ts';
-import { type JobFields, jobParts, provedTables } from '../../../verify/job.ts';
-import { hasExport, sideFileNeeded, withUse } from '../../../verify/job-copies.ts';
+import { canCompareInput, hasExport, sideFileNeeded, withUse } from '../../../verify/job-copies.ts';
+import { type CommonJobFields, jobParts, provedTables } from '../../../verify/job-fields.ts';
 import type { VerifyRequest } from '../../../verify/request.ts';
 import {
   noSideFile,
@@ -16,6 +16,7 @@ import {
   sideFileEvidence,
 } from '../../../verify/table-input.ts';
 import { counted } from '../../../verify/text.ts';
+import type { QueryFields } from './query.ts';
 import { spellingFindings } from './spellings.ts';
 import { auditStaged, type StagedQuery } from './staged-audit.ts';
 import { scannedItems, stagedRows } from './staged-facts.ts';
@@ -24,7 +25,7 @@ import type { ComparedTables } from './staged-input.ts';
 export async function stagedEvidence(
   bytes: Uint8Array,
   request: VerifyRequest,
-): Promise<FileEvidence<JobFields>> {
+): Promise<FileEvidence<CommonJobFields & QueryFields>> {
   const { trust, copies, host } = request;
   const { audit, conclusion, query } = auditStaged(bytes, trust, {
     suite: host.suite,
@@ -100,12 +101,12 @@ export async function stagedEvidence(
 
 async function compareCopies(
   query: StagedQuery,
-  { tables, findings }: SideFileEvidence,
-  { copies, previous = [], host }: VerifyRequest,
+  side: SideFileEvidence,
+  request: VerifyRequest,
 ): Promise<ComparedTables> {
-  const isGiven = copies.input !== undefined || tables.length + previous.length > 0;
-  // If the side file is refused, the files alone are not the whole input.
-  if (!isGiven || findings.length > 0)
+  const { copies, previous = [], host } = request;
+  const { tables } = side;
+  if (!canCompareInput(side, request, previous.length))
     return {
       comparisons: query.tables.map(() => notCompared),
       unused: [],

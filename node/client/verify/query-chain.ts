@@ -1,16 +1,14 @@
 /** Links a job to the query before it in a chain. */
-import { mark } from '../../../../../protocol/assert.ts';
-import { cannotTell, holds } from '../../../../../protocol/receipt/verdict.ts';
-import { oneLine } from '../../../../base/text.ts';
-import type { InputFile } from '../../../../program/input.ts';
-import { filesOfTable } from '../../../../sql/match-files.ts';
-import { type FileEvidence, reportFinding } from '../../../verify/evidence.ts';
-import type { JobFields } from '../../../verify/job.ts';
-import { compareJob } from '../../../verify/job-copies.ts';
-import type { InputSource, SavedResult, VerifyRequest } from '../../../verify/request.ts';
-import { resultEvidence } from '../../../verify/result.ts';
-import { findSaved, type SavedCopy } from '../../../verify/saved-result.ts';
-import { namedPaths } from '../../../verify/text.ts';
+import { mark } from '../../../protocol/assert.ts';
+import { cannotTell, holds } from '../../../protocol/receipt/verdict.ts';
+import { oneLine } from '../../base/text.ts';
+import type { InputFile } from '../../program/input.ts';
+import { filesOfTable } from '../../sql/match-files.ts';
+import { type FileEvidence, reportFinding } from './evidence.ts';
+import { describeJob, type JobFields, resultEvidence } from './job.ts';
+import type { InputSource, SavedResult, VerifyRequest } from './request.ts';
+import { findSaved, type SavedCopy } from './saved-result.ts';
+import { namedPaths } from './text.ts';
 
 /** The names of the tables that a job read; empty unless it is a query. */
 export function tableNames({ sql, staged }: JobFields): readonly string[] {
@@ -78,8 +76,8 @@ export async function resultAsInput(
     files: async () => files,
   });
   const found = await findSaved(previous, fileName, async (copy) => {
-    const { tables } = await compareJob(bytes, { ...request, copies: { input: sourceOf(copy) } });
-    return tables.input.status === 'same';
+    const { input } = await describeJob(bytes, { ...request, copies: { input: sourceOf(copy) } });
+    return input.status === 'same';
   });
   return found && sourceOf(found);
 }

@@ -1,0 +1,117 @@
+/**
+ * Describes the receipt of a query to the verifier.
+ *
+ * A receipt proves what a program returned. That program answers a query only if it is a released SQL
+ * engine, and planning the query again gives exactly the job's parameters.
+ *
+ * - A query of one job starts here. `query-input.ts` compares the reader's files with its tables, and
+ *   `query-facts.ts` has the rows of its report.
+ * - A query in stages starts in `staged.ts`. `staged-audit.ts` checks that its jobs are the plan of the
+ *   query, `staged-input.ts` compares the files, and `staged-facts.ts` has the rows.
+ *
+ * The two `*-input.ts` files are loaded on demand, because they bring the readers of all file formats.
+ */
+import type { Audit } from '../../../../../protocol/receipt/job/audit.ts';
+import { cannotTell, findingOf } from '../../../../../protocol/receipt/verdict.ts';
+import { tableOf } from '../../../../sql/format.ts';
+import { type SqlQuestion, sqlQuestionOf, unknownJobVersion } from '../../../../sql/question.ts';
+import { knownStageEngine } from '../../../../sql/stages/engine-program.ts';
+import { type Dependency, type Fact, notCompared } from '../../../verify/evidence.ts';
+import type { ClaimedWork } from '../../../verify/input.ts';
+import {
+  canCompareInput,
+  inputNotCompared,
+  type JobCopies,
+  withExportHint,
+  withUse,
+} from '../../../verify/job-copies.ts';
+import {
+  dateRow,
+  describeProgram,
+  inputRow,
+  type JobDescription,
+  jobProgramRow,
+  type UnauditedJob,
+} from '../../../verify/job-description.ts';
+import { linkedFileRows } from '../../../verify/linked-files.ts';
+import type { VerifyRequest } from '../../../verify/request.ts';
+import { columnsRow, linkedTableRows, queryRows, queryWarnings } from './query-facts.ts';
+import type { QueryCopies } from './query-input.ts';
+import type { StagedQuery } from './staged-audit.ts';
+
+export type QueryFields = {
+  /** The query, if the program is a released SQL engine. */
+  readonly sql: SqlQuestion | null;
+  /** All tables and stages, if the query ran in stages. */
+  readonly staged?: StagedQuery;
+  /** In a chain, the tables of the query that are the result of the previous query. */
+  readonly fromPrevious: readonly string[];
+};
+
+const loneStage =
+  'This job is only one stage of a query, so it does not prove the result of that query. Ask for the receipt that `anwansi sql` saved.';
+
+/** Describes a query, a single stage of one, or the job of a later version of the engine. */
+export async function describeSqlJob(
+  job: UnauditedJob,
+  request: VerifyRequest,
+): Promise<JobDescription<QueryFields> | null> {
+  const copies = await job.copies();
+  const { work } = copies;
+  if (work === null) return null;
+  const sql = sqlQuestionOf(work.program, work.parameters);
+  const isStage = knownStageEngine(work.program) !== undefined;
+  const unknown = unknownJobVersion(work.program, work.parameters);
+  if (sql === null && !isStage && unknown === null) return null;
+  const reason = `the query ran with ${unknown}, which this release does not know`;
+  const own =
+    unknown === null ? [] : [findingOf('program', cannotTell('AUDIT_UNKNOWN_ENGINE', reason))];
+  return {
+    ...(await (sql === null
+      ? describeProgram(copies, request)
+      : describeQuery(sql, work, copies, request))),
+    findings: (audited) => [...audited, ...own],
+    warnings: isStage ? [loneStage] : [],
+    isIntermediate: isStage,
+  };
+}
+
+async function describeQuery(
+  sql: SqlQuestion,
+  work: ClaimedWork,
+  copies: JobCopies,
+  request: VerifyRequest,
+): Promise<JobDescription<QueryFields>> {
+  const { program, given, side } = copies;
+  const results: QueryCopies['results'] = request.previous
+    ? await (await import('./query-input.ts')).tablesFromResult(sql, request.previous, work)
+    : new Map();
+  const { columns, linked, ...found } = canCompareInput(side, request, results.size)
+    ? await (await import('./query-input.ts')).compareQuery(sql, { ...given, results }, work)
+    : { ...inputNotCompared, columns: notCompared, linked: [] };
+  const { input, copy } = await withExportHint(found, given, request);
+  const linkedFiles = await linkedFileRows(work.program, copies.linked);
+  const rows = (audit: Audit): readonly (Fact | Dependency)[] => {
+    const { question } = audit;
+    if (question === null) return [];
+    const own = jobProgramRow(audit, program);
+    return [
+      ...('copy' in own ? [own] : []),
+      ...queryRows(sql),
+      ...linkedTableRows(sql, linked),
+      ...linkedFiles,
+      inputRow(question, input, queryWarnings(sql)),
+      ...columnsRow(sql, columns),
+      dateRow(question),
+    ];
+  };
+  return {
+    program,
+    input,
+    copy,
+    side: withUse(side, [sql.input, ...sql.linked], [input, ...linked]),
+    rows,
+    fields: ({ question }) => ({ sql: question && sql, fromPrevious: [...results.keys()] }),
+    resultRows: tableOf,
+  };
+}
