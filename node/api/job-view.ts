@@ -284,7 +284,10 @@ function waitsOf(lanes: readonly LaneWait[]): readonly Wait[] {
 
 /** What a job waits for, short enough for a terminal line; null if nothing. */
 export function awaitedText(
-  job: { readonly state: JobView['state']; readonly lanes: readonly LaneWait[] } | null,
+  job: {
+    readonly state: JobView['state'];
+    readonly lanes: readonly Omit<LaneWait, 'untilMs'>[];
+  } | null,
 ): string | null {
   if (job === null || job.state === 'pending' || job.state === 'cancelled')
     return 'a block that orders the job';

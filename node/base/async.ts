@@ -386,3 +386,14 @@ export async function mapLimit<T, R>(
   if (failures.length > 0) throw failures[0];
   return results;
 }
+
+/** Runs work once fewer than `countMax` other calls are running. */
+export type Limit = <T>(signal: AbortSignal, work: () => Promise<T>) => Promise<T>;
+
+export function limit(countMax: number): Limit {
+  const slots = semaphore(countMax);
+  return async (signal, work) => {
+    const release = await slots.take(signal);
+    return work().finally(release);
+  };
+}

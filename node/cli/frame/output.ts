@@ -235,19 +235,19 @@ export type ProgressView = {
   /** The state in a word or two: `ordered`, `running`, `revealing`. */
   readonly state: string;
   readonly elapsedMs: number;
-  readonly lanes: readonly LaneView[];
+  readonly lanes?: readonly LaneView[];
   /** Progress in units of `name`, which defaults to `subtasks`. */
-  readonly subtasks: { readonly done: number; readonly total: number; readonly name?: string };
+  readonly subtasks?: { readonly done: number; readonly total: number; readonly name?: string };
   /** The number of executed items, if the command runs items itself. */
   readonly items?: { readonly done: number; readonly total: number };
   /** Shown instead of the subtasks. */
   readonly work?: WorkView | undefined;
   /** The current and the requested error bound, as text; null until there is a bound. */
-  readonly bound: { readonly soFar: string; readonly asked: string } | null;
+  readonly bound?: { readonly soFar: string; readonly asked: string } | null;
   /** How much of the job the provisional result covers; null if unknown. */
-  readonly guess: string | null;
+  readonly guess?: string | null;
   /** What the job is waiting for, from which seats, and until when; null if it is not waiting. */
-  readonly awaited: string | null;
+  readonly awaited?: string | null;
   /** Whether a terminal shows the view on a single line. */
   readonly isBrief?: boolean;
 };
@@ -277,7 +277,7 @@ export function startProgress(stream: TextStream | null, terminal: boolean): Pro
 
 /** The display's lines, none longer than `width` columns. */
 export function renderProgress(view: ProgressView, width: number): readonly string[] {
-  const { state, elapsedMs, lanes, subtasks, items, work, bound, guess, awaited } = view;
+  const { state, elapsedMs, lanes = [], subtasks, items, work, bound, guess, awaited } = view;
   if (view.isBrief)
     return [cut(`${progressLine(view)} (${Math.floor(elapsedMs / 1_000)} s)`, width)];
   const lines = [[`${state}  ${(elapsedMs / 1_000).toFixed(1)} s`, ...leftTexts(work)].join(', ')];
@@ -290,7 +290,7 @@ export function renderProgress(view: ProgressView, width: number): readonly stri
   if (work !== undefined) {
     const drawn = work.share === null ? [] : [bar(work.share, 1)];
     lines.push(row('input', ...drawn, workText(work)));
-  } else if (subtasks.total > 0) {
+  } else if (subtasks?.total) {
     const { done, total, name = 'subtasks' } = subtasks;
     lines.push(row(name, bar(done, total), `${done} of ${total}`));
   }
@@ -298,28 +298,32 @@ export function renderProgress(view: ProgressView, width: number): readonly stri
     const { done, total } = items;
     lines.push(row('items', bar(done, total), `${done} of ${total}`));
   }
-  if (bound !== null) lines.push(row('bound', `${bound.soFar} so far, ${bound.asked} asked`));
-  if (guess !== null) lines.push(row('guess', `${guess}, provisional`));
-  if (awaited !== null) lines.push(row('waiting', awaited));
+  if (bound != null) lines.push(row('bound', `${bound.soFar} so far, ${bound.asked} asked`));
+  if (guess != null) lines.push(row('guess', `${guess}, provisional`));
+  if (awaited != null) lines.push(row('waiting', awaited));
   return lines.map((text) => cut(text, width));
 }
 
 /** The display as one plain line. */
 export function progressLine(view: ProgressView): string {
-  const { state, lanes, subtasks, work, bound, guess, awaited } = view;
+  const { state, lanes = [], subtasks, work, bound, guess, awaited } = view;
   const accepted = lanes.filter((lane) => lane.accepted).length;
   return [
     state,
     ...(lanes.length > 0 ? [`${accepted} of ${lanes.length} lanes`] : []),
-    ...(work === undefined && subtasks.total > 0 ? [partsText(subtasks)] : []),
+    ...(work === undefined && subtasks?.total ? [partsText(subtasks)] : []),
     ...(work === undefined ? [] : [workText(work), ...leftTexts(work)]),
-    ...(bound === null ? [] : [`bound ${bound.soFar}`]),
-    ...(guess === null ? [] : [`provisional guess for ${guess}`]),
-    ...(awaited === null ? [] : [`waiting for ${awaited}`]),
+    ...(bound == null ? [] : [`bound ${bound.soFar}`]),
+    ...(guess == null ? [] : [`provisional guess for ${guess}`]),
+    ...(awaited == null ? [] : [`waiting for ${awaited}`]),
   ].join(', ');
 }
 
-function partsText({ done, total, name = 'subtasks' }: ProgressView['subtasks']): string {
+function partsText({
+  done,
+  total,
+  name = 'subtasks',
+}: NonNullable<ProgressView['subtasks']>): string {
   return `${done} of ${total} ${name}`;
 }
 
@@ -381,7 +385,7 @@ function listing(stream: TextStream): Progress {
   let lastLine = '';
   let dueMs = 0;
   const show = (view: ProgressView): void => {
-    const accepted = view.lanes.filter((lane) => lane.accepted).length;
+    const accepted = (view.lanes ?? []).filter((lane) => lane.accepted).length;
     const stage = `${view.state} ${accepted} ${view.guess}`;
     const { work, elapsedMs } = view;
     const text = progressLine(view);

@@ -40,9 +40,7 @@ export function readingPrinter(output: Pick<Output, 'progress'>): Emit {
         items: { done: items, total: null },
         leftMs: share === null ? null : leftMs(share, elapsedMs),
       };
-      const nothing = { lanes: [], bound: null, guess: null, awaited: null };
-      const subtasks = { done: 0, total: 0 };
-      progress.show({ state: 'reading', elapsedMs, subtasks, work, ...nothing });
+      progress.show({ state: 'reading', elapsedMs, work });
     }, tickMs);
     return () => {
       clearInterval(timer);
@@ -68,7 +66,6 @@ export function shownCount(
 ): { readonly done: (count: number) => void; readonly end: () => void } {
   const startedAt = performance.now();
   const progress = output.progress();
-  const nothing = { lanes: [], bound: null, guess: null, awaited: null };
   const done = (count: number): void => {
     const elapsedMs = performance.now() - startedAt;
     if (elapsedMs < shortWorkMs) return;
@@ -76,7 +73,6 @@ export function shownCount(
       state,
       elapsedMs,
       subtasks: { done: count, total, name: 'files' },
-      ...nothing,
     });
   };
   return { done, end: progress.end };

@@ -67,6 +67,7 @@ export function refusedJob(
   return failureError({ code, message: error.message, lines, isPaid: false }, explanation, error);
 }
 
+export const depthHint = 'The call depth limit is fixed. Replace deep recursion with a loop.';
 export const unpaidLine = 'Nothing was submitted or paid.';
 
 /** The description of a failure for any program, with lines of advice. */
@@ -157,8 +158,7 @@ function classHints(
 ): readonly string[] {
   const trapped = trapHint(said);
   if (trapped !== null) return [trapped];
-  if (failure === 'too-deep')
-    return ['The call depth limit is fixed. Replace deep recursion with a loop.'];
+  if (failure === 'too-deep') return [depthHint];
   return failure === 'out-of-fuel'
     ? [raiseText(name, limit, leastCallFuel(argumentBytes), isAuthor)]
     : [];
@@ -192,16 +192,19 @@ export function raiseText(
  * @param limits - The job's fuel limits.
  */
 export function measureWarnings(measured: Measured, limits: FuelLimits): readonly string[] {
-  const { unrun } = measured;
+  const failures = foreseenFailures(measured, limits);
   return [
-    ...foreseenFailures(measured, limits).map((failure) =>
-      foreseenSentence(failure, ': the job will fail'),
-    ),
-    ...openEnds(measured, limits),
-    ...(unrun === null
-      ? []
-      : [`this computer could not run the program: ${unrun.class}, ${unrun.reason}`]),
+    ...failures.map((failure) => foreseenSentence(failure, ': the job will fail')),
+    ...incompleteMeasures(measured, limits),
   ];
+}
+
+/** What could not be measured completely on this computer. */
+export function incompleteMeasures(measured: Measured, limits: FuelLimits): readonly string[] {
+  const { unrun } = measured;
+  const ends = openEnds(measured, limits);
+  if (unrun === null) return ends;
+  return [...ends, `this computer could not run the program: ${unrun.class}, ${unrun.reason}`];
 }
 
 /** Formats a predicted failure for JSON output. */

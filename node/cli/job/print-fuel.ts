@@ -36,15 +36,17 @@ import {
 } from '../../program/fuel.ts';
 import type { Measured } from '../../program/measure.ts';
 import { type PaidTerms, paidFields } from '../../program/paid-combines.ts';
-import { foreseenFailures, foreseenSentence, openEnds } from '../../program/predict-failure.ts';
+import { foreseenFailures, foreseenSentence } from '../../program/predict-failure.ts';
 import type { Program } from '../../program/program.ts';
 import { withTraceback } from '../../program/traceback.ts';
 import { type CliError, type ExitCode, exitCodes } from '../frame/error.ts';
 import {
   closerLine,
+  depthHint,
   failureError,
   failureHints,
   foreseenDocument,
+  incompleteMeasures,
   itemCommand,
   jobWords,
   linesDocument,
@@ -109,7 +111,7 @@ export function failureWords(
     case 'too-deep':
       return {
         message: `${sentence}: it exceeded the maximum call depth`,
-        hint: `The call depth limit is fixed. Replace deep recursion with a loop.${closer}`,
+        hint: `${depthHint}${closer}`,
       };
     case 'combine-failed':
       return {
@@ -119,10 +121,7 @@ export function failureWords(
           `The cause can differ between validators. ${failedCombineText(job, failure.subtask === null)}`,
       };
     default:
-      return {
-        message: sentence,
-        hint: `${agreed}${closer}`,
-      };
+      return { message: sentence, hint: `${agreed}${closer}` };
   }
 }
 
@@ -260,7 +259,7 @@ export function billOf(
   );
   const each = lanes.map((lane, at) => lanePrice(lane, fuels[at]!, record));
   const all = isPaid ? { paidFuel: total(fuels) } : {};
-  const paid = contracts === 'none' ? 0n : each.reduce((sum, tokens) => sum + tokens, 0n);
+  const paid = contracts === 'none' ? 0n : total(each);
   const entryFee = entryFeeOf(record.items, record.fee, leastFee);
   const isExact = entryFee === entryFeeOf(record.items, leastFee, leastFee);
   return { mapFuel, ...all, paid, entryFee, total: paid + entryFee, isExact };
@@ -403,16 +402,6 @@ export function failureLines(
   ];
 }
 
-/** What could not be measured completely on this machine. */
-export function estimateWarnings({ measured, limits }: Estimate): readonly string[] {
-  const { unrun } = measured;
-  const here =
-    unrun === null
-      ? []
-      : [`this computer could not run the program: ${unrun.class}, ${unrun.reason}`];
-  return [...openEnds(measured, limits), ...here];
-}
-
 /** Formats an estimate as lines of text. */
 export function jobLines(estimate: Estimate): readonly string[] {
   const { items, measured, limits, fuel, paid } = estimate;
@@ -438,7 +427,7 @@ export function jobLines(estimate: Estimate): readonly string[] {
       : [line('rendering', `${formatFuel(render.fuel)} ${units}`)]),
     ...(paid === undefined ? [] : [line('combines', paidText(paid, items.count))]),
     line('limits', limitWords(limits)),
-    ...estimateWarnings(estimate).map((warning) => line('warning', warning)),
+    ...incompleteMeasures(measured, limits).map((warning) => line('warning', warning)),
   ];
 }
 

@@ -28,23 +28,17 @@ export function progressView(
   { subtasks, loss }: JobTerms,
   executed: number | null = null,
 ): ProgressView {
-  const lanes = (job?.lanes ?? []).map(({ accepted, votes, needed }) => ({
-    accepted,
-    votes,
-    needed,
-  }));
   const total = subtasks ?? 0;
   return {
     state: job === null || job.state === 'pending' ? 'submitted' : job.state,
     elapsedMs,
-    lanes,
+    lanes: job?.lanes ?? [],
     subtasks: {
       done: Math.floor(total * (job === null ? 0 : (executed ?? acceptedShare(job)))),
       total,
     },
     bound:
       job === null || job.bound === null ? null : { soFar: job.bound, asked: loss ?? 'as the job' },
-    guess: null,
     awaited: awaitedText(job),
   };
 }
@@ -56,17 +50,7 @@ export function jobProgress(output: Output): Progress {
   const show = ({ state, elapsedMs, work }: ProgressView): void => {
     const isWaiting = state === 'submitted' || state === 'ordered';
     if (!isWaiting && state !== 'running') return;
-    progress.show({
-      state: isWaiting ? 'submitted' : state,
-      elapsedMs,
-      work,
-      isBrief: true,
-      lanes: [],
-      subtasks: { done: 0, total: 0 },
-      bound: null,
-      guess: null,
-      awaited: null,
-    });
+    progress.show({ state: isWaiting ? 'submitted' : state, elapsedMs, work, isBrief: true });
   };
   return { ...progress, show };
 }

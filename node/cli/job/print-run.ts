@@ -118,13 +118,11 @@ export async function tellRun(
   });
   const result = conclusion.result;
   if (result === null && unkept !== null) output.warn(`${unkept.message}. ${unkept.detail.hint}`);
-  if (conclusion.failure !== null) {
+  if (conclusion.failure !== null || result === null) {
     if (output.json) output.result(data(null), '');
-    throw failedJob(conclusion.failure, terms, prepared.measured, named, job.explanation);
-  }
-  if (result === null) {
-    if (output.json) output.result(data(null), '');
-    throw unrenderableJob(job.fold, terms, job.foldReason, job.explanation);
+    throw conclusion.failure === null
+      ? unrenderableJob(job.fold, terms, job.foldReason, job.explanation)
+      : failedJob(conclusion.failure, terms, prepared.measured, named, job.explanation);
   }
   const { shown, fields } = (await present?.(result, job)) ?? { shown: result };
   const unwritten =

@@ -48,15 +48,8 @@ export function stagePrinter(
       elapsedMs,
     });
     if (work === undefined) return;
-    const nothing = {
-      lanes: [],
-      subtasks: { done: 0, total: 0 },
-      bound: null,
-      guess: null,
-      awaited: null,
-    };
     progress ??= jobProgress(output);
-    progress.show({ ...nothing, state: 'running', elapsedMs, work });
+    progress.show({ state: 'running', elapsedMs, work });
   };
   onExit(() => {
     if (startedAt !== null && url !== null && signal.aborted)

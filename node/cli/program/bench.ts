@@ -11,10 +11,9 @@ import { type Context, defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { fuelLimitsOf, fuelOptions, programArgument } from '../frame/options.ts';
 import { table } from '../frame/output.ts';
-import { foreseenDocument, linesDocument } from '../job/print-forecast.ts';
+import { foreseenDocument, incompleteMeasures, linesDocument } from '../job/print-forecast.ts';
 import {
   estimateExit,
-  estimateWarnings,
   failureLines,
   foreseenOf,
   labelled,
@@ -100,11 +99,6 @@ function showItems({ output, onExit }: Context) {
       state: 'measuring',
       elapsedMs: performance.now() - startedAt,
       items,
-      lanes: [],
-      subtasks: { done: 0, total: 0 },
-      bound: null,
-      guess: null,
-      awaited: null,
     });
   const timer = setInterval(show, tickMs).unref();
   const end = (): void => {
@@ -164,7 +158,7 @@ function lines(bench: Bench): readonly string[] {
     ...speedLines(bench).map(([label, text]) => line(label, text)),
     line('limits', `${limitWords(limits)}: what \`run\` would choose${chosenBy}`),
     ...failedItems(bench).map((text) => line('failed', text)),
-    ...estimateWarnings(bench).map((warning) => line('warning', warning)),
+    ...incompleteMeasures(bench.measured, bench.limits).map((warning) => line('warning', warning)),
     ...stoppedLines(bench),
   ];
 }

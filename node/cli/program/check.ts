@@ -200,11 +200,7 @@ export function checkProgress(output: Pick<Output, 'progress'>, runs: number): C
     shown.show({
       state: broken ? 'a law is broken: shrinking the counterexample' : 'checking the laws',
       elapsedMs,
-      lanes: [],
       subtasks: { done: tried, total: broken ? 0 : runs, name: 'statements' },
-      bound: null,
-      guess: null,
-      awaited: null,
     });
   }, tickMs);
   return {

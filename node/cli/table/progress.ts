@@ -31,11 +31,7 @@ export function batchProgress({ output, onExit }: Context, activity: string): Ba
             ? 'waiting for earlier batches'
             : activity,
         elapsedMs: performance.now() - startedAt,
-        lanes: [],
         subtasks: { ...rows, name: 'rows' },
-        bound: null,
-        guess: null,
-        awaited: null,
       });
     show();
     clearInterval(timer);

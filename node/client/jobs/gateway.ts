@@ -13,7 +13,6 @@ import {
 } from '../../../protocol/ledger/job-record.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
-import type { LanePhase } from '../../../protocol/replica/job-progress.ts';
 import type { JobView } from '../../api-schema/schemas.ts';
 import type { StoreFailureView } from '../../api-schema/store-views.ts';
 import type { Files, StoredPlace } from '../../base/interfaces.ts';
@@ -25,17 +24,6 @@ import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { type Retrier, retryStreamWhileDown, retryWhileDown } from '../http/retry.ts';
 
-/** The status of one lane of a job, for display. */
-export type LaneSnapshot = {
-  readonly phase: LanePhase;
-  readonly accepted: boolean;
-  readonly votes: number;
-  readonly needed: number;
-  /** Seats that the lane is waiting for, and its deadline in chain time. */
-  readonly awaited: readonly number[];
-  readonly untilMs: number | null;
-};
-
 /** A job as one node reports it: provisional until the job has ended, and never verified. */
 export type JobSnapshot = {
   readonly state: 'pending' | 'cancelled' | JobState;
@@ -44,7 +32,7 @@ export type JobSnapshot = {
   /** Whether the job has ended. */
   readonly ended: boolean;
   readonly includedHeight: number | null;
-  readonly lanes: readonly LaneSnapshot[];
+  readonly lanes: NonNullable<JobView['provisional']>['lanes'];
   /** The error bound so far, formatted; null until there is one. */
   readonly bound: string | null;
 };
@@ -243,14 +231,7 @@ export function seenJob(view: JobView): JobSnapshot {
     at: view.at,
     ended: isEnd(view),
     includedHeight: view.includedHeight,
-    lanes: (provisional?.lanes ?? []).map((lane) => ({
-      phase: lane.phase,
-      accepted: lane.accepted,
-      votes: lane.votes,
-      needed: lane.needed,
-      awaited: lane.awaited,
-      untilMs: lane.until === null ? null : Date.parse(lane.until),
-    })),
+    lanes: provisional?.lanes ?? [],
     bound: provisional === null || provisional.lanes.length === 0 ? null : provisional.bound,
   };
 }

@@ -300,8 +300,7 @@ export async function contextOf(
 /** Converts the pipeline's events to the updates that the library documents. */
 function updates(report: (update: JobUpdate) => void): Emit {
   const steps = stepEvents(report);
-  const warn = (text: string): void => report({ kind: 'warning', text });
-  const untested = 'whether the order in which values are combined changes the result';
+  const untested = 'not tested: whether the order in which values are combined changes the result';
   return (event) => {
     switch (event.kind) {
       case 'note':
@@ -320,11 +319,10 @@ function updates(report: (update: JobUpdate) => void): Emit {
       case 'node-away':
         return report({ kind: 'note', text: 'the node is not responding; waiting for it' });
       case 'laws-skipped':
-        return warn(`not tested: ${untested}`);
       case 'laws-checked':
-        return event.status.report.verdict === 'untested'
-          ? warn(`not tested: ${untested}`)
-          : undefined;
+        if (event.kind === 'laws-skipped' || event.status.report.verdict === 'untested')
+          report({ kind: 'warning', text: untested });
+        return;
       default:
         return steps(event);
     }

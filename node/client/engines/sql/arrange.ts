@@ -1,13 +1,14 @@
 /** Reads the tables of a query into a network, and arranges one job or stages for it. */
 import { lossExponentMax, rewriterVersion } from '../../../../protocol/params.ts';
 import { segmentLossDigits } from '../../../../protocol/receipt/job/bundle.ts';
+import { limit } from '../../../base/async.ts';
 import { SqlError } from '../../../base/sql-error.ts';
 import { admittedProgram } from '../../../program/admitted.ts';
 import { privateJob, type SingleRun, singleJob, stagedPlan } from '../../../sql/choose-run.ts';
 import type { TableInput } from '../../../sql/load-tables.ts';
 import { stageProgram } from '../../../sql/stages/engine-program.ts';
 import type { Arrangement } from '../../jobs/arrangement.ts';
-import { limitedGateway } from '../../jobs/limited-gateway.ts';
+import type { Gateway } from '../../jobs/gateway.ts';
 import type { JobPlan, JobSession } from '../../jobs/plan.ts';
 import { linkedWork, type OpenedQuery } from './open-query.ts';
 import { rowUpload, type UploadedTable, uploadTables } from './upload-tables.ts';
@@ -105,5 +106,23 @@ async function oneJob(
       line: supplied.lines[index]!,
       start: supplied.starts[index]!,
     }),
+  };
+}
+
+/** A node refuses further requests of these kinds, and each refusal would delay a job by a second. */
+function limitedGateway(gateway: Gateway): Gateway {
+  const blobs = limit(gateway.putsAtOnce);
+  const lists = limit(2);
+  const receipts = limit(2);
+  return {
+    ...gateway,
+    get rules() {
+      return gateway.rules;
+    },
+    putBlob: (bytes, signal) => blobs(signal, () => gateway.putBlob(bytes, signal)),
+    putBlobs: (all, signal) => blobs(signal, () => gateway.putBlobs(all, signal)),
+    putList: (entries, signal) => lists(signal, () => gateway.putList(entries, signal)),
+    putPlaces: (places, signal) => lists(signal, () => gateway.putPlaces(places, signal)),
+    receipt: (job, signal) => receipts(signal, () => gateway.receipt(job, signal)),
   };
 }

@@ -1,5 +1,5 @@
 /** Runs a query in this computer's sandbox: the jobs that a network would run, without a receipt. */
-import { mapLimit } from '../../../base/async.ts';
+import { limit, mapLimit } from '../../../base/async.ts';
 import type { CallOutcome } from '../../../base/interfaces.ts';
 import type { SingleRun, StagedPlan } from '../../../sql/choose-run.ts';
 import { sqlFuel } from '../../../sql/job.ts';
@@ -7,7 +7,6 @@ import { type LoadedTable, tableInputs } from '../../../sql/load-tables.ts';
 import { stageProgram } from '../../../sql/stages/engine-program.ts';
 import type { ScannedTable, StageHost, StageJob } from '../../../sql/stages/run.ts';
 import type { Scratch, StoredBytes } from '../../jobs/host.ts';
-import { limit } from '../../jobs/limited-gateway.ts';
 import type { JobSession } from '../../jobs/plan.ts';
 import { hostStages } from './host-stages.ts';
 import type { OpenedQuery } from './open-query.ts';

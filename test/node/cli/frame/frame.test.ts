@@ -324,7 +324,7 @@ describe('progress', () => {
 
   test('without a terminal is one plain line per change of state', () => {
     const later = { ...view, subtasks: { done: 200, total: 256 } };
-    const accepted = { ...view, lanes: view.lanes.map((lane) => ({ ...lane, accepted: true })) };
+    const accepted = { ...view, lanes: view.lanes!.map((lane) => ({ ...lane, accepted: true })) };
     const guessed = { ...accepted, guess: '2 of 2 lanes, 16 of 16 items' };
     expect(shown(false, false, [accepted, guessed, guessed])).toBe(
       `${progressLine(accepted)}\n${progressLine(guessed)}\na note in between\n`,
