@@ -16,7 +16,6 @@ import { isLeaderAbsent } from '../../protocol/replica/leader-timeout.ts';
 import { usesCollectors } from '../../protocol/replica/presence.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 import { defaultRules } from '../../protocol/versions.ts';
-import { isLong } from '../support/effort.ts';
 import { reachEveryLine } from '../support/spec/lines.ts';
 import { adversary } from './adversaries.ts';
 import { epochWorld, runEpochs } from './epochs.ts';
@@ -283,7 +282,7 @@ test.each([
   expect(new StateCursor(observer.final.map).changes()).toHaveLength(count - 1);
 });
 
-test.runIf(isLong).each([
+test.each([
   { seed: 2, seats: 18, weather: 'calm', role: 'none', crashes: false, epochs: 8 },
   { seed: 4, seats: 19, weather: 'calm', role: 'equivocating', crashes: false, epochs: 4 },
   { seed: 6, seats: 19, weather: 'lossy', role: 'lying', crashes: false, epochs: 6 },
