@@ -20,17 +20,21 @@ type StrykerMutant = {
   readonly replacement: string;
   readonly status?: 'Ignored';
 };
-type BabelPath = { readonly node: { readonly type: string; readonly callee?: { name?: string } } };
+type BabelNode = {
+  readonly type: string;
+  readonly callee?: { readonly name?: string };
+  readonly expression?: BabelNode;
+};
 
 // It is installed in this folder, so the type checker must not depend on it.
 const { Instrumenter } = createRequire(import.meta.url)('@stryker-mutator/instrumenter');
 const instrumenter = new Instrumenter({ debug() {}, info() {}, isDebugEnabled: () => false });
 
 /** Messages, assertions and marks decide nothing. */
-function shouldIgnore({ node }: BabelPath): string | undefined {
+function shouldIgnore({ node }: { readonly node: BabelNode }): string | undefined {
   const isIgnored =
     node.type === 'TemplateLiteral' ||
-    ['assert', 'mark', 'unreachable'].includes(node.callee?.name ?? '');
+    ['assert', 'mark', 'unreachable'].includes((node.expression ?? node).callee?.name ?? '');
   return isIgnored ? 'decides nothing' : undefined;
 }
 
