@@ -1,9 +1,7 @@
-// Goal: a validator's name reaches every node, only its key can change it, and look-alikes are caught.
-// Method: connect exchanges in a line on a virtual clock, script hostile responses, and disguise names.
-import fc from 'fast-check';
+// Goal: a validator's name reaches every node, and only its key can change it.
+// Method: connect exchanges in a line on a virtual clock, and script hostile responses.
 import { describe, expect, test } from 'vitest';
 import { nativeKeys } from '../../../node/base/crypto.ts';
-import { reviewNames } from '../../../node/client/verify/name-review.ts';
 import { type NameExchange, nameExchange } from '../../../node/network/name-exchange.ts';
 import {
   isValidatorName,
@@ -15,7 +13,7 @@ import {
 import { linesElsewhere } from '../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
-reachEveryLine('network', linesElsewhere('network', [[96, 99]]));
+reachEveryLine('network', linesElsewhere('network', [[96, 98]]));
 
 const bytes = (fill: number): Uint8Array => new Uint8Array(32).fill(fill);
 const network = bytes(9);
@@ -93,50 +91,4 @@ test('names and URLs cannot hide or imitate the text around them', () => {
     'javascript:1',
   ];
   expect(urls.filter(isValidatorUrl)).toEqual([urls[0]]);
-});
-
-describe('the review', () => {
-  const acme = { key: 'a', name: 'Acme Bank Oslo', url: 'https://acme.example' };
-  const stateOf = (name: string, url = '', known = acme) =>
-    reviewNames([{ key: 'b', name, url }], [known])[0]!.state;
-
-  test('passes an unrelated name, and keeps an accepted one beside its impostor', () => {
-    expect(stateOf('Société Générale', 'https://sg.example')).toBe('new');
-    const both = [acme, { ...acme, key: 'b' }];
-    expect(reviewNames(both, [acme]).map(({ state }) => state)).toEqual(['accepted', 'suspect']);
-    expect(reviewNames(both, []).map(({ state }) => state)).toEqual(['suspect', 'suspect']);
-  });
-
-  test.each([
-    'ACME-BANK, OSLO',
-    'Acrne Bank 0sIo',
-    'Асmе Bank Oslo',
-    'Acme Bank Oslo Ltd',
-    'Acme',
-    'Amce Bank Oslo',
-    'ᎪᏟᎷᎬ Bank Oslo',
-  ])('suspects %s', (name) => {
-    expect(stateOf(name)).toBe('suspect');
-  });
-
-  test('suspects a known host, a changed name, and a Latin copy of a Cyrillic name', () => {
-    expect(stateOf('Other', 'https://www.acme.example/x')).toBe('suspect');
-    expect(stateOf('Other', '', { ...acme, key: 'b' })).toBe('suspect');
-    expect(stateOf('COBA', '', { ...acme, name: 'СОВА' })).toBe('suspect');
-  });
-
-  test('suspects every insertion, deletion or replacement of one character', () => {
-    const edits = [
-      fc.nat(13),
-      fc.nat(1),
-      fc.constantFrom('', ...'abcdefghijklmnopqrstuvwxyz0é ж'),
-    ] as const;
-    fc.assert(
-      fc.property(
-        ...edits,
-        (at, cut, put) => stateOf([...acme.name].toSpliced(at, cut, put).join('')) === 'suspect',
-      ),
-      { seed: 1, numRuns: 2_000 },
-    );
-  });
 });

@@ -28,10 +28,12 @@ export function packFiles(fixture: string, directory: string, ...excluded: strin
   writeFileSync(join(fixture, 'files.tar.br'), brotliCompressSync(archive, { params }));
 }
 
-export function unpackFiles(fixture: string, directory: string): void {
+/** @param excluded - Patterns of files to leave out. */
+export function unpackFiles(fixture: string, directory: string, ...excluded: string[]): void {
+  const excludes = excluded.map((pattern) => `--exclude=${pattern}`);
   const params = { [constants.BROTLI_DECODER_PARAM_LARGE_WINDOW]: 1 };
   const input = brotliDecompressSync(readFileSync(join(fixture, 'files.tar.br')), { params });
-  execFileSync('tar', ['-x'], { cwd: directory, input });
+  execFileSync('tar', ['-x', ...excludes], { cwd: directory, input });
 }
 
 /** @param directory - Where the commands ran. @param root - The checkout of the release. */

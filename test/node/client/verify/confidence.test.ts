@@ -1,6 +1,7 @@
 // Goal: the sentence that says how sure a result is never claims more than the receipt proves.
 // Method: one example for each kind of guarantee.
 import { expect, test } from 'vitest';
+import { boundSentences } from '../../../../node/client/verify/bounds.ts';
 import {
   confidenceSentences,
   jobConfidence,
@@ -34,6 +35,16 @@ test.for<[Partial<Assurance>, RegExp]>([
   [{ segments: 2 }, /combines 2 jobs/],
 ])('explains the guarantee of job %#', ([changes, expected]) => {
   expect(jobConfidence({ ...base, ...changes } as Assurance)).toMatch(expected);
+});
+
+test('lists a waiting submitter and discarded stages as assumptions only where they apply', () => {
+  const sentences = (kind: 'job' | 'stages', changes: Partial<Assurance>) =>
+    boundSentences({ kind, assurance: { ...base, ...changes } as Assurance });
+  const sampled = { bound, blocksUntilWrong: 5_000n };
+  const ofJob = [expect.stringContaining('at most 1e-6'), expect.stringContaining('5,000 blocks')];
+  expect(sentences('job', sampled)).toEqual(ofJob);
+  expect(sentences('stages', sampled)).toEqual([...ofJob, expect.stringContaining('discarded')]);
+  expect(sentences('stages', {})).toEqual([expect.stringContaining('only if 3 or more')]);
 });
 
 test('speaks of validators for chains and stored state', () => {

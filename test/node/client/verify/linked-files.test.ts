@@ -1,10 +1,11 @@
-// Goal: the list of linked files in a forged program cannot make the verifier read a copy again and again.
-// Method: a module that claims one name thousands of times; count how often the reader's file is opened.
+// Goal: a copy is compared only with the linked file that it names, and is read only once.
+// Method: claim ambiguous names, or one name thousands of times, and count how often the copy is opened.
 import { expect, test } from 'vitest';
-import { linkedFileRows } from '../../../../node/client/verify/linked-files.ts';
+import { fileRows, linkedFileRows } from '../../../../node/client/verify/linked-files.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
 import { packOrigin } from '../../../../node/wasi/origin.ts';
-import { utf8 } from '../../../../protocol/bytes.ts';
+import { hex, utf8 } from '../../../../protocol/bytes.ts';
+import { sha256 } from '../../../../protocol/crypto/hash.ts';
 import { moduleMagic } from '../../../../protocol/wasm/sections.ts';
 
 test('reads a copy once, however often a program claims its name', async () => {
@@ -30,4 +31,16 @@ test('reads a copy once, however often a program claims its name', async () => {
   // The claimed hash is that of the copy, but the program does not contain these bytes.
   expect(rows.map(({ status }) => status)).toEqual(claims.map(() => 'different'));
   expect(opened).toBe(1);
+});
+
+test.each([
+  ['words.txt', ['en/words.txt', 'en/rules.txt'], ['same', 'not-compared']],
+  ['words.txt', ['en/words.txt', 'de/words.txt'], ['not-compared', 'not-compared', 'unmatched']],
+  ['de/words.txt', ['en/words.txt', 'de/words.txt'], ['not-compared', 'same']],
+])('matches the copy %s with at most one of %j', async (path, names, statuses) => {
+  const data = utf8('content');
+  const claims = names.map((name) => ({ name, digest: hex(sha256(data)), detail: '' }));
+  const { signal } = new AbortController();
+  const rows = await fileRows(claims, { files: [memoryFile(path, data)], inputs: [], signal });
+  expect(rows.map(({ status }) => status)).toEqual(statuses);
 });

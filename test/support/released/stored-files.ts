@@ -1,0 +1,64 @@
+/** The files that earlier releases made, held in memory, and the library's verifier for them. */
+import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type VerifyOptions, type VerifyReport, verify } from '../../../node/client/index.ts';
+import { assert } from '../../../protocol/assert.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
+import { unpackFiles } from './recording.ts';
+
+function readFixture(fixture: string): ReadonlyMap<string, Uint8Array> {
+  const cwd = mkdtempSync(join(tmpdir(), 'anwansi-test-'));
+  try {
+    // Leaves out the databases of the nodes and the files of many megabytes.
+    const excluded = ['node-*', 'home', 'peer', 'phone', 'large*', 'padd*'];
+    unpackFiles(join(import.meta.dirname, '../../fixtures', fixture), cwd, ...excluded);
+    const names = globSync(['*.*', '*/*.*'], { cwd });
+    return new Map(names.map((name) => [name, new Uint8Array(readFileSync(join(cwd, name)))]));
+  } finally {
+    rmSync(cwd, { recursive: true });
+  }
+}
+
+/** The fixture is unpacked on first use, once for all the test files of a process. */
+function storedFiles(fixture: string) {
+  let files: ReadonlyMap<string, Uint8Array> | undefined;
+  const read = (path: string): Uint8Array => {
+    files ??= readFixture(fixture);
+    assert(files.has(path), `${fixture} has the file ${path}`);
+    return files.get(path)!.slice();
+  };
+  return {
+    read,
+    copy: (path: string, name = path) => ({ name, data: read(path) }),
+    /** Verifies a stored file or any bytes with the trust file of the fixture's network. */
+    report: (file: string | Uint8Array, options: VerifyOptions = {}): Promise<VerifyReport> =>
+      verify(typeof file === 'string' ? read(file) : file, {
+        trust: read('net/trust.json'),
+        ...options,
+      }),
+  };
+}
+
+/** The `make.ts` of each fixture says what its files are. */
+export const released3 = storedFiles('released-3');
+export const released4 = storedFiles('released-4');
+
+export const textFile = (name: string, content: string) => ({ name, data: utf8(content) });
+
+export const documentOf = (report: VerifyReport) => JSON.parse(JSON.stringify(report));
+
+/** The role and status of each dependency, such as `input same`. */
+export const comparisonsOf = ({ dependencies }: VerifyReport): readonly string[] =>
+  dependencies.map(({ role, status }) => `${role} ${status}`);
+
+export const factText = ({ facts }: VerifyReport, name: string): string | undefined =>
+  facts.find((fact) => fact.name === name)?.text;
+
+/** The fields of a report that neither verifies nor refutes its file. */
+export const undecided = (code: string) => ({
+  verdict: 'cannot-tell',
+  code,
+  result: null,
+  proved: null,
+});
