@@ -2,6 +2,7 @@
 // processes them, and which effects it requests.
 // Method: drive one engine of a four-seat network manually. The test can sign votes for any seat.
 import { describe, expect, test } from 'vitest';
+import { sameSubject } from '../../../protocol/consensus/message.ts';
 import { leaderOf } from '../../../protocol/consensus/seats.ts';
 import { signVote } from '../../../protocol/consensus/sign-vote.ts';
 import type { EngineEffect } from '../../../protocol/consensus/state.ts';
@@ -116,6 +117,36 @@ describe('votes', () => {
       expect(seat.hear(vote)).toEqual([]);
       expect(seat.line()).toBe('C4');
     }
+  });
+
+  test('are rejected despite a valid signature if the seat or the block is invalid', () => {
+    const seat = seatOf({ ...rulesOf(0), verify: () => true });
+    const good = voteOf(3, 'notar', 1, a);
+    const before = seat.state();
+    for (const vote of [
+      ...[-1, 1.5, 4].map((number) => ({ ...good, seat: number })),
+      voteOf(3, 'skip', 1, a),
+      voteOf(3, 'notar', 1),
+      voteOf(3, 'final', 1),
+    ]) {
+      seat.hear(vote);
+      expect(seat.line()).toBe('C4');
+      expect(seat.state()).toBe(before);
+    }
+    seat.hear(good);
+    expect(seat.line()).toBe('C7');
+  });
+
+  test('have the same subject only if their kind, epoch, view and block are equal', () => {
+    const vote = voteOf(1, 'notar', 1, a);
+    expect(sameSubject(vote, voteOf(2, 'notar', 1, a))).toBe(true);
+    for (const other of [
+      voteOf(1, 'final', 1, a),
+      { ...vote, epoch: 1 },
+      voteOf(1, 'notar', 2, a),
+      voteOf(1, 'notar', 1, b),
+    ])
+      expect(sameSubject(vote, other)).toBe(false);
   });
 
   test('are verified once, and at most two of each kind are kept per seat', () => {
@@ -235,6 +266,17 @@ describe('blocks', () => {
       expect(seat.announce(block)).toEqual([]);
       expect(seat.line()).toBe('C16');
       expect(seat.state()).toBe(before);
+    }
+  });
+
+  test('in the view of the last final block are ignored, except for that block', () => {
+    const seat = seatOf(rulesOf(0));
+    seat.certify(finalOf(a));
+    seat.announce(b);
+    expect(seat.line()).toBe('C17');
+    for (const block of [a, blockOf(2, a)]) {
+      seat.announce(block);
+      expect(seat.line()).toBe('C18');
     }
   });
 

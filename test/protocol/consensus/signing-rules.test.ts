@@ -130,6 +130,15 @@ describe('I3: Notar only for a block that extends the chain', () => {
     notVoted(seat, a);
   });
 
+  test('not for a block of another view with the same leader', () => {
+    const seat = seatOf(rulesOf(0));
+    for (const view of [1, 2, 3, 4]) seat.certify(skipOf(view));
+    seat.give(a);
+    notVoted(seat, { ...a, view: 5 });
+    seat.give(blockOf(5, genesis));
+    expect(said(seat.votes)).toEqual(['notar 5']);
+  });
+
   test('not on a parent that is not notarized', () => {
     const child = blockOf(2, a);
     const seat = seatOf(rulesOf(0));

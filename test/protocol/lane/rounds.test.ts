@@ -40,3 +40,20 @@ test.each([
     expect(scene.end(0, least).wave.commitClose).not.toBe(null);
   },
 );
+
+test.each(['is silent', 'abstains', 'commits twice'])(
+  'a round without a ripe name waits for every unopened commit, but not for a seat that %s',
+  (behavior) => {
+    const scene = new HiddenScene().draw([0, 1, 2, 3]);
+    for (const seat of [0, 1, 2]) scene.say(scene.commit(seat, claimOf(seat)));
+    if (behavior === 'abstains') scene.say(scene.abstain(3));
+    if (behavior === 'commits twice')
+      for (const claim of [claimOf(0), lie]) scene.say(scene.commit(3, claim));
+    scene.end(1_000);
+    for (const seat of [0, 1, 2]) {
+      expect(scene.end().wave.closed).toBe(null);
+      expect(scene.say(scene.name(seat, claimOf(seat)))).toBe(null);
+    }
+    expect(scene.end().wave.closed).not.toBe(null);
+  },
+);

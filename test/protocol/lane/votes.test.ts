@@ -59,3 +59,21 @@ test.each(['dissents', 'is silent', 'abstains'])(
     expect(refusal('first', (raise) => raise)).toBe(null);
   },
 );
+
+test.each([
+  ['the name and its own proof', 0, 0, 2, null],
+  ['the proof under another name', 1, 0, 2, 'LANE_CLAIM_EARLY'],
+  ['the proof of another claim', 0, 1, 2, 'LANE_CLAIM_EARLY'],
+  ['the proof of another seat', 0, 0, 1, 'LANE_CLAIM_EARLY'],
+])(
+  'a vote needs both name and proof: the last seat gives %s',
+  (_, named, proved, prover, refusal) => {
+    const scene = new HiddenScene().draw([0, 1, 2]);
+    const { proof } = scene.name(prover, claimOf(proved));
+    for (const kind of ['commit', 'name'] as const) {
+      for (const seat of [0, 1]) scene.say(scene[kind](seat));
+      expect(scene.say(scene[kind](2, claimOf(named), proof))).toBe(null);
+    }
+    expect(scene.say(scene.publish(0))).toBe(refusal);
+  },
+);

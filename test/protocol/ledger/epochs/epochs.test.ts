@@ -23,6 +23,7 @@ import {
 } from '../../../../protocol/ledger/epoch-record.ts';
 import { isClosed } from '../../../../protocol/ledger/epochs/epoch-change.ts';
 import { changeCountMax, changeMembers } from '../../../../protocol/ledger/epochs/members.ts';
+import { joinSeats } from '../../../../protocol/ledger/epochs/seat-actions.ts';
 import { proposalMessage, sealedHeaderCodec } from '../../../../protocol/ledger/header.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { applyBlock, draftBlock } from '../../../../protocol/ledger/transition.ts';
@@ -351,6 +352,29 @@ describe('the ledger rejects', () => {
     // The last of the other newcomers gets its bond back.
     expect(cursorOf(world).tokens(keyOf(world, 9 + joinCountMax))).toBe(funds - 1n);
     expect(cursorOf(world).changes().length).toBe(joinCountMax);
+  });
+
+  test('a newcomer that does not outbid the lowest bond, wherever it is in the queue', () => {
+    const world = changing(4, 3, 2);
+    const cursor = cursorOf(world);
+    const bid = (who: number, bond: bigint) =>
+      joinSeats(cursor, keyOf(world, who), join(world, who, bond), world.rules);
+    const lowest = 30;
+    for (let who = 10; who < 10 + joinCountMax; who++)
+      expect(bid(who, who === lowest ? 150n : 200n)).toBe(null);
+    expect([bid(90, 150n), bid(90, 151n)]).toEqual(['SEATS_FULL', null]);
+    const staked = [lowest, 9 + joinCountMax, 90].map(
+      (who) => funds - cursor.tokens(keyOf(world, who)),
+    );
+    expect(staked).toEqual([0n, 200n, 151n]);
+  });
+
+  test('a bond above the balance, but not a bond of the whole balance', () => {
+    const world = changing(4, 3, 2);
+    const bid = (bond: bigint) => order(world, acts(world, 10, join(world, 10, bond)));
+    // The transaction itself costs one token.
+    expect([bid(funds), bid(funds - 1n)]).toEqual([['TRANSACTION_TOKENS'], []]);
+    expect(cursorOf(world).tokens(keyOf(world, 10))).toBe(0n);
   });
 
   test('a job in the block that closes the epoch, but lets earlier jobs finish', () => {

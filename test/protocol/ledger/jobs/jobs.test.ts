@@ -4,7 +4,11 @@
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../../../protocol/bytes.ts';
 import { type Job, jobId } from '../../../../protocol/job/job.ts';
-import type { SignedStatement } from '../../../../protocol/job/statement.ts';
+import type {
+  AbstainClass,
+  SignedStatement,
+  Statement,
+} from '../../../../protocol/job/statement.ts';
 import { endBlock } from '../../../../protocol/lane/phases.ts';
 import { itemsRoot } from '../../../../protocol/ledger/block.ts';
 import type { Header } from '../../../../protocol/ledger/header.ts';
@@ -32,6 +36,21 @@ const jobItem = (world: LedgerWorld, changes = {}) => {
   const signed = world.job(smallProgram, changes);
   return { kind: 'job', signed } as const;
 };
+
+/** Adds a block in which every drawn seat abstains, after `skip` views that timed out. */
+function abstainAll(
+  world: LedgerWorld,
+  classOf: (commit: Statement) => AbstainClass,
+  skip = 0,
+): void {
+  const items = world.due().flatMap(({ statement }) => {
+    if (statement.kind !== 'commit') return [];
+    const { digest: _, ...subject } = statement;
+    const signed = world.sign({ ...subject, kind: 'abstain', class: classOf(statement) });
+    return [{ kind: 'statement', signed } as const];
+  });
+  expect(world.block(items, { skip })).toEqual([]);
+}
 
 /** What the submitter and the seats hold together. */
 function tokensOf(world: LedgerWorld, height = world.tip.header.height): bigint {
@@ -221,13 +240,7 @@ test('the chain continues if a block ends a job while another lane requests more
   world.block([item]);
   world.block();
   // The seats of lane 0 reject the program, while the seats of lane 1 only time out.
-  const abstentions = world.due().flatMap(({ statement }) => {
-    if (statement.kind !== 'commit') return [];
-    const { digest: _, ...subject } = statement;
-    const why = subject.lane === 0 ? 'inadmissible' : 'timeout';
-    return [world.sign({ ...subject, kind: 'abstain', class: why })];
-  });
-  expect(world.block(abstentions.map((signed) => ({ kind: 'statement', signed })))).toEqual([]);
+  abstainAll(world, ({ lane }) => (lane === 0 ? 'inadmissible' : 'timeout'));
   expect(world.record(jobId(item.signed.job))!.reason).toBe('PROGRAM_INADMISSIBLE');
   expect(new StateCursor(world.tip.map).undrawn()).toEqual([]);
   expect(world.block()).toEqual([]);
@@ -246,5 +259,36 @@ test.each([4, 7, 16])(
     world.roles.set(0, 'lie');
     for (const { state, lanes } of run({}))
       expect([state, lanes[0]!.claim!.valueCid]).toEqual(['settled', truth]);
+  },
+);
+
+test('a lane gets its next wave even if another job ends in the block that requests it', () => {
+  const world = hiddenWorld(7);
+  const jobs = [jobItem(world, { subtasks: 1 }), jobItem(world, { subtasks: 1 })];
+  const [rejected, slow] = jobs.map(({ signed }) => jobId(signed.job));
+  world.block(jobs);
+  world.block();
+  abstainAll(world, ({ job }) => (hex(job) === hex(rejected!) ? 'inadmissible' : 'timeout'));
+  expect(world.record(rejected!)!.reason).toBe('PROGRAM_INADMISSIBLE');
+  world.block();
+  expect(new StateCursor(world.tip.map).hidden(slow!, 0)!.waves).toHaveLength(2);
+});
+
+test.each([
+  [3, 0, 0],
+  [3, 1, 3],
+  [4, 1, 0],
+])(
+  'under rules %i, with %i timeouts before each of three blocks, a later wave counts %i',
+  (version, skip, counted) => {
+    const world = hiddenWorld(7, 1, { version });
+    const item = jobItem(world, { subtasks: 1 });
+    world.block([item]);
+    world.block();
+    world.block([], { skip, stepMs: 250 });
+    abstainAll(world, () => 'timeout', skip);
+    world.block([], { skip });
+    const { waves } = new StateCursor(world.tip.map).hidden(jobId(item.signed.job), 0)!;
+    expect(waves.map(({ skippedViews }) => skippedViews)).toEqual([0, counted]);
   },
 );
