@@ -11,6 +11,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { voteMessage } from '../../../protocol/consensus/message.ts';
 import { headerHash } from '../../../protocol/ledger/header.ts';
 import { StateCursor, stateKeys } from '../../../protocol/ledger/state.ts';
+import { mapUpdate } from '../../../protocol/merkle/map.ts';
 import type { Handover } from '../../../protocol/receipt/handover.ts';
 import {
   auditReceipt,
@@ -230,6 +231,18 @@ describe('a receipt is refuted', () => {
     expect(second({ epoch })).toBe('AUDIT_HANDOVER');
     expect(second({ epochProof })).toBe('AUDIT_HANDOVER');
     expect(second({ epoch: new Uint8Array(3) })).toBe('AUDIT_HANDOVER');
+  });
+
+  test('with a malformed state entry, even if a quorum signed that state', () => {
+    const { height } = handovers[1]!.header;
+    const key = stateKeys.epoch();
+    const signed = (epoch: Uint8Array): Partial<Handover> => {
+      const map = mapUpdate(world.chains[height]!.map, [{ key, value: epoch }]);
+      const { final, votes, mapProof } = proofOf(world, key, { height, map });
+      return { header: final, votes, epoch, epochProof: mapProof };
+    };
+    expect(second(signed(handovers[1]!.epoch))).toBeNull();
+    expect(second(signed(new Uint8Array(3)))).toBe('AUDIT_HANDOVER');
   });
 
   test('with handovers of another network', () => {

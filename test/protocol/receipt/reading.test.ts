@@ -115,6 +115,27 @@ describe('trust', () => {
     expect(concludeAudit(ofFour({ ...trustOfFour, policy }), rendered).verdict).toBe('verified');
   });
 
+  test('the audit states the risk for the assumed and the tolerated adversaries, each once', () => {
+    const stated = (adversary: Policy['adversary']) =>
+      scene({ seats: 7, job: { adversary } })
+        .audit()
+        .findings.find(({ check }) => check === 'policy')!
+        .because.match(/\d+ of 7/g);
+    expect(stated('1/20')).toEqual(['1 of 7', '2 of 7']);
+    expect(stated('max')).toEqual(['2 of 7']);
+  });
+
+  test('files hold one well-formed name for each named key', () => {
+    const file = JSON.parse(formatTrust(checkpointOf(made.world.genesis, devPolicy)));
+    const read = (names: unknown) => parseTrust(JSON.stringify({ ...file, names })).names;
+    const north = { key: file.seats[0].publicKey, name: 'North', url: 'https://north.example' };
+    const south = { key: file.seats[1].publicKey, name: 'South', url: '' };
+    expect(read([north, south])).toEqual([north, south]);
+    expect(codeOf(() => read(north))).toBe('TRUST_MALFORMED');
+    for (const wrong of [{ key: north.key }, { key: 'ab' }, { name: '' }, { name: 1 }, { url: 1 }])
+      expect(codeOf(() => read([north, { ...south, ...wrong }]))).toBe('TRUST_MALFORMED');
+  });
+
   test('files round-trip, and malformed ones are rejected', () => {
     const text = formatTrust(checkpointOf(made.world.genesis, devPolicy));
     expect(parseTrust(text)).toEqual(checkpointOf(made.world.genesis, devPolicy));

@@ -5,7 +5,11 @@
 import { expect, test } from 'vitest';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
-import { tableKeys, transitionCodec } from '../../../protocol/ledger/tables/store.ts';
+import {
+  tableHeadCodec,
+  tableKeys,
+  transitionCodec,
+} from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { mapUpdate } from '../../../protocol/merkle/map.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
@@ -15,7 +19,7 @@ import {
   type TableHistoryProof,
   tableHistoryMagic,
 } from '../../../protocol/receipt/table/history-proof.ts';
-import { checkpointOf, devPolicy } from '../../../protocol/receipt/trust/trust.ts';
+import { checkpointOf, devPolicy, type Policy } from '../../../protocol/receipt/trust/trust.ts';
 import { proofOf } from '../../support/receipt/state-proof-scene.ts';
 import { reachEveryLine, specLines } from '../../support/spec/lines.ts';
 import { bankId, TableWorld } from '../../support/tables/world.ts';
@@ -42,7 +46,7 @@ world.apply(table, payment, { program: otherId });
 setProgram(bankId);
 world.step([0, { kind: 'delete', table }]);
 const deletedHeight = world.tip.header.height;
-world.create();
+world.create({ lossExponent: 6, adversary: '1/5' });
 world.apply(table, rows, { isEdit: true });
 world.apply(table, payment);
 world.apply(table, payment);
@@ -107,6 +111,10 @@ const disguised = stateProofCodec.encode({
   ...proofOf(world, tableKeys.transition(table, 4)),
   value,
 });
+const rewound = stateProofCodec.encode({
+  ...proofOf(world, tableKeys.head(table)),
+  value: tableHeadCodec.encode({ ...head, version: 6, transitions: 6, root: records[6]!.root }),
+});
 const key = stateKeys.job(table);
 const planted = stateProofCodec.encode(
   proofOf(world, key, { map: mapUpdate(world.tip.map, [{ key, value }]) }),
@@ -164,6 +172,8 @@ test.each([
     'refuted',
     'AUDIT_TABLE_DELETED',
   ],
+  ['an altered head', file({ head: rewound, records: receipts([5]) }), 'refuted', 'AUDIT_STATE'],
+  ['a repeated record', file({ records: receipts([5, 5, 6]) }), 'refuted', 'AUDIT_DUPLICATE_PART'],
   ['reversed records', file({ records: receipts([6, 5]) }), 'refuted', 'AUDIT_TABLE_ORDER'],
   [
     'a head older than a record',
@@ -172,6 +182,7 @@ test.each([
     'AUDIT_TABLE_STALE',
   ],
   ['a future start', file({ since: 8 }), 'cannot-tell', 'TABLE_VERSION_UNKNOWN'],
+  ['another kind of proof', headAt(cleanHeight), 'cannot-tell', 'TABLE_PROOF_FOREIGN'],
   ['a missing byte', file({}).subarray(0, -1), 'refuted', 'TABLE_PROOF_MALFORMED'],
   [
     'a later format',
@@ -188,4 +199,24 @@ test('a reader who asks about the present rejects an old head', () => {
   const codeAt = (notBeforeMs: number) =>
     auditTableHistory(file({}), trust, { suite, notBeforeMs }).code;
   expect([codeAt(timeMs), codeAt(timeMs + 1)]).toEqual([null, 'AUDIT_TABLE_STALE']);
+});
+
+test('a verified audit states which versions it covers', () => {
+  expect(auditTableHistory(file({}), trust, { suite }).findings).toMatchObject([
+    { check: 'file', status: 'ok', because: expect.stringContaining('with version 7') },
+    { check: 'table', status: 'ok', because: expect.stringContaining('every version after 5') },
+    { check: 'policy', status: 'ok' },
+  ]);
+});
+
+test.each<[Partial<Policy>, Partial<Policy>]>([
+  [{ loss: '1e-6' }, { loss: '1e-7' }],
+  [{ adversary: '1/5' }, { adversary: 'max' }],
+  [{ tiers: ['exact'] }, { tiers: ['proved'] }],
+  [{ rules: [world.genesis.version] }, { rules: [1] }],
+])('the head satisfies the policy %j, but not %j', (met, unmet) => {
+  const auditWith = (changes: Partial<Policy>) =>
+    auditTableHistory(file({}), { ...trust, policy: { ...devPolicy, ...changes } }, { suite });
+  expect(auditWith(met).verdict).toBe('verified');
+  expect(auditWith(unmet)).toMatchObject({ verdict: 'cannot-tell', code: 'AUDIT_POLICY' });
 });

@@ -25,6 +25,7 @@ import {
   type StateRequest,
   writeStatePiece,
 } from '../../../protocol/snapshot/state-pieces.ts';
+import { snapshotRequestCodec } from '../../../protocol/snapshot/wire.ts';
 import { chance } from '../../simulation/random.ts';
 import { openMemoryStore } from '../../support/storage/memory-store.ts';
 
@@ -57,6 +58,8 @@ test.each([
   mapGet(map, utf8('key 0'));
   const rebuild = (request: StateRequest): MapNode | null => {
     if (request.hash.every((byte) => byte === 0)) return null;
+    const received = snapshotRequestCodec.decode(snapshotRequestCodec.encode(request));
+    expect(received).toEqual(request);
     const piece = readStatePiece(writeStatePiece(map, request)!, request)!;
     return piece.kind === 'subtree'
       ? piece.top
@@ -89,6 +92,34 @@ test('a leaf cannot be passed off as two halves', () => {
   const left = mapInnerHash(mapPath(key), sha256(value));
   expect(mapInnerHash(left, leafTag)).toEqual(mapRoot(map));
   expect(readStatePiece(concatBytes(Uint8Array.of(1), left, leafTag), rootRequest(map))).toBeNull();
+});
+
+test('an entry with the requested hash is rejected outside the requested subtree', () => {
+  const map = mapOf(1, 10);
+  const bytes = writeStatePiece(map, rootRequest(map))!;
+  const prefixes = Array.from({ length: 256 }, (_, prefix) => prefix);
+  const accepted = prefixes.filter((prefix) => {
+    const request = { ...rootRequest(map), path: zeroDigest.with(0, prefix), depth: 8 };
+    return readStatePiece(bytes, request) !== null;
+  });
+  expect(accepted).toEqual([mapPath(utf8('key 0'))[0]]);
+});
+
+test('a key in a piece may have 1,024 bytes, but no more', () => {
+  const pieceWithKey = (length: number) => {
+    const map = mapUpdate(emptyMap, [{ key: new Uint8Array(length), value: utf8('value') }]);
+    return readStatePiece(writeStatePiece(map, rootRequest(map))!, rootRequest(map));
+  };
+  expect(pieceWithKey(1_024)?.kind).toBe('subtree');
+  expect(pieceWithKey(1_025)).toBeNull();
+});
+
+test.each([0, 1, 6])('a state of %i entries has no piece below the end of a branch', (count) => {
+  const map = mapOf(count, 10);
+  for (let prefix = 0; prefix < 256; prefix++) {
+    const request = { ...rootRequest(map), path: zeroDigest.with(0, prefix), depth: 256 };
+    expect(writeStatePiece(map, { ...request, hash: sha256(utf8('a subtree')) })).toBeNull();
+  }
 });
 
 test('every hash of a history base is checked', async () => {

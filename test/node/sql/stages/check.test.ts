@@ -12,7 +12,7 @@ import {
   sourcesOf,
   stageParameters,
 } from '../../../../node/sql/planner/stages/stage.ts';
-import { checkStages, type ProvedJob } from '../../../../node/sql/stages/check.ts';
+import { checkExchange, checkStages, type ProvedJob } from '../../../../node/sql/stages/check.ts';
 import {
   addSums,
   type PieceSum,
@@ -177,6 +177,14 @@ describe('refutes a join that', () => {
   ])('%s', (_, value, fault) => {
     expect(faultWith(joinAt, addLane(value))).toContain(fault);
   });
+});
+
+test('a stage may read and write 2^24 pieces, but no more', () => {
+  const full = { ...foreign, count: 2n ** 24n };
+  const over = { ...foreign, count: full.count + 1n };
+  expect(checkExchange(full, 0, [laneValue(full, full)])).toEqual(full);
+  expect(checkExchange(over, 0, [laneValue(over, full)])).toContain('too many pieces');
+  expect(checkExchange(full, 0, [laneValue(full, over)])).toContain('too many pieces');
 });
 
 test('refutes a stage that did not read all that an earlier stage wrote', () => {
