@@ -12,6 +12,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   snapshots: ['protocol/snapshot'],
   stages: ['node/sql/stages/check.ts', 'node/sql/stages/exchange.ts'],
   verifier: ['node/client/verify'],
+  queries: ['node/client/engines/sql/verify'],
 };
 
 export function sourceFiles(path: string): readonly string[] {
@@ -20,6 +21,8 @@ export function sourceFiles(path: string): readonly string[] {
 
 /** `test/` is laid out like the code. A folder without tests of its own uses those of its parent. */
 export function testFolder(file: string): string {
+  // The verifier's tests cover the descriptions of the engines too.
+  if (/\/engines\/\w+\/verify\//.test(file)) return 'test/node/client/verify/';
   let folder = dirname(join('test', file));
   while (globSync(join(folder, '*.test.ts')).length === 0) folder = dirname(folder);
   return `${folder}/`;
