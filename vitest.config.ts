@@ -1,4 +1,5 @@
 /** The suites that `.ci/run` runs. A test file's name says which suite it is in. */
+import { globSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 
@@ -9,6 +10,10 @@ process.env.NODE_COMPILE_CACHE ??= fileURLToPath(
 
 // These tests replace a module or the clock, or depend on a fresh process.
 const apart = 'test/**/*.apart.test.ts';
+// Only Vite's slower module runner can replace a module.
+const mocking = globSync(apart, { cwd: import.meta.dirname }).filter((path) =>
+  readFileSync(`${import.meta.dirname}/${path}`, 'utf8').includes('vi.mock('),
+);
 // Whole networks, processes and browsers: more than fits into the minutes of `npm test`.
 const whole = 'test/**/*.whole.test.ts';
 
@@ -19,6 +24,8 @@ const common = {
   hookTimeout: 300_000,
   // Each worker loads and optimizes the same code again, so there is one for each core that we count on.
   maxWorkers: 2,
+  // Most objects of the protocol are short-lived, so a larger young generation saves collections.
+  execArgv: ['--min-semi-space-size=32'],
 };
 
 export const shared = {
@@ -45,7 +52,8 @@ export default defineConfig({
           ...shared,
         },
       },
-      { test: { name: 'apart', include: [apart], ...common } },
+      { test: { name: 'apart', include: [apart], exclude: mocking, ...shared, isolate: true } },
+      { test: { name: 'mocking', include: mocking, ...common } },
       {
         test: {
           name: 'whole',
