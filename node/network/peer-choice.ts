@@ -307,7 +307,7 @@ function judge<T>(members: Members, { peer, askedMs }: Asked<T>, attempt: Attemp
     liars.add(peer);
     return 'absent';
   }
-  options.standing.gave(peer, now - askedMs, now);
+  options.standing.succeeded(peer, now - askedMs, now);
   options.standing.served(peer, options.blob);
   return attempt;
 }
@@ -323,7 +323,7 @@ export type PeerStatistics = {
   /** Average latency of a peer; null if unknown. */
   readonly typicalMs: (peer: string) => number | null;
   /** The peer sent what was requested. */
-  readonly gave: (peer: string, tookMs: number, nowMs: number) => void;
+  readonly succeeded: (peer: string, tookMs: number, nowMs: number) => void;
   /** The peer timed out, failed, or sent invalid data; `weight` is the penalty. */
   readonly failed: (peer: string, weight: number, nowMs: number) => void;
   /** The peer did not answer a request for a blob. */
@@ -381,7 +381,7 @@ export function standing(): PeerStatistics {
     },
     isProven: (peer) => (known.get(peer)?.typicalMs ?? null) !== null,
     typicalMs: (peer) => known.get(peer)?.typicalMs ?? null,
-    gave: (peer, tookMs, nowMs) => {
+    succeeded: (peer, tookMs, nowMs) => {
       const { fault, typicalMs } = at(peer, nowMs);
       const averageMs =
         typicalMs === null ? tookMs : typicalMs + latestWeight * (tookMs - typicalMs);

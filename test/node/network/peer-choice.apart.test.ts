@@ -116,7 +116,7 @@ describe('peer selection with and without statistics', () => {
   const forgetful: PeerStatistics = {
     ...standing(),
     fault: () => 0,
-    gave: () => undefined,
+    succeeded: () => undefined,
     failed: () => undefined,
   };
 
@@ -269,10 +269,10 @@ describe('peer statistics', () => {
     expect(known.fault('bad', 600_000)).toBeLessThan(0.01);
     known.failed('weak', 1, 0);
     expect(known.isProven('weak')).toBe(false);
-    known.gave('weak', 100, 0);
+    known.succeeded('weak', 100, 0);
     expect(known.fault('weak', 0)).toBe(0.25);
     expect([known.isProven('weak'), known.typicalMs('weak')]).toEqual([true, 100]);
-    known.gave('weak', 200, 0);
+    known.succeeded('weak', 200, 0);
     expect(known.typicalMs('weak')).toBeCloseTo(130);
     for (let i = 0; i < 1_024; i++) known.failed(`peer ${i}`, 1, 1);
     expect([known.fault('bad', 1), known.isProven('weak')], 'the oldest are forgotten').toEqual([

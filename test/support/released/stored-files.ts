@@ -20,7 +20,7 @@ function readFixture(fixture: string): ReadonlyMap<string, Uint8Array> {
   }
 }
 
-/** The fixture is unpacked on first use, once for all the test files of a process. */
+/** The fixture is extracted on first use, once for all the test files of a process. */
 function storedFiles(fixture: string) {
   let files: ReadonlyMap<string, Uint8Array> | undefined;
   const read = (path: string): Uint8Array => {

@@ -49,7 +49,7 @@ async function scripted(): Promise<ScriptedServer> {
 /** Looks for a node at `url` as `run` does, and returns the outcome. */
 async function looked(
   url: string,
-  { patient = false, probeMs = endless, slowProbeMs = endless, onNote = () => {} } = {},
+  { needsNode = false, probeMs = endless, slowProbeMs = endless, onNote = () => {} } = {},
 ) {
   const seek = defineCommand({
     name: 'seek',
@@ -62,7 +62,7 @@ async function looked(
         context.output.note(text);
       };
       const watched = { ...context, output: { ...context.output, note } };
-      const client = await findNode(none, watched, patient, { url, probeMs, slowProbeMs });
+      const client = await findNode(none, watched, needsNode, { url, probeMs, slowProbeMs });
       context.output.result({ url: client?.url ?? null }, '');
       return 0;
     },
@@ -115,9 +115,9 @@ describe('looking for a node at the default address', () => {
     ['hangs up', (socket: Socket) => socket.destroy()],
   ])('fails if the listener always %s, and shows how to choose with --api', async (_, meet) => {
     const url = await listener(meet);
-    for (const patient of [false, true]) {
+    for (const needsNode of [false, true]) {
       const { exitCode, document } = await looked(url, {
-        patient,
+        needsNode,
         probeMs: short,
         slowProbeMs: 300,
       });
