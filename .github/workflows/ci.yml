@@ -33,7 +33,7 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get -qq update
-          apt-get -qq install --no-install-recommends chromium sqlite3 zstd
+          apt-get -qq install --no-install-recommends sqlite3 zstd
       - run: .ci/run
       - uses: actions/upload-artifact@v4
         if: always()

@@ -167,36 +167,33 @@ test('a lying or stopped seat changes no root and catches up, and deletion remov
   expect(node.tables.list()).toEqual([]);
 });
 
-test.runIf(isLong)(
-  'with two liars among seven, a partition in each stage of a transition changes no root',
-  async () => {
-    const { nodes, start, rootInMemory, apart } = await seatsOf(7);
-    await Promise.all([start(range(5)), start([5, 6], lying)]);
-    const node = nodes[0]!;
-    const table = await createTableAt(node, 'bank', bank);
-    const edit = await applyAt(node, table, { batch: accounts, isEdit: true }, fetchTimeoutMs);
-    expect(rootOf(edit)).toBe(await rootInMemory(table, edit, accounts));
-    const cuts: string[] = [];
-    let healed = Promise.resolve();
-    node.watch(({ kind }) => {
-      const run = tablesAt(node).run(table).get();
-      const stage = `${run?.stage.kind} ${run?.round}`;
-      if (kind !== 'final' || run === null || cuts.includes(stage)) return;
-      // Alternate between a split where neither side has a quorum and one that cuts off two honest
-      // seats.
-      apart.clear();
-      for (const seat of cuts.push(stage) % 2 === 0 ? [1, 3, 5] : [2, 4]) apart.add(seat);
-      const count = cuts.length;
-      healed = wait(2_500).then(() => void (cuts.length === count && apart.clear()));
-    });
-    const record = await applyAt(node, table, { batch: transfers }, fetchTimeoutMs);
-    await healed;
-    expect(cuts).toEqual(['computing 0', 'computing 1', 'computing 2', 'storing 2']);
-    expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
-    await untilHeld(nodes, table);
-    expect(await lostPages(nodes[2]!, table)).toEqual([]);
-  },
-);
+test('with two liars among seven, a partition in each stage of a transition changes no root', async () => {
+  const { nodes, start, rootInMemory, apart } = await seatsOf(7);
+  await Promise.all([start(range(5)), start([5, 6], lying)]);
+  const node = nodes[0]!;
+  const table = await createTableAt(node, 'bank', bank);
+  const edit = await applyAt(node, table, { batch: accounts, isEdit: true }, fetchTimeoutMs);
+  expect(rootOf(edit)).toBe(await rootInMemory(table, edit, accounts));
+  const cuts: string[] = [];
+  let healed = Promise.resolve();
+  node.watch(({ kind }) => {
+    const run = tablesAt(node).run(table).get();
+    const stage = `${run?.stage.kind} ${run?.round}`;
+    if (kind !== 'final' || run === null || cuts.includes(stage)) return;
+    // Alternate between a split where neither side has a quorum and one that cuts off two honest
+    // seats.
+    apart.clear();
+    for (const seat of cuts.push(stage) % 2 === 0 ? [1, 3, 5] : [2, 4]) apart.add(seat);
+    const count = cuts.length;
+    healed = wait(2_500).then(() => void (cuts.length === count && apart.clear()));
+  });
+  const record = await applyAt(node, table, { batch: transfers }, fetchTimeoutMs);
+  await healed;
+  expect(cuts).toEqual(['computing 0', 'computing 1', 'computing 2', 'storing 2']);
+  expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
+  await untilHeld(nodes, table);
+  expect(await lostPages(nodes[2]!, table)).toEqual([]);
+});
 
 test('control: if all seats lie, the transition fails and the head does not move', async () => {
   const { nodes, start } = await seatsOf(4);

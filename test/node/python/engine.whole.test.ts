@@ -49,7 +49,7 @@ describe('the build', () => {
     expect(run()).toBe(`${pythonRelease.command}\n`);
   });
 
-  test.runIf(isLong)('refuses a package with one changed byte, and a damaged one', async () => {
+  test('refuses a package with one changed byte, and a damaged one', async () => {
     const folder = join(directory, 'changed');
     cpSync(findPyodide(), folder, { recursive: true });
     const path = join(folder, 'pyodide.asm.wasm');
