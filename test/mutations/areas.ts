@@ -1,6 +1,6 @@
 /** The code that decides safety, and the tests that belong to a source file. */
 import { globSync, statSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 
 /** Each area gets the same share of the sample. */
 export const areas: Readonly<Record<string, readonly string[]>> = {
@@ -28,10 +28,10 @@ export function testFolder(file: string): string {
   return `${folder}/`;
 }
 
-/** Moves the tests that are named after a source file to the front, and keeps the order of the rest. */
+/** Moves the tests whose paths share the most words with a source file to the front. */
 export function closestFirst(tests: readonly string[], file: string): readonly string[] {
-  const words = (path: string): string[] => basename(path).split('.')[0]!.split('-');
+  const words = (path: string): Set<string> => new Set(path.split('.')[0]!.split(/[-/]/));
   const shared = (test: string): number =>
-    words(test).filter((word) => words(file).includes(word)).length;
+    [...words(test)].filter((word) => words(file).has(word)).length;
   return tests.toSorted((a, b) => shared(b) - shared(a));
 }

@@ -72,8 +72,7 @@ function baseline(filters: readonly string[]): TestRun {
 function attempt(mutant: Mutant): void {
   const isAll = options['all-tests'];
   const { files, processorSeconds } = baseline(isAll ? [] : [testFolder(mutant.file)]);
-  const tests = isAll ? [] : closestFirst(files, mutant.file);
-  const run = runTests(tests, mutant, 2 * processorSeconds + 5);
+  const run = runTests(closestFirst(files, mutant.file), mutant, 2 * processorSeconds + 5);
   results.set(mutant.id, run.failure);
   appendFileSync(resultsPath, `${JSON.stringify([mutant.id, run.failure])}\n`);
   const outcome = run.failure === null ? 'SURVIVED' : `killed by ${run.failure}`;
