@@ -25,7 +25,10 @@ import { logged, names, networkId, type Ours, ours, quiet } from './hosts.ts';
 // lines are reached.
 const own = [38, 39, 40, 41];
 const others = specLines('network').filter((line) => !own.includes(Number(line.slice(1))));
-reachEveryLine('network', Object.fromEntries(others.map((line) => [line, 'network.test.ts'])));
+reachEveryLine(
+  'network',
+  Object.fromEntries(others.map((line) => [line, 'network.whole.test.ts'])),
+);
 
 /** Starts hosts. `knows` returns the index of the host whose address each host is given. */
 async function running(

@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest';
 import {
   comparisonsOf,
   documentOf,
+  factText,
   released3,
   released4,
   textFile,
@@ -32,6 +33,18 @@ describe('a join in one job', () => {
     });
   });
 
+  test('is not verified if the linked table has the same rows under other column names', async () => {
+    const places = textFile('places.csv', 'city,zip\na,Accra\nb,Kumasi\n');
+    const found = await report('join.receipt', { input: input.with(1, places) });
+    expect(found).toMatchObject(undecided('AUDIT_OTHER_INPUT'));
+  });
+
+  test('does not call the input the same while the linked table is missing', async () => {
+    const found = await report('join.receipt', { input: input[0] });
+    expect(found).toMatchObject(undecided('AUDIT_INPUT_NEEDED'));
+    expect(documentOf(found).question.input.comparison).toBe(null);
+  });
+
   test('blames only the table that differs', async () => {
     const sales = textFile('sales.csv', 'zip,total\na,2\n');
     const found = await report('join.receipt', { input: input.with(0, sales) });
@@ -50,6 +63,7 @@ describe('a join in stages', () => {
     const found = await report('join.receipt', { input });
     expect(found).toMatchObject({ kind: 'staged', verdict: 'verified' });
     expect(comparisonsOf(found)).toEqual(['engine released', 'table same', 'table same']);
+    expect(factText(found, 'parsed')).toContain('area with a decimal comma');
     expect(documentOf(found).sql.tables).toMatchObject([
       { name: 'sales.csv' },
       { name: 'places.csv' },
@@ -66,5 +80,23 @@ describe('a join in stages', () => {
   test('is not verified with a saved result that has other rows', async () => {
     const output = textFile('result.csv', 'city,total\nAccra,1\n');
     expect(await report('join.receipt', { output })).toMatchObject(undecided('AUDIT_OTHER_OUTPUT'));
+  });
+});
+
+describe('a query over tables of the network', () => {
+  const { read, copy, report } = released3;
+  const rows = [copy('bank.jsonl'), copy('frozen.jsonl')];
+
+  test('is verified with its side file and the exports', async () => {
+    const found = await report('tables.receipt', { table: read('tables.receipt.table'), rows });
+    expect(found.verdict).toBe('verified');
+    expect(comparisonsOf(found)).toEqual(expect.arrayContaining(['table same', 'input same']));
+  });
+
+  test('asks for the side file if the exports are given as its input', async () => {
+    expect(await report('tables.receipt', { input: rows })).toMatchObject({
+      ...undecided('AUDIT_OTHER_INPUT'),
+      reason: expect.stringContaining('RECEIPT.table'),
+    });
   });
 });

@@ -1,13 +1,13 @@
 // Goal: a query of an unknown planner or reader gives CANNOT TELL, and is never refuted or shown.
 // Method: honest seats sign the jobs of a query whose receipt names other versions.
 import { expect, test } from 'vitest';
-import { verify } from '../../../node/client/index.ts';
-import { sqlEngine } from '../../../node/sql/engine.ts';
-import { currentVersions, legacyVersions, unknownVersion } from '../../../node/sql/features.ts';
-import { knownEngine } from '../../../node/sql/versions.ts';
-import { hex, utf8 } from '../../../protocol/bytes.ts';
-import { sha256 } from '../../../protocol/crypto/hash.ts';
-import { singleJobWith, stagedWith } from '../../support/receipt/future-query.ts';
+import { verify } from '../../../../node/client/index.ts';
+import { sqlEngine } from '../../../../node/sql/engine.ts';
+import { currentVersions, legacyVersions, unknownVersion } from '../../../../node/sql/features.ts';
+import { knownEngine } from '../../../../node/sql/versions.ts';
+import { hex, utf8 } from '../../../../protocol/bytes.ts';
+import { sha256 } from '../../../../protocol/crypto/hash.ts';
+import { singleJobWith, stagedWith } from '../../../support/receipt/future-query.ts';
 
 const reportOf = async (receipt: Promise<Uint8Array>) => verify(await receipt, { trust: 'dev' });
 const nextPlanner = { ...currentVersions, planner: currentVersions.planner + 1 };
@@ -42,6 +42,7 @@ test('a claim cannot select a known planner that does not go with its engine', a
   expect(await reportOf(stagedWith(stated, currentVersions))).toMatchObject({
     verdict: 'refuted',
     code: 'AUDIT_STAGES',
+    audit: { question: null },
   });
   expect(await reportOf(singleJobWith(stated, currentVersions))).toMatchObject({
     sql: { query: null },
