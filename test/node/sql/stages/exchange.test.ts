@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest';
 import {
   hasPieces,
+  partitionsSum,
   pieceHeadBytes,
   piecesOf,
   valueHeadBytes,
@@ -46,4 +47,10 @@ test.each([pieceHeadBytes - 1, 0, 2 ** 32 - 1])(
 
 test('anything after the sums counts as pieces, even the salt alone', () => {
   expect([sums, salted, value].map(hasPieces)).toEqual([false, true, true]);
+});
+
+test('the sum of partition numbers does not depend on the sums that were computed before', () => {
+  const small = partitionsSum(3);
+  expect(partitionsSum(130).words).not.toEqual(small.words);
+  expect(partitionsSum(3)).toEqual(small);
 });
