@@ -1,5 +1,5 @@
 // Goal: across many seeds, no run breaks agreement or stays stuck after the network heals.
-// Method: as in consensus-simulation.test.ts, with more seeds and sizes. Prints the throughput.
+// Method: as in simulation.test.ts, with more seeds and sizes. Prints the throughput.
 import { expect, test } from 'vitest';
 import * as engine from '../../../protocol/consensus/engine.ts';
 import { healedBlocks, run } from '../../simulation/engine/run.ts';
