@@ -24,8 +24,6 @@ const common = {
   hookTimeout: 300_000,
   // Each worker loads and optimizes the same code again, so there is one for each core that we count on.
   maxWorkers: 2,
-  // The workers fill both cores, so V8's background threads only take time from them.
-  execArgv: ['--single-threaded-gc', '--invocation-count-for-turbofan=60000'],
 };
 
 export const shared = {
