@@ -13,6 +13,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   stages: ['node/sql/stages/check.ts', 'node/sql/stages/exchange.ts'],
   verifier: ['node/client/verify'],
   queries: ['node/client/engines/sql/verify'],
+  scripts: ['node/client/engines/python/verify'],
 };
 
 export function sourceFiles(path: string): readonly string[] {
