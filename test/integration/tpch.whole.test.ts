@@ -1,12 +1,14 @@
 // Goal: the 22 queries of TPC-H, in DuckDB's wording, give DuckDB's results with receipts that verify.
 // Method: scale 0.01 on an embedded network, with size targets so small that it is partitioned like a
 // larger scale.
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { verify } from '../../node/client/verify/library.ts';
 import { type EmbeddedNetwork, startNetwork } from '../../node/embedded/embedded.ts';
 import { isStaged } from '../../protocol/receipt/job/staged.ts';
 import { devTrust } from '../../protocol/receipt/trust/trust.ts';
+import { isLong } from '../support/effort.ts';
 import { sqlInStages } from '../support/programs/forced-stages.ts';
 import {
   generateTpch,
@@ -41,6 +43,9 @@ test('the comparison notices a missing, moved or changed row', () => {
   expect(rowDifference([[null]], [[0]])).not.toBeNull();
 });
 
+/** The gate runs one query of each kind. The plans of all 22 are pinned in `npm test`. */
+const numbers = isLong ? tpchNumbers : [1, 3, 4, 13, 15, 16, 17, 22];
+
 // These tests need TPCH_PYTHON.
 describe.skipIf(lacksTpch)('TPC-H at scale 0.01 in stages', () => {
   let folder: string;
@@ -56,7 +61,7 @@ describe.skipIf(lacksTpch)('TPC-H at scale 0.01 in stages', () => {
     await removeTemporaryFolder(folder);
   });
 
-  test.each(tpchNumbers)('query %i equals DuckDB, and its receipt verifies', async (number) => {
+  test.each(numbers)('query %i equals DuckDB, and its receipt verifies', async (number) => {
     const query = queries[number - 1]!;
     const tables = tpchTables(query, folder);
     const { rows, receipt } = await sqlInStages(query.original, { ...network, tables }, 50);

@@ -16,6 +16,7 @@ import { isLeaderAbsent } from '../../protocol/replica/leader-timeout.ts';
 import { usesCollectors } from '../../protocol/replica/presence.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 import { defaultRules } from '../../protocol/versions.ts';
+import { rounds } from '../support/effort.ts';
 import { reachEveryLine } from '../support/spec/lines.ts';
 import { adversary } from './adversaries.ts';
 import { epochWorld, runEpochs } from './epochs.ts';
@@ -282,17 +283,22 @@ test.each([
   expect(new StateCursor(observer.final.map).changes()).toHaveLength(count - 1);
 });
 
-test.each([
-  { seed: 2, seats: 18, weather: 'calm', role: 'none', crashes: false, epochs: 8 },
+const epochCases = [
   { seed: 4, seats: 19, weather: 'calm', role: 'equivocating', crashes: false, epochs: 4 },
+  { seed: 2, seats: 18, weather: 'calm', role: 'none', crashes: false, epochs: 8 },
   { seed: 6, seats: 19, weather: 'lossy', role: 'lying', crashes: false, epochs: 6 },
-] as const)('seats change over epochs: $weather weather, faulty seats: $role', (one) => {
-  const world = epochWorld(one, { peers: 8 });
-  const { violations, changes } = runEpochs(one, world);
-  expect(violations).toEqual([]);
-  expect(changes).toBeGreaterThan(0);
-  expect(world.routing.counts.arrivals).toBeGreaterThan(0);
-});
+] as const;
+
+test.each(epochCases.slice(0, rounds(epochCases.length)))(
+  'seats change over epochs: $weather weather, faulty seats: $role',
+  (one) => {
+    const world = epochWorld(one, { peers: 8 });
+    const { violations, changes } = runEpochs(one, world);
+    expect(violations).toEqual([]);
+    expect(changes).toBeGreaterThan(0);
+    expect(world.routing.counts.arrivals).toBeGreaterThan(0);
+  },
+);
 
 test('jobs settle through crashes in stormy weather', () => {
   const world = started({ weather: weathers.stormy, skewMs: 200 });

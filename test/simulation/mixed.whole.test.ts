@@ -1,11 +1,13 @@
 // Goal: tables, machines, joins and a change of rules work together under faults and with full pools.
 // Method: seeded worlds of real replicas, compared with sequential models. Each invariant has a planted
 // bug that must violate it.
+
 import { beforeAll, describe, expect, test } from 'vitest';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import { pooledTransactionCountMax } from '../../protocol/replica/transaction-pool.ts';
+import { isLong, rounds } from '../support/effort.ts';
 import { realMachine } from './machine.ts';
 import {
   type Build,
@@ -22,11 +24,12 @@ beforeAll(async () => {
   build = await smallPoolBuild();
 });
 
-test('40 mixed worlds have no violation', () => {
-  const { violations, counts } = runMixedSeeds(0, 40, build);
+test('mixed worlds have no violation', () => {
+  const worlds = rounds(40, 10);
+  const { violations, counts } = runMixedSeeds(0, worlds, build);
   expect(violations).toEqual([]);
-  expect(counts).toMatchObject({ worlds: 40, switches: 40 });
-  const minimums = {
+  expect(counts).toMatchObject({ worlds, switches: worlds });
+  const minimumsIn40Worlds = {
     seatChanges: 40,
     messages: 60,
     'batches done': 36,
@@ -40,12 +43,12 @@ test('40 mixed worlds have no violation', () => {
     paidIntoFullPool: 80,
     freeIntoFullPool: 80,
   };
-  for (const [name, minimum] of Object.entries(minimums))
-    expect(counts[name], name).toBeGreaterThanOrEqual(minimum);
+  for (const [name, minimum] of Object.entries(minimumsIn40Worlds))
+    expect(counts[name], name).toBeGreaterThanOrEqual((minimum * worlds) / 40);
   expect(counts['batches TABLE_NOT_STORED']).toBeUndefined();
 });
 
-test('a world of unmodified replicas with full-size pools has no violation', () => {
+test.runIf(isLong)('a world of unmodified replicas with full-size pools has no violation', () => {
   const one = { ...mixedCaseOf(1), role: 'lying', crashes: true } as const;
   const real = { machine: realMachine, capacity: pooledTransactionCountMax };
   const { violations, counts } = runMixed(one, real);

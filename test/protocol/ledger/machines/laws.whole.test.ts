@@ -2,7 +2,9 @@
 // conserved and no right grows. With K bad seats, batches apply atomically, in order and once. A
 // restart changes nothing.
 // Method: run seeded worlds of real blocks and check their raw state. Each law catches a planted bug.
+
 import { expect, test } from 'vitest';
+import { rounds } from '../../../support/effort.ts';
 import {
   loadMachineTwin,
   plantedBugs,
@@ -13,7 +15,7 @@ import {
   writers,
 } from '../../../support/machines/laws.ts';
 
-const seeds = Array.from({ length: Number(process.env.WORLDS ?? 4) }, (_, seed) => seed);
+const seeds = Array.from({ length: Number(process.env.WORLDS ?? rounds(4, 2)) }, (_, seed) => seed);
 
 const worlds = worldRules.flatMap((rules) => seeds.map((seed) => [seed, rules] as const));
 
