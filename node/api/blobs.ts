@@ -1,4 +1,5 @@
 /** The routes for blobs: streaming upload and download. */
+
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import {
   blobCid,
@@ -24,14 +25,16 @@ import { bodyChunks, bodyPaces, places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { revealedValues } from './results.ts';
+import { resumableWork } from './resumable.ts';
 import { type ApiEnv, json, type Route, route } from './route.ts';
 
 /** Maximum number of concurrent uploads. A blob upload buffers a few blocks, a list upload everything. */
 const uploadCountMax = 16;
 const listCountMax = 2;
-/** Limits for fetching blobs from peers on behalf of clients: concurrency, and timeout in milliseconds. */
+/** Limits for fetching blobs from peers on behalf of clients: concurrency, a stall, and one request. */
 const fetchCountMax = 4;
-const fetchMsMax = 20_000;
+const stalledMsMax = 20_000;
+const requestMs = 25_000;
 
 /** The routes of blobs. */
 export function blobRoutes(parts: ApiParts): readonly Route[] {
@@ -118,16 +121,16 @@ function malformedList(): ApiServerError {
 async function fetchFromPeers(
   { node, peers }: ApiParts,
   cid: Cid,
-  gone: AbortSignal,
+  signal: AbortSignal,
 ): Promise<void> {
   if (!peers().some(({ connected }) => connected)) return;
-  const signal = AbortSignal.any([gone, AbortSignal.timeout(fetchMsMax)]);
-  await node.fetch(cid, blobBytesMax, signal).catch(() => undefined);
+  await node.fetch(cid, blobBytesMax, signal, stalledMsMax).catch(() => undefined);
 }
 
 function downloadRoute(parts: ApiParts): Route {
   const { blobs } = parts.node;
   const fetches = places(fetchCountMax, 'blob fetches');
+  const resume = resumableWork<void>('fetching the blob', requestMs);
   const revealed = revealedValues(parts.node);
   /** The size of a blob, after fetching it from peers if necessary. */
   const fetchedSize = async (
@@ -137,7 +140,10 @@ function downloadRoute(parts: ApiParts): Route {
   ): Promise<number | null> => {
     const value = await revealed(cid);
     if (value !== null) await blobs.put(value);
-    else if (fetch) await fetches(() => fetchFromPeers(parts, cid, gone));
+    else if (fetch)
+      await resume(formatCid(cid), gone, (signal) =>
+        fetches(() => fetchFromPeers(parts, cid, signal)),
+      );
     return blobs.size(cid);
   };
   return route(routes.blob, async ({ params, query, request, context }) => {

@@ -13,7 +13,8 @@ export type BodyLimits = {
   readonly bytesPerSecondMin: number;
 };
 
-export const bodyPaces = { idleMs: 10_000, graceMs: 20_000, bytesPerSecondMin: 16 * 1024 } as const;
+/** The minimum rate is low, because several uploads share a client's line. */
+export const bodyPaces = { idleMs: 10_000, graceMs: 20_000, bytesPerSecondMin: 2 * 1024 } as const;
 
 /** Checks the Content-Length before the body is read. @throws ApiServerError */
 export function checkBody(headers: Headers, bytesMax: number): void {

@@ -35,7 +35,7 @@ export const serverLimits: ServerLimits = {
   headerBytesMax: 16 * 1024,
   headerCountMax: 64,
   headersMs: 10_000,
-  requestMs: 3_600_000,
+  requestMs: 24 * 3_600_000,
   keepAliveMs: 10_000,
   // Longer than the maximum time for computing a result.
   idleMs: 120_000,

@@ -24,6 +24,10 @@ export function statusRoutes(parts: ApiParts, backlog: Backlog): readonly Route[
       const readOnly = parts.token !== null && !request.headers.has('authorization');
       return json(readOnly ? { ...status(), readOnly } : status());
     }),
+    route(routes.measureUplink, async ({ query: { bytes } }) => {
+      const rate = await node.uplink(bytes);
+      return json({ bytesPerSecond: rate && Math.ceil(1_000 * rate) });
+    }),
     route(routes.epoch, () => json(epochOf(node))),
     route(routes.names, () => json({ data: nameViews(parts) })),
     route(routes.dissent, ({ query: { program } }) => json(node.dissent(program))),

@@ -1,4 +1,5 @@
 /** Reads the versions of tables for the API: their roots, their lists of pages, and the pages. */
+
 import { hex, sameBytes } from '../../protocol/bytes.ts';
 import {
   type TableHead,
@@ -18,10 +19,11 @@ import { roundBytesMax } from '../../protocol/table/round-formats.ts';
 import { cidView } from '../api-schema/table-views.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
+import { resumableWork } from './resumable.ts';
 
 /** Number of cached page lists. The list for a million rows has about a thousand entries. */
 const listCountMax = 8;
-/** Timeout for reading from holders, in milliseconds. It is below the response deadline. */
+/** Milliseconds that one request waits for the holders. It is below the response deadline. */
 const readMsMax = 25_000;
 
 export type PageList = {
@@ -59,16 +61,18 @@ export function rootOfVersion(
 /** Its functions reject with API_TABLE_UNAVAILABLE. */
 export function tableReader({ tables }: ApiParts['node']) {
   const lists = recent<PageList>(listCountMax);
+  const resume = resumableWork<Uint8Array | null>('fetching the page', readMsMax);
   const read = async (
     table: Uint8Array,
     wanted: Parameters<typeof tables.read>[1],
     signal: AbortSignal,
   ): Promise<Uint8Array> => {
-    const either = AbortSignal.any([signal, AbortSignal.timeout(readMsMax)]);
-    const bytes = await tables.read(table, wanted, either).catch((error: unknown) => {
-      if (either.aborted) return null;
-      throw error;
-    });
+    const bytes = await resume(cidView(wanted.cid), signal, (stop) =>
+      tables.read(table, wanted, stop).catch((error: unknown) => {
+        if (stop.aborted) return null;
+        throw error;
+      }),
+    );
     if (bytes !== null) return bytes;
     throw new ApiServerError({ code: 'API_TABLE_UNAVAILABLE', cid: cidView(wanted.cid) });
   };

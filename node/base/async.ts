@@ -152,20 +152,23 @@ export type Semaphore = {
   readonly count: () => number;
 };
 
-export function semaphore(countMax: number): Semaphore {
+/** @param size - The number of slots. If it is a function, it is read whenever a slot is released. */
+export function semaphore(size: number | (() => number)): Semaphore {
   const waiting = new Set<() => void>();
   let held = 0;
+  const hasRoom = (): boolean => held < (typeof size === 'number' ? size : size());
   const give = (): void => {
-    const [next] = waiting;
-    if (next === undefined) held -= 1;
-    else {
+    held -= 1;
+    for (const next of waiting) {
+      if (!hasRoom()) break;
+      held += 1;
       waiting.delete(next);
       next();
     }
   };
   const take = async (signal?: AbortSignal): Promise<() => void> => {
     signal?.throwIfAborted();
-    if (held < countMax) {
+    if (hasRoom()) {
       held += 1;
       return give;
     }

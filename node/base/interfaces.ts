@@ -46,6 +46,18 @@ export type NetworkHandlers = {
   readonly seatOf?: (peer: string) => Promise<string | null>;
 };
 
+/** The measurements of the connection to one peer. */
+export type PeerLine = {
+  /** The bytes of responses that have arrived, including incomplete ones. */
+  readonly receivedBytes: () => number;
+  /** Whether the round trip is too long for a local network. */
+  readonly isDistant: () => boolean;
+  /** A lower estimate of the rate at which we can send, from recent responses. */
+  readonly bytesPerMs: () => number;
+  /** Measures that rate within a few seconds, by sending up to `bytesMax` bytes of padding. */
+  readonly probe: (bytesMax: number) => Promise<number>;
+};
+
 /** Gossip and request/response. Never throws because a peer is missing. */
 export type Network = {
   /** This node's peer id as a string. */
@@ -61,6 +73,8 @@ export type Network = {
   readonly send?: (peer: string, bytes: Uint8Array) => boolean;
   /** The currently connected peers. */
   readonly peers: () => readonly string[];
+  /** Null if the peer is not connected. A network within one process has no lines. */
+  readonly line?: ((peer: string) => PeerLine | null) | undefined;
   /**
    * @param bytesMax - A longer response is not read. Defaults to the general response limit.
    * @throws NetworkError with a code, at the latest when `signal` is aborted.

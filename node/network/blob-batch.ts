@@ -6,9 +6,9 @@ import { type Cid, cidCodec, cidDigest, rawCid } from '../../protocol/merkle/blo
 import { rawCodec } from '../../protocol/merkle/cid.ts';
 import { digestBytes, smallBlobBytesMax } from '../../protocol/params.ts';
 import { nativeSha256 } from '../base/crypto.ts';
-import type { Network } from '../base/interfaces.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { isRoute } from './route.ts';
+import { type Requests, transfer } from './silence.ts';
 
 /** The first byte of a batch request. Other blob requests start with a dag-cbor header byte. */
 const batchMark = 0;
@@ -16,9 +16,10 @@ const batchMark = 0;
 const answerKind = 3;
 /** Maximum number of blobs per request. */
 export const batchCountMax = 1_024;
-/** Timeout for all of a fetch's requests to one peer, and how many peers (and routes) are asked. */
-const batchMsMax = 10_000;
+/** Milliseconds of silence that end a request, and how many peers (and routes) are asked. */
+const silenceMs = 10_000;
 const batchPeerCountMax = 4;
+const extraMsMax = 3_600_000;
 /** Bytes to buffer before the blobs are stored together. */
 const heldBytesMax = 1024 * 1024;
 
@@ -95,13 +96,15 @@ export function readBatchAnswer(
 }
 
 export type BatchFetch = {
-  readonly network: Pick<Network, 'request'>;
+  readonly network: Requests;
   readonly store: Pick<Blobs, 'putAll'>;
   readonly cids: readonly Cid[];
   /** Peers that may have them, best first. */
   readonly peers: readonly string[];
   /** Peers that failed to answer a batch request. They are skipped, and new failures are added. */
   readonly unfit: Set<string>;
+  /** The time that the job declares for its input. It bounds what a deliberately slow peer can cost. */
+  readonly extraMs?: number;
   readonly signal: AbortSignal;
 };
 
@@ -113,7 +116,8 @@ export type BatchFetch = {
  * @see spec/protocol/network.md W49
  */
 export async function fetchBatch(fetch: BatchFetch): Promise<void> {
-  const { network, store: blobs, cids, peers, unfit, signal } = fetch;
+  const { network, store: blobs, cids, peers, unfit, signal, extraMs = 0 } = fetch;
+  const peerMsMax = silenceMs + Math.min(extraMs, extraMsMax);
   let held: Uint8Array[] = [];
   let heldBytes = 0;
   const store = async (): Promise<void> => {
@@ -124,7 +128,7 @@ export async function fetchBatch(fetch: BatchFetch): Promise<void> {
   const fit = peers.filter((one) => !unfit.has(one));
   const kinds = [fit.filter((one) => !isRoute(one)), fit.filter(isRoute)];
   for (const peer of kinds.flatMap((kind) => kind.slice(0, batchPeerCountMax))) {
-    const either = AbortSignal.any([signal, AbortSignal.timeout(batchMsMax)]);
+    const either = AbortSignal.any([signal, AbortSignal.timeout(peerMsMax)]);
     const missing: Uint8Array[] = [];
     let given = 0;
     while (wanted.length > 0) {
@@ -156,13 +160,14 @@ export async function fetchBatch(fetch: BatchFetch): Promise<void> {
 
 /** Returns null if the peer refuses, disconnects, times out or sends invalid data. */
 async function askBatch(
-  network: Pick<Network, 'request'>,
+  network: Requests,
   peer: string,
   digests: readonly Uint8Array[],
   signal: AbortSignal,
 ): Promise<readonly (Uint8Array | null)[] | null> {
   try {
-    const answer = await network.request(peer, 'blob', encodeBatchRequest(digests), signal);
+    const body = encodeBatchRequest(digests);
+    const answer = await transfer(network, peer, 'blob', body, { silenceMs, signal });
     return readBatchAnswer(digests, answer);
   } catch {
     return null;

@@ -14,8 +14,7 @@ import {
 } from '../../protocol/merkle/blob.ts';
 import { listCodec, manifestBlockCodec } from '../../protocol/merkle/cid.ts';
 import { blobBlockBytes } from '../../protocol/params.ts';
-import { abortable, runInSlices } from '../base/async.ts';
-import type { Network } from '../base/interfaces.ts';
+import { abortable, deadline, runInSlices } from '../base/async.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { StorageError } from '../storage/error.ts';
 import { answerBatch, isBatchRequest } from './blob-batch.ts';
@@ -31,22 +30,24 @@ import {
   type Attempt,
   type AttemptContext,
   type BlobPeers,
+  type CrowdOptions,
   defaultHedgeMs,
-  type PeerStatistics,
   peerSelector,
-  standing,
 } from './peer-choice.ts';
+import { type PeerStatistics, standing } from './peer-statistics.ts';
+import { type RequestWindow, requestWindow } from './request-window.ts';
+import { type Requests, receivedFrom, transfer } from './silence.ts';
 
 /** Blocks that are requested at the same time. */
 const windowBlockCount = 8;
-/** Timeout of one request in milliseconds: in the first round, and its maximum in later ones. */
-const pieceMsMin = 2_500;
-const pieceMsMax = 30_000;
+/** Milliseconds of silence that end a request: in the first round, and its maximum in later ones. */
+const silenceMsMin = 2_500;
+const silenceMsMax = 30_000;
 
 type FetchStore = Pick<Blobs, 'has' | 'putAs'>;
 
 export type BlobFetch = {
-  readonly network: Pick<Network, 'request'>;
+  readonly network: Requests;
   readonly store: FetchStore;
   readonly cid: Uint8Array;
   /** Maximum size of the blob. */
@@ -59,6 +60,11 @@ export type BlobFetch = {
    * only the signal ends the fetch.
    */
   readonly absentMsMax?: number;
+  /** The fetch gives up once no piece of the blob has arrived for this many milliseconds. */
+  readonly stalledMsMax?: number | undefined;
+  /** Called for each piece that arrives. */
+  readonly progress?: () => void;
+  readonly awaited?: CrowdOptions['awaited'];
   /** Called once for each peer that sent data which does not match the content id. */
   readonly blame?: (peer: string) => void;
 };
@@ -67,10 +73,13 @@ export type BlobFetch = {
 type SharedFetch = {
   bytesMax: number;
   waiting: number;
+  /** The most pieces of a list that one peer has sent. */
+  listPieces: number;
   readonly stop: AbortController;
   readonly crowd: BlobPeers;
   /** Callbacks that receive how long no responding peer has had a block, in milliseconds. */
   readonly absent: Set<(ms: number) => void>;
+  readonly progress: Set<() => void>;
   /** Resolves to the size in bytes once the blob is in the store. */
   done: Promise<number>;
 };
@@ -80,6 +89,7 @@ type Arrivals = {
   readonly shared: Map<string, SharedFetch>;
   readonly partials: Partials;
   readonly standing: PeerStatistics;
+  readonly window: RequestWindow;
 };
 
 const arrivalsOf = new WeakMap<FetchStore, Arrivals>();
@@ -97,7 +107,7 @@ const arrivalsOf = new WeakMap<FetchStore, Arrivals>();
  * @see spec/protocol/network.md W30 to W34, W46, W47
  */
 export async function fetchBlob(fetch: BlobFetch): Promise<void> {
-  const { store, cid, bytesMax, signal, absentMsMax = Infinity } = fetch;
+  const { store, cid, bytesMax, signal, stalledMsMax, absentMsMax = Infinity } = fetch;
   assert(isCid(cid), 'what is fetched has a content id');
   if (await store.has(cid)) return;
   const name = formatCid(cid);
@@ -105,6 +115,7 @@ export async function fetchBlob(fetch: BlobFetch): Promise<void> {
     shared: new Map(),
     partials: partials(),
     standing: standing(),
+    window: requestWindow(),
   };
   arrivalsOf.set(store, arrivals);
   let known = arrivals.shared.get(name);
@@ -124,11 +135,21 @@ export async function fetchBlob(fetch: BlobFetch): Promise<void> {
     absent.abort();
   };
   shared.absent.add(look);
+  const stall = deadline();
+  const postpone = (): void => (stalledMsMax === undefined ? undefined : stall.set(stalledMsMax));
+  const progress = (): void => {
+    postpone();
+    fetch.progress?.();
+  };
+  postpone();
+  shared.progress.add(progress);
   try {
-    const either = AbortSignal.any([signal, absent.signal]);
+    const either = AbortSignal.any([signal, absent.signal, stall.signal]);
     const size = await abortable(shared.done, either, () => unavailable(name, shared.crowd));
     if (size > bytesMax) throw tooLong(name, size, bytesMax);
   } finally {
+    stall.clear();
+    shared.progress.delete(progress);
     shared.absent.delete(look);
     shared.waiting -= 1;
     if (shared.waiting === 0) shared.stop.abort();
@@ -141,22 +162,27 @@ function share(fetch: BlobFetch, cid: Cid, arrivals: Arrivals): SharedFetch {
   const shared: SharedFetch = {
     bytesMax: fetch.bytesMax,
     waiting: 0,
+    listPieces: 0,
     stop: new AbortController(),
     crowd: peerSelector(fetch.peers, {
       blob: name,
       blame: fetch.blame ?? (() => undefined),
       standing: arrivals.standing,
       hedgeMs: defaultHedgeMs,
+      awaited: fetch.awaited,
+      received: (peer) => receivedFrom(fetch.network, peer),
       absent: (ms) => {
         for (const listener of absent) listener(ms);
       },
     }),
     absent,
+    progress: new Set(),
     done: Promise.resolve(0),
   };
   arrivals.shared.set(name, shared);
   const work = async (): Promise<number> => {
-    const { bytes, manifest } = await gather(fetch.network, cid, shared, arrivals.partials);
+    const ask = asker(fetch.network, arrivals.window);
+    const { bytes, manifest } = await gather(ask, cid, shared, arrivals.partials);
     if (bytes.length > shared.bytesMax) throw tooLong(name, bytes.length, shared.bytesMax);
     await fetch.store.putAs(cid, bytes, { manifest });
     return bytes.length;
@@ -171,13 +197,12 @@ function share(fetch: BlobFetch, cid: Cid, arrivals: Arrivals): SharedFetch {
 
 /** All bytes of the blob, each verified, and its manifest if it has one. */
 async function gather(
-  network: Pick<Network, 'request'>,
+  ask: AskBlob,
   cid: Cid,
   shared: SharedFetch,
   kept: Partials,
 ): Promise<{ readonly bytes: Uint8Array; readonly manifest: Uint8Array | null }> {
   const { crowd, stop } = shared;
-  const ask = asker(network);
   const codec = cidCodec(cid);
   if (codec === listCodec) {
     const bytes = await crowd.seek((...one) => wholeList(ask, one, cid, shared), stop.signal);
@@ -209,7 +234,7 @@ async function gatherBlocks(
   ask: AskBlob,
   cid: Cid,
   partial: Partial,
-  { crowd, stop }: SharedFetch,
+  { crowd, stop, progress }: SharedFetch,
 ): Promise<Uint8Array> {
   const missing = [...partial.have.keys()].filter((index) => !partial.have[index]).reverse();
   const fetchSome = async (): Promise<void> => {
@@ -217,6 +242,7 @@ async function gatherBlocks(
       const request: BlobRequest = { kind: 'block', cid, index };
       const expected = partial.manifest.blocks[index]!;
       const block = await crowd.seek((...one) => piece(ask, one, request, expected), stop.signal);
+      for (const listener of progress) listener();
       if (putBlock(partial, index, block)) continue;
       // The block matches the manifest, so the author of the manifest is at fault, not the peer.
       missing.length = 0;
@@ -233,13 +259,14 @@ type One = readonly [peer: string, asking: AttemptContext];
 type AskBlob = (one: One, request: BlobRequest) => Promise<BlobAnswer | null>;
 
 /** Sends a request to one peer; null if the response cannot be decoded. */
-function asker(network: Pick<Network, 'request'>): AskBlob {
+function asker(network: Requests, window: RequestWindow): AskBlob {
   return async ([peer, { signal, alive, round }], request) => {
     const body = blobRequestCodec.encode(request);
-    // Later rounds allow more time, because the connection may be slow.
-    const ms = Math.min(pieceMsMax, pieceMsMin * 2 ** round);
-    const either = AbortSignal.any([signal, AbortSignal.timeout(ms)]);
-    const answer = await network.request(peer, 'blob', body, either);
+    // Later rounds allow more time, because the peer may be busy.
+    const silenceMs = Math.min(silenceMsMax, silenceMsMin * 2 ** round);
+    const send = (): Promise<Uint8Array> =>
+      transfer(network, peer, 'blob', body, { silenceMs, signal });
+    const answer = await (request.kind === 'manifest' ? send() : window(peer, signal, send));
     alive();
     return decodeBlobAnswer(answer);
   };
@@ -283,6 +310,10 @@ async function wholeList(
     const due = Math.min(blobBlockBytes, bytes.length - index * blobBlockBytes);
     if (answer.size !== bytes.length || answer.bytes.length !== due) return 'lie';
     bytes.set(answer.bytes, index * blobBlockBytes);
+    // A peer that starts again and again must not keep the fetch alive.
+    if (index < shared.listPieces) continue;
+    shared.listPieces = index + 1;
+    for (const listener of shared.progress) listener();
   }
   const read = await runInSlices(readListStretches(cid, bytes), one[1].signal);
   return read === null ? 'lie' : { got: bytes };

@@ -95,6 +95,8 @@ export async function createHost(
       addressDialTimeout: dialMsMax,
       inboundUpgradeTimeout: dialMsMax,
     },
+    // It closes a connection whose ping is late, even while data arrives. `line.ts` replaces it.
+    connectionMonitor: { enabled: false },
     connectionGater: {
       denyDialMultiaddr: () => false,
       denyDialPeer: isBanned,

@@ -58,11 +58,15 @@ export const answerCountMax = 64;
 /** Deadlines in milliseconds: for receiving a request, and for computing its answer. */
 export const requestReadMsMax = 10_000;
 export const answerMsMax = 30_000;
-/**
- * Deadline for a response: a base in milliseconds, plus the time for its bytes at the minimum rate.
- */
+/** Milliseconds after which a response that makes no progress is abandoned. */
+export const responderSilenceMs = 10_000;
+/** A slower transfer counts as silent. */
+export const transferBytesPerMsMin = 1;
+/** The deadline for a response while other requests wait for its slot: a base, plus a time per byte. */
 export const responseBaseMs = 5_000;
 export const responseBytesPerMsMin = 256;
+/** A response of at most this size is sent at once, ahead of bulk data. */
+export const unpacedBytesMax = 2_048;
 /** Milliseconds that an unused stream is kept open, by the client and by the server. */
 export const idleAskerMs = 30_000;
 export const idleAnswererMs = 60_000;

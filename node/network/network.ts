@@ -8,6 +8,8 @@
  *   message is validated before it is relayed; a peer that sends invalid ones loses score. The same
  *   streams carry *direct frames*, which go to one peer.
  * - *Requests* (`requests.ts`, `responses.ts`) fetch blocks and blobs over streams that stay open.
+ * - *Slow lines*: `line.ts` measures a connection, `pacer.ts` keeps bulk data from delaying votes, and
+ *   `silence.ts` times out a transfer. `compression.ts` shrinks the answers.
  * - *Peers*: `dial-peers.ts` redials known peers with backoff, `discovery.ts` finds new ones, and
  *   `ban-and-repair.ts` bans peers with a low score.
  * - *Blobs* (`blob-fetch.ts`) come from several peers at once; `peer-choice.ts` picks the peers.
@@ -52,8 +54,9 @@ import {
   strangerMs,
   type Unreachable,
 } from './limits.ts';
+import { lineOf } from './line.ts';
 import { type NameExchange, nameExchange } from './name-exchange.ts';
-import { createAsker, type Requester } from './requests.ts';
+import { connectionTo, createAsker, type Requester } from './requests.ts';
 import { registerAnswers } from './responses.ts';
 
 /** Bytes of the seed of a peer id. */
@@ -179,6 +182,10 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
     publish: (topic, bytes) => running?.gossip.publish(topic, bytes),
     send: (peer, bytes) => running?.gossip.send(peer, bytes) ?? false,
     peers: () => [...here],
+    line: (peer) => {
+      const connection = running && connectionTo(running.host, peer);
+      return connection && lineOf(connection);
+    },
     request,
     addresses,
     dial: redial.add,
@@ -309,6 +316,7 @@ async function startOn(
   const { score, gossips } = gossip;
   const alsoDo = (): void => {
     asker.sweep();
+    for (const connection of host.getConnections()) lineOf(connection).check();
     gossip.fit(here.size);
   };
   const isHere = (peer: string): boolean => here.has(peer);
@@ -359,6 +367,7 @@ function followPeers(host: Host, setup: Setup, onPeerAdded: () => void): () => v
     }
     if (here.has(peer) || host.getConnections(detail.peerId).length === 0) return;
     here.add(peer);
+    lineOf(detail.connection).check();
     redial.welcome(peer);
     strangers.remove(peer);
     log({ kind: 'connected', peer });

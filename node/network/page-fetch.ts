@@ -1,9 +1,11 @@
 /** Fetches table pages from the fastest holder, and also from the next one if the first is slow. */
+
 import { mark } from '../../protocol/assert.ts';
 import type { Hex } from '../../protocol/bytes.ts';
 import { recent } from '../../protocol/lru.ts';
 import { backoffMs, poll, withTimeout } from '../base/async.ts';
 import type { Network } from '../base/interfaces.ts';
+import { NetworkError } from './error.ts';
 import {
   encodeDeltaRequest,
   encodePageRequest,
@@ -12,13 +14,16 @@ import {
   readPageAnswer,
 } from './page-requests.ts';
 import type { PeerKeys } from './seat-peers.ts';
+import { receivedFrom, transfer, watchSilence } from './silence.ts';
 
-/** Timeouts in milliseconds: for one request, and for a new peer to identify its seat. */
-const requestMsMax = 20_000;
+/** Timeouts in milliseconds: for a silent peer, and for a new peer to identify its seat. */
+const silenceMs = 20_000;
 const introductionMs = 250;
 /** Another peer is asked after this multiple of the average request time, bounded by `hedgeMs`. */
 const hedgeFactor = 2;
 const hedgeMs = { min: 2, first: 100, max: 2_000 };
+/** For a distant peer: the silence after which another is asked, and the longest wait while data arrives. */
+const distantMs = { silence: 500, max: 20_000 };
 /** Milliseconds between two rounds in which no peer had a page. */
 const roundMs = { min: 50, max: 1_000 };
 /** The latency charged for a failure or invalid data, and the half-life of a peer's latency, in ms. */
@@ -56,9 +61,12 @@ async function requestPages(
   { table, cids, bases, signal }: Required<Pick<PageFetch, 'table' | 'cids' | 'bases' | 'signal'>>,
 ): Promise<readonly (Uint8Array | null)[] | null> {
   if (bases.some((base) => base !== null) && performance.now() >= pace.deltasFromMs) {
-    const answer = await send(encodeDeltaRequest(table, cids, bases)).catch(() => null);
-    if (answer !== null) return readDeltaAnswer(cids, bases, answer);
-    if (signal.aborted) return null;
+    try {
+      return readDeltaAnswer(cids, bases, await send(encodeDeltaRequest(table, cids, bases)));
+    } catch (error) {
+      if (signal.aborted || (error instanceof NetworkError && error.code === 'NETWORK_TIMEOUT'))
+        return null;
+    }
     pace.deltasFromMs = performance.now() + wholePagesMs;
   }
   return readPageAnswer(cids, await send(encodePageRequest('pages', table, cids)));
@@ -66,7 +74,7 @@ async function requestPages(
 
 /** @see spec/protocol/network.md W75 */
 export function pageFetcher(
-  network: Pick<Network, 'request' | 'peers'>,
+  network: Pick<Network, 'request' | 'peers' | 'line'>,
   keysOf: PeerKeys,
 ): PageFetcher {
   const paces = recent<PeerPace>(peerCountMax);
@@ -96,12 +104,13 @@ export function pageFetcher(
     const pace = paceOf(peer);
     const beganMs = performance.now();
     pace.busy += 1;
-    const either = AbortSignal.any([signal, AbortSignal.timeout(requestMsMax)]);
-    const found = await requestPages((body) => network.request(peer, 'blob', body, either), pace, {
+    const send = (body: Uint8Array): Promise<Uint8Array> =>
+      transfer(network, peer, 'blob', body, { silenceMs, signal });
+    const found = await requestPages(send, pace, {
       table,
       cids: wanted,
       bases: indexes.map((at) => bases?.[at] ?? null),
-      signal: either,
+      signal,
     }).catch(() => null);
     pace.busy -= 1;
     const tookMs = performance.now() - beganMs;
@@ -112,6 +121,15 @@ export function pageFetcher(
     pace.ms += latestWeight * (tookMs / wanted.length - pace.ms);
     const size = Math.clz32(wanted.length);
     averageMs[size] = (averageMs[size] ?? tookMs) * (1 - latestWeight) + tookMs * latestWeight;
+  };
+
+  /** Waits for a request as long as the peer sends data, because a second one would share our line. */
+  const whileArriving = async (peer: string, ended: Promise<void>): Promise<void> => {
+    const silent = Promise.withResolvers<void>();
+    const received = (): number => receivedFrom(network, peer);
+    const cancel = watchSilence(received, distantMs.silence, silent.resolve);
+    await withTimeout(Promise.race([ended, silent.promise]), distantMs.max, () => undefined);
+    cancel();
   };
 
   const askAll = async (fetch: PageFetch, pages: (Uint8Array | null)[]): Promise<void> => {
@@ -139,7 +157,9 @@ export function pageFetcher(
         }
         const asked = ask(peer, fetch, pages, signal).finally(() => running.delete(asked));
         running.add(asked);
-        await withTimeout(Promise.race(running), Math.min(delayMs, hedgeMs.max), () => {
+        const first = Promise.race(running);
+        if (network.line?.(peer)?.isDistant()) await whileArriving(peer, first);
+        await withTimeout(first, Math.min(delayMs, hedgeMs.max), () => {
           // Back off, so that this node does not ask every peer when it is itself the slow one.
           mark('W75');
           delayMs *= 2;

@@ -1,10 +1,12 @@
 /**
  * Chooses which peers to ask for a blob, by past latency and failures, with retries in parallel.
  */
+
 import { mark } from '../../protocol/assert.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
-import { recent } from '../../protocol/lru.ts';
 import { backoffMs, wait, withTimeout } from '../base/async.ts';
+import type { Network } from '../base/interfaces.ts';
+import type { PeerStatistics } from './peer-statistics.ts';
 
 /** The result of asking one peer: the data, `absent` if it has none, or `lie` for invalid data. */
 export type Attempt<T> = { readonly got: T } | 'absent' | 'lie';
@@ -47,6 +49,10 @@ export type CrowdOptions = {
    * duration, so time in which this machine slept or was busy does not count.
    */
   readonly absent?: (ms: number) => void;
+  /** A peer that will soon have the blob. While this returns a connected peer, no other is asked. */
+  readonly awaited?: (() => string | null) | undefined;
+  /** The bytes of all responses that have arrived from a peer. */
+  readonly received?: (peer: string) => number;
 };
 
 /** Default for the milliseconds after which a second peer is asked for the same block. */
@@ -54,6 +60,10 @@ export const defaultHedgeMs = 400;
 /** A peer may take three times its average latency, but at most `hedgeMsMax` milliseconds. */
 const hedgeFactor = 3;
 const hedgeMsMax = 2_000;
+/** Arriving bytes postpone a second request, but only this long after the peer's last valid block. */
+const unverifiedMsMax = 10_000;
+/** Milliseconds between two requests to a peer that will soon have the blob. */
+export const awaitedPollMs = 200;
 /** Maximum parallel retries for one blob, which limits the extra traffic. */
 const hedgeCountMax = 2;
 /** Milliseconds between two rounds in which no peer had it: first and maximum. */
@@ -80,6 +90,15 @@ type Members = {
   hedges: number;
 };
 
+/** All connected peers, starting with the preferred ones. */
+export function peersFrom(
+  network: Pick<Network, 'peers'>,
+  ...preferred: readonly (string | null)[]
+): readonly string[] {
+  const all = network.peers();
+  return [...new Set([...preferred.flatMap((one) => all.filter((peer) => peer === one)), ...all])];
+}
+
 /** @param peers - The connected peers, best first. */
 export function peerSelector(peers: () => readonly string[], options: CrowdOptions): BlobPeers {
   const members: Members = {
@@ -93,11 +112,16 @@ export function peerSelector(peers: () => readonly string[], options: CrowdOptio
   };
   const seek: BlobPeers['seek'] = async (work, signal) => {
     const search: Search = { signal, round: 0, soughtMs: 0, aloneMs: 0, failedMs: new Map() };
-    for (; ; search.round++) {
+    for (;;) {
       const found = await askAll(members, work, search);
       if (found !== null) return found.got;
+      if (awaitedPeer(members) !== null) {
+        await wait(awaitedPollMs, signal);
+        continue;
+      }
       mark('W32');
-      const pauseMs = backoffMs(search.round + 1, roundMsMin, roundMsMax);
+      search.round += 1;
+      const pauseMs = backoffMs(search.round, roundMsMin, roundMsMax);
       await wait(pauseMs, signal);
       search.soughtMs += pauseMs;
     }
@@ -105,9 +129,16 @@ export function peerSelector(peers: () => readonly string[], options: CrowdOptio
   return { seek, reasons: () => [...members.reasons.values()] };
 }
 
+function awaitedPeer({ peers, options, liars }: Members): string | null {
+  const peer = options.awaited?.() ?? null;
+  return peer !== null && !liars.has(peer) && peers().includes(peer) ? peer : null;
+}
+
 /** The best peer that has not been tried; null if there is none. */
 function choose(members: Members, tried: ReadonlySet<string>): string | null {
   const { peers, options, liars, busy, failures } = members;
+  const awaited = awaitedPeer(members);
+  if (awaited !== null) return tried.has(awaited) ? null : awaited;
   const now = performance.now();
   let best: string | null = null;
   let bestWeight = Infinity;
@@ -140,6 +171,8 @@ type Asked<T> = {
   /** When it was sent, and when the peer last sent something. */
   readonly askedMs: number;
   aliveMs: number;
+  /** The peer's count of response bytes at that time. */
+  receivedBytes: number;
   /** When a timeout was last counted; 0 for never. */
   silentMs: number;
   /** Resolves to the request and its result. Does not reject if the peer fails. */
@@ -194,6 +227,7 @@ async function askAll<T>(
         if (first.found === 'failed') search.failedMs.set(first.asked.peer, search.soughtMs);
         continue;
       }
+      for (const asked of running) noteArrivals(members, asked);
       if (silenceLeftMs(members, running) > 0) continue;
       for (const asked of running) silent(members, asked);
       if (members.hedges >= hedgeCountMax || !askNext()) continue;
@@ -239,6 +273,14 @@ function silenceLeftMs<T>({ options }: Members, running: ReadonlySet<Asked<T>>):
   return Math.max(...left);
 }
 
+function noteArrivals<T>({ options }: Members, asked: Asked<T>): void {
+  const now = performance.now();
+  const bytes = options.received?.(asked.peer) ?? 0;
+  const verifiedMs = Math.max(asked.askedMs, options.standing.succeededMs(asked.peer));
+  if (bytes > asked.receivedBytes && now - verifiedMs < unverifiedMsMax) asked.aliveMs = now;
+  asked.receivedBytes = bytes;
+}
+
 /** Counts a timeout, once per request. */
 function silent<T>({ options }: Members, asked: Asked<T>): void {
   const now = performance.now();
@@ -264,7 +306,8 @@ function ask<T>(
 ): Asked<T> {
   const { busy, options } = members;
   const now = performance.now();
-  const asked = { peer, askedMs: now, aliveMs: now, silentMs: 0 } as Asked<T>;
+  const receivedBytes = options.received?.(peer) ?? 0;
+  const asked = { peer, askedMs: now, aliveMs: now, receivedBytes, silentMs: 0 } as Asked<T>;
   const alive = (): void => {
     asked.aliveMs = performance.now();
   };
@@ -310,101 +353,4 @@ function judge<T>(members: Members, { peer, askedMs }: Asked<T>, attempt: Attemp
   options.standing.succeeded(peer, now - askedMs, now);
   options.standing.served(peer, options.blob);
   return attempt;
-}
-
-// Statistics about peers, shared between blobs. Penalties decay with time.
-
-/** Latency and failures of peers. Times are milliseconds of a monotonic clock. */
-export type PeerStatistics = {
-  /** The current penalty: 0 for a good peer, 1 or more for one that is asked last. */
-  readonly fault: (peer: string, nowMs: number) => number;
-  /** Whether a peer has sent a valid block before, as far as that is remembered. */
-  readonly isProven: (peer: string) => boolean;
-  /** Average latency of a peer; null if unknown. */
-  readonly typicalMs: (peer: string) => number | null;
-  /** The peer sent what was requested. */
-  readonly succeeded: (peer: string, tookMs: number, nowMs: number) => void;
-  /** The peer timed out, failed, or sent invalid data; `weight` is the penalty. */
-  readonly failed: (peer: string, weight: number, nowMs: number) => void;
-  /** The peer did not answer a request for a blob. */
-  readonly missed: (peer: string, blob: string, nowMs: number) => void;
-  /** The peer sent a block of a blob: resets its unanswered requests. */
-  readonly served: (peer: string, blob: string) => void;
-  /** Whether a peer left so many requests for a blob unanswered that nobody waits for it. */
-  readonly isMute: (peer: string, blob: string) => boolean;
-};
-
-type PeerRecord = { fault: number; atMs: number; typicalMs: number | null };
-
-/** Peers that are remembered; the least recently used are removed first. */
-const peerCountMax = 1_024;
-/** Maximum penalty, and the milliseconds in which it halves. */
-const faultMax = 8;
-const forgiveMs = 60_000;
-/** Factor for the penalty after a successful request. */
-const redeemed = 0.25;
-/** Weight of the last latency in the moving average. */
-const latestWeight = 0.3;
-/**
- * Number of unanswered requests after which a peer is ignored for a blob; minimum time between two that
- * count, because many time out at once after a suspend; and maximum number of remembered (peer, blob)
- * pairs.
- */
-const missCountMax = 4;
-const missMs = 1_000;
-const missedCountMax = 4_096;
-
-/** @see spec/protocol/network.md W37, W47 */
-export function standing(): PeerStatistics {
-  const known = new Map<string, PeerRecord>();
-  const misses = recent<{ readonly count: number; readonly atMs: number }>(missedCountMax);
-  const pair = (peer: string, blob: string): string => `${blob} ${peer}`;
-  const faultOf = ({ fault, atMs }: PeerRecord, nowMs: number): number =>
-    fault * 0.5 ** ((nowMs - atMs) / forgiveMs);
-  const put = (peer: string, entry: PeerRecord): void => {
-    known.delete(peer);
-    known.set(peer, entry);
-    for (const oldest of known.keys()) {
-      if (known.size <= peerCountMax) break;
-      known.delete(oldest);
-    }
-  };
-  const at = (peer: string, nowMs: number): PeerRecord => {
-    const entry = known.get(peer);
-    if (entry === undefined) return { fault: 0, atMs: nowMs, typicalMs: null };
-    return { ...entry, fault: faultOf(entry, nowMs), atMs: nowMs };
-  };
-  return {
-    fault: (peer, nowMs) => {
-      const entry = known.get(peer);
-      return entry === undefined ? 0 : faultOf(entry, nowMs);
-    },
-    isProven: (peer) => (known.get(peer)?.typicalMs ?? null) !== null,
-    typicalMs: (peer) => known.get(peer)?.typicalMs ?? null,
-    succeeded: (peer, tookMs, nowMs) => {
-      const { fault, typicalMs } = at(peer, nowMs);
-      const averageMs =
-        typicalMs === null ? tookMs : typicalMs + latestWeight * (tookMs - typicalMs);
-      put(peer, { fault: fault * redeemed, atMs: nowMs, typicalMs: averageMs });
-    },
-    failed: (peer, weight, nowMs) => {
-      mark('W37');
-      const { fault, typicalMs } = at(peer, nowMs);
-      put(peer, { fault: Math.min(faultMax, fault + weight), atMs: nowMs, typicalMs });
-    },
-    missed: (peer, blob, nowMs) => {
-      const last = misses.get(pair(peer, blob)) ?? { count: 0, atMs: -Infinity };
-      if (nowMs - last.atMs < missMs) return;
-      misses.set(pair(peer, blob), { count: last.count + 1, atMs: nowMs });
-    },
-    served: (peer, blob) => {
-      if (misses.get(pair(peer, blob)) !== undefined)
-        misses.set(pair(peer, blob), { count: 0, atMs: -Infinity });
-    },
-    isMute: (peer, blob) => {
-      const isMute = (misses.get(pair(peer, blob))?.count ?? 0) >= missCountMax;
-      if (isMute) mark('W47');
-      return isMute;
-    },
-  };
 }

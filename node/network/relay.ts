@@ -9,15 +9,17 @@
  * target sees an ordinary request from the relay, so it can run any version.
  * @see spec/protocol/network.md W70 to W72
  */
+
 import { mark } from '../../protocol/assert.ts';
 import { concatBytes, utf8 } from '../../protocol/bytes.ts';
 import { CodecError } from '../../protocol/codec/error.ts';
 import { type Semaphore, semaphore } from '../base/async.ts';
 import type { Network, NetworkHandlers, StreamProtocol } from '../base/interfaces.ts';
 import { NetworkError } from './error.ts';
-import { connectionCountMax } from './limits.ts';
+import { answerMsMax, connectionCountMax } from './limits.ts';
 import { answerBytesMax, forwardCountPerPeerMax, relayQuota } from './relay-quota.ts';
 import { isRoute, relayOf, targetOf } from './route.ts';
+import { transfer } from './silence.ts';
 
 /** First bytes of requests of the `blob` protocol, which older nodes refuse. */
 const listMark = 1;
@@ -28,9 +30,9 @@ const forwarded: readonly StreamProtocol[] = ['blob', 'places'];
 /** Milliseconds between checks of the connected peers, and number of checks until routes are redrawn. */
 const lookMs = 500;
 const redrawLookCount = 20;
-/** Timeouts in milliseconds: for exchanging lists, and for a target's answer. */
+/** Timeouts in milliseconds: for exchanging lists, and for a silent target. */
 const listMsMax = 5_000;
-const forwardMsMax = 20_000;
+const targetSilenceMs = 20_000;
 /** Maximum routes in total, per target, and through one peer (which may have invented its list). */
 const routeCountMax = 64;
 const targetRouteCountMax = 2;
@@ -108,6 +110,7 @@ export function withRelays(inner: Network): Network {
       return inner.stop();
     },
     peers: () => [...inner.peers(), ...routes],
+    line: inner.line && ((name) => inner.line!(isRoute(name) ? relayOf(name) : name)),
     request: async (name, protocol, body, signal, bytesMax) => {
       if (!isRoute(name)) return inner.request(name, protocol, body, signal, bytesMax);
       const peer = relayOf(name);
@@ -160,8 +163,12 @@ function forwarder(
     const free = reserve({ peer: from, seat: (await seatOf?.(from)) ?? null, bytes });
     try {
       const target = decoder.decode(body.subarray(3, end));
-      const signal = AbortSignal.timeout(forwardMsMax);
-      return await network.request(target, protocol, request, signal, bytes);
+      const limits = {
+        silenceMs: targetSilenceMs,
+        bytesMax: bytes,
+        signal: AbortSignal.timeout(answerMsMax),
+      };
+      return await transfer(network, target, protocol, request, limits);
     } finally {
       // The answer stays in memory until the requester has read it.
       void Promise.resolve(sent).then(free);

@@ -1,9 +1,11 @@
 /** Sends requests to peers over streams that are kept open, one at a time on each. */
+
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { type LengthPrefixedStream, lpStream } from '@libp2p/utils';
 import { mark } from '../../protocol/assert.ts';
 import { type Semaphore, semaphore } from '../base/async.ts';
 import type { StreamProtocol } from '../base/interfaces.ts';
+import { compressionSuffix, expand } from './compression.ts';
 import { NetworkError } from './error.ts';
 import {
   idleAskerMs,
@@ -14,10 +16,12 @@ import {
   responseBytesMax,
   waitingCountMax,
 } from './limits.ts';
+import { lineOf } from './line.ts';
 
-/** First byte of a response: whether it contains an answer or the reason for a refusal. */
+/** First byte of a response: an answer, the reason for a refusal, or a compressed answer follows. */
 export const answered = 0;
 export const refused = 1;
+export const compressed = 2;
 
 /** An open stream to a peer, which can be reused. */
 type Kept = {
@@ -130,7 +134,6 @@ async function exchange(
       kept ??= await openStream(host, peer, name, signal);
       kept.limit.bytes = 1 + bytesMax;
       const response = await converse(kept, peer, body, signal);
-      kept.limit.bytes = 0;
       kept.used = true;
       kept.idleSinceMs = performance.now();
       lane.idle.push(kept);
@@ -174,28 +177,36 @@ async function openStream(
 ): Promise<Kept> {
   const connection = connectionTo(host, peer);
   if (connection === null) throw new NetworkError({ code: 'NETWORK_PEER_UNKNOWN', peer });
-  const stream = await connection.newStream([name], {
+  const stream = await connection.newStream([name + compressionSuffix, name], {
     signal,
     maxOutboundStreams: outboundStreamCountMax + 1,
   });
   const limit = { bytes: 1 + responseBytesMax };
   const frames = framesOf(stream, limit.bytes, limit);
-  // Otherwise a peer could fill the buffer of every idle stream.
-  stream.addEventListener('message', () => {
+  stream.addEventListener('message', ({ data }) => {
+    lineOf(connection).countResponse(data.byteLength);
+    // Otherwise a peer could fill the buffer of every idle stream.
     if (limit.bytes === 0) stream.abort(new Error(`${peer} sent bytes without a request`));
   });
   return { stream, frames, limit, idleSinceMs: 0, used: false };
 }
 
 async function converse(
-  { frames }: Kept,
+  { stream, frames, limit }: Kept,
   peer: string,
   body: Uint8Array,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
   await frames.write(body, { signal });
   const frame = await frames.read({ signal });
-  if (frame.byteLength > 0 && frame.get(0) === answered) {
+  const bytesMax = limit.bytes - 1;
+  limit.bytes = 0;
+  const kind = frame.byteLength > 0 ? frame.get(0) : refused;
+  if (kind === compressed && stream.protocol.endsWith(compressionSuffix))
+    return expand(frame.subarray(1), bytesMax).catch((cause: unknown) => {
+      throw asNetworkError(peer, cause, bytesMax);
+    });
+  if (kind === answered) {
     mark('W15');
     return frame.slice(1);
   }
@@ -206,10 +217,12 @@ async function converse(
   throw new NetworkError({ code: 'NETWORK_REFUSED', peer, reason });
 }
 
+const lengthErrors = ['InvalidDataLengthError', 'InvalidDataLengthLengthError', 'PrefixError'];
+
 function asNetworkError(peer: string, cause: unknown, bytesMax: number): NetworkError {
   if (cause instanceof NetworkError) return cause;
-  const { name, message } = cause as Error;
-  if (['InvalidDataLengthError', 'InvalidDataLengthLengthError', 'PrefixError'].includes(name)) {
+  const { name, code, message } = cause as NodeJS.ErrnoException;
+  if (lengthErrors.includes(name) || code === 'ERR_BUFFER_TOO_LARGE') {
     mark('W18');
     return new NetworkError({ code: 'NETWORK_TOO_LARGE', peer, what: 'response', bytesMax }, cause);
   }
@@ -242,6 +255,14 @@ export function framesOf(
       return length;
     },
   });
+}
+
+/** A response with its length prefix, for a sender that writes it in chunks. */
+export function responseFrame(kind: number, content: Uint8Array): Uint8Array {
+  const prefix: number[] = [];
+  let rest = 1 + content.length;
+  for (; rest >= 128; rest >>>= 7) prefix.push((rest & 127) | 128);
+  return Buffer.concat([Uint8Array.of(...prefix, rest, kind), content]);
 }
 
 /**

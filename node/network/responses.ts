@@ -1,12 +1,13 @@
 /** Answers requests of peers, with limits for size, time and concurrency. */
-import type { Libp2p, Stream } from '@libp2p/interface';
+import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { mark } from '../../protocol/assert.ts';
+import { utf8 } from '../../protocol/bytes.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
-import { abortable, type Deadline, deadline, type Semaphore, semaphore } from '../base/async.ts';
+import { abortable, type Deadline, deadline } from '../base/async.ts';
 import type { NetworkHandlers, StreamProtocol } from '../base/interfaces.ts';
+import { type AnswerSlot, type AnswerSlots, answerSlots } from './answer-slots.ts';
+import { compress, compressionSuffix } from './compression.ts';
 import {
-  answerCountMax,
-  answerCountPerPeerMax,
   answerMsMax,
   idleAnswererMs,
   inboundStreamCountMax,
@@ -14,12 +15,17 @@ import {
   reasonBytesMax,
   requestBytesMax,
   requestReadMsMax,
+  responderSilenceMs,
   responseBaseMs,
   responseBytesMax,
   responseBytesPerMsMin,
   streamProtocols,
+  unpacedBytesMax,
 } from './limits.ts';
-import { answered, type Frames, framesOf, refused } from './requests.ts';
+import { lineOf } from './line.ts';
+import type { Pacer } from './pacer.ts';
+import { answered, compressed, type Frames, framesOf, refused, responseFrame } from './requests.ts';
+import { watchSilence } from './silence.ts';
 
 type AnswerRequest = NetworkHandlers['answer'];
 
@@ -30,15 +36,25 @@ export async function registerAnswers(
   answer: AnswerRequest,
 ): Promise<() => void> {
   const served = new Set<Stream>();
-  const slots = answerPlaces();
+  // A peer may need a block in order to vote, so blocks never wait for bulk data.
+  const syncSlots = answerSlots();
+  const otherSlots = answerSlots();
   const serveOne = async (
     protocol: StreamProtocol,
     stream: Stream,
-    peer: string,
+    connection: Connection,
   ): Promise<void> => {
+    const peer = connection.remotePeer.toString();
+    const slots = protocol === 'sync' ? syncSlots : otherSlots;
     served.add(stream);
     try {
-      await serve(stream, peer, slots, (body, sent) => answer(protocol, body, peer, sent));
+      await serve({
+        stream,
+        peer,
+        slots,
+        pacer: lineOf(connection).pacer,
+        answer: (body, sent) => answer(protocol, body, peer, sent),
+      });
     } catch (cause) {
       stream.abort(cause as Error);
     } finally {
@@ -47,9 +63,9 @@ export async function registerAnswers(
   };
   for (const protocol of streamProtocols) {
     await host.handle(
-      names.protocol(protocol),
+      [names.protocol(protocol), names.protocol(protocol) + compressionSuffix],
       // Not awaited: a stream serves many requests, and handles its own failures.
-      (stream, connection) => void serveOne(protocol, stream, connection.remotePeer.toString()),
+      (stream, connection) => void serveOne(protocol, stream, connection),
       {
         maxInboundStreams: inboundStreamCountMax,
         maxOutboundStreams: inboundStreamCountMax,
@@ -61,34 +77,43 @@ export async function registerAnswers(
   };
 }
 
+type ServedStream = {
+  readonly stream: Stream;
+  readonly peer: string;
+  readonly slots: AnswerSlots;
+  readonly pacer: Pacer;
+  readonly answer: (body: Uint8Array, sent: Promise<void>) => Promise<Uint8Array>;
+};
+
+type PreparedResponse = { readonly kind: number; readonly content: Uint8Array };
+
 /** Serves one stream until the peer closes it, breaks the protocol, or is idle for too long. */
-async function serve(
-  stream: Stream,
-  peer: string,
-  slots: AnswerPlaces,
-  answer: (body: Uint8Array, sent: Promise<void>) => Promise<Uint8Array>,
-): Promise<void> {
+async function serve(served: ServedStream): Promise<void> {
+  const { stream, peer, slots, answer } = served;
   const frames = framesOf(stream, requestBytesMax);
-  stream.maxWriteBufferLength = responseBytesMax + 1_024;
   const timer = deadline();
   const abort = (): void => stream.abort(new Error(`${peer} took too long`));
   timer.signal.addEventListener('abort', abort, { once: true });
+  const closed = new AbortController();
+  stream.addEventListener('close', () => closed.abort(), { once: true });
   try {
     for (;;) {
       const body = await readRequest(stream, frames, timer);
       if (body === null) break;
-      timer.set(answerMsMax);
-      const release = await slots(peer, timer.signal);
+      timer.clear();
+      const slot = await slots.take(peer, closed.signal);
       const sent = Promise.withResolvers<void>();
       try {
-        const frame = await answerFrame(() => answer(body, sent.promise), timer.signal);
-        timer.set(responseBaseMs + frame.length / responseBytesPerMsMin);
-        await frames.write(frame, { signal: timer.signal });
-        await drained(stream, timer.signal);
+        // The slot is held even if the stream closes, because the work continues.
+        timer.set(answerMsMax);
+        const prepared = prepare(stream, () => answer(body, sent.promise));
+        const { kind, content } = await abortable(prepared, timer.signal);
+        timer.clear();
+        await send(served, slot, responseFrame(kind, content), closed.signal);
         // The peer notices at the latest when it sends its next request.
-        if (frame[0] === refused) break;
+        if (kind === refused) break;
       } finally {
-        release();
+        slot.release();
         sent.resolve();
       }
     }
@@ -97,6 +122,38 @@ async function serve(
   } finally {
     timer.signal.removeEventListener('abort', abort);
     timer.clear();
+  }
+}
+
+/** Sends a response at the pace of the line. A slow peer keeps its slot unless others wait for one. */
+async function send(
+  { stream, peer, slots, pacer }: ServedStream,
+  { sending }: AnswerSlot,
+  frame: Uint8Array,
+  signal: AbortSignal,
+): Promise<void> {
+  const abort = (): void => stream.abort(new Error(`${peer} reads too slowly`));
+  const dueMs = performance.now() + responseBaseMs + frame.length / responseBytesPerMsMin;
+  const isPaced = frame.length > unpacedBytesMax;
+  const release = isPaced ? await sending.take(signal) : undefined;
+  let at = 0;
+  const write = (bytes: number): void => {
+    stream.send(frame.subarray(at, at + bytes));
+    at += bytes;
+  };
+  const isOverdue = (): boolean => performance.now() > dueMs && slots.isContested();
+  const progress = (): number => (isOverdue() ? 0 : pacer.confirmedBytes());
+  const cancel = watchSilence(progress, responderSilenceMs, abort);
+  try {
+    while (at < frame.length) {
+      if (isOverdue()) abort();
+      if (isPaced) await pacer.send(frame.length - at, write, signal);
+      else write(frame.length);
+      await drained(stream, signal);
+    }
+  } finally {
+    cancel();
+    release?.();
   }
 }
 
@@ -125,34 +182,26 @@ async function readRequest(
   }
 }
 
-/** A response frame: the answer, or the reason of a refusal. */
-async function answerFrame(
+async function prepare(
+  stream: Stream,
   answer: () => Promise<Uint8Array>,
-  signal: AbortSignal,
-): Promise<Uint8Array> {
+): Promise<PreparedResponse> {
   try {
-    const response = await abortable(answer(), signal);
-    if (response.length > responseBytesMax) return refusalFrame('the answer is too long to send');
-    const frame = new Uint8Array(1 + response.length);
-    frame[0] = answered;
-    frame.set(response, 1);
-    return frame;
+    const content = await answer();
+    if (content.length > responseBytesMax) return refusal('the answer is too long to send');
+    const packed = stream.protocol.endsWith(compressionSuffix) ? await compress(content) : null;
+    return packed === null ? { kind: answered, content } : { kind: compressed, content: packed };
   } catch (error) {
-    signal.throwIfAborted();
     // Peers get the code of an internal error, never its text.
-    return refusalFrame(error instanceof ProtocolError ? error.code : 'it cannot be answered');
+    return refusal(error instanceof ProtocolError ? error.code : 'it cannot be answered');
   }
 }
 
-function refusalFrame(reason: string): Uint8Array {
-  const text = new TextEncoder().encode(reason).subarray(0, reasonBytesMax);
-  const frame = new Uint8Array(1 + text.length);
-  frame[0] = refused;
-  frame.set(text, 1);
-  return frame;
+function refusal(reason: string): PreparedResponse {
+  return { kind: refused, content: utf8(reason).subarray(0, reasonBytesMax) };
 }
 
-/** Waits until everything has been sent, before the next request is read. */
+/** Waits until the stream has passed everything to the connection. */
 async function drained(stream: Stream, signal: AbortSignal): Promise<void> {
   while (stream.writeBufferLength > 0) {
     signal.throwIfAborted();
@@ -167,32 +216,4 @@ async function drained(stream: Stream, signal: AbortSignal): Promise<void> {
       signal.addEventListener('abort', wake);
     });
   }
-}
-
-/**
- * Limits concurrent answers, per peer and in total. Resolves to a function that releases the slot.
- * Waiting streams are not read, which slows the peer down.
- */
-type AnswerPlaces = (peer: string, signal: AbortSignal) => Promise<() => void>;
-
-function answerPlaces(): AnswerPlaces {
-  const all = semaphore(answerCountMax);
-  const peers = new Map<string, Semaphore>();
-  return async (peer, signal) => {
-    const own = peers.get(peer) ?? semaphore(answerCountPerPeerMax);
-    peers.set(peer, own);
-    const held: (() => void)[] = [];
-    const release = (): void => {
-      for (const give of held.splice(0)) give();
-      if (own.count() === 0) peers.delete(peer);
-    };
-    try {
-      held.push(await own.take(signal));
-      held.push(await all.take(signal));
-      return release;
-    } catch (error) {
-      release();
-      throw error;
-    }
-  };
 }

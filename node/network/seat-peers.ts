@@ -97,7 +97,7 @@ export function peerKeys(
 
 /** Like {@link PeerKeys}, but only includes peers whose key belongs to one of the seats. */
 export type PeerSeats = (
-  seats: readonly Seat[],
+  seats: readonly Pick<Seat, 'publicKey'>[],
   waitMs: number,
 ) => Promise<ReadonlyMap<string, Hex>>;
 

@@ -23,6 +23,7 @@ import type { NodeOutputs } from './outputs.ts';
 import type { ChainLag } from './stats/chain-lag.ts';
 import type { TransitionCosts } from './stats/transition-costs.ts';
 import type { NodeTables } from './tables/tables.ts';
+import type { UplinkMeter } from './uplink.ts';
 
 /** The events delivered to watchers. Each is a fact about this node, not a guarantee. */
 export type NodeEvent =
@@ -128,7 +129,13 @@ export type AnwansiNode = {
   readonly block: (height: number) => Promise<FinalBlock | null>;
   /** The height of a final block by its hash; null for others. */
   readonly heightOf: (hash: Uint8Array) => Promise<number | null>;
-  readonly fetch: (cid: Uint8Array, bytesMax: number, signal: AbortSignal) => Promise<void>;
+  readonly fetch: (
+    cid: Uint8Array,
+    bytesMax: number,
+    signal: AbortSignal,
+    stalledMsMax?: number,
+  ) => Promise<void>;
+  readonly uplink: UplinkMeter;
   readonly receipt: (job: Uint8Array) => Promise<Uint8Array>;
   /** An encoded proof of the value of a key in the last final state, or of its absence. */
   readonly stateProof: (key: Uint8Array) => Promise<Uint8Array>;

@@ -185,9 +185,11 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     await network.start({
       ...listener,
       received: router.received,
-      answer: (protocol, body) => {
+      answer: (protocol, body, from) => {
         if (protocol === 'sync')
-          return driver.whenWritten((state) => answerSync(state, store, body));
+          return driver.whenWritten((state) =>
+            answerSync(state, store, body, network.line?.(from)?.bytesPerMs()),
+          );
         if (protocol === 'snapshot') return parts.history.answerSnapshot(body);
         if (protocol === 'places') return parts.places.answer(body);
         return isTableRequest(body) ? parts.tables.answer(body) : answerBlob(served, body);

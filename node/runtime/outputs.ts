@@ -1,4 +1,5 @@
 /** Serves and fetches the job outputs that seats keep. */
+
 import { mark } from '../../protocol/assert.ts';
 import { sameBytes, unhex } from '../../protocol/bytes.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
@@ -20,6 +21,7 @@ import type { Network, Store } from '../base/interfaces.ts';
 import { blobRequestCodec, decodeBlobAnswer } from '../network/blob-codec.ts';
 import { fetchBlob } from '../network/blob-fetch.ts';
 import { isRoute, relayOf } from '../network/route.ts';
+import { transfer } from '../network/silence.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { readEnded } from '../storage/jobs.ts';
 import { type KeptOutputs, outputKey, outputTag } from '../storage/kept-outputs.ts';
@@ -63,9 +65,10 @@ export function servedBlobs(parts: OutputParts): Blobs {
   return { ...parts.blobs, manifest };
 }
 
-/** Timeouts in milliseconds: for a peer to say whether it has a value, and to send the value. */
-const answerMsMax = 5_000;
-const valueMsMax = 45_000;
+/** Milliseconds for which a peer may be silent when it is asked whether it has a value. */
+const silenceMs = 5_000;
+/** A peer's turn to send a value, in milliseconds. If it made progress, it continues after the others. */
+const turnMs = 45_000;
 /** Milliseconds that a new peer may take to prove that it is a seat. */
 const introductionMs = 1_000;
 /** Maximum number of peers whose failures are remembered. */
@@ -100,8 +103,8 @@ export function nodeOutputs(
   const failed = recent<boolean>(failedCountMax);
   const ask = (peer: string, key: Uint8Array, signal: AbortSignal) => {
     const body = blobRequestCodec.encode({ kind: 'manifest', cid: rawCid(key) });
-    const either = AbortSignal.any([signal, AbortSignal.timeout(answerMsMax)]);
-    return network.request(peer, 'blob', body, either).then(decodeBlobAnswer, () => null);
+    const limits = { silenceMs, signal: AbortSignal.any([signal, AbortSignal.timeout(turnMs)]) };
+    return transfer(network, peer, 'blob', body, limits).then(decodeBlobAnswer, () => null);
   };
   /**
    * The peers that claim to have a blob for this key, in the order in which to try them.
@@ -141,12 +144,17 @@ export function nodeOutputs(
     };
     const here = await stored(job, valueHash);
     if (here !== null && sameBytes(nativeSha256(here), valueHash)) return here;
-    for await (const { peer, party, cid } of holders(key, signal)) {
-      const bytes = checked(await blobFrom(network, peer, cid, signal));
-      if (bytes === null && signal.aborted) return null;
-      failed.set(party, bytes === null);
-      if (bytes !== null) return bytes;
-    }
+    const download = blobDownload(network, signal);
+    const unfinished: OutputClaim[] = [];
+    for (const claims of [holders(key, signal), unfinished])
+      for await (const claim of claims) {
+        const blob = await download(claim);
+        if (blob === 'unfinished') unfinished.push(claim);
+        const bytes = blob === 'unfinished' ? null : checked(blob);
+        if (bytes === null && signal.aborted) return null;
+        failed.set(claim.party, bytes === null);
+        if (bytes !== null) return bytes;
+      }
     return null;
   };
   const areKept: NodeOutputs['areKept'] = async (signal) => {
@@ -160,27 +168,35 @@ export function nodeOutputs(
   return { value, stored, areKept };
 }
 
-/** Fetches a blob from one peer without storing it; null if the peer does not provide it. */
-async function blobFrom(
+/** Fetches from one peer for one turn, without storing the blob. Later turns reuse the verified blocks. */
+function blobDownload(
   network: Network,
-  peer: string,
-  cid: Cid,
   signal: AbortSignal,
-): Promise<Uint8Array | null> {
-  let blob: Uint8Array | null = null;
-  const lied = new AbortController();
+): (claim: OutputClaim) => Promise<Uint8Array | 'unfinished' | null> {
+  let outcome: Uint8Array | 'unfinished' | null = null;
   const putAs: Blobs['putAs'] = async (_, bytes) => {
-    blob = bytes;
+    outcome = bytes;
   };
-  await fetchBlob({
-    network,
-    cid,
-    store: { has: async () => false, putAs },
-    peers: () => [peer],
-    bytesMax: outputTag.length + valueBytesMax,
-    absentMsMax: 0,
-    blame: () => lied.abort(),
-    signal: AbortSignal.any([signal, lied.signal, AbortSignal.timeout(valueMsMax)]),
-  }).catch(() => undefined);
-  return blob;
+  const store = { has: async () => false, putAs };
+  return async ({ peer, cid }) => {
+    outcome = null;
+    const lied = new AbortController();
+    const turn = AbortSignal.timeout(turnMs);
+    await fetchBlob({
+      network,
+      cid,
+      store,
+      peers: () => [peer],
+      bytesMax: outputTag.length + valueBytesMax,
+      absentMsMax: 0,
+      progress: () => {
+        outcome = 'unfinished';
+      },
+      blame: () => lied.abort(),
+      signal: AbortSignal.any([signal, lied.signal, turn]),
+    }).catch(() => {
+      if (!turn.aborted) outcome = null;
+    });
+    return outcome;
+  };
 }

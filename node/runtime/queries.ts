@@ -34,6 +34,7 @@ import { createLagMeter } from './stats/chain-lag.ts';
 import { dutyPageMax, readDuties } from './stats/duty-history.ts';
 import { dutySummary } from './stats/duty-summary.ts';
 import { transactionAnswers } from './transactions.ts';
+import { uplinkMeter } from './uplink.ts';
 
 /** Maximum number of jobs waiting here to be ordered. Each is checked after every final block. */
 const pendingCountMax = pooledJobCountMax;
@@ -41,8 +42,10 @@ const pendingCountMax = pooledJobCountMax;
 const unfundedCountMax = 512;
 /** Number of recent jobs that a duty summary covers. */
 const summedJobCount = 256;
-/** Timeout for assembling a receipt, in milliseconds. */
-const receiptMsMax = 60_000;
+/** Milliseconds for which the fetch of a part of a receipt may stall. */
+const receiptStalledMsMax = 60_000;
+/** Milliseconds that a peer may take to prove that it is a seat. */
+const introductionMs = 1_000;
 /** Milliseconds to wait for the disk to catch up with the replica before using what is stored. */
 const storeMsMax = 5_000;
 
@@ -89,7 +92,11 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
       return block === null ? null : { block, certificate: await readCertificate(store, height) };
     },
     heightOf: (hash) => readHeight(store, hash),
-    fetch: (cid, bytesMax, signal) => fetch(parts, cid, bytesMax, signal),
+    fetch: (cid, bytesMax, signal, stalledMsMax) =>
+      fetch(parts, cid, bytesMax, signal, { stalledMsMax }),
+    uplink: uplinkMeter(parts.network, () =>
+      parts.peerSeats(knownSeats(driver.state()), introductionMs),
+    ),
     seatsHeardSince: (ms) => {
       const seat = seatNow();
       const seats = new Set(seat === null ? [] : [seat]);
@@ -103,9 +110,9 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
       const stored = await storedChain(parts, driver);
       if (stored === null)
         throw new ReceiptError({ code: 'RECEIPT_PIECE_MISSING', piece: 'a final block' });
-      const signal = AbortSignal.timeout(receiptMsMax);
+      const { signal } = new AbortController();
       const bring = (cid: Uint8Array, bytesMax: number): Promise<void> =>
-        fetch(parts, cid, bytesMax, signal);
+        fetch(parts, cid, bytesMax, signal, { stalledMsMax: receiptStalledMsMax });
       return makeReceipt(job, { genesis, store, blobs, ...stored, fetch: bring });
     },
     stateProof: async (key) => {

@@ -16,8 +16,8 @@ import type { Duty, Notice } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { nativeSuite, rememberingSuite } from '../base/crypto.ts';
 import type { Executor, Network, Store } from '../base/interfaces.ts';
-import { fetchBatch } from '../network/blob-batch.ts';
-import { fetchBlob } from '../network/blob-fetch.ts';
+import { type BlobFetch, fetchBlob } from '../network/blob-fetch.ts';
+import { peersFrom } from '../network/peer-choice.ts';
 import { type PeerSeats, peerKeys, peerSeats } from '../network/seat-peers.ts';
 import type { StoreAccess } from '../object-store/stores.ts';
 import { type AdminLog, createAdminLog } from '../storage/admin-log.ts';
@@ -28,6 +28,7 @@ import { openLevelStore } from '../storage/level.ts';
 import { type JobPins, jobPins } from '../storage/retention.ts';
 import { type HistoryOptions, type NodeHistory, nodeHistory } from './history.ts';
 import type { LaneParts } from './lanes/execute.ts';
+import { laneFetches } from './lanes/fetches.ts';
 import { type JobPlaces, jobPlaces } from './lanes/item-locations.ts';
 import { createMachineIndex, type MachineIndex } from './machines/catalog.ts';
 import { type KeptPrograms, keepPrograms } from './machines/programs.ts';
@@ -167,7 +168,10 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
   const origins = recent<string>(originCountMax);
   const origin = (job: Uint8Array): string | null => origins.get(hex(job)) ?? null;
   const programs = keepPrograms(blobs, (cid, signal) =>
-    fetch({ network, blobs }, cid, programBytesMax, signal, { absentMsMax: 2_000 }),
+    fetch({ network, blobs }, cid, programBytesMax, signal, {
+      absentMsMax: 2_000,
+      stalledMsMax: 30_000,
+    }),
   );
   const listeners: Parts['listeners'] = new Set();
   let parts: Parts | undefined;
@@ -255,35 +259,17 @@ export function tell(
     }
 }
 
-/** Maximum retries of a batch fetch per lane after peers have failed. Each retry can take 10 s. */
-const batchRetryCountMax = 2;
-
 /** What the execution of a lane needs from this node. */
 export function laneParts(parts: Parts, duty: Duty): LaneParts {
   const { options, blobs } = parts;
-  const first = parts.origin(duty.job);
-  const unfit = new Set<string>();
-  let retries = 0;
+  const origin = parts.origin(duty.job);
   return {
     blobs,
     neighbours: options.embedded?.neighbours() ?? [],
     journal: options.embedded?.isTemporary ? undefined : parts.journals.of(duty),
     executor: options.executor,
     places: { jobs: parts.places, stores: options.stores ?? [] },
-    fetchAll: (cids, signal, isRetry) => {
-      if (isRetry && unfit.size > 0 && retries++ < batchRetryCountMax) unfit.clear();
-      const { network } = parts;
-      return fetchBatch({
-        network,
-        store: blobs,
-        cids,
-        unfit,
-        signal,
-        peers: peersFrom(network, first),
-      });
-    },
-    fetch: (cid, bytesMax, signal, absentMsMax) =>
-      fetch(parts, cid, bytesMax, signal, { first, absentMsMax }),
+    ...laneFetches({ ...parts, origin, ownKey: options.keys?.publicKey }, duty),
     progress: (_, items) =>
       tell(parts, { kind: 'progress', job: hex(duty.job), seat: duty.seat, items }),
     keep: (cid) => keepResult(parts, cid),
@@ -304,26 +290,20 @@ function keepResult({ blobs, results }: Parts, cid: Uint8Array): void {
   if (oldest !== undefined) blobs.release(oldest);
 }
 
+type FetchOptions = Pick<BlobFetch, 'absentMsMax' | 'stalledMsMax'> & {
+  readonly first?: string | null;
+};
+
 /** Fetches a blob from peers, trying `first` first. */
 export function fetch(
   { network, blobs }: Pick<Parts, 'network' | 'blobs'>,
   cid: Uint8Array,
   bytesMax: number,
   signal: AbortSignal,
-  {
-    first = null,
-    absentMsMax = Infinity,
-  }: { readonly first?: string | null; readonly absentMsMax?: number } = {},
+  { first = null, ...limits }: FetchOptions = {},
 ): Promise<void> {
   const peers = (): readonly string[] => peersFrom(network, first);
-  return fetchBlob({ network, store: blobs, cid, bytesMax, peers, signal, absentMsMax });
-}
-
-function peersFrom(network: Parts['network'], first: string | null): readonly string[] {
-  const all = network.peers();
-  return first !== null && all.includes(first)
-    ? [first, ...all.filter((peer) => peer !== first)]
-    : all;
+  return fetchBlob({ network, store: blobs, cid, bytesMax, peers, signal, ...limits });
 }
 
 /** Whether a job is ordered and has not ended, by the chain on the disk. */

@@ -128,7 +128,8 @@ export function startDuties(
     const beacon = drawnHeight === height ? own : beacons?.get(drawnHeight);
     if (beacon === undefined) continue;
     // A job keeps the seat set that it was drawn from, even if the current epoch has other seats.
-    const seat = seatIndex(seatsOf(cursor, record.plan!, ledger), keys);
+    const seats = seatsOf(cursor, record.plan!, ledger);
+    const seat = seatIndex(seats, keys);
     if (seat === null || !draw.seats.includes(seat)) continue;
     const { job, lane } = ref;
     const key = dutyKey(drawId, job, lane);
@@ -144,6 +145,7 @@ export function startDuties(
       lanes: record.plan!.lanes,
       wave,
       seat,
+      partners: draw.seats.filter((one) => one !== seat).map((one) => seats[one]!.publicKey),
       drawId,
       beacon,
       saltKey: keys.keyedHash(saltInput(drawId, job, lane)),

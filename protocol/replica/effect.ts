@@ -22,6 +22,8 @@ export type Duty = {
   readonly lanes: number;
   readonly wave: number;
   readonly seat: number;
+  /** The keys of the other seats of the wave, which need the same items. */
+  readonly partners?: readonly Uint8Array[];
   readonly drawId: Uint8Array;
   /** The beacon that drew the wave. The noise is derived from it. */
   readonly beacon: Uint8Array;

@@ -133,6 +133,17 @@ export const jobDeclarations = {
     answers: { 200: { description: 'The bytes of the value.', content: bytesContent } },
     problems: [404, 429],
   },
+  measureUplink: {
+    method: 'post',
+    path: '/v1/uplink-checks',
+    summary: 'Measure how fast this node can send an input of this size to each validator',
+    query: z.strictObject({ bytes: z.coerce.number().int().min(0) }),
+    answers: jsonAnswer(
+      'The rate, or null if all validators are on the local network.',
+      z.object({ bytesPerSecond: z.number().int().min(1).nullable() }).openapi('Uplink'),
+    ),
+    problems: [],
+  },
   checkStores: {
     method: 'post',
     path: '/v1/store-checks',

@@ -169,6 +169,8 @@ export type Client = StoreEndpoints & {
   readonly output: (id: string, hash: string, asking?: Asking) => Promise<Uint8Array>;
   /** Whether the node and its peers are new enough to keep the output files of a job. */
   readonly keepsOutputs: (asking?: Asking) => Promise<boolean>;
+  /** Bytes per second at which the node can send an input to each distant seat; null if unknown. */
+  readonly uplink?: (inputBytes: number, asking?: Asking) => Promise<number | null>;
   /** Stops the node from announcing the job. The job may still be ordered. */
   readonly cancel: (id: string, asking?: Asking) => Promise<void>;
   /** Looks up an account and its balance by public key (not verified). */
@@ -319,7 +321,7 @@ function chainEndpoints(
 function jobEndpoints(
   transport: Transport,
 ): Part<'submit' | 'job' | 'jobs' | 'events' | 'result' | 'receipt' | 'cancel'> &
-  Part<'output' | 'keepsOutputs'> {
+  Part<'output' | 'keepsOutputs' | 'uplink'> {
   const slow = { answerMs: receiptAnswerMs };
   const inTurn = submissionQueue();
   return {
@@ -343,6 +345,11 @@ function jobEndpoints(
       const params = { id: checkedId(id), hash: checkedId(hash) };
       return download(transport, routes.jobOutput, { params, ...slow }, valueBytesMax, asking);
     },
+    uplink: (bytes, asking) =>
+      call(transport, routes.measureUplink, { query: { bytes } }, asking).then(
+        ({ bytesPerSecond }) => bytesPerSecond,
+        (error: unknown) => (isNotFound(error) ? null : Promise.reject(error)),
+      ),
     keepsOutputs: (asking) =>
       call(transport, routes.outputSupport, {}, asking).then(
         ({ kept }) => kept,

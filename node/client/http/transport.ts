@@ -1,6 +1,7 @@
 /** Makes HTTP requests to a node, each with a timeout and a limit on the size of the response. */
 
 import { parseJson as parseText } from '../../../protocol/json.ts';
+import { routes } from '../../api-schema/routes/routes.ts';
 import { problemSchema } from '../../api-schema/schemas.ts';
 import {
   type AwakeTimer,
@@ -90,6 +91,8 @@ const answerMsDefault = 30_000;
 const retriesDefault = 2;
 /** A response slower than this is aborted, after a grace period of twice the first-byte timeout. */
 const bytesPerSecondMin = 4_096;
+/** The slowest upload that a node accepts. */
+const uploadBytesPerSecondMin = 2_048;
 const problemBytesMax = 64 * 1024;
 const pauseMsDefault = 100;
 const pauseFactorMax = 80;
@@ -150,9 +153,9 @@ function baseOf(url: string): string {
   return `${parsed.origin}${parsed.pathname.replace(/\/+$/, '')}`;
 }
 
-/** The retry limit: `defaultTries`, or enough for about five minutes if the node has no free slot. */
+/** The retry limit: `defaultTries`, or many more if the node has no free slot or is still fetching. */
 export function triesAfter(error: unknown, defaultTries: number): number {
-  const isBusy = error instanceof ApiError && error.code === 'API_BUSY';
+  const isBusy = error instanceof ApiError && ['API_BUSY', 'API_TOO_SLOW'].includes(error.code);
   return isBusy ? Math.max(defaultTries, busyTriesMax) : defaultTries;
 }
 
@@ -175,10 +178,15 @@ async function openAnswer(shared: Shared, request: Request): Promise<Answer> {
   let timer: AwakeTimer | undefined;
   // A node that is answering other requests is merely slow, so extend the timeout. Extensions are
   // limited, because this connection may be dead.
+  const uploadBytes = request.body instanceof Uint8Array ? request.body.length : 0;
+  const uploadExtensions = Math.floor((1_000 * uploadBytes) / uploadBytesPerSecondMin / ms);
   const awaitAnswer = (extensions: number): void => {
     const { answers } = shared;
+    // `fetch` does not report the progress of an upload. But a node that is alive ends a silent one.
+    if (extensions > 0 && extensions <= uploadExtensions) checkAlive(shared, control.signal);
     timer = awakeTimer(ms, () => {
-      if (shared.answers > answers && extensions < extensionCountMax) awaitAnswer(extensions + 1);
+      const isAlive = shared.answers > answers || (extensions === 0 && uploadExtensions > 0);
+      if (isAlive && extensions < extensionCountMax + uploadExtensions) awaitAnswer(extensions + 1);
       else control.abort(timeout((extensions + 1) * ms, 'no response'));
     });
   };
@@ -204,6 +212,15 @@ async function openAnswer(shared: Shared, request: Request): Promise<Answer> {
     close();
     throw given;
   }
+}
+
+/** Makes a small request, whose response is counted in `shared.answers`. */
+function checkAlive(shared: Shared, signal: AbortSignal): void {
+  const path = routes.status.path.slice(1);
+  openAnswer(shared, { path, accept: 'application/json', signal }).then(
+    (answer) => answer.close(),
+    () => undefined,
+  );
 }
 
 function requestInit(shared: Shared, request: Request, signal: AbortSignal): RequestInit {

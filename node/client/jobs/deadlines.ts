@@ -20,6 +20,36 @@ export function withOpening(job: Job, gateway: Gateway): Job {
   return { ...job, slowItemMs: Math.min(each, slowItemMsMax) };
 }
 
+/** The base of the commit window allows for a smaller input, even on a slow line. */
+const measuredBytesMin = 64 * 1024;
+
+/** What the submitter's node sends to the seats, and its rate to each. The rate is null if it is fast. */
+export type JobTransfer = {
+  readonly itemBytes: number;
+  readonly programBytes: number;
+  readonly bytesPerSecond: number | null;
+};
+
+export async function measureTransfer(
+  sizes: Omit<JobTransfer, 'bytesPerSecond'>,
+  { uplink }: Pick<Gateway, 'uplink'>,
+  signal: AbortSignal,
+): Promise<JobTransfer> {
+  const bytes = sizes.itemBytes + sizes.programBytes;
+  const isMeasured = uplink !== undefined && bytes >= measuredBytesMin;
+  return { ...sizes, bytesPerSecond: isMeasured ? await uplink(bytes, signal) : null };
+}
+
+/** Adds the time in which a seat receives its lane, even without compression and without partners. */
+export function withTransfer(job: Job, transfer: JobTransfer, seats: number): Job {
+  const { itemBytes, programBytes, bytesPerSecond } = transfer;
+  if (bytesPerSecond === null) return job;
+  const { lanes } = planOf(job, seats, 0);
+  const laneMs = (1_000 * (itemBytes / lanes + programBytes)) / bytesPerSecond;
+  const each = job.slowItemMs + Math.ceil(laneMs / Math.ceil(job.input.items / lanes));
+  return { ...job, slowItemMs: Math.min(each, slowItemMsMax) };
+}
+
 /** Cap on the backlog that a node reports, in milliseconds. A silent seat delays the job twice as long. */
 const backlogMsMax = 5_000;
 

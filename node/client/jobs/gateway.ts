@@ -72,6 +72,8 @@ export type Gateway = {
   readonly seats: number;
   /** Waits while chain time catches up with the clock. */
   readonly anchor: (signal: AbortSignal) => Promise<Anchor>;
+  /** See {@link Client.uplink}. */
+  readonly uplink?: (inputBytes: number, signal: AbortSignal) => Promise<number | null>;
   /** Uploads a blob. Bytes that the node already has are not sent again. */
   readonly putBlob: (bytes: Uint8Array, signal: AbortSignal) => Promise<Cid>;
   /** Like `putBlob`, for many blobs of at most {@link smallBlobBytesMax} bytes each. */
@@ -159,6 +161,7 @@ export async function remoteGateway(
       const fee = leastFee({ genesis }, openJobs);
       return { height, hash: unhex(hash)!, timeMs, leastFee: fee, backlogMs };
     },
+    uplink: async (bytes, signal) => (await client.uplink?.(bytes, { signal })) ?? null,
     putBlob: (bytes, signal) => client.putBlob(bytes, { signal, ifLacking: true }),
     putBlobs: (blobs, signal) => client.putBlobs(blobs, { signal, ifLacking: true }),
     putList: (entries, signal) => client.putList(entries, { signal, ifLacking: true }),

@@ -42,7 +42,13 @@ import { type MeasuredJob, paidFields, paidTerms } from '../../program/paid-comb
 import type { Program, SandboxedProgram } from '../../program/program.ts';
 import { trySmallerCut } from '../../program/smaller-cut.ts';
 import { freshNonce } from '../nonce.ts';
-import { fetcherCount, underLoad, withOpening } from './deadlines.ts';
+import {
+  fetcherCount,
+  measureTransfer,
+  underLoad,
+  withOpening,
+  withTransfer,
+} from './deadlines.ts';
 import { anchored, feeMaxOf, feeNotes } from './fee.ts';
 import type { Gateway } from './gateway.ts';
 import {
@@ -219,6 +225,10 @@ export async function signUploaded(
     cutFault = null,
     warnings = [],
   } = uploaded;
+  // Seats read the items of an object store themselves.
+  const itemBytes = uploaded.places === undefined ? (items.bytes ?? 0) : 0;
+  const sizes = { itemBytes, programBytes: program.bytes.length };
+  const transfer = await measureTransfer(sizes, gateway, signal);
   const anchor = await gateway.anchor(signal);
   const fees = { fee: options.fee, feeMax: feeMaxOf(options, gateway) };
   const limits = chooseLimits({ ...options.freeFuel, ...options.fuel }, measured);
@@ -261,11 +271,8 @@ export async function signUploaded(
     ? withPaidCombines(unpaid, options, { measured, items }, gateway.seats)
     : unpaid;
   const backlogMs = Math.max(anchor.backlogMs ?? 0, uploaded.backlogMs ?? 0);
-  const named = signJob(
-    underLoad(withOpening(job, gateway), { backlogMs }, gateway),
-    gateway,
-    keys,
-  );
+  const timed = underLoad(withOpening(job, gateway), { backlogMs }, gateway);
+  const named = signJob(withTransfer(timed, transfer, gateway.seats), gateway, keys);
   const inputBytes = list?.bytes ?? 0;
   const notes = [...(list?.notes ?? []), ...warnings, ...feeNotes(job.fee, options.fee)];
   const remarks = { notes, reading: list?.reading ?? null, cutFault };

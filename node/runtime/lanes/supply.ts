@@ -43,12 +43,14 @@ export type SupplyParts = {
   /**
    * Fetches a blob from any peer that has it. Rejects if `signal` fires first, or if all peers have
    * reported for `absentMsMax` that they do not have it.
+   * @param isItem - Whether it is an item, which the seats of a lane fetch from each other.
    */
   readonly fetch: (
     cid: Uint8Array,
     bytesMax: number,
     signal: AbortSignal,
     absentMsMax: number,
+    isItem?: boolean,
   ) => Promise<void>;
   /** Fetches the blobs that a peer can send in a batch, and skips the others. */
   readonly fetchAll?: (
@@ -118,7 +120,7 @@ export function openSupply(duty: Duty, parts: SupplyParts, signal: AbortSignal):
     try {
       holdsOf(at).push({ release: () => blobs.release(cid) });
       blobs.pin(cid);
-      await parts.fetch(cid, bytesMax, limits.signal, limits.absentMsMax);
+      await parts.fetch(cid, bytesMax, limits.signal, limits.absentMsMax, at !== wholeLane);
       const path = await blobs.path(cid);
       if (path !== null) return path;
     } catch {

@@ -2,7 +2,6 @@
 import { type Hex, hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import type { Blobs } from '../../storage/blobs.ts';
 
-const fetchMsMax = 30_000;
 /** Fetch attempts for a program that nobody has. A draw for its machine, or a restart, tries again. */
 const tryCountMax = 3;
 
@@ -24,8 +23,9 @@ export function keepPrograms(
     for (const [cid, tries] of [...triesLeft]) {
       if (stopped.signal.aborted) return;
       triesLeft.delete(cid);
-      const signal = AbortSignal.any([stopped.signal, AbortSignal.timeout(fetchMsMax)]);
-      await fetch(unhex(cid)!, signal).catch(() => tries > 1 && triesLeft.set(cid, tries - 1));
+      await fetch(unhex(cid)!, stopped.signal).catch(
+        () => tries > 1 && triesLeft.set(cid, tries - 1),
+      );
     }
   };
   return {

@@ -8,16 +8,17 @@ import type { Network } from '../../base/interfaces.ts';
 import { NetworkError } from '../../network/error.ts';
 import { shuffled } from '../../network/relay.ts';
 import { isRoute } from '../../network/route.ts';
+import { transfer } from '../../network/silence.ts';
 import type { AskSnapshot, PieceSource } from './assemble.ts';
 import { unavailableSnapshot } from './error.ts';
 
-export type SnapshotNetwork = Pick<Network, 'peers' | 'request'>;
+export type SnapshotNetwork = Pick<Network, 'peers' | 'request' | 'line'>;
 
 export type PeerSourceOptions = {
   readonly signal: AbortSignal;
   /** Called for a peer that has sent a false piece. That peer is not asked again. */
   readonly lied: (peer: string) => void;
-  /** The timeout of one request. A piece is given up after three times as long. */
+  /** The silence that ends a request. No request for a piece starts after three times as long. */
   readonly timeoutMs?: number;
 };
 
@@ -52,18 +53,22 @@ export async function havePruned(
   return 2 * refusals.filter(Boolean).length > refusals.length;
 }
 
-/** A peer that is gone, slow, busy or too old for snapshots counts as not having the answer. */
+const peerMsMax = 300_000;
+
+/** A peer that is gone, silent, busy or too old for snapshots counts as not having the answer. */
 export function askPeer(
   network: SnapshotNetwork,
   peer: string,
   signal: AbortSignal,
-  timeoutMs: number,
+  silenceMs: number,
 ): AskSnapshot {
-  const timeout = AbortSignal.timeout(timeoutMs);
+  // A manifest can only be checked when it is complete, so a peer could send a false one for hours.
+  const timeout = AbortSignal.timeout(peerMsMax);
   return async (request) => {
     const body = snapshotRequestCodec.encode(request);
+    const limits = { silenceMs, signal: AbortSignal.any([signal, timeout]) };
     try {
-      return await network.request(peer, 'snapshot', body, AbortSignal.any([signal, timeout]));
+      return await transfer(network, peer, 'snapshot', body, limits);
     } catch (error) {
       signal.throwIfAborted();
       if (timeout.aborted || error instanceof ProtocolError) return new Uint8Array(0);
@@ -90,7 +95,8 @@ export function peerSource(
   };
   return async (request, read) => {
     const tried = new Set<string>();
-    for (const endMs = performance.now() + 3 * timeoutMs; performance.now() < endMs; ) {
+    const slow = new Set<string>();
+    for (let endMs = performance.now() + 3 * timeoutMs; performance.now() < endMs; ) {
       const startMs = performance.now();
       const [peer] = directPeers(network)
         .filter(
@@ -108,6 +114,11 @@ export function peerSource(
       const bytes = await askPeer(network, peer, signal, timeoutMs)(request);
       record.running -= 1;
       record.lastMs = performance.now() - startMs;
+      // One slow peer must not use up the time of the others.
+      if (!slow.has(peer) && record.lastMs > 2 * timeoutMs) {
+        slow.add(peer);
+        endMs += record.lastMs;
+      }
       const piece = bytes.length === 0 ? null : read(bytes);
       record.failures = piece === null ? record.failures + 1 : 0;
       if (piece !== null) return piece;

@@ -41,6 +41,10 @@ const judgeLines = [
   ...['W73', 'W74', 'W75'].map((line) => [line, 'test/node/runtime/tables/pages.test.ts']),
   ...[96, 97, 98].map((line) => [`W${line}`, 'test/node/network/name-exchange.test.ts']),
   ['W99', 'test/node/client/verify/name-review.test.ts'],
+  ...[100, 101, 102, 103, 104, 105].map((line) => [
+    `W${line}`,
+    'test/node/network/slow-line.whole.test.ts',
+  ]),
   ['W95', 'test/node/network/page-delta.test.ts'],
   ...['W63', 'W64'].map((line) => [line, 'test/node/network/gossip-direct.whole.test.ts']),
   ...['W52', 'W53', 'W54', 'W55', 'W62'].map((line) => [

@@ -1,17 +1,14 @@
 // Goal: a silent, slow or lying peer delays one fetch only slightly, and later fetches not at all.
 // Method: real libp2p hosts, one of which misbehaves. The tests count requests instead of measuring
 // time. The control keeps no peer statistics between blobs and never hedges.
+
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { wait } from '../../../node/base/async.ts';
 import type { NetworkHandlers } from '../../../node/base/interfaces.ts';
 import { answerBlob, fetchBlob } from '../../../node/network/blob-fetch.ts';
 import { NetworkError } from '../../../node/network/error.ts';
-import {
-  type BlobPeers,
-  type PeerStatistics,
-  peerSelector,
-  standing,
-} from '../../../node/network/peer-choice.ts';
+import { type BlobPeers, peerSelector } from '../../../node/network/peer-choice.ts';
+import { type PeerStatistics, standing } from '../../../node/network/peer-statistics.ts';
 import { sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { accept } from '../../../protocol/errors.ts';
 import { blobBlockBytes } from '../../../protocol/params.ts';

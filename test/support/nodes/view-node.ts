@@ -61,6 +61,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     rules,
     history: { start: () => 1, catchUp: null, answerSnapshot: async () => new Uint8Array(0) },
     isRestoring: false,
+    uplink: async () => null,
     blobs: {} as AnwansiNode['blobs'],
     outputs: { value: async () => null, stored: async () => null, areKept: async () => true },
     seat,
