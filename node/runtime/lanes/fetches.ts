@@ -1,8 +1,10 @@
 /** Chooses the peers from which a lane fetches its program and its items. */
+import { hex } from '../../../protocol/bytes.ts';
 import { itemCount } from '../../../protocol/job/job.ts';
 import { type Cid, cidCodec, rawCodec } from '../../../protocol/merkle/cid.ts';
+import { itemBytesMax } from '../../../protocol/params.ts';
 import type { Duty } from '../../../protocol/replica/effect.ts';
-import { poll } from '../../base/async.ts';
+import { limit, poll } from '../../base/async.ts';
 import type { Network } from '../../base/interfaces.ts';
 import { fetchBatch } from '../../network/blob-batch.ts';
 import { fetchBlob } from '../../network/blob-fetch.ts';
@@ -18,6 +20,7 @@ const batchRetryCountMax = 2;
 const introductionMs = 2_000;
 /** For fewer single-block items, the detour through a partner costs more time than it saves. */
 const sharedItemCountMin = 4;
+const prefetchCountMax = 3;
 
 export type FetchParts = {
   readonly network: Network;
@@ -31,7 +34,7 @@ export type FetchParts = {
 export function laneFetches(
   { network, blobs: store, peerSeats, ownKey, origin }: FetchParts,
   { signed: { job }, lanes, partners: keys = [] }: Duty,
-): Required<Pick<SupplyParts, 'fetch' | 'fetchAll'>> {
+): Required<Pick<SupplyParts, 'fetch' | 'fetchAll' | 'prefetch'>> {
   const items = Math.ceil(itemCount(job) / lanes);
   const laneMs = job.slowItemMs * items;
   const unfit = new Set<string>();
@@ -69,7 +72,27 @@ export function laneFetches(
       await poll(ask, { intervalMs: awaitedPollMs, signal });
     }
   };
+
+  const prefetches = limit(prefetchCountMax);
+  const prefetching = new Set<string>();
+  /** Fetches our share early, so that neither the line nor a partner waits for our computation. */
+  const prefetch = async (cids: readonly Cid[], signal: AbortSignal): Promise<void> => {
+    const partners = await partnersOnce();
+    if (partners === null) return;
+    const peers = (): readonly string[] => peersFrom(network, origin);
+    const limits = { bytesMax: itemBytesMax, absentMsMax: 0, signal };
+    for (const cid of missing(cids)) {
+      if (prefetching.has(hex(cid)) || partners.sourceOf(cid) !== origin) continue;
+      prefetching.add(hex(cid));
+      // After a failure, the item is fetched when its subtask needs it.
+      prefetches(signal, () => fetchBlob({ network, store, cid, peers, ...limits })).then(
+        () => prefetching.delete(hex(cid)),
+        () => undefined,
+      );
+    }
+  };
   return {
+    prefetch: (cids, signal) => void prefetch(cids, signal),
     fetch: async (cid, bytesMax, signal, absentMsMax, isItem = false) => {
       const isShared = isItem && (items >= sharedItemCountMin || cidCodec(cid as Cid) !== rawCodec);
       const partners = isShared ? await partnersOnce() : null;

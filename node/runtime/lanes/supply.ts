@@ -26,6 +26,7 @@ import { groupItemCount } from './subtask-runner.ts';
 
 /** Maximum concurrent blob fetches per lane. */
 export const laneFetchCountMax = 8;
+const prefetchedItemCount = 16;
 /** Up to this many items are fetched individually, which lets a second peer back up a slow one. */
 const fewItemCount = 32;
 /** Milliseconds to keep asking peers for a blob that they are unlikely to have. */
@@ -58,6 +59,8 @@ export type SupplyParts = {
     signal: AbortSignal,
     isRetry: boolean,
   ) => Promise<void>;
+  /** Starts to fetch those of the next items that would otherwise arrive late. */
+  readonly prefetch?: (cids: readonly Cid[], signal: AbortSignal) => void;
   /** Absent if no item is in an object store. */
   readonly places?: Omit<PlacesParts, 'read'>;
 };
@@ -208,6 +211,7 @@ export function supplyItems(
         absentMsMax: isBarred ? unlikelyMsMax : duty.fetchTimeoutMs,
       })
       .catch(() => null);
+    if (!isBarred) parts.prefetch?.(itemsAfter(lane, item, at).map(cidOf), signal);
     for (let ms = placesPauseMs.first; ; ms = Math.min(2 * ms, placesPauseMs.most)) {
       const path = await withTimeout(fetching, ms, () => undefined);
       if (typeof path === 'string') return { kind: 'file', path };
@@ -278,6 +282,17 @@ export function supplyItems(
 type ObtainedItem = FileSource | Extract<ItemWhereabouts, { kind: 'stored' }>;
 /** The hint that supplied a subtask's locations; the first one if there are several. */
 type UsedHint = { readonly at: number; readonly hint: PlacesHint };
+
+/** The next items of a lane after an item of the subtask at index `at`. */
+function itemsAfter({ subtasks, rangeOf }: LaneItems, item: number, at: number): number[] {
+  const items: number[] = [];
+  const hasRoom = (): boolean => at !== wholeLane && items.length < prefetchedItemCount;
+  for (let subtask = at; subtask < subtasks && hasRoom(); subtask++) {
+    const { first, end } = rangeOf(subtask);
+    for (let next = Math.max(first, item + 1); next < end && hasRoom(); next++) items.push(next);
+  }
+  return items;
+}
 
 function* groupsOf(first: number, end: number): Generator<readonly number[], void, undefined> {
   for (let from = first; from < end; from += groupItemCount)

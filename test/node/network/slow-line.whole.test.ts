@@ -128,7 +128,13 @@ test('the uplink is measured with padding that the peer ignores', async () => {
 });
 
 /** Runs the fetches of the first `working` seats of a lane of two. Returns the copies that were sent. */
-async function copiesSent({ items = 8, bytes = 100_000, working = 2, arePartners = true }) {
+async function copiesSent({
+  items = 8,
+  bytes = 100_000,
+  working = 2,
+  arePartners = true,
+  onlyPrefetches = false,
+}) {
   const { store, line, id } = await origin(2_000);
   const first = await host('first', [line.address]);
   const seats = [first, await host('second', [line.address, first.network.addresses()[0]!])];
@@ -140,7 +146,11 @@ async function copiesSent({ items = 8, bytes = 100_000, working = 2, arePartners
     const partner = [seats[1 - at]!.network.self, hex(Uint8Array.of(1 - at))] as const;
     const peerSeats = async () => new Map(arePartners ? [partner] : []);
     const parts = { network, blobs, peerSeats, origin: id, ownKey: Uint8Array.of(at) };
-    const { fetch, fetchAll } = laneFetches(parts as never, { signed: { job }, lanes: 1 } as Duty);
+    const { fetch, fetchAll, prefetch } = laneFetches(
+      parts as never,
+      { signed: { job }, lanes: 1 } as Duty,
+    );
+    if (at === 1 && onlyPrefetches) return prefetch(cids as never, soon(hangMs));
     if (items > 32) await fetchAll(cids as never, soon(hangMs), false);
     else await Promise.all(cids.map((cid) => fetch(cid, bytes, soon(hangMs), 1, true)));
     for (const cid of cids) expect(await blobs.has(cid)).toBe(true);
@@ -155,6 +165,11 @@ test.each([
   { items: 200, bytes: 4_000 },
 ])('$items items of $bytes bytes leave the origin once', async (input) => {
   expect(await copiesSent(input)).toBeLessThan(1.1);
+});
+
+test('a partner that computes nothing yet still passes on its share', async () => {
+  const copies = await copiesSent({ items: 16, bytes: 50_000, onlyPrefetches: true });
+  expect(copies).toBeLessThan(1.1);
 });
 
 test('control: seats that do not know each other both fetch from the origin', async () => {
