@@ -13,6 +13,9 @@ const heardMs = 60_000;
  */
 const aheadMsMax = 3_000;
 const behindMsMax = 10_000;
+/** Milliseconds without any vote that count as an interruption, and for its backlog to arrive. */
+const silenceMsMin = 8_000;
+const backlogMs = 30_000;
 
 /** Tracks how much the clocks of seats differ from this one. */
 export type SeatClocks = {
@@ -37,9 +40,21 @@ export function createSeatClocks(
   const seats = new Map<number, VoteTime>();
   // In both directions: if this clock was changed, earlier measurements are useless.
   const isOlder = ({ atMs }: VoteTime, ms: number): boolean => Math.abs(now() - atMs) > ms;
+  let lastVoteMs = now();
+  let silence = { fromMs: 0, toMs: 0 };
+  // After a pause or a partition, the votes that were sent meanwhile arrive late, from all seats at once.
+  const wasQueued = (sentMs: number): boolean => {
+    if (now() - lastVoteMs > silenceMsMin) silence = { fromMs: lastVoteMs, toMs: now() };
+    lastVoteMs = now();
+    return (
+      Math.abs(now() - silence.toMs) < backlogMs &&
+      sentMs >= silence.fromMs - behindMsMax &&
+      sentMs < now() - behindMsMax
+    );
+  };
   return {
     note: ({ seat, view }, sentMs) => {
-      if (seat === own || !Number.isSafeInteger(sentMs)) return;
+      if (seat === own || !Number.isSafeInteger(sentMs) || wasQueued(sentMs)) return;
       const known = seats.get(seat);
       // Anyone could resend a vote with another time, so only the first one of a view counts.
       if (known !== undefined && view <= known.view) return;

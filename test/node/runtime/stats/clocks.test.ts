@@ -39,6 +39,22 @@ describe('the clock of a seat', () => {
     expect(ahead(0)).toBe(5 * minute);
   });
 
+  test('is not estimated from votes that were queued during a pause', () => {
+    const { pass, set, hear, ahead } = machine();
+    hear(0, 1);
+    pass(minute);
+    hear(0, 2, minute);
+    hear(1, 2, minute / 2);
+    expect([ahead(0), ahead(1)]).toEqual([0, undefined]);
+    // A clock that jumps ahead looks like a pause at first, but the difference lasts.
+    set(minute);
+    for (let view = 3; view < 20; view++) {
+      pass(2_000);
+      hear(0, view);
+    }
+    expect(ahead(0)).toBe(-minute);
+  });
+
   test('is not estimated from replayed votes or absurd timestamps', () => {
     const { pass, hear, ahead } = machine();
     hear(0, 7);
