@@ -1,9 +1,16 @@
 /** Dials wanted peers with backoff, and records why each missing peer is not connected. */
+
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import type { Libp2p } from '@libp2p/interface';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { mark } from '../../protocol/assert.ts';
+import {
+  type AddressBook,
+  addressBook,
+  distinctAddresses,
+  type SavedAddresses,
+} from './address-book.ts';
 import { NetworkError } from './error.ts';
 import {
   dialMsMax,
@@ -63,6 +70,8 @@ export type Redial = {
   readonly add: (address: string) => Promise<void>;
   /** Adds a discovered peer with checked addresses. */
   readonly found: (peer: string, addresses: readonly Multiaddr[]) => void;
+  /** Remembers the checked addresses that a connected peer has given for itself. */
+  readonly remember: (peer: string, addresses: readonly Multiaddr[]) => void;
   /** Starts dialling all known peers. */
   readonly start: () => void;
   /** A peer of our network has connected. */
@@ -90,6 +99,7 @@ type Dialler = {
   readonly isHere: (peer: string) => boolean;
   readonly log: NetworkLog;
   readonly known: Map<string, Known>;
+  readonly book: AddressBook;
   stopping: AbortController;
 };
 
@@ -116,9 +126,19 @@ export function createRedial(
   self: string,
   isHere: (peer: string) => boolean,
   log: NetworkLog,
+  saved?: SavedAddresses,
 ): Redial {
+  const book = addressBook(isHere, saved);
   const known = new Map<string, Known>();
-  const dialler: Dialler = { host, self, isHere, log, known, stopping: new AbortController() };
+  const dialler: Dialler = {
+    host,
+    self,
+    isHere,
+    log,
+    known,
+    book,
+    stopping: new AbortController(),
+  };
   const entries = (): Known[] => [...known.values()];
   const of = (peer: string): Known[] => entries().filter((entry) => entry.peer === peer);
   const here = ({ peer }: Known): boolean => peer !== null && (peer === self || isHere(peer));
@@ -136,18 +156,25 @@ export function createRedial(
   return {
     add,
     found: (peer, addresses) => found(dialler, peer, addresses),
+    remember: (peer, addresses) => {
+      book.remember(peer, addresses);
+      found(dialler, peer, book.of(peer));
+    },
     start: () => {
       dialler.stopping = new AbortController();
       for (const entry of known.values()) first(dialler, entry);
+      for (const peer of book.peers()) found(dialler, peer, book.of(peer));
     },
     welcome: (peer) => {
       for (const entry of of(peer))
         Object.assign(entry, { reason: null, goodMs: performance.now() });
     },
     lost: (peer) => {
+      book.disconnected(peer);
       for (const entry of of(peer)) lost(dialler, entry);
     },
     blame: (peer, reason) => {
+      book.remove(peer);
       for (const entry of of(peer)) entry.reason = reason;
     },
     knows: (peer) => of(peer).some(({ isFound }) => !isFound),
@@ -204,13 +231,14 @@ function found(dialler: Dialler, peer: string, targets: readonly Multiaddr[]): v
   const address = `/p2p/${peer}`;
   const entry = known.get(address);
   if (entry !== undefined) {
-    entry.targets = targets;
+    entry.targets = distinctAddresses([...dialler.book.of(peer), ...targets]);
     return;
   }
   const all = [...known.values()];
   if (all.some((other) => other.peer === peer)) return;
-  const others = all.filter(({ isFound }) => isFound);
-  if (others.length >= foundPeerCountMax) {
+  const others = all.filter((other) => other.isFound && !isRemembered(dialler, other));
+  const fresh = unknown(address, targets, peer, true);
+  if (others.length >= foundPeerCountMax && !isRemembered(dialler, fresh)) {
     const idle = others.filter((other) => !dialler.isHere(other.peer!));
     const worst = idle.sort((a, b) => a.goodMs - b.goodMs)[0];
     // A peer that was not dialled yet is not replaced by the next reported one.
@@ -218,9 +246,12 @@ function found(dialler: Dialler, peer: string, targets: readonly Multiaddr[]): v
     forget(dialler, worst);
   }
   mark('W40');
-  const fresh = unknown(address, targets, peer, true);
   known.set(address, fresh);
   first(dialler, fresh);
+}
+
+function isRemembered({ book }: Dialler, { isFound, peer }: Known): boolean {
+  return isFound && book.of(peer!).length > 0;
 }
 
 function forget({ known }: Dialler, entry: Known): void {
@@ -238,7 +269,10 @@ function isConnected({ host }: Dialler, peer: string | null): boolean {
 function first(dialler: Dialler, entry: Known): void {
   // If both know each other, the one with the larger id dials, to avoid two connections. The other
   // one cannot know that, so it waits a little and then dials too.
-  if (entry.peer === null || dialler.self > entry.peer) void dial(dialler, entry);
+  const isFirst = entry.peer === null || dialler.self > entry.peer;
+  // A remembered peer waits too, because it may be the one at a configured address that has no id.
+  if (isFirst && isRemembered(dialler, entry)) dialIn(dialler, entry, politeMs);
+  else if (isFirst) void dial(dialler, entry);
   else {
     mark('W20');
     const ms = entry.isFound ? foundPoliteMs : politeMs;
@@ -262,7 +296,7 @@ function lost(dialler: Dialler, entry: Known): void {
 
 /** Dials after a delay that doubles with each failure, with random jitter. */
 function dialLater(dialler: Dialler, entry: Known): void {
-  const isOld = performance.now() - entry.goodMs > foundMsMax;
+  const isOld = performance.now() - entry.goodMs > foundMsMax && !isRemembered(dialler, entry);
   if (entry.isFound && isOld && !isConnected(dialler, entry.peer)) {
     mark('W41');
     forget(dialler, entry);

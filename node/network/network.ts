@@ -11,7 +11,7 @@
  * - *Slow lines*: `line.ts` measures a connection, `pacer.ts` keeps bulk data from delaying votes, and
  *   `silence.ts` times out a transfer. `compression.ts` shrinks the answers.
  * - *Peers*: `dial-peers.ts` redials known peers with backoff, `discovery.ts` finds new ones, and
- *   `ban-and-repair.ts` bans peers with a low score.
+ *   `ban-and-repair.ts` bans peers with a low score. `address-book.ts` remembers peers across restarts.
  * - *Blobs* (`blob-fetch.ts`) come from several peers at once; `peer-choice.ts` picks the peers.
  * - `directory.ts` stores and finds address records. `name-exchange.ts` spreads the names of validators.
  * - `relay.ts` sends requests to nodes that cannot be dialed, through a common peer. `relay-quota.ts`
@@ -30,6 +30,7 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { assert, mark } from '../../protocol/assert.ts';
 import type { Network, NetworkHandlers, Topic } from '../base/interfaces.ts';
+import type { SavedAddresses } from './address-book.ts';
 import { hangUp, startWatchdog, type Watchdog } from './ban-and-repair.ts';
 import {
   createRedial,
@@ -76,6 +77,8 @@ export type Libp2pNetworkOptions = {
   readonly peers?: readonly string[];
   /** Whether to discover other peers through known ones. Off by default. */
   readonly discover?: boolean;
+  /** The addresses of earlier peers. They are used only with `discover`. */
+  readonly saved?: SavedAddresses;
   readonly log?: (event: NetworkEvent) => void;
 };
 
@@ -126,6 +129,7 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
     self,
     (peer) => here.has(peer),
     log,
+    options.discover ? options.saved : undefined,
   );
   const setup: Setup = {
     privateKey,
@@ -370,6 +374,7 @@ function followPeers(host: Host, setup: Setup, onPeerAdded: () => void): () => v
     lineOf(detail.connection).check();
     redial.welcome(peer);
     strangers.remove(peer);
+    if (setup.discover) redial.remember(peer, ownAddresses(detail));
     log({ kind: 'connected', peer });
     onPeerAdded();
   };
@@ -390,14 +395,29 @@ function followPeers(host: Host, setup: Setup, onPeerAdded: () => void): () => v
 /** Adds a reported peer, with the addresses that may be dialled. */
 function found(host: Host, { redial }: Setup, { peer, addresses, from }: ReportedPeer): void {
   const connection = host.getConnections().find((one) => one.remotePeer.toString() === from);
-  if (connection === undefined) return;
+  if (connection !== undefined)
+    redial.found(peer, dialable(peer, addresses, connection.remoteAddr));
+}
+
+/** The address at which we have reached a peer, and those that it advertises. */
+function ownAddresses({ peerId, connection, listenAddrs }: IdentifyResult): readonly Multiaddr[] {
+  const { direction, remoteAddr } = connection;
+  const reached = direction === 'outbound' ? [remoteAddr] : [];
+  return dialable(peerId.toString(), [...reached, ...listenAddrs], remoteAddr);
+}
+
+/** @param source - The address of the peer that has reported the addresses. */
+function dialable(
+  peer: string,
+  addresses: readonly Multiaddr[],
+  source: Multiaddr,
+): readonly Multiaddr[] {
   // A remote peer cannot know our loopback addresses; it could make us connect to local services.
-  const isNear = isLoopback(connection.remoteAddr);
+  const isNear = isLoopback(source);
   const targets = addresses
     .filter((address) => isDialable(address) && (isNear || !isLoopback(address)))
     .map((address) => (hasId(address) ? address : address.encapsulate(`/p2p/${peer}`)));
-  const own = targets.filter((target) => target.toString().endsWith(`/p2p/${peer}`));
-  redial.found(peer, own);
+  return targets.filter((target) => target.toString().endsWith(`/p2p/${peer}`));
 }
 
 const firstOf = (address: Multiaddr): { readonly name: string; readonly value?: string } =>

@@ -2,10 +2,16 @@
 // the reason. Peers advertised by strangers cost little and are eventually forgotten.
 // Method: real hosts on loopback, with a control that has discovery turned off. The limits are tested on
 // a host that cannot reach any peer, with a fake clock.
+
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import { KEEP_ALIVE, type Libp2p } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import {
+  addressBook,
+  protectedMs,
+  rememberedPeerCountMax,
+} from '../../../node/network/address-book.ts';
 import { createRedial, type Redial } from '../../../node/network/dial-peers.ts';
 import { banList } from '../../../node/network/expiring-peer-list.ts';
 import { createHost, type Host, stopHost } from '../../../node/network/libp2p-host.ts';
@@ -201,6 +207,34 @@ describe('peers advertised by strangers', () => {
     const end = dials.length;
     await vi.advanceTimersByTimeAsync(600_000);
     expect(dials.length).toBe(end);
+  });
+
+  test('cannot displace or redirect a remembered peer, which outlasts a long partition', async () => {
+    vi.useFakeTimers();
+    const { redial, dials } = alone();
+    const own = '/ip4/192.0.2.7/tcp/7';
+    redial.remember(name(0), [multiaddr(own)]);
+    await vi.advanceTimersByTimeAsync(60_000);
+    for (let place = 0; place < 2 * foundPeerCountMax; place++)
+      redial.found(name(place), [address]);
+    await vi.advanceTimersByTimeAsync(3 * foundMsMax);
+    expect(redial.wanted()).toMatchObject([{ id: name(0), addresses: [own, `${address}`] }]);
+    expect(dials.at(-1)).toBeGreaterThan(performance.now() - 61_000);
+    redial.blame(name(0), 'it belongs to another network');
+    await vi.advanceTimersByTimeAsync(61_000);
+    expect(redial.wanted()).toEqual([]);
+  });
+
+  test('that connect replace only remembered peers that have long been gone', () => {
+    vi.useFakeTimers();
+    const book = addressBook((peer) => peer === name(0));
+    const first = Array.from({ length: rememberedPeerCountMax }, (_, place) => name(place));
+    for (const peer of [...first, name(999)]) book.remember(peer, [address]);
+    expect(book.peers()).toEqual(first);
+    vi.advanceTimersByTime(protectedMs + 1);
+    book.disconnected(name(1));
+    book.remember(name(999), [address]);
+    expect(book.peers()).toEqual([...first.toSpliced(2, 1), name(999)]);
   });
 
   test('never displace a configured peer, which is redialed forever', async () => {
