@@ -83,6 +83,7 @@ export function statusOf(
     warnings: [
       keyWarning(node, now),
       rulesWarning(node),
+      damageWarning(node),
       node.isRestoring ? reasonOf('NODE_RESTORING') : null,
     ].filter((one) => one !== null),
     openJobs,
@@ -206,6 +207,15 @@ export function keyWarning(node: AnwansiNode, now: number): Reason | null {
 export function rulesWarning(node: AnwansiNode): Reason | null {
   const text = rulesAheadText(node);
   return text === null ? null : { ...reasonOf('NETWORK_RULES_AHEAD'), meaning: `${text}.` };
+}
+
+/** The damage that the node has found on its disk since it started; null if there is none. */
+export function damageWarning(node: AnwansiNode): Reason | null {
+  const { repaired, unrepaired, blobs, pages } = node.damage();
+  const records = repaired + unrepaired;
+  if (records + blobs + pages === 0) return null;
+  const meaning = `Damaged data was found on this node’s disk. Chain records: ${records} (${repaired} repaired); blobs: ${blobs}; table pages: ${pages}.`;
+  return { ...reasonOf('NODE_DATA_DAMAGED'), meaning };
 }
 
 // Descriptions of clock problems.

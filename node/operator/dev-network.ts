@@ -38,6 +38,7 @@ import { configSchema, readToml, storesOf } from './config.ts';
 import { OperatorError } from './error.ts';
 import { readGenesis } from './genesis.ts';
 import { lockKey } from './key-lock.ts';
+import { markUnused } from './keys.ts';
 import { failureLines, type Log } from './log.ts';
 import { type OperatorPaths, operatorPaths } from './paths.ts';
 import { checkUpgrade, followReadiness, writeReady } from './rules-readiness.ts';
@@ -402,6 +403,7 @@ async function writeSeat(
   await makeFolder(paths.data);
   await makeFolder(paths.keys);
   await writeSecretOnce(paths.seatKey, `${hex(devSeatSeed(seat))}\n`);
+  await markUnused(paths, devSeatSeed(seat));
   await writeSecretOnce(paths.peerKey, `${hex(devPeerSeed(seat))}\n`);
   const peers = all.filter((other) => other.seat !== seat).map(({ address }) => address);
   const lines = [

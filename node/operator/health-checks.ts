@@ -5,6 +5,7 @@ import { readinessOf } from '../api/readiness-view.ts';
 import {
   clockOf,
   clockRemedy,
+  damageWarning,
   hearingOf,
   isBehindChain,
   keyWarning,
@@ -33,6 +34,7 @@ export async function findingsOf(parts: FindingParts): Promise<readonly Finding[
   return [
     ...stoppedFinding(parts),
     await diskFinding(parts),
+    ...damageFinding(parts),
     ...restoreFinding(parts),
     ...keyFinding(parts),
     ...rulesFinding(parts),
@@ -75,6 +77,15 @@ async function diskFinding({ directory }: FindingParts): Promise<Finding> {
   if (free < freeBytesLow)
     return { name, state: 'warning', cause, consequence: 'Blobs may not fit any more.', remedy };
   return { name, state: 'ok', cause, consequence: 'There is room.', remedy: 'Nothing to do.' };
+}
+
+function damageFinding({ node }: FindingParts): readonly Finding[] {
+  const warning = damageWarning(node);
+  if (warning === null) return [];
+  const { meaning: cause, remedy } = warning;
+  const consequence =
+    'Damaged data is never used. Requests that need it can fail until it is repaired.';
+  return [{ name: 'damage', state: 'warning', cause, consequence, remedy }];
 }
 
 function restoreFinding({ node }: FindingParts): readonly Finding[] {

@@ -1,8 +1,10 @@
 /** Creates and reads secret keys, and refuses key files that other users can access. */
+
 import { randomBytes } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { hex } from '../../protocol/bytes.ts';
-import { fileError, makeFolder, readBounded, writeSecretOnce } from '../base/files.ts';
+import { nativeKeys } from '../base/crypto.ts';
+import { fileError, makeFolder, readBounded, writeSecretOnce, writeWhole } from '../base/files.ts';
 import { bareDigits, savedBytes, savedText } from '../base/saved-text.ts';
 import { shellWord } from '../base/text.ts';
 import { OperatorError } from './error.ts';
@@ -33,7 +35,13 @@ export async function makeKeys(paths: OperatorPaths): Promise<MadeKeys> {
     const isNew = await makeKey(file);
     (isNew ? made : kept).push(file);
   }
+  if (made.includes(paths.seatKey)) await markUnused(paths, await readKey(paths, paths.seatKey));
   return { made, kept };
+}
+
+/** Lets the key of this seed sign at the next start, even without a database. */
+export function markUnused(paths: OperatorPaths, seed: Uint8Array): Promise<void> {
+  return writeWhole(paths.unused, `${hex(nativeKeys(seed).publicKey)}\n`);
 }
 
 /** Reads a key of a node. @throws OperatorError `KEY_MISSING`, `KEY_MODE`, `KEY_MALFORMED` */

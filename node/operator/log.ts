@@ -9,6 +9,7 @@ import {
   clockOf,
   clockRemedy,
   clocksHinder,
+  damageWarning,
   keyWarning,
 } from '../api/status-view.ts';
 import type { NetworkEvent, Unreachable } from '../network/limits.ts';
@@ -164,6 +165,9 @@ export function noticeLines(log: Log, limiter: LogLimiter = seldom()): (notice: 
     if (due === null) return;
     const fields = { module, ...facts, ...due };
     if (kind === 'job-refused') log.debug(fields, 'job refused');
+    // A table needs only some of its holders' confirmations, so the slowest ones are often too late.
+    else if (notice.kind === 'transaction-refused' && notice.code === 'TABLE_NOT_STORING')
+      log.debug(fields, 'storage confirmation no longer needed');
     else if (kind === 'equivocation') log.warn(fields, 'a seat voted twice in one view');
     else log.warn(fields, kind.replaceAll('-', ' '));
   };
@@ -260,6 +264,7 @@ export function report({ log, node, peers, unreachable, ended }: ReportParts): (
   const seat = seatLines(log, node);
   const module = 'chain';
   let keyWarnedAt = Number.NEGATIVE_INFINITY;
+  let loggedDamage = '';
   let lastLineAt = Number.NEGATIVE_INFINITY;
   let lastFinalAt = performance.now();
   let stallWarnedAt: number | null = null;
@@ -289,6 +294,11 @@ export function report({ log, node, peers, unreachable, ended }: ReportParts): (
   const poll = (): void => {
     missing(unreachable());
     seat();
+    const damage = damageWarning(node);
+    if (damage !== null && damage.meaning !== loggedDamage) {
+      loggedDamage = damage.meaning;
+      log.warn({ module: 'disk', code: damage.code, remedy: damage.remedy }, damage.meaning);
+    }
     const clock = clockOf(node, Date.now());
     clocks(clock);
     const at = performance.now();

@@ -20,6 +20,10 @@ export type OperatorPaths = {
   readonly ready: string;
   /** Exists while a restored validator must not sign. */
   readonly restoring: string;
+  /** Names a key that has never signed. It is outside `keys`, so that it is not backed up with them. */
+  readonly unused: string;
+  /** The addresses of earlier peers. */
+  readonly peers: string;
   /** Files for sandboxed children, one folder for each process. */
   readonly scratch: string;
   readonly pid: string;
@@ -50,6 +54,8 @@ export async function operatorPaths(directory: string | null): Promise<OperatorP
     trust: join(data, 'trust.json'),
     ready: join(data, 'ready-rules'),
     restoring: join(data, 'restoring'),
+    unused: join(data, 'unused'),
+    peers: join(data, 'peers.txt'),
     scratch: join(data, 'scratch'),
     pid: join(state, 'pid'),
     apiToken: join(state, 'api-token'),

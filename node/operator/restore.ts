@@ -1,18 +1,61 @@
 /** Restores a validator whose database was lost, damaged or copied back from a backup. */
 
 import { existsSync } from 'node:fs';
-import { rename } from 'node:fs/promises';
+import { readFile, rename } from 'node:fs/promises';
+import { mark } from '../../protocol/assert.ts';
+import { hex, sameBytes } from '../../protocol/bytes.ts';
 import { nextRestoreWait, type RestoreWait, restoreStart } from '../../protocol/replica/restore.ts';
 import { fileError, removeWhole, writeWhole } from '../base/files.ts';
+import type { Network, Store } from '../base/interfaces.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { storeDirectoryOf } from '../runtime/resources.ts';
 import { StorageError } from '../storage/error.ts';
 import { openLevelStore } from '../storage/level.ts';
 import { readKept } from '../storage/recovery.ts';
 import type { Log } from './log.ts';
+import { isNewNetwork } from './new-network.ts';
 import type { OperatorPaths } from './paths.ts';
 
 const module = 'restore';
+/** The row with the public key whose votes this database has recorded. It is lost together with them. */
+const signerRow = Uint8Array.of(254);
+
+function recordSigner(store: Store, publicKey: Uint8Array): Promise<void> {
+  return store.batch([{ bucket: 'meta', key: signerRow, value: publicKey }], { durable: true });
+}
+
+/**
+ * Whether a key must wait before it signs. Call at each start; the first one uses up the file `unused`.
+ * @see spec/protocol/sync.md Y21
+ */
+export async function mayHaveLostVotes(
+  paths: OperatorPaths,
+  network: Uint8Array,
+  publicKey: Uint8Array,
+  log: Log,
+): Promise<boolean> {
+  mark('Y21');
+  const store = await openLevelStore({ directory: storeDirectoryOf(paths.data), network });
+  try {
+    const unused = await readFile(paths.unused, 'utf8').catch(() => '');
+    await removeWhole(paths.unused);
+    if (existsSync(paths.restoring)) return true;
+    const signer = await store.get('meta', signerRow);
+    if (signer !== null && sameBytes(signer, publicKey)) return false;
+    // Earlier releases did not record the signer. The node itself refuses the votes of another key.
+    if (unused.includes(hex(publicKey)) || (await store.range('vote', { limit: 1 })).length > 0) {
+      await recordSigner(store, publicKey);
+      return false;
+    }
+    log.warn(
+      { module, code: 'NODE_RESTORING' },
+      'the database has no record of this key, which may have voted before; the node restores itself',
+    );
+    return true;
+  } finally {
+    await store.close();
+  }
+}
 
 /**
  * Marks the data directory, so that no start signs anything until the restore has finished, and sets
@@ -53,13 +96,30 @@ async function hasVotesOrDamage(directory: string, network: Uint8Array): Promise
   }
 }
 
-/** Resolves when the key may sign again. */
-export function untilSafeToSign(node: AnwansiNode, publicKey: Uint8Array, log: Log): Promise<void> {
-  let wait: RestoreWait = restoreStart;
+/** Resolves when the key may sign again. @throws the signal's reason */
+export function untilSafeToSign(
+  { node, network }: { readonly node: AnwansiNode; readonly network: Network },
+  publicKey: Uint8Array,
+  log: Log,
+  signal: AbortSignal,
+): Promise<void> {
   log.warn(
     { module },
-    'not voting until this node has followed the current chain for about 30 seconds',
+    'not voting until this node has followed the current chain for about 30 seconds, or a quorum reports that the network is new',
   );
+  const passed = untilVotesAreOld(node, publicKey, log);
+  const hasBlocks = (): boolean => node.state().final.header.height > 0;
+  if (hasBlocks()) return passed;
+  const reported = isNewNetwork(network, node.rules, publicKey, signal).then((isNew) =>
+    isNew && !hasBlocks()
+      ? log.info({ module }, 'a quorum has no final block: the network is new, so this node votes')
+      : passed,
+  );
+  return Promise.race([passed, reported]);
+}
+
+function untilVotesAreOld(node: AnwansiNode, publicKey: Uint8Array, log: Log): Promise<void> {
+  let wait: RestoreWait = restoreStart;
   return new Promise((resolve) => {
     const unwatch = node.watch((event) => {
       if (event.kind !== 'final') return;
@@ -84,8 +144,12 @@ export function untilSafeToSign(node: AnwansiNode, publicKey: Uint8Array, log: L
 }
 
 /** Lets the next start sign. The chain is flushed first, so that a power failure cannot roll it back. */
-export async function finishRestore(paths: OperatorPaths, network: Uint8Array): Promise<void> {
+export async function finishRestore(
+  paths: OperatorPaths,
+  network: Uint8Array,
+  publicKey: Uint8Array,
+): Promise<void> {
   const store = await openLevelStore({ directory: storeDirectoryOf(paths.data), network });
-  await store.batch([], { durable: true }).finally(store.close);
+  await recordSigner(store, publicKey).finally(store.close);
   await removeWhole(paths.restoring);
 }

@@ -36,13 +36,19 @@ export async function runValidator(
       snapshots: { report, takeDownloaded },
     });
     started(validator);
-    const { node, restoringKey } = validator;
+    const { genesis, restoringKey } = validator;
+    const stopping = new AbortController();
     if (restoringKey !== null)
-      void untilSafeToSign(node, restoringKey, log).then(() => restart.resolve('restored'));
-    const reason = await Promise.race([ended, validator.failed, restart.promise]);
+      untilSafeToSign(validator, restoringKey, log, stopping.signal).then(
+        () => restart.resolve('restored'),
+        restart.reject,
+      );
+    const reason = await Promise.race([ended, validator.failed, restart.promise]).finally(() =>
+      stopping.abort(),
+    );
     await validator.stop();
     if (reason === undefined) return;
-    if (reason === 'restored') await finishRestore(paths, validator.genesis.network);
+    if (reason === 'restored') await finishRestore(paths, genesis.network, restoringKey!);
   }
 }
 
@@ -65,6 +71,12 @@ function logSnapshot(log: Log, event: SnapshotEvent): void {
         'ignoring the snapshot of a peer',
       );
       return;
+    case 'forked':
+      log.error(
+        { module, peer: event.peer, code: event.reason.code, reason: event.reason },
+        'refusing a snapshot of another chain; tell the other operators',
+      );
+      return;
     case 'failed':
       log.warn(
         { module, reason: event.reason },
@@ -72,6 +84,7 @@ function logSnapshot(log: Log, event: SnapshotEvent): void {
       );
       return;
     case 'complete':
+      if (event.warning !== null) log.warn({ module }, event.warning);
       log.info(
         { module, height: event.snapshot.manifest.header.height },
         'restarting from the snapshot',

@@ -18,6 +18,7 @@
  * part fails to start.
  *
  * - `run.ts` restarts the node to install a snapshot, or when `restore.ts` finds it safe to sign again.
+ *   `new-network.ts` ends that wait in a network that has yet to start.
  * - `log.ts` writes the log. `health-checks.ts` has the checks that a node runs on itself,
  *   and `doctor.ts` has the checks from the outside.
  * - `rules-readiness.ts` notifies the node when its operator is ready for new rules.
@@ -25,13 +26,12 @@
  * - `keys.ts` creates and reads secret keys, and protects them from other users.
  */
 
-import { existsSync } from 'node:fs';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { concatBytes, hex, sameBytes } from '../../protocol/bytes.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
-import type { Genesis } from '../../protocol/ledger/genesis.ts';
+import { type Genesis, networkId } from '../../protocol/ledger/genesis.ts';
 import { isDevGenesis } from '../../protocol/receipt/trust/trust.ts';
 import { epochOf } from '../api/epoch-view.ts';
 import { withTimeout } from '../base/async.ts';
@@ -43,6 +43,7 @@ import { nameRoundMs } from '../network/name-exchange.ts';
 import { createLibp2pNetwork, type KnownPeer, type Libp2pNetwork } from '../network/network.ts';
 import { withRelays } from '../network/relay.ts';
 import { targetOf } from '../network/route.ts';
+import { seatProof } from '../network/seat-peers.ts';
 import { allowedStores, withStores } from '../object-store/stores.ts';
 import type { HistoryOptions } from '../runtime/history.ts';
 import { blobDirectoryOf, startNode } from '../runtime/node.ts';
@@ -56,8 +57,9 @@ import { lockKey } from './key-lock.ts';
 import { readKey } from './keys.ts';
 import { type Log, networkLines, noticeLines, report } from './log.ts';
 import type { OperatorPaths } from './paths.ts';
-import { beginRestore } from './restore.ts';
+import { beginRestore, mayHaveLostVotes } from './restore.ts';
 import { followReadiness } from './rules-readiness.ts';
+import { openSavedPeers } from './saved-peers.ts';
 import { keepTrustRenewed, readNodeTrust } from './trust-renewal.ts';
 
 /** Timeout for stopping a node, in milliseconds. */
@@ -137,7 +139,9 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   const genesis = await genesisOf(paths, options.genesisFile);
   const locked = await seatHolder(options, genesis, opened);
   if (options.restore && locked.keys !== null) await beginRestore(paths, genesis.network, log);
-  const restoringKey = existsSync(paths.restoring) ? (locked.keys?.publicKey ?? null) : null;
+  const key = locked.keys?.publicKey ?? null;
+  const restoringKey =
+    key && (await mayHaveLostVotes(paths, genesis.network, key, log)) ? key : null;
   const holder = restoringKey === null ? locked : observer;
   const privateKeySeed = await readKey(paths, paths.peerKey);
   const blobs = blobDirectoryOf(paths.data);
@@ -154,7 +158,9 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
       ? null
       : await (await import('./fleet-seat.ts')).startFleet({ config, paths, executor, log });
   opened.add('the fleet', () => fleet?.close());
-  const networkOptions = { ...config.network, network: genesis.network, privateKeySeed };
+  const saved = await openSavedPeers(paths.peers, log);
+  opened.add('the addresses of peers', saved.flush);
+  const networkOptions = { ...config.network, network: genesis.network, privateKeySeed, saved };
   const direct = await createLibp2pNetwork({ ...networkOptions, log: networkLines(log) });
   const relayed = withRelays(direct);
   const network = { ...direct, known: () => withRoutes(direct.known(), relayed.peers()) };
@@ -171,6 +177,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     log: noticeLines(log),
     fleet: fleet?.lanes,
     isRestoring: restoringKey !== null,
+    peerProof: seatProof(networkId(genesis.genesis), direct.self, locked.keys),
     ...historyOptions(options, genesis),
   });
   opened.add('the node', () => node.stop());

@@ -36,7 +36,7 @@ export function keepTrustRenewed(node: AnwansiNode, file: string, log: Log): () 
   const unwatch = node.watch((event) => {
     if (event.kind !== 'final' || writing !== null || event.chain.header.epoch <= known) return;
     known = event.chain.header.epoch;
-    writing = renew(node, file)
+    writing = renew(node, file, log)
       .catch((reason: unknown) => {
         if (!isMissing(reason)) log.warn({ reason, file }, 'the trust file was not renewed');
       })
@@ -48,14 +48,25 @@ export function keepTrustRenewed(node: AnwansiNode, file: string, log: Log): () 
   };
 }
 
-async function renew(node: AnwansiNode, file: string): Promise<void> {
+async function renew(node: AnwansiNode, file: string, log: Log): Promise<void> {
   const proof = parseStateProof(await node.stateProof(stateKeys.epoch()));
   const trust = parseTrust(savedText(await readFile(file)) ?? '');
   if (!sameBytes(trust.network, node.rules.network))
     throw new Error('it belongs to another network');
   const other = otherSuccession(trust, proof);
   if (other !== null) throw new Error(`this node follows another chain: ${other}`);
-  // This node follows the chain itself, so it needs no second source.
-  const later = confirmTrust(renewTrust(trust, proof, Date.now()), proof);
+  let later = renewTrust(trust, proof, Date.now());
+  const confirmed = later.renewed?.confirmed;
+  if (confirmed !== undefined) {
+    // A node vouches only for the epochs that it has followed itself. A snapshot is a single source.
+    const first = await node.block(node.history.start());
+    if (first !== null && first.block.header.epoch <= confirmed.epoch)
+      later = confirmTrust(later, proof);
+    else
+      log.warn(
+        { file, confirmedEpoch: confirmed.epoch },
+        'the trust file is unconfirmed, because this node lacks the blocks since its last confirmed epoch; verify a recent receipt from another operator with --renew --confirm',
+      );
+  }
   if (later !== trust) await writeWhole(file, formatTrust(later));
 }

@@ -15,6 +15,7 @@ import type { DutySummaryView, DutyView } from '../api-schema/duty-view.ts';
 import type { AdminLog } from '../storage/admin-log.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import type { JobPage, Submission } from '../storage/jobs.ts';
+import type { DamageCounts } from './damage.ts';
 import type { NodeHistory } from './history.ts';
 import type { JobLabel } from './job-label.ts';
 import type { StoreFailure, StoreTrouble } from './lanes/item-locations.ts';
@@ -87,6 +88,7 @@ export type AnwansiNode = {
   readonly history: Pick<NodeHistory, 'start' | 'answerSnapshot' | 'catchUp'>;
   /** Whether this is a validator that signs nothing until its restore has finished. */
   readonly isRestoring: boolean;
+  readonly damage: () => DamageCounts;
   /**
    * Validates a job. An accepted job is stored durably before this resolves, and is announced until it
    * is ordered or can no longer be ordered. Submitting the same job again succeeds and has no effect.

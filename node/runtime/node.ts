@@ -12,6 +12,7 @@
  * - `stats/` records the seat's duties, dissent and clock offsets for the operator.
  * - `seat-router.ts` carries votes and statements to particular seats in a large network.
  * - `history.ts` prunes old blocks, and serves and downloads `snapshots/`.
+ * - `damage.ts` notices damaged data, and fetches damaged blocks again.
  * - `sync.ts` asks peers for blocks, `receipts.ts` assembles receipts, `queries.ts` answers the API.
  *
  * `node-interface.ts` defines the interface `AnwansiNode`. `dev-network.ts` runs a development network of
@@ -205,10 +206,12 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     throw error;
   }
   if (parts.history.catchUp !== null) track(parts.history.catchUp.start(() => final.header));
+  parts.damage.start(() => ({ first: parts.history.start(), final: final.header }));
   const reviews = setInterval(router.review, routeReviewMs).unref();
   return nodeApi(parts, driver, async () => {
     clearInterval(reviews);
     await parts.history.stop();
+    await parts.damage.stop();
     await driver.stop();
     await duties.stop();
     await fleet?.stop();
@@ -231,6 +234,7 @@ async function request(
   question: RequestEffect,
 ): Promise<DriverInput> {
   if (question.request.kind === 'final') await history.catchUp?.beforeReplay(final.header);
+  if (history.catchUp?.isFinishing()) return { kind: 'answered', id: question.id, response: null };
   return askPeers(network, question);
 }
 

@@ -71,6 +71,7 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
     state: driver.state,
     history: parts.history,
     isRestoring: options.isRestoring ?? false,
+    damage: () => ({ ...parts.damage.counts(), pages: parts.tables.face.health().damaged }),
     ...jobAnswers(parts, driver),
     storeRefusal: (urls, submitter) => {
       const selected = urls.map((url) => selectStore(options.stores ?? [], url, submitter));

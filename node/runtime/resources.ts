@@ -26,6 +26,7 @@ import { type KeptOutputs, openKeptOutputs } from '../storage/kept-outputs.ts';
 import { type LaneJournals, openJournals } from '../storage/lane-journal.ts';
 import { openLevelStore } from '../storage/level.ts';
 import { type JobPins, jobPins } from '../storage/retention.ts';
+import { type DamageWatch, watchDamage } from './damage.ts';
 import { type HistoryOptions, type NodeHistory, nodeHistory } from './history.ts';
 import type { LaneParts } from './lanes/execute.ts';
 import { laneFetches } from './lanes/fetches.ts';
@@ -57,6 +58,8 @@ export const suite = rememberingSuite(nativeSuite);
 export type NodeOptions = HistoryOptions & {
   /** Whether the node runs without its keys until a restore has finished. Only reported in its status. */
   readonly isRestoring?: boolean;
+  /** Proves our seat to peers (W74), even while the node runs without its keys. */
+  readonly peerProof?: Uint8Array;
   readonly genesis: Genesis;
   /** The seat, and its keys; null for an observer. */
   readonly seat: number | null;
@@ -108,6 +111,7 @@ export type Parts = {
   readonly options: NodeOptions;
   readonly rules: LedgerRules;
   readonly store: Store;
+  readonly damage: DamageWatch;
   readonly history: NodeHistory;
   readonly blobs: Blobs;
   readonly journals: LaneJournals;
@@ -148,11 +152,14 @@ export type Parts = {
 export async function openParts(options: NodeOptions): Promise<Parts> {
   const { genesis, directory, keys, embedded, blobQuotaBytes: quotaBytes } = options;
   const rules = ledgerRules(genesis, suite, contractsOf(genesis));
-  const store = await openLevelStore({
+  const database = await openLevelStore({
     directory: storeDirectoryOf(directory),
     network: rules.network,
   });
+  const damage = watchDamage({ store: database, rules, network: options.network });
+  const { store } = damage;
   const blobs = await openBlobStore({
+    damaged: damage.noteBlob,
     directory: blobDirectoryOf(directory),
     quotaBytes,
     uploadShare: embedded && embeddedUploadShare,
@@ -187,6 +194,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     directory: join(directory, 'tables'),
     retiredBytesMax: quotaBytes * retiredShare,
     scrubIntervalMs: options.scrubIntervalMs,
+    peerProof: options.peerProof,
     rules,
     keys,
     network,
@@ -204,6 +212,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     options,
     rules,
     store,
+    damage,
     blobs,
     network,
     listeners,

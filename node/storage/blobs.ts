@@ -53,6 +53,8 @@ export type BlobStoreOptions = {
   readonly isTemporary?: boolean | undefined;
   /** The clock for the age of uploads and checks, in milliseconds; by default a monotonic one. */
   readonly now?: () => number;
+  /** Called for each file that is removed because it is damaged. */
+  readonly damaged?: () => void;
 };
 
 /**
@@ -80,6 +82,7 @@ export async function openBlobStore(options: BlobStoreOptions): Promise<Blobs> {
     if (packCid(name) !== null) {
       const pack = await openPack(name, folder.pathOf(name), bytes);
       if (pack === null) {
+        options.damaged?.();
         await folder.remove(name);
         continue;
       }
@@ -87,13 +90,19 @@ export async function openBlobStore(options: BlobStoreOptions): Promise<Blobs> {
     }
     quota.add(name, bytes);
   }
-  return blobs(folder, quota, packs, openChecks(options.now));
+  return blobs(folder, quota, packs, openChecks(options.now), options.damaged);
 }
 
-function blobs(folder: BlobFolder, quota: Quota, packs: PackIndex, checks: BlobChecks): Blobs {
+function blobs(
+  folder: BlobFolder,
+  quota: Quota,
+  packs: PackIndex,
+  checks: BlobChecks,
+  damaged?: () => void,
+): Blobs {
   const changes = turns();
   const store = storing(folder, quota, changes, checks);
-  const reading = readingFrom(folder, quota, changes);
+  const reading = readingFrom(folder, quota, changes, damaged);
 
   /** Runs `work` on a verified file. */
   const checked: CheckedFile = (name, work) =>
@@ -288,6 +297,7 @@ function readingFrom(
   folder: BlobFolder,
   quota: Quota,
   { exclusive, settled }: Turns,
+  damaged?: () => void,
 ): ReadBlobFile {
   return async (name, work) => {
     await settled(name).catch(() => {});
@@ -295,6 +305,7 @@ function readingFrom(
     const path = folder.pathOf(name);
     const corrupt = async (): Promise<never> => {
       mark('B12');
+      if (quota.has(name)) damaged?.();
       quota.drop(name);
       await exclusive(name, () => folder.remove(name));
       throw new StorageError({ code: 'BLOB_CORRUPT', cid: name, path });

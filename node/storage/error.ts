@@ -11,6 +11,8 @@ export type StorageErrorDetail = Readonly<
       directory: string;
       /** The bucket in which a damaged entry was found. */
       bucket?: string;
+      /** The key of that entry in hex, if it is known. */
+      key?: string;
     }
   | { code: 'STORE_NO_SPACE'; directory: string }
   | { code: 'STORE_FAILED'; directory: string; action: 'open' | 'read' | 'write' | 'close' }
@@ -72,7 +74,7 @@ function describe(detail: StorageErrorDetail, causeText: string): string {
       const { directory, bucket } = detail;
       const found = bucket === undefined ? '' : `: an entry of '${bucket}' is corrupt`;
       return (
-        `${directory} is damaged${found}; check the disk. Then run "anwansi node restore" on a ` +
+        `${directory} is damaged${found}; check the disk. If the error remains, run "anwansi node restore" on a ` +
         'validator, or move the directory away on an observer'
       );
     }

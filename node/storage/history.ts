@@ -1,7 +1,7 @@
 /** The hashes of all final headers on disk, with the roots of their full subtrees. */
 
 import { assert, mark } from '../../protocol/assert.ts';
-import { concatBytes, hex } from '../../protocol/bytes.ts';
+import { concatBytes, hex, sameBytes } from '../../protocol/bytes.ts';
 import { type Digest, uint64, zeroDigest } from '../../protocol/crypto/hash.ts';
 import { type ListFrontier, leafHash, listNodeHash } from '../../protocol/merkle/list.ts';
 import { type History, historyProofs } from '../../protocol/receipt/inclusion.ts';
@@ -93,6 +93,11 @@ export async function readHistory(
   };
 }
 
+/** The hash of the final header at a height; null if the store lacks it. */
+export function readHeaderHash(store: Store, height: number): Promise<Uint8Array | null> {
+  return store.get('history', historyKey(hashLevel, height));
+}
+
 function levelOf(count: number): number {
   const level = Math.log2(count);
   assert(Number.isInteger(level), 'a full subtree is asked for');
@@ -140,4 +145,30 @@ export async function* obsoleteHistory(
     for await (const page of pages(store, 'history', from, to))
       yield page.map(([key]) => key).filter((key) => !kept.has(hex(key)));
   }
+}
+
+/**
+ * Compares the base of another history with the stored one, whose last header is at `height`.
+ * `unknown` means that they agree as far as the base shows, which is not up to that header.
+ */
+export async function compareHistory(
+  store: Store,
+  height: number,
+  { frontier, hashes }: HistoryBase,
+): Promise<Ancestry> {
+  let ancestry: Ancestry = 'unknown';
+  for (const [at, position] of basePositions(frontier.size).entries()) {
+    const own = await store.get('history', positionKey(position));
+    if (own === null) continue;
+    if (!sameBytes(own, hashes[at]!)) return 'forked';
+    if (lastHeightOf(position) === height) ancestry = 'descends';
+  }
+  return ancestry;
+}
+
+/** How another chain relates to the stored final block. */
+export type Ancestry = 'descends' | 'forked' | 'unknown';
+
+export function lastHeightOf({ level, index }: HistoryPosition): number {
+  return (index + 1) * 2 ** level - 1;
 }

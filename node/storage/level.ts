@@ -94,7 +94,12 @@ function store(database: Database, directory: string, found: OpenedStore): Store
     mark('B16');
     if (value === 'bare' && found.mixed) return plain(stored);
     if (typeof value === 'string')
-      throw new StorageError({ code: 'STORE_CORRUPT', directory, bucket });
+      throw new StorageError({
+        code: 'STORE_CORRUPT',
+        directory,
+        bucket,
+        key: hex(plain(key).subarray(1)),
+      });
     return value;
   };
   const reading = async <T>(work: () => Promise<T>): Promise<T> => {

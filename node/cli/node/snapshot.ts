@@ -81,9 +81,10 @@ export const nodeImport = defineCommand({
       const manifest = await importSnapshot(file, store, rules, trust).finally(() => file.close());
       await adoptGenesis(paths, genesis);
       for (const sentence of validatorWarnings([manifest.signers])) context.output.warn(sentence);
+      if (manifest.warning !== null) context.output.warn(manifest.warning);
       if (existsSync(paths.seatKey))
         context.output.warn(
-          'if this key has voted before and its database was lost, continue with `anwansi node restore`, not `node start`',
+          'if this data directory was copied back from a backup, continue with `anwansi node restore`, not `node start`',
         );
       printSnapshot(context, 'Imported', manifest);
       return undefined;

@@ -64,7 +64,7 @@ export const nodeStart = defineCommand({
     ],
     [
       'anwansi node start',
-      'Later starts. The data directory has the genesis; list peers in config.toml.',
+      'Later starts. The data directory has the genesis and the addresses of earlier peers.',
     ],
     ['anwansi node start --observer --peer 192.0.2.7:26920', 'Follow the chain without a seat.'],
   ],

@@ -6,6 +6,10 @@ const messages = {
   SNAPSHOT_UNAVAILABLE: (detail: { reason: string }) =>
     `no snapshot is available: ${detail.reason}`,
   SNAPSHOT_BUSY: () => 'this node is serving too many snapshot requests',
+  SNAPSHOT_OTHER_CHAIN: (detail: { height: number; storedHeight: number }) =>
+    `the snapshot at height ${detail.height} does not descend from this node's final block ${detail.storedHeight}: validators have signed two different chains`,
+  SNAPSHOT_UNLINKED: (detail: { storedHeight: number }) =>
+    `nothing links the snapshot to this node's final block ${detail.storedHeight}, and its signers may have left the network; copy a recent trust.json into the data directory`,
   SNAPSHOT_OUTDATED: (detail: { height: number; storedHeight: number }) =>
     `the snapshot is at height ${detail.height}, but this node is already at ${detail.storedHeight}`,
 };

@@ -1,4 +1,5 @@
 /** Snapshot files: a magic line, the manifest, and each request with its piece, all length-prefixed. */
+
 import type { FileHandle } from 'node:fs/promises';
 import { concatBytes, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
@@ -14,11 +15,12 @@ import { snapshotRequestCodec } from '../../../protocol/snapshot/wire.ts';
 import type { Store } from '../../base/interfaces.ts';
 import { readBlock } from '../../storage/records.ts';
 import { readFinalHeight } from '../../storage/recovery.ts';
+import { acceptAncestry, ancestryOf } from './ancestry.ts';
 import { type AskSnapshot, assemble, downloadManifest } from './assemble.ts';
 import { checkSuccessor } from './catch-up.ts';
 import { invalidSnapshot, SnapshotError, unavailableSnapshot } from './error.ts';
 import { installStaged } from './install.ts';
-import { clearStaging, completeKey, stagedSource, stagePiece, stageRecord } from './staging.ts';
+import { clearStaging, stageComplete, stagedSource, stagePiece } from './staging.ts';
 
 const magic = utf8('anwansi snapshot 1\n');
 const prefixBytes = 4;
@@ -56,7 +58,7 @@ export async function importSnapshot(
   store: Store,
   rules: LedgerRules,
   trust: Trust,
-): Promise<ProvedManifest> {
+): Promise<ProvedManifest & { readonly warning: string | null }> {
   if (!sameBytes(await readUpTo(file, magic.length), magic))
     throw invalidSnapshot('the file is not a snapshot, or it is compressed');
   await installStaged(store, rules, null);
@@ -72,15 +74,19 @@ export async function importSnapshot(
   const { height } = manifest.header;
   if (height <= storedHeight)
     throw new SnapshotError({ code: 'SNAPSHOT_OUTDATED', height, storedHeight });
-  const snapshot = await stagePieces(file, store)
-    .then(() => assemble(manifest, rules, stagedSource(store)))
+  const { snapshot, warning } = await stagePieces(file, store)
+    .then(async () => {
+      const assembled = await assemble(manifest, rules, stagedSource(store));
+      const ancestry = await ancestryOf(assembled, store, storedHeight);
+      return { snapshot: assembled, warning: acceptAncestry(ancestry, manifest, storedHeight) };
+    })
     .catch(async (error: unknown) => {
       await clearStaging(store);
       throw error;
     });
-  await stageRecord(store, completeKey, manifest.bytes);
+  await stageComplete(store, manifest.bytes, storedHeight);
   await installStaged(store, rules, snapshot);
-  return manifest;
+  return { ...manifest, warning };
 }
 
 async function stagePieces(file: FileHandle, store: Store): Promise<void> {

@@ -14,11 +14,17 @@ import { handoverChange, handoverChanges } from '../../storage/handovers.ts';
 import { appendHashes, historyBaseChanges } from '../../storage/history.ts';
 import { historyStartChange } from '../../storage/history-limit.ts';
 import { jobLogChanges, orderedChanges } from '../../storage/jobs.ts';
-import { blockChanges, finalityChange, storeChanges } from '../../storage/records.ts';
+import { blockChanges, finalityChange, readUint64, storeChanges } from '../../storage/records.ts';
 import { readFinalHeight, readMap } from '../../storage/recovery.ts';
 import { type AssembledSnapshot, assemble, blockPieces } from './assemble.ts';
 import { invalidSnapshot } from './error.ts';
-import { clearStaging, completeKey, stagedSource } from './staging.ts';
+import {
+  checkedHeightKey,
+  clearStaging,
+  completeKey,
+  stagedSource,
+  unstageComplete,
+} from './staging.ts';
 
 /** State entries per write batch. */
 const batchEntryCount = 4_096;
@@ -42,7 +48,14 @@ export async function installStaged(
   const manifest = checkManifest(bytes, rules, checkpointOf(rules.genesis, devPolicy), undefined);
   if (typeof manifest === 'string') throw invalidSnapshot(manifest);
   let map: StateMap | null = null;
-  if (manifest.header.height > (await readFinalHeight(store))) {
+  const finalHeight = await readFinalHeight(store);
+  if (manifest.header.height > finalHeight) {
+    const checked = await store.get('snapshot', checkedHeightKey);
+    // The snapshot may contradict a block that became final while the node was stopping.
+    if (checked !== null && readUint64(checked) < finalHeight) {
+      await unstageComplete(store);
+      return null;
+    }
     const isInMemory = inMemory !== null && sameBytes(inMemory.manifest.bytes, bytes);
     const snapshot = isInMemory ? inMemory : await assemble(manifest, rules, stagedSource(store));
     await writeState(store, snapshot.map);

@@ -13,6 +13,30 @@ export const targetKey = utf8('target');
  * before those of the pieces, so it is deleted first.
  */
 export const completeKey = utf8('complete');
+/** The height of our final block when the complete snapshot was checked against it. */
+export const checkedHeightKey = utf8('complete-above');
+
+export function stageComplete(
+  store: Store,
+  manifest: Uint8Array,
+  checkedHeight: number,
+): Promise<void> {
+  return store.batch(
+    [
+      { bucket: 'snapshot', key: completeKey, value: manifest },
+      { bucket: 'snapshot', key: checkedHeightKey, value: uint64(checkedHeight) },
+    ],
+    { durable: true },
+  );
+}
+
+/** Turns a complete snapshot back into a download that can be resumed. */
+export function unstageComplete(store: Store): Promise<void> {
+  return store.batch(
+    [completeKey, checkedHeightKey].map((key) => ({ bucket: 'snapshot', key, value: null })),
+    { durable: true },
+  );
+}
 
 /** Pieces are stored by content, so a later snapshot reuses those that have not changed. */
 function pieceKey(request: PieceRequest): Uint8Array {

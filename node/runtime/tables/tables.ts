@@ -109,6 +109,7 @@ export type TableKeepingParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & 
   /** The genesis rules. */
   readonly rules: LedgerRules;
   readonly keys: SeatKeys | null;
+  readonly peerProof?: Uint8Array | undefined;
   readonly network: Network;
   readonly programs: KeptPrograms;
   readonly failed: (reason: unknown) => void;
@@ -132,7 +133,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
   let driver: Pick<Driver, 'state' | 'take'>;
   let final: FinalView;
   let restored: readonly Uint8Array[] = [];
-  let proof: Uint8Array | undefined;
+  let proof = parts.peerProof;
   const keysOf = peerKeys(network, parts.rules);
   const supply = tableSupply({
     ...parts,

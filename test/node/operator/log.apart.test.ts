@@ -92,9 +92,13 @@ test('network events are logged by severity, and repeats are suppressed', () => 
   notice({ kind: 'equivocation', seat: 3, view: 9 });
   notice({ kind: 'equivocation', seat: 3, view: 9 });
   notice({ kind: 'block-refused', height: 2, code: 'LEDGER_X' });
+  notice({ kind: 'transaction-refused', code: 'TABLE_NOT_STORING' });
+  notice({ kind: 'transaction-refused', code: 'POOL_FULL' });
   expect(read().slice(5)).toMatchObject([
     { level: 'warn', msg: 'a seat voted twice in one view', seat: 3, view: 9 },
     { level: 'warn', msg: 'block refused', height: 2, code: 'LEDGER_X' },
+    { level: 'debug', code: 'TABLE_NOT_STORING' },
+    { level: 'warn', code: 'POOL_FULL' },
   ]);
 });
 
@@ -133,6 +137,7 @@ function watched(heard: Set<number>, clocks: Map<number, number> = new Map()) {
     failure: () => null,
     seatsHeardSince: () => heard,
     clocksAhead: () => clocks,
+    damage: () => ({ repaired: 0, unrepaired: 0, blobs: 0, pages: 0 }),
     unknownVote: () => unknownVote,
     state: () => ({ final: chain }) as ReturnType<AnwansiNode['state']>,
     watch: (listener: typeof tell) => {

@@ -62,6 +62,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     history: { start: () => 1, catchUp: null, answerSnapshot: async () => new Uint8Array(0) },
     isRestoring: false,
     uplink: async () => null,
+    damage: () => ({ repaired: 0, unrepaired: 0, blobs: 0, pages: 0 }),
     blobs: {} as AnwansiNode['blobs'],
     outputs: { value: async () => null, stored: async () => null, areKept: async () => true },
     seat,
