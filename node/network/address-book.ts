@@ -1,4 +1,4 @@
-/** The addresses of peers that have been connected, which outlast restarts and long partitions. */
+/** The addresses of peers that have been connected, kept across restarts and long partitions. */
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { foundAddressCountMax } from './limits.ts';
 
