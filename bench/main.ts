@@ -45,6 +45,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   overload: async () => (await import('./load.ts')).overload,
   snapshots: async () => (await import('./snapshots.ts')).snapshots,
   restart: async () => (await import('./restart.ts')).restart,
+  internet: async () => (await import('./internet/internet.ts')).internet,
 };
 
 /** What a run leaves behind. */

@@ -25,7 +25,10 @@ export function formatTable(rows: readonly Row[]): string {
     cpuMs === undefined ? '' : formatSpread(cpuMs),
     wallMs === undefined ? '' : formatSpread(wallMs),
     against === undefined ? '' : `${against.name}: ${formatSpread(against.figure)}`,
-    against === undefined ? '' : `${formatSpread(against.ratio)}`,
+    // A baseline of zero has no ratio.
+    against !== undefined && Number.isFinite(against.ratio.median)
+      ? formatSpread(against.ratio)
+      : '',
     String(figure.runs),
     note ?? '',
   ]);
