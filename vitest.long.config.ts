@@ -9,8 +9,8 @@ const campaignShares = 8;
 
 /** A file belongs to the first part that matches it, so the last part takes all the others. */
 const patterns = {
-  // Each fills two cores with its nodes, so they run one at a time.
   large: '**/{havoc,lake,replacement,large-network,collectors}',
+  internet: 'integration/internet',
   tpch: 'integration/tpch',
   sql: '**/{sql/**/*,reader/*,sql,sql-*}',
   python: '**/{python/*,python-*}',
@@ -22,6 +22,9 @@ const patterns = {
   networks: 'integration/*',
   others: '**/*',
 };
+
+/** Each file of these parts fills two cores with its nodes, so they run one at a time, after the others. */
+const exclusive = ['large', 'internet'];
 
 const taken = new Set([campaign]);
 const parts = Object.entries(patterns).map(([name, pattern]) => {
@@ -55,8 +58,8 @@ export default defineConfig({
         env: { ...env, ANWANSI_LONG: '1' },
         testTimeout: 3_600_000,
         hookTimeout: 900_000,
-        maxWorkers: name === 'large' ? 1 : 3,
-        sequence: { groupOrder: name === 'large' ? 1 : 0 },
+        maxWorkers: exclusive.includes(name) ? 1 : 3,
+        sequence: { groupOrder: exclusive.indexOf(name) + 1 },
       },
     })),
   },

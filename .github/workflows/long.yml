@@ -17,6 +17,7 @@ jobs:
         part:
           - seeds
           - large
+          - internet
           - tpch
           - sql
           - python
@@ -40,7 +41,8 @@ jobs:
     container:
       # .ci/long installs Debian 12 packages. The tests kill processes, which an init process must reap.
       image: node:20-bookworm
-      options: --init
+      # The part `internet` creates network namespaces and TUN devices.
+      options: --init ${{ matrix.part == 'internet' && '--cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_NICE --device /dev/net/tun' || '' }}
     steps:
       - uses: actions/checkout@v4
         with:

@@ -235,7 +235,10 @@ export type Inspection = {
 export async function inspect({
   layout,
   machines,
-}: Pick<Fleet, 'layout' | 'machines'>): Promise<Inspection> {
+}: {
+  readonly layout: Pick<DevLayout, 'genesis'>;
+  readonly machines: readonly Pick<DevSeat, 'seat' | 'directory'>[];
+}): Promise<Inspection> {
   const network = networkId(layout.genesis);
   const doubles: string[] = [];
   const forks = new Set<number>();

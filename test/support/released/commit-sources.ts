@@ -1,6 +1,6 @@
 /** Extracts the sources of an earlier commit from the repository's git history. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { symlinkSync } from 'node:fs';
+import { symlinkSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageRoot } from '../cli/anwansi-process.ts';
 
@@ -11,7 +11,16 @@ export const hasCommit = (commit: string): boolean =>
 
 /** The sources use the current dependencies. */
 export function extractCommit(commit: string, folder: string): void {
-  const input = execFileSync('git', ['archive', commit, ':!test', ':!docs', ':!bench'], git);
+  const input = execFileSync('git', ['archive', commit, ':!test', ':!bench'], git);
   execFileSync('tar', ['-x', '-C', folder], { input });
   symlinkSync(join(packageRoot, 'node_modules'), join(folder, 'node_modules'));
+}
+
+/** The same for a commit that runs a node, whose sandbox does not follow a link to the dependencies. */
+export function installCommit(commit: string, folder: string): void {
+  extractCommit(commit, folder);
+  unlinkSync(join(folder, 'node_modules'));
+  const copy = ['--archive', join(packageRoot, 'node_modules'), folder];
+  // Hard links are faster, but work only within one file system.
+  if (spawnSync('cp', ['--link', ...copy]).status !== 0) execFileSync('cp', copy);
 }
