@@ -1,5 +1,5 @@
 /** The scenarios of the benchmark `internet`. Each measures one checkout on a new network. */
-import { appendFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { wait } from '../../node/base/async.ts';
 import {
@@ -126,7 +126,7 @@ async function measureCatchUp({ area, nodes }: Deployment): Promise<Measured> {
     await until(`block ${height}`, async () => (await heightOf(validator)) >= height);
   await area.shape(fastRate);
   await area.limit(4, 0.256);
-  appendFileSync(join(newcomer.directory, 'config.toml'), '\n[history]\nsnapshots = false\n');
+  writeFileSync(join(newcomer.directory, 'config.toml'), '[history]\nsnapshots = false\n');
   await newcomer.start();
   const startMs = performance.now();
   let isFinished = false;
