@@ -121,7 +121,8 @@ async function measureCost({ nodes, directory }: Deployment): Promise<Measured> 
 }
 
 async function measureCatchUp({ area, nodes }: Deployment): Promise<Measured> {
-  const [validator, newcomer] = [nodes[0]!, nodes[4]!];
+  const validator = nodes[0]!;
+  const newcomer = nodes[4]!;
   for (let height = 100; height <= missedBlocks; height += 100)
     await until(`block ${height}`, async () => (await heightOf(validator)) >= height);
   await area.shape(fastRate);

@@ -119,7 +119,8 @@ async function createNode(index: number, setting: Setting): Promise<DeployedNode
   const directory = join(place.directory, `node${index}`);
   const script = join(setting.checkouts[index]!, 'node/anwansi.mjs');
   const environment = { XDG_DATA_HOME: `${directory}-user`, XDG_STATE_HOME: `${directory}-user` };
-  const [nodeLog, commandLog] = [join(logs, `node${index}.log`), join(logs, `user${index}.log`)];
+  const nodeLog = join(logs, `node${index}.log`);
+  const commandLog = join(logs, `user${index}.log`);
   mkdirSync(logs, { recursive: true });
   for (const log of [nodeLog, commandLog]) writeFileSync(log, '');
   const launch = (log: string, words: readonly string[], nodeOptions: string[] = []): Started => {

@@ -30,8 +30,10 @@ export async function writeSales(
   const row = (): string => {
     const day = days[below(days.length)]!;
     const customer = `C${1_000_000 + below(9_000_000)}`;
-    const [region, carrier] = [below(regions.length), carriers[below(carriers.length)]];
-    const [quantity, cents] = [1 + below(50), below(1_000_000)];
+    const region = below(regions.length);
+    const carrier = carriers[below(carriers.length)];
+    const quantity = 1 + below(50);
+    const cents = below(1_000_000);
     if (day >= '2020-03' && customer >= 'C11' && carrier !== 'mail')
       totals[region]! += quantity * cents;
     const cells = [day, customer, regions[region], carrier, quantity, cents];

@@ -97,7 +97,8 @@ export async function startWorkload(deployment: Deployment): Promise<Workload> {
   let isFinishing = false;
   const repeat = async (kind: Operation['kind'], node: number): Promise<void> => {
     while (!isFinishing && !aborting.signal.aborted) {
-      const [id, startedAt] = [nextId++, performance.now()];
+      const id = nextId++;
+      const startedAt = performance.now();
       const result = await acts[kind](node, id).catch(resultOfError);
       operations.push({ id, kind, node, startedAt, endedAt: performance.now(), ...result });
       if (!isFinishing) await wait(pausesMs[kind]);
