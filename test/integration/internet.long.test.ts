@@ -10,7 +10,12 @@ import { leaderOf } from '../../protocol/consensus/seats.ts';
 import { genesisBeacon } from '../../protocol/ledger/chain.ts';
 import { genesisCodec, networkId } from '../../protocol/ledger/genesis.ts';
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
-import { type Deployment, outputOf, withDeployment } from '../support/internet/deployment.ts';
+import {
+  type Deployment,
+  heightOf,
+  outputOf,
+  withDeployment,
+} from '../support/internet/deployment.ts';
 import { missingProgress, violationsOf } from '../support/internet/history.ts';
 import { writeSales } from '../support/internet/sales.ts';
 import { lacksWideArea } from '../support/internet/wide-area.ts';
@@ -64,12 +69,6 @@ const faults: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     await until('the leader has a peer', async () => (await client.status()).peers > 0);
     // Enough for a validator without a guard to catch up, and to sign in the same view again.
     await wait(20_000);
-    await scene.area.shape(mbitPerSecond);
-    await until('the leader votes again', async () => {
-      const { data } = await scene.nodes[(leader + 1) % all.length]!.client.blocks({ limit: 3 });
-      const { startedAt } = await client.status();
-      return data.some(({ header }) => header.proposer === leader && header.time > startedAt);
-    });
   },
 };
 
@@ -102,6 +101,18 @@ async function stallInView({ area, nodes }: Deployment): Promise<number> {
     await wait(5_000);
   }
   throw new Error('the chain never stopped in a view of node 0 or 1');
+}
+
+/** Waits until every validator has proposed a new final block. */
+async function awaitProposals({ nodes }: Deployment): Promise<void> {
+  const witness = nodes[3]!;
+  const since = await heightOf(witness);
+  const silent = new Set(all);
+  await until('every validator signs again', async () => {
+    for (const { header } of (await witness.client.blocks({ limit: 4 })).data)
+      if (header.height > since) silent.delete(header.proposer);
+    return silent.size === 0;
+  });
 }
 
 /** Checks that no validator was accused or banned. Then stops the nodes, and compares their databases. */
@@ -143,6 +154,8 @@ describe.skipIf(lacksWideArea)('on a wide-area network', () => {
         await progress(all);
       }
       expect.soft(violationsOf(await finish())).toEqual([]);
+      // A restore ends only when chain time has caught up with the clock, and running jobs delay that.
+      await awaitProposals(deployment);
       await expectAgreement(deployment);
     });
   });
