@@ -1,6 +1,7 @@
 /** The HTTP API's schemas for the administrative changes to a table or a machine. */
 import { z } from '@hono/zod-openapi';
 import { timeMsMax } from '../../protocol/params.ts';
+import { freshnessFields } from './schemas.ts';
 
 const count = z.number().int().min(0);
 
@@ -21,6 +22,7 @@ export const adminLogSchema = z.object({
   next: z.string().nullable(),
   /** The node knows of no changes below this height. */
   firstHeight: count,
+  ...freshnessFields,
 });
 export type AdminLogPage = z.infer<typeof adminLogSchema>;
 

@@ -36,6 +36,22 @@ const cidText = z.string().regex(/^b[a-z2-7]{58}$/);
 /** A stable code with its meaning. */
 const reasonSchema = z.object({ code: z.string(), meaning: z.string(), remedy: z.string() });
 
+/** The fields of every read of the latest state. In a list, the page has them. */
+export const freshnessFields = {
+  blockTimeMs: z
+    .number()
+    .int()
+    .optional()
+    .describe('The time of the block that was read; missing in older nodes.'),
+  staleWarning: z
+    .string()
+    .nullable()
+    .optional()
+    .describe('Set if that block is more than 20 s old, or the node is not current.'),
+};
+/** The time of a read and its warning, as reported by a node. */
+export type ReportedFreshness = z.infer<z.ZodObject<typeof freshnessFields>>;
+
 /** An error, RFC 9457. */
 export const problemSchema = z
   .object({
@@ -357,6 +373,7 @@ export const accountSchema = z
     entryPrice: bigText.optional(),
     /** Height of the final block that this view is based on. */
     at: z.number().int(),
+    ...freshnessFields,
   })
   .openapi('Account');
 /** An account, as reported by a node. */
@@ -416,6 +433,7 @@ export const stateEntrySchema = z
     value: hexText.nullable(),
     height: z.number().int(),
     stateRoot: digestText,
+    ...freshnessFields,
   })
   .openapi('StateEntry');
 /** An entry of the ledger state, as reported by a node. */
@@ -459,6 +477,11 @@ export const dutySummarySchema = z
 /** A page of a list. `next` is the cursor of the next page, or null on the last page. */
 export function pageOf<T extends z.ZodType>(item: T) {
   return z.object({ data: z.array(item), next: z.string().nullable() });
+}
+
+/** A page of a list that is read from the latest state. */
+export function latestPageOf<T extends z.ZodType>(item: T) {
+  return pageOf(item).extend(freshnessFields);
 }
 
 // Machines, and the entries of machines and accounts.
@@ -514,6 +537,7 @@ export const machineSchema = z
     /** The job of the running turn. */
     turn: digestText.nullable(),
     lastFailure: z.object({ code: z.string(), detail: z.string() }).nullable(),
+    ...freshnessFields,
   })
   .meta({ id: 'Machine' });
 /** A machine, as reported by a node. */

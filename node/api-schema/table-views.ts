@@ -5,6 +5,7 @@ import { adversaryWords } from '../../protocol/job/job.ts';
 import type { TransitionRecord, TransitionRequest } from '../../protocol/ledger/tables/store.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import type { TableSize } from '../../protocol/table/round-formats.ts';
+import { freshnessFields } from './schemas.ts';
 
 const address = z.string().regex(/^[0-9a-f]{64}$/);
 const amount = z.string().regex(/^\d{1,20}$/);
@@ -55,6 +56,7 @@ export const tableSchema = z
     /** Height of the final block that this view is based on. */
     height: count,
     timeMs: count,
+    ...freshnessFields,
   })
   .openapi('Table');
 export type TableView = z.infer<typeof tableSchema>;
@@ -100,6 +102,7 @@ export const tableRowSchema = z
     root: cid,
     /** Null if there is no such row. */
     value: z.unknown(),
+    ...freshnessFields,
   })
   .openapi('TableRow');
 

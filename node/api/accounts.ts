@@ -13,15 +13,15 @@ import { tableStore } from '../../protocol/ledger/tables/store.ts';
 import { entryPrice, overtakes, tryTransaction } from '../../protocol/replica/transaction-pool.ts';
 import { urlOf } from '../api-schema/routes/declaration.ts';
 import { routes } from '../api-schema/routes/routes.ts';
-import type { AccountView, TransactionView } from '../api-schema/schemas.ts';
+import { type AccountView, cborType, type TransactionView } from '../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { batchMissingCode } from '../runtime/tables/batch-gate.ts';
 import type { Backlog } from './back-pressure.ts';
 import type { ApiParts } from './dependencies.ts';
 import { bondsOf, epochOf, seatsOwnedBy } from './epoch-view.ts';
 import { ApiServerError, RulingError, refused } from './error.ts';
-import { json, type Route, route } from './route.ts';
-import { reasonOf } from './status-view.ts';
+import { bytesResponse, json, type Route, route } from './route.ts';
+import { finalFreshness, reasonOf } from './status-view.ts';
 
 /** The routes of accounts and transactions. */
 export function accountRoutes({ node }: ApiParts, backlog: Backlog): readonly Route[] {
@@ -52,6 +52,16 @@ export function accountRoutes({ node }: ApiParts, backlog: Backlog): readonly Ro
       const location = urlOf(routes.transaction, { params: { id: hex(id) } });
       return json(transactionView(node, id), 202, { location });
     }),
+    route(routes.expiryProof, async ({ params, query }) => {
+      const proof = await node.expiryProof({
+        account: unhex(params.key)!,
+        nonce: BigInt(`0x${params.nonce}`),
+        latestMs: Number(query.latestMs),
+      });
+      if (proof === 'not-reached') throw new ApiServerError({ code: 'API_EXPIRY_NOT_REACHED' });
+      if (proof === 'not-kept') throw new ApiServerError({ code: 'API_EXPIRY_NOT_KEPT' });
+      return bytesResponse(proof, cborType);
+    }),
     route(routes.transaction, ({ params }) => json(transactionView(node, unhex(params.id)!))),
   ];
 }
@@ -75,6 +85,7 @@ function accountView(node: AnwansiNode, key: Uint8Array): AccountView {
     bonds: bondsOf(cursor, epoch, key),
     entryPrice: `${entryPrice(pool.transactions, presentPrice(cursor, node.rules), key)}`,
     at: header.height,
+    ...finalFreshness(node),
   };
 }
 

@@ -23,6 +23,7 @@ import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { bytesResponse, json, type Route, route } from './route.ts';
+import { finalFreshness } from './status-view.ts';
 
 /** Maximum number of concurrent block listings. Each one reads whole blocks. */
 const listCountMax = 4;
@@ -111,7 +112,7 @@ async function finalHeader(node: AnwansiNode, block: string): Promise<Header> {
 function stateRoute({ node, stateProof }: ApiParts): Route {
   return route(routes.state, async ({ params, query }) => {
     const key = unhex(params.key)!;
-    if (query.proof === 'false') return json(stateEntry(node, key));
+    if (query.proof === 'false') return json({ ...stateEntry(node, key), ...finalFreshness(node) });
     return bytesResponse(await stateProof(key), cborType);
   });
 }

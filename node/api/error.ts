@@ -36,6 +36,8 @@ const messages = {
     `the job ${detail.job} is already in a final block and cannot be withdrawn`,
   API_TRANSACTION_UNKNOWN: (detail: { transaction: string }) =>
     `this node has not seen the transaction ${detail.transaction} since it started`,
+  API_EXPIRY_NOT_REACHED: () => 'the final blocks of this node have not passed that deadline yet',
+  API_EXPIRY_NOT_KEPT: () => 'this node does not have the state at that deadline',
   API_MACHINE_UNKNOWN: (detail: { address: string }) => `there is no machine at ${detail.address}`,
   API_TABLE_UNKNOWN: (detail: { what: string }) => `there is ${detail.what}`,
   API_TABLE_UNAVAILABLE: (detail: { cid: string }) =>
@@ -103,6 +105,8 @@ export const apiStatuses: Readonly<Record<ApiServerErrorDetail['code'], number>>
   API_JOB_NOT_ENDED: 409,
   API_JOB_ORDERED: 409,
   API_TRANSACTION_UNKNOWN: 404,
+  API_EXPIRY_NOT_REACHED: 409,
+  API_EXPIRY_NOT_KEPT: 404,
   API_MACHINE_UNKNOWN: 404,
   API_TABLE_UNKNOWN: 404,
   API_TABLE_UNAVAILABLE: 503,

@@ -8,6 +8,7 @@ import type { SharedTask, TurnTask } from '../../protocol/ledger/tasks/store.ts'
 import { type Capability, heldIn, ownedEntryCodec } from '../../protocol/machine/value.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import { heightMax } from '../../protocol/params.ts';
+import type { Freshness } from '../api-schema/freshness.ts';
 import { routes } from '../api-schema/routes/routes.ts';
 import type {
   EntryView,
@@ -21,6 +22,7 @@ import { machineOf } from '../program/machine.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { json, type Route, route } from './route.ts';
+import { finalFreshness } from './status-view.ts';
 
 /** A page ends early after this many characters, because entries can be large. */
 const pageLengthMax = 500_000;
@@ -31,15 +33,15 @@ export function machineRoutes({ node }: ApiParts): readonly Route[] {
   const { machines } = node;
   return [
     route(routes.machines, ({ query }) =>
-      pageFrom(machines.addresses(query.cursor), query, (address) =>
+      pageFrom(node, machines.addresses(query.cursor), query, (address) =>
         machineView(machines.store(), address),
       ),
     ),
     route(routes.machine, ({ params: { address } }) =>
-      json(machineView(machines.store(), address)),
+      json({ ...machineView(machines.store(), address), ...indexFreshness(node) }),
     ),
     route(routes.machineHolders, ({ params: { address }, query }) =>
-      pageFrom(machines.holders(address, query.cursor), query, (place): HolderView => {
+      pageFrom(node, machines.holders(address, query.cursor), query, (place): HolderView => {
         const store = machines.store();
         const holder = place.slice(0, address.length);
         const key = place.slice(address.length);
@@ -55,6 +57,7 @@ export function machineRoutes({ node }: ApiParts): readonly Route[] {
       const task = turn && (store.task(turn).get() as SharedTask | TurnTask);
       const begun = new Set(task ? turnsOf(task).flatMap(({ batches }) => batches) : []);
       return pageFrom(
+        node,
         sortedFrom(
           waitingAt(store, unhex(address)!).map(({ batch }) => sortable(batch)),
           query,
@@ -74,7 +77,10 @@ export function machineRoutes({ node }: ApiParts): readonly Route[] {
     }),
     route(routes.machineChanges, async ({ params: { address }, query }) => {
       machineAt(machines.store(), address);
-      return json(await node.adminChanges(unhex(address)!, query));
+      return json({
+        ...indexFreshness(node),
+        ...(await node.adminChanges(unhex(address)!, query)),
+      });
     }),
     route(routes.machineTurns, ({ params: { address }, query }) => {
       const store = machines.store();
@@ -84,20 +90,23 @@ export function machineRoutes({ node }: ApiParts): readonly Route[] {
         const { state, includedHeight: height, ended } = store.cursor.job(unhex(job)!)!;
         turns.set(sortable(heightMax - height), { job, state, height, endedHeight: ended });
       }
-      return pageFrom(sortedFrom([...turns.keys()], query), query, (place) => turns.get(place));
+      return pageFrom(node, sortedFrom([...turns.keys()], query), query, (place) =>
+        turns.get(place),
+      );
     }),
     route(
       routes.accountEntries,
       ({ params: { key: owner }, query: { prefix, cursor = '', ...page } }) => {
         const keys = withPrefix(machines.keys(owner, cursor > prefix ? cursor : prefix), prefix);
-        return pageFrom(keys, page, (key) => entryView(machines.store(), unhex(owner)!, key));
+        return pageFrom(node, keys, page, (key) => entryView(machines.store(), unhex(owner)!, key));
       },
     ),
     inboxRoute(node),
   ];
 }
 
-function inboxRoute({ machines, watch }: ApiParts['node']): Route {
+function inboxRoute(node: ApiParts['node']): Route {
+  const { machines, watch } = node;
   let waiting = 0;
   return route(
     routes.accountInbox,
@@ -116,7 +125,7 @@ function inboxRoute({ machines, watch }: ApiParts['node']): Route {
         }
         minSerial = Math.max(minSerial, store.counts().next);
         if (found.length === 0) return null;
-        return pageFrom(found.map(sortable), { limit }, (serial) =>
+        return pageFrom(node, found.map(sortable), { limit }, (serial) =>
           entryView(store, address, `inbox/${Number(serial)}`),
         );
       };
@@ -134,9 +143,13 @@ function inboxRoute({ machines, watch }: ApiParts['node']): Route {
         waiting -= 1;
         unwatch();
       }
-      return page ?? json({ data: [], next: null });
+      return page ?? json({ data: [], next: null, ...indexFreshness(node) });
     },
   );
+}
+
+function indexFreshness(node: ApiParts['node']): Freshness {
+  return finalFreshness(node, node.machines.timeMs());
 }
 
 function sortable(number: number): string {
@@ -160,6 +173,7 @@ function* withPrefix(keys: Iterable<string>, prefix: string): Generator<string, 
 
 /** @param names - In ascending order from the cursor. Only the names on the page are read. */
 function pageFrom<T>(
+  node: ApiParts['node'],
   names: Iterable<string>,
   { limit }: { readonly limit: number },
   view: (name: string) => T,
@@ -167,11 +181,12 @@ function pageFrom<T>(
   const data: T[] = [];
   let length = 0;
   for (const next of names) {
-    if (data.length === limit || length > pageLengthMax) return json({ data, next });
+    if (data.length === limit || length > pageLengthMax)
+      return json({ data, next, ...indexFreshness(node) });
     data.push(view(next));
     length += JSON.stringify(data.at(-1)).length;
   }
-  return json({ data, next: null });
+  return json({ data, next: null, ...indexFreshness(node) });
 }
 
 /** @throws ApiServerError API_MACHINE_UNKNOWN */

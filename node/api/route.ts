@@ -257,7 +257,8 @@ export function problemOf(error: unknown): Problem {
     code,
     detail: showsMessage ? error.message : meaning,
     remedy: entry?.remedy ?? '',
-    retryable: retryable.includes(status) || code === 'API_JOB_NOT_ENDED',
+    retryable:
+      retryable.includes(status) || ['API_JOB_NOT_ENDED', 'API_EXPIRY_NOT_REACHED'].includes(code),
   };
 }
 

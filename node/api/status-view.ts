@@ -7,6 +7,7 @@ import { presentPrice } from '../../protocol/ledger/accounts/transaction-price.t
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { entryPrice } from '../../protocol/replica/transaction-pool.ts';
+import { type Freshness, freshnessOf } from '../api-schema/freshness.ts';
 import {
   type Finding,
   type Health,
@@ -55,10 +56,7 @@ export function statusOf(
   const hearing = hearingOf(node, now);
   const clock = clockOf(node, now);
   const snapshot = node.history.catchUp?.progress();
-  const running: Sync = snapshot
-    ? ['syncing', 'NODE_BEHIND']
-    : syncOf(state, hearing, { now, startedAt, clock, isBehind: isBehindChain(node, now) });
-  const [sync, code]: Sync = node.failure() === null ? running : ['stalled', 'NODE_STOPPED'];
+  const { sync, reason } = syncView(node, now, hearing, clock);
   const openJobs = new StateCursor(map).open().length;
   const catchUp = sync === 'stalled' ? null : catchUpOf(node, clock, openJobs);
   return {
@@ -73,7 +71,7 @@ export function statusOf(
     final: { height, hash: hex(hash), time: new Date(timeMs).toISOString(), timeMs },
     view: state.engine.view,
     sync,
-    reason: code === null ? null : reasonOf(code),
+    reason,
     peers,
     addresses: addresses.slice(0, addressCountMax),
     heard: [...hearing.heard],
@@ -91,6 +89,30 @@ export function statusOf(
     ...(snapshot && { snapshot }),
     startedAt: new Date(startedAt).toISOString(),
   };
+}
+
+function syncView(
+  node: AnwansiNode,
+  now: number,
+  hearing: HeardSeats,
+  clock: ClockView,
+): Pick<Status, 'sync' | 'reason'> {
+  const times = { now, startedAt: node.startedAt, clock, isBehind: isBehindChain(node, now) };
+  const running: Sync = node.history.catchUp?.progress()
+    ? ['syncing', 'NODE_BEHIND']
+    : syncOf(node.state(), hearing, times);
+  const [sync, code]: Sync = node.failure() === null ? running : ['stalled', 'NODE_STOPPED'];
+  return { sync, reason: code === null ? null : reasonOf(code) };
+}
+
+/** How current the last final state is. Call it together with the read, with no `await` in between. */
+export function finalFreshness(
+  node: AnwansiNode,
+  timeMs: number = node.state().final.header.timeMs,
+): Freshness {
+  const now = Date.now();
+  const status = syncView(node, now, hearingOf(node, now), clockOf(node, now));
+  return freshnessOf(timeMs, status, now);
 }
 
 /** Null if chain time is current, or only seems to lag because this node's clock is fast. */

@@ -32,6 +32,7 @@ import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
+import { finalFreshness } from './status-view.ts';
 import { oldestRecord, rootOfVersion, tableReader } from './table-pages.ts';
 
 type Reader = ReturnType<typeof tableReader>;
@@ -66,14 +67,19 @@ function headRoutes({ node }: ApiParts): readonly Route[] {
     route(routes.tables, ({ query: { cursor, limit, owner } }) => {
       const data: TableView[] = [];
       for (const address of node.tables.addresses(cursor, owner)) {
-        if (data.length === limit) return json({ data, next: address });
+        if (data.length === limit) return json({ data, next: address, ...finalFreshness(node) });
         data.push(tableView(tableAt(node, address)));
       }
-      return json({ data, next: null });
+      return json({ data, next: null, ...finalFreshness(node) });
     }),
-    route(routes.table, ({ params }) => json(tableView(tableAt(node, params.address)))),
+    route(routes.table, ({ params }) =>
+      json({ ...tableView(tableAt(node, params.address)), ...finalFreshness(node) }),
+    ),
     route(routes.tableChanges, async ({ params, query }) =>
-      json(await node.adminChanges(tableAt(node, params.address).table, query)),
+      json({
+        ...finalFreshness(node),
+        ...(await node.adminChanges(tableAt(node, params.address).table, query)),
+      }),
     ),
     route(routes.tableHoldings, async ({ params, request }) => {
       const { table, head } = tableAt(node, params.address);
@@ -134,13 +140,13 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
         const minNumber = Math.max(since, oldestRecord(head));
         const data: TransitionView[] = [];
         for (let at = Math.min(cursor, head.transitions - 1); at >= minNumber; at--) {
-          if (data.length === limit) return json({ data, next: `${at}` });
+          if (data.length === limit) return json({ data, next: `${at}`, ...finalFreshness(node) });
           const record = store.transition(table, at).get()!;
           const own = { writer: hex(record.writer), tag: `${record.tag}`, version: record.version };
           if (Object.entries(wanted).every(([name, one]) => own[name as keyof typeof own] === one))
             data.push(transitionView(record));
         }
-        return json({ data, next: null });
+        return json({ data, next: null, ...finalFreshness(node) });
       },
     ),
     route(routes.transitionReceipt, async ({ params }) => {
@@ -171,6 +177,7 @@ function rowRoute({ node, stateProof }: ApiParts, reader: Reader): Route {
     routes.tableRow,
     async ({ params: { address }, query: { key, proof }, request: { signal } }) => {
       const { table, head: latest } = tableAt(node, address);
+      const freshness = finalFreshness(node);
       const state = proof === 'true' ? await stateProof(tableKeys.head(table)) : null;
       // The page must belong to the proved head, even if a later head is final by now.
       const head = state === null ? latest : headIn(state);
@@ -181,7 +188,7 @@ function rowRoute({ node, stateProof }: ApiParts, reader: Reader): Route {
       if (state !== null)
         return bytesResponse(issueRowProof({ state, key, pages, index, lines }), cborType);
       const value = parseJson(rowInPage(lines, key) ?? 'null');
-      return json({ key, value, version: head.version, root: cidView(head.root) });
+      return json({ key, value, version: head.version, root: cidView(head.root), ...freshness });
     },
   );
 }

@@ -16,6 +16,7 @@
 export { ProtocolError as AnwansiError } from '../../protocol/errors.ts';
 export { InputError } from '../../protocol/input/error.ts';
 export { TrustError } from '../../protocol/receipt/error.ts';
+export type { Freshness } from '../api-schema/freshness.ts';
 export { SqlError } from '../base/sql-error.ts';
 export type { FiledExecutor } from '../executor/thread.ts';
 export { JobError } from '../program/job-error.ts';

@@ -100,6 +100,7 @@ export type ClientErrorDetail = Readonly<
   | { code: 'ACCOUNT_KEY_NEEDED' }
   | { code: 'FEE_TOO_HIGH'; fee: string; feeMax: string }
   | { code: 'JOB_REFUSED'; refusal: string }
+  | { code: 'JOB_FATE_UNKNOWN'; job: string; includeBy: string }
   | { code: 'NOT_INCLUDED'; includeBy: string; renewals: number }
   | { code: 'NETWORK_NO_QUORUM'; heard: number; needed: number; missing: readonly number[] }
   | { code: 'OBJECT_UNAVAILABLE'; job: string; reason: string }
@@ -188,6 +189,8 @@ function describe(detail: ClientErrorDetail): string {
       );
     case 'JOB_REFUSED':
       return `the network refused the job: ${detail.refusal}`;
+    case 'JOB_FATE_UNKNOWN':
+      return `the node did not prove that job ${detail.job} is lost; its deadline is ${detail.includeBy}`;
     case 'NOT_INCLUDED':
       return (
         `no block included the job before its deadline (${detail.includeBy})` +

@@ -8,6 +8,7 @@ import type { SignedJob } from '../../protocol/job/job.ts';
 import type { ChainState, LedgerRules } from '../../protocol/ledger/chain.ts';
 import type { JobRecord } from '../../protocol/ledger/job-record.ts';
 import type { EndedJob } from '../../protocol/ledger/jobs/end.ts';
+import type { SignedNonce } from '../../protocol/receipt/state/expiry-proof.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
 import type { DissentView } from '../api-schema/dissent-view.ts';
@@ -16,6 +17,7 @@ import type { AdminLog } from '../storage/admin-log.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import type { JobPage, Submission } from '../storage/jobs.ts';
 import type { DamageCounts } from './damage.ts';
+import type { ExpiryAnswer } from './expiry.ts';
 import type { NodeHistory } from './history.ts';
 import type { JobLabel } from './job-label.ts';
 import type { StoreFailure, StoreTrouble } from './lanes/item-locations.ts';
@@ -141,6 +143,8 @@ export type AnwansiNode = {
   readonly receipt: (job: Uint8Array) => Promise<Uint8Array>;
   /** An encoded proof of the value of a key in the last final state, or of its absence. */
   readonly stateProof: (key: Uint8Array) => Promise<Uint8Array>;
+  /** An encoded proof of whether a nonce was used before its deadline. */
+  readonly expiryProof: (signed: SignedNonce) => Promise<ExpiryAnswer>;
   /** Our seat's draws, newest first. @throws RangeError for an invalid cursor */
   readonly duties: (cursor: string | null, limit: number) => Promise<DutyPage>;
   /** Summarizes our seat's draws for the latest jobs, and how likely it was not to be drawn. */

@@ -59,6 +59,7 @@ import { hasVote } from '../storage/records.ts';
 import { readKept, refuseOtherKey } from '../storage/recovery.ts';
 import { prune, pruneStep } from '../storage/retention.ts';
 import { createKeeper, type Driver, type DriverInput, drive, systemClock } from './driver.ts';
+import { keepSecondEnds } from './expiry.ts';
 import { type GossipInputs, type GossipValidator, judgeByChain } from './gossip-admission.ts';
 import { installHashes } from './hashes.ts';
 import { type Duties, startDuties } from './lanes/duties.ts';
@@ -291,6 +292,7 @@ function followFinal(
   const final = effect.chain;
   const { ledger } = driver.state().rules;
   parts.transactions.follow(effect.blocks, final, effect.charges);
+  keepSecondEnds(parts.secondEnds, [before, ...(effect.chains ?? [])]);
   announcePending(parts, driver, final);
   pins.follow(final);
   if (effect.ended.length > 0) {

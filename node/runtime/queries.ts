@@ -25,6 +25,7 @@ import {
 } from '../storage/jobs.ts';
 import { readBlock, readCertificate, readHeight } from '../storage/records.ts';
 import type { Driver } from './driver.ts';
+import { expiryProofOf } from './expiry.ts';
 import { jobLabels } from './job-label.ts';
 import type { AnwansiNode } from './node-interface.ts';
 import { nodeOutputs } from './outputs.ts';
@@ -121,6 +122,10 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
       const { chain, certificate } = stored ?? { chain: driver.state().final, certificate: null };
       return stateProofOf(key, { genesis, store, chain, certificate });
     },
+    expiryProof: async (signed) =>
+      parts.stored === null
+        ? 'not-reached'
+        : expiryProofOf(signed, parts.secondEnds, { genesis, store, ...parts.stored }),
     duties: (cursor, limit) => readDuties(store, cursor, limit),
     dutySummary: async () => {
       const { ids } = await readJobs(store, null, summedJobCount);

@@ -12,6 +12,7 @@ import { StateCursor } from '../../protocol/ledger/state.ts';
 import { recent } from '../../protocol/lru.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import { programBytesMax } from '../../protocol/params.ts';
+import type { SecondEnd } from '../../protocol/receipt/state/expiry-proof.ts';
 import type { Duty, Notice } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { nativeSuite, rememberingSuite } from '../base/crypto.ts';
@@ -125,6 +126,8 @@ export type Parts = {
   /** Jobs submitted here that are neither ordered nor expired, by id. */
   readonly pending: Map<string, SignedJob>;
   readonly transactions: TransactionTracker;
+  /** Recent final states for expiry proofs, oldest first. */
+  readonly secondEnds: SecondEnd[];
   readonly machines: MachineIndex;
   readonly dissent: DissentCounter;
   readonly adminLog: AdminLog;
@@ -226,6 +229,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     clocks: createSeatClocks(options.seat),
     pending: new Map(),
     transactions: createTransactionBook(),
+    secondEnds: [],
     programs,
     batches: createBatchGate({
       blobs,

@@ -82,7 +82,7 @@ const laneRefsCodec = codec(
 const chargeShape = struct({ tokens: bigUint(tokensMax), failure: nullable(text(64)) });
 /** What an ordered transaction paid, and the code with which one of its actions failed. */
 export type Charge = ShapeOf<typeof chargeShape>;
-const chargeCodec = codec('charge', 96, chargeShape);
+export const chargeCodec: Codec<Charge> = codec('charge', 96, chargeShape);
 const countCodec = codec('count', 16, uint(2 ** 32));
 const nonceNameCodec = codec('nonce name', 64, fixedBytes(publicKeyBytes + 8));
 export const seatCodec: Codec<Seat> = codec('seat', 256, seatShape);

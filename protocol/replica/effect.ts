@@ -65,6 +65,8 @@ export type Effect =
        */
       readonly overrun: readonly SealedBlock[];
       readonly chain: ChainState;
+      /** The chain after each of `blocks`. */
+      readonly chains?: readonly ChainState[];
       /** Jobs that these blocks ended. */
       readonly ended: readonly EndedJob[];
       /** Transactions in these blocks that failed or paid more than their `price`, by id. */

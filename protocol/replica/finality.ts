@@ -104,6 +104,7 @@ function advance(
     certificate,
     overrun,
     chain: last.chain,
+    chains: own.map(({ chain }) => chain!),
     ended,
     charges,
     events: own.map(({ events }) => events),

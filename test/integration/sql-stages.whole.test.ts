@@ -194,23 +194,13 @@ describe.runIf(isLong)('stages', () => {
     expect(chunks).toBeLessThan(50);
   });
 
-  test('run again if their values are lost, at most three times', async () => {
-    const losing = (countMax: number) => {
-      const lost = new Set<string>();
-      const output: Client['output'] = async (job, ...rest) => {
-        if (lost.size < countMax) lost.add(job);
-        return lost.has(job) ? utf8('not the value') : network.node.output(job, ...rest);
-      };
-      return sqlInStages(
-        'select max(card) from orders',
-        { ...withNode({ output }), tables: { orders: small.orders } },
-        1,
-      );
-    };
-    const [once, always] = await Promise.all([losing(1), losing(9).catch((error) => error)]);
-    expect([once.rows, once.warnings]).toEqual([[['z']], [expect.stringContaining('runs again')]]);
-    expect(auditStaged(once.receipt, devTrust).audit.segments).toHaveLength(once.jobs.length - 1);
-    expect([always.code, always.detail.stopped.jobs.length]).toEqual(['OUTPUTS_MISSING', 3]);
+  test('are not paid for again if the node withholds their values', async () => {
+    const output: Client['output'] = async () => utf8('not the value');
+    const options = { ...withNode({ output }), tables: { orders: small.orders } };
+    const error = await sqlInStages('select max(card) from orders', options, 1).catch(
+      (thrown) => thrown,
+    );
+    expect([error.code, error.detail.stopped.jobs.length]).toEqual(['OUTPUTS_MISSING', 1]);
   });
 
   /** Twelve items. No sample has the third one, in which one row has a different `n`. */

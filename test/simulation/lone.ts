@@ -79,8 +79,12 @@ export function laboratory(
   version = defaultRules,
   changes: Partial<Genesis> = {},
 ): Laboratory {
-  const network = simulatedNetwork(seats, seed, version, changes);
+  return laboratoryOf(simulatedNetwork(seats, seed, version, changes));
+}
+
+export function laboratoryOf(network: SimulatedNetwork): Laboratory {
   const { rules, keys } = network;
+  const seats = rules.seats.length;
   const leader = (view: number): number =>
     leaderOf({ network: rules.network, leaderSeed: rules.leaderSeed, epoch: 0, view, seats });
   const vote = (seat: number, kind: VoteKind, view: number, block = zeroDigest): Vote => {

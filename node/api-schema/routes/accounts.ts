@@ -9,7 +9,13 @@ import {
   publishedAddressSchema,
   transactionSchema,
 } from '../schemas.ts';
-import { hex32, jsonAnswer, preferHeader, type RouteDeclarations } from './declaration.ts';
+import {
+  cborContent,
+  hex32,
+  jsonAnswer,
+  preferHeader,
+  type RouteDeclarations,
+} from './declaration.ts';
 
 export const accountDeclarations = {
   account: {
@@ -44,6 +50,18 @@ export const accountDeclarations = {
     params: z.strictObject({ id: hex32 }),
     answers: jsonAnswer('The transaction.', transactionSchema),
     problems: [404],
+  },
+  expiryProof: {
+    method: 'get',
+    path: '/v1/accounts/{key}/nonces/{nonce}',
+    summary: 'A proof of whether a transaction or job used its nonce before its deadline',
+    params: z.strictObject({
+      key: hex32,
+      nonce: z.string().regex(/^[0-9a-f]{16}$/, '16 lower-case hexadecimal digits'),
+    }),
+    query: z.strictObject({ latestMs: z.string().regex(/^\d{1,15}$/, 'milliseconds since 1970') }),
+    answers: { 200: { description: 'The expiry proof.', content: cborContent } },
+    problems: [404, 409, 503],
   },
   publishAddress: {
     method: 'post',

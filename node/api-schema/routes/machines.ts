@@ -5,9 +5,9 @@ import { adminLogQuery, adminLogSchema } from '../admin-log-view.ts';
 import {
   entrySchema,
   holderSchema,
+  latestPageOf,
   machineSchema,
   machineTurnSchema,
-  pageOf,
   waitingSchema,
 } from '../schemas.ts';
 import { hex32, jsonAnswer, type RouteDeclarations } from './declaration.ts';
@@ -28,7 +28,7 @@ export const machineDeclarations = {
     path: '/v1/machines',
     summary: 'Machines, in the order of their addresses',
     query: z.strictObject(paging),
-    answers: jsonAnswer('A page of machines.', pageOf(machineSchema)),
+    answers: jsonAnswer('A page of machines.', latestPageOf(machineSchema)),
     problems: [],
   },
   machine: {
@@ -45,7 +45,7 @@ export const machineDeclarations = {
     summary: 'Entries with a capability to use or administer a machine',
     params,
     query: z.strictObject(paging),
-    answers: jsonAnswer('A page of holders.', pageOf(holderSchema)),
+    answers: jsonAnswer('A page of holders.', latestPageOf(holderSchema)),
     problems: [],
   },
   machineInbox: {
@@ -54,7 +54,7 @@ export const machineDeclarations = {
     summary: 'Batches queued for a machine, oldest first',
     params,
     query: z.strictObject(paging),
-    answers: jsonAnswer('A page of batches.', pageOf(waitingSchema)),
+    answers: jsonAnswer('A page of batches.', latestPageOf(waitingSchema)),
     problems: [404],
   },
   machineChanges: {
@@ -72,7 +72,7 @@ export const machineDeclarations = {
     summary: 'Recent turns of a machine, newest first',
     params,
     query: z.strictObject(paging),
-    answers: jsonAnswer('A page of turns.', pageOf(machineTurnSchema)),
+    answers: jsonAnswer('A page of turns.', latestPageOf(machineTurnSchema)),
     problems: [404],
   },
   accountEntries: {
@@ -81,7 +81,7 @@ export const machineDeclarations = {
     summary: 'Entries of an account or a machine, in the order of their keys',
     params: z.strictObject({ key: hex32 }),
     query: z.strictObject({ ...paging, prefix: name.default('') }),
-    answers: jsonAnswer('A page of entries.', pageOf(entrySchema)),
+    answers: jsonAnswer('A page of entries.', latestPageOf(entrySchema)),
     problems: [],
   },
   accountInbox: {
@@ -101,7 +101,7 @@ export const machineDeclarations = {
     }),
     answers: jsonAnswer(
       'A page of entries inbox/N. The cursor is the lowest N to return.',
-      pageOf(entrySchema),
+      latestPageOf(entrySchema),
     ),
     problems: [],
   },

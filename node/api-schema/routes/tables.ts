@@ -6,7 +6,7 @@ import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { pageLimits } from '../../../protocol/table/page.ts';
 import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
 import { adminLogQuery, adminLogSchema } from '../admin-log-view.ts';
-import { bytesType, pageOf } from '../schemas.ts';
+import { bytesType, latestPageOf, pageOf } from '../schemas.ts';
 import {
   restoreSchema,
   tableHoldingSchema,
@@ -53,7 +53,7 @@ export const tableDeclarations = {
       limit: countText(100, 100),
       owner: hex32.optional(),
     }),
-    answers: jsonAnswer('A page of tables.', pageOf(tableSchema)),
+    answers: jsonAnswer('A page of tables.', latestPageOf(tableSchema)),
     problems: [],
   },
   table: {
@@ -97,7 +97,7 @@ export const tableDeclarations = {
     }),
     answers: jsonAnswer(
       'A page of transitions from number `since`, filtered by writer, tag and previous version.',
-      pageOf(transitionSchema),
+      latestPageOf(transitionSchema),
     ),
     problems: [404],
   },

@@ -9,7 +9,16 @@ import { catalogued, costText, orderActions } from '../connection/transaction.ts
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkTarget } from '../frame/write-files.ts';
-import { accountKey, keyFile, keyForms, keysIn, ownKeys, parseTokens } from './keys.ts';
+import {
+  accountKey,
+  keyFile,
+  keyForms,
+  keysIn,
+  ownKeys,
+  parseTokens,
+  priceLimit,
+  priceLimitOf,
+} from './keys.ts';
 
 export const accountNew = defineCommand({
   name: 'account new',
@@ -104,6 +113,7 @@ export const accountSend = defineCommand({
     to: { kind: 'text', placeholder: 'KEY', describe: `Recipient: ${keyForms}.` },
     tokens: { kind: 'text', placeholder: 'N', describe: 'Number of tokens to send.' },
     keyFile,
+    priceLimit,
   },
   run: (context, values) =>
     askNode(values, context, async (client) => {
@@ -113,7 +123,9 @@ export const accountSend = defineCommand({
       const to = await accountKey(values.to, genesis);
       const keys = await ownKeys(genesis, values.keyFile, context);
       const transfer = { kind: 'transfer', to, tokens } as const;
-      const outcome = await orderActions(client, keys, [transfer], context);
+      const outcome = await orderActions(client, keys, [transfer], context, {
+        priceLimit: priceLimitOf(values),
+      });
       const { id, height, price } = outcome;
       const document = {
         transaction: id,

@@ -19,6 +19,22 @@ export const keyFile = {
   describe: 'Key of your account. Default on development networks: dev0.',
 } as const;
 
+/** The option of every command that pays for a transaction. */
+export const priceLimit = {
+  kind: 'integer',
+  placeholder: 'N',
+  describe:
+    'Maximum fee per transaction, in tokens. Default: 1,024 times the fee on a quiet network.',
+  min: 1,
+  max: 2 ** 48,
+} as const;
+
+export type PriceValues = { readonly priceLimit?: number | undefined };
+
+export function priceLimitOf(values: PriceValues): bigint | undefined {
+  return values.priceLimit === undefined ? undefined : BigInt(values.priceLimit);
+}
+
 /** The ways to specify an account on the command line. */
 export const keyForms = '64 hexadecimal digits, or dev0 to dev9 on development networks';
 

@@ -5,7 +5,7 @@ import { loadProgram } from '../../authoring/load-program.ts';
 import { defaultLoss } from '../../base/defaults.ts';
 import type { Client } from '../../client/http/http.ts';
 import { makeCut, type Sequencer } from '../../collections/cuts.ts';
-import { keyFile, ownKeys } from '../account/keys.ts';
+import { keyFile, ownKeys, type PriceValues, priceLimit, priceLimitOf } from '../account/keys.ts';
 import { askNode, nodeOptions, openClient, shortened, toCliError } from '../connection/connect.ts';
 import { findNode } from '../connection/find-node.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
@@ -28,6 +28,7 @@ const options = {
   ...local,
   ...nodeOptions,
   keyFile,
+  priceLimit,
   trust: trustOption,
   machine: { ...machineOption, default: 'sequencer' },
 } as const;
@@ -40,7 +41,7 @@ type NetworkAccess = {
 
 async function accessTo(
   node: Client,
-  values: { keyFile: string | undefined; trust: string | undefined; machine: string },
+  values: PriceValues & { keyFile: string | undefined; trust: string | undefined; machine: string },
   isOrdered: boolean,
   context: Context,
 ): Promise<NetworkAccess> {
@@ -52,7 +53,7 @@ async function accessTo(
   const keys = await ownKeys(await node.genesis({ signal }), values.keyFile, context);
   const trust = await chosenTrust(node, values.trust, context);
   if (!isOrdered) return { keys, trust, sequencer: undefined };
-  const account = await openAccount({ node, keys, signal });
+  const account = await openAccount({ node, keys, signal, priceLimit: priceLimitOf(values) });
   return { keys, trust, sequencer: machineOrder(trust, { node, account, name: values.machine }) };
 }
 

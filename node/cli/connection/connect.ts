@@ -9,7 +9,7 @@ import { isThisMachine } from '../../base/loopback.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../base/temporary.ts';
 import { spanText } from '../../base/text.ts';
 import { ApiError } from '../../client/http/error.ts';
-import type { Client, Page } from '../../client/http/http.ts';
+import type { Client, LatestPage, Page } from '../../client/http/http.ts';
 import type { Retrier } from '../../client/http/retry.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { CliError, type ExitCode, exitCodes } from '../frame/error.ts';
@@ -43,12 +43,13 @@ export async function openClient(
   values: NodeValues,
   context: Context,
   retries: number = retriesOf.question,
+  onStale?: (warning: string) => void,
 ): Promise<Client> {
   const { createClient } = await import('../../client/http/http.ts');
   installSha256(nativeSha256);
   const { api = defaultApi } = values;
   const token = await tokenFor(api, values, context);
-  const client = createClient({ url: api, token, retries });
+  const client = createClient({ url: api, token, retries, onStale });
   const { protocol, hostname } = new URL(client.url);
   if (token !== undefined && protocol === 'http:' && !isThisMachine(hostname))
     context.output.warn(`the token is sent to ${hostname} unencrypted; use HTTPS or a tunnel`);
@@ -73,14 +74,18 @@ export async function tokenFor(
 
 /**
  * Runs a command that uses a node; if the node refuses, the command ends with the node's error
- * code.
+ * code. The first read that may be stale prints a warning.
  */
 export async function askNode<T>(
   values: NodeValues,
   context: Context,
   ask: (client: Client) => Promise<T>,
 ): Promise<T> {
-  const client = await openClient(values, context);
+  let hasWarned = false;
+  const client = await openClient(values, context, retriesOf.question, (warning) => {
+    if (!hasWarned) context.output.warn(warning);
+    hasWarned = true;
+  });
   return ask(client).catch(async (error: unknown) => {
     throw await toCliError(error);
   });
@@ -92,13 +97,17 @@ export async function toCliError(error: unknown): Promise<unknown> {
   const { code, status, remedy } = error.detail;
   const entry = codeEntry(code);
   const more = entry === undefined ? '' : `\nMore: anwansi explain ${code}`;
+  const unproved =
+    status === 422
+      ? '\nA refusal is not a proof. If you do not trust this node, check with another one before you submit again.'
+      : '';
   const ofToken =
     status === 401 ? 'Pass the API token with --token-file FILE, or set ANWANSI_TOKEN_FILE.' : null;
   return new CliError(
     {
       code,
       message: `the node refused the request: ${error.message}`,
-      hint: `${ofToken ?? entry?.remedy ?? remedy}${more}`,
+      hint: `${ofToken ?? entry?.remedy ?? remedy}${unproved}${more}`,
       exitCode: status === 401 ? exitCodes.keys : (entry?.exitCode ?? byStatus(status)),
     },
     { cause: error },
@@ -130,6 +139,22 @@ export async function* everyPage<T>(
     seen.add(next);
     cursor = next;
   }
+}
+
+/** Up to `countMax` entries of a list in the latest state, with the time and warning of its first page. */
+export async function latestList<T>(
+  ask: (page: { readonly limit: number }) => Promise<LatestPage<T>>,
+  countMax = Infinity,
+): Promise<Omit<LatestPage<T>, 'next'>> {
+  let first: LatestPage<T> | undefined;
+  const data: T[] = [];
+  const entries = everyPage(async (options) => {
+    const page = await ask(options);
+    first ??= page;
+    return page;
+  });
+  for await (const one of entries) if (data.push(one) === countMax) break;
+  return { data, blockTimeMs: first?.blockTimeMs, staleWarning: first?.staleWarning };
 }
 
 /** Creates a temporary folder that is removed when the command ends. */

@@ -9,9 +9,14 @@ import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { shortened, waitNotes } from './connect.ts';
 
+type OrderOptions = {
+  readonly priceLimit?: bigint | undefined;
+  /** An alternative to suggest if the account has too few tokens. */
+  readonly otherwise?: string | undefined;
+};
+
 /**
  * Signs and submits a transaction, and waits until it is final.
- * @param otherwise - An alternative to suggest if the account has too few tokens.
  * @throws CliError if the transaction does not become final
  */
 export async function orderActions(
@@ -19,10 +24,10 @@ export async function orderActions(
   keys: SeatKeys,
   actions: readonly Action[],
   context: Context,
-  otherwise = '',
+  { priceLimit, otherwise = '' }: OrderOptions = {},
 ): Promise<TransactionOutcome> {
   const { output, signal } = context;
-  const { transact } = await import('../../client/accounts/transaction.ts');
+  const { outcomeText, transact } = await import('../../client/accounts/transaction.ts');
   let price = 0n;
   try {
     const outcome = await transact({
@@ -30,6 +35,7 @@ export async function orderActions(
       keys,
       signal,
       actions,
+      priceLimit,
       retryPolicy: waitNotes(client.url, context),
       sending: (sent) => {
         const raised = price > 0n && sent.price > price;
@@ -40,8 +46,8 @@ export async function orderActions(
     });
     const { id, state, reason } = outcome;
     if (state === 'ordered') return outcome;
-    const code = reason ?? 'TRANSACTION_FATE_UNKNOWN';
-    throw catalogued(code, `transaction ${shortened(id)}: ${codeEntry(code)?.meaning}`);
+    if (reason === null) throw catalogued('TRANSACTION_FATE_UNKNOWN', outcomeText(outcome));
+    throw catalogued(reason, `transaction ${shortened(id)}: ${codeEntry(reason)?.meaning}`);
   } catch (error) {
     if (!(error instanceof ProtocolError) || error.code !== 'TRANSACTION_TOKENS') throw error;
     const { key, tokens } = await client.account(keys.publicKey, { signal });

@@ -212,6 +212,9 @@ async function watch(
   const { id, state, reason } = last;
   if (state !== 'settled' && state !== 'failed') {
     output.result(last, jobLines(last, url).join('\n'));
+    output.note(
+      'reported by the node (not verified); ask a node that you trust before you submit it again',
+    );
     throw badEnd(id, state, reason?.code ?? 'NOT_INCLUDED');
   }
   output.note(`Get and verify the result: anwansi job result ${id} --api ${url}`);

@@ -248,6 +248,7 @@ function lostSightOf(
     printState(output, id, 'stalled');
     return url === null ? stalledHere(error, gateway.genesis.seats.length) : error;
   }
+  if (code === 'JOB_FATE_UNKNOWN') printState(output, id, 'unknown');
   if (code !== 'NOT_INCLUDED') return error;
   printState(output, id, 'expired');
   const message = `job ${hex(id)} expired: ${error.message}`;

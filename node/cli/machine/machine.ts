@@ -10,7 +10,7 @@ import { loadStepProgram } from '../../authoring/load-program.ts';
 import { nativeKeys } from '../../base/crypto.ts';
 import { defaultBudgetFactor, defaultLoss } from '../../base/defaults.ts';
 import { cutText, plainText, withoutControls } from '../../base/text.ts';
-import type { Client, EntryView, Page } from '../../client/http/http.ts';
+import type { Client, EntryView } from '../../client/http/http.ts';
 import { capabilityText } from '../../client/machines/capability-text.ts';
 import type { MachineAccount } from '../../client/machines/machines.ts';
 import { machineProgram } from '../../program/admitted.ts';
@@ -23,10 +23,13 @@ import {
   keyForms,
   keysOf,
   ownKeys,
+  type PriceValues,
   parseTokens,
+  priceLimit,
+  priceLimitOf,
 } from '../account/keys.ts';
 import { adminChangeLine, adminLogNote, readAdminChanges } from '../connection/admin-log.ts';
-import { askNode, everyPage, shortened, waitNotes } from '../connection/connect.ts';
+import { askNode, latestList, shortened, waitNotes } from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import { catalogued, orderActions } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -71,7 +74,7 @@ type Printed = readonly [data: unknown, ...lines: string[]] | undefined;
 /** Runs a command's work as the account that its options specify. */
 export function acting(
   context: Context,
-  values: AccountValues,
+  values: AccountValues & PriceValues,
   work: (acting: Acting) => Promise<Printed>,
 ): Promise<undefined> {
   return askNode(values, context, async (client) => {
@@ -83,6 +86,7 @@ export function acting(
       node: client,
       keys,
       signal,
+      priceLimit: priceLimitOf(values),
       retryPolicy: waitNotes(client.url, context),
     });
     try {
@@ -120,12 +124,6 @@ function otherAccount(
   return accountKey(given, genesis);
 }
 
-async function all<T>(ask: (page: { readonly limit: number }) => Promise<Page<T>>): Promise<T[]> {
-  const found: T[] = [];
-  for await (const one of everyPage(ask)) found.push(one);
-  return found;
-}
-
 function entryText({ key, text: held, capabilities, envelope }: EntryView): string {
   const sent =
     envelope === null
@@ -154,6 +152,7 @@ const create = defineCommand({
   arguments: { program },
   options: {
     ...accountOptions,
+    priceLimit,
     as: text('NAME', 'Your name for the machine. Default: the program’s name.'),
     loss: {
       ...text('P', 'Maximum error probability over the machine’s lifetime.'),
@@ -205,6 +204,7 @@ const send = defineCommand({
   arguments: message,
   options: {
     ...accountOptions,
+    priceLimit,
     keep: {
       kind: 'texts',
       placeholder: 'NAME',
@@ -286,13 +286,13 @@ const get = defineCommand({
         return proved(client, machineKeys.entry(address, key), proof, values.trust, context);
       if (values.trust !== undefined)
         throw usageError('--trust requires --proof', 'Add --proof FILE.');
-      const { data } = await client.entries(address, {
+      const { data, blockTimeMs, staleWarning } = await client.entries(address, {
         prefix: key,
         limit: 1,
         signal: context.signal,
       });
       const entry = data.find((one) => one.key === key) ?? null;
-      return [{ entry }, entry?.text ?? 'nothing'];
+      return [{ entry, blockTimeMs, staleWarning }, entry?.text ?? 'nothing'];
     }),
 });
 
@@ -317,7 +317,7 @@ const show = defineCommand({
       const machine = await client.machine(address, { signal });
       const entries = await client.entries(address, { limit: 20, signal });
       const holders = values.holders
-        ? await all((page) => client.holders(address, { ...page, signal }))
+        ? (await latestList((page) => client.holders(address, { ...page, signal }))).data
         : [];
       const { turn, lastFailure: failure } = machine;
       return [
@@ -377,7 +377,7 @@ const remove = defineCommand({
     'Permanently delete a machine, and reclaim its tokens, deposits and uncopyable capabilities.',
   examples: [['anwansi machine delete counter', 'Requires counter.admin and protocol version 4.']],
   arguments: { name },
-  options: accountOptions,
+  options: { ...accountOptions, priceLimit },
   run: (context, values) =>
     acting(context, values, async ({ account }) => {
       const kept = await account.delete(values.name);
@@ -394,11 +394,14 @@ const list = defineCommand({
   options: accountOptions,
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
-      const held = await all((page) =>
+      const { data: held, ...freshness } = await latestList((page) =>
         client.entries(account.address, { ...page, signal: context.signal }),
       );
       const entries = held.filter(({ key }) => !key.startsWith('given/'));
-      return [{ entries }, ...(entries.length === 0 ? ['nothing'] : entries.map(entryText))];
+      return [
+        { entries, ...freshness },
+        ...(entries.length === 0 ? ['nothing'] : entries.map(entryText)),
+      ];
     }),
 });
 
@@ -422,6 +425,7 @@ const give = defineCommand({
   arguments: { name },
   options: {
     ...accountOptions,
+    priceLimit,
     to: text('KEY', `Recipient: ${keyForms}.`),
     methods: {
       kind: 'texts',
@@ -472,6 +476,7 @@ const accept = defineCommand({
   },
   options: {
     ...accountOptions,
+    priceLimit,
     invite: { kind: 'source', placeholder: 'FILE', describe: 'Instead of --from: an invitation.' },
     from: text('KEY', `Sender: ${keyForms}.`),
     as: { kind: 'texts', placeholder: 'NAME', describe: 'Your names for them.' },
@@ -494,7 +499,7 @@ const accept = defineCommand({
       if (!key.includes('/')) {
         // Require the sender, because anyone can send a capability under any name.
         const from = hex(await otherAccount(values.from, '--from', genesis));
-        const inbox = await all((page) =>
+        const { data: inbox } = await latestList((page) =>
           client.inbox(account.address, { ...page, from, signal: context.signal }),
         );
         const gift = inbox.find(
@@ -514,7 +519,7 @@ const revoke = defineCommand({
     ['anwansi machine revoke counter --from dev1', 'Queued messages that use it also fail.'],
   ],
   arguments: { name },
-  options: { ...accountOptions, from: text('KEY', `Holder: ${keyForms}.`) },
+  options: { ...accountOptions, priceLimit, from: text('KEY', `Holder: ${keyForms}.`) },
   run: (context, values) =>
     acting(context, values, async ({ account, genesis }) => {
       const from = await otherAccount(values.from, '--from', genesis);
@@ -528,7 +533,7 @@ const upgrade = defineCommand({
   summary: 'Replace the program of a machine. If its trial turn fails, the old one stays.',
   examples: [['anwansi machine upgrade counter counter', 'After you have built the folder again.']],
   arguments: { name, program },
-  options: accountOptions,
+  options: { ...accountOptions, priceLimit },
   run: (context, values) =>
     acting(context, values, async ({ account }) => {
       await account.upgrade(
@@ -544,7 +549,7 @@ const fund = defineCommand({
   summary: 'Give a machine tokens for the deposits of its entries.',
   examples: [['anwansi machine fund counter --tokens 5000', 'No step is run.']],
   arguments: { name },
-  options: { ...accountOptions, tokens: text('N', 'Number of tokens to send.') },
+  options: { ...accountOptions, priceLimit, tokens: text('N', 'Number of tokens to send.') },
   run: (context, values) =>
     acting(context, values, async ({ account, client, genesis }) => {
       const to = await account.locate(values.name);
@@ -555,6 +560,7 @@ const fund = defineCommand({
         await keysOf(values, genesis, context),
         [{ kind: 'transfer', to, tokens }],
         context,
+        { priceLimit: priceLimitOf(values) },
       );
       return [{ address, tokens: `${tokens}` }, `sent ${tokens} to ${values.name}`];
     }),
@@ -575,6 +581,7 @@ const listen = defineCommand({
   },
   options: {
     ...accountOptions,
+    priceLimit,
     ...adapterOptions,
     count: {
       kind: 'integer',

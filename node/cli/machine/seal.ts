@@ -1,6 +1,6 @@
 /** The command `machine seal`. */
 
-import { accountOptions } from '../account/keys.ts';
+import { accountOptions, priceLimit } from '../account/keys.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { acting, parseValue } from './machine.ts';
@@ -20,6 +20,7 @@ export const machineSeal = defineCommand({
   },
   options: {
     ...accountOptions,
+    priceLimit,
     as: { kind: 'text', placeholder: 'NAME', describe: 'Your name for the new capability.' },
   },
   run: (context, values) =>

@@ -17,7 +17,14 @@ import { readKey } from '../../operator/keys.ts';
 import { settledApi } from '../../operator/local-settings.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 import { formatOffer, readOffer, type SeatOffer } from '../../operator/seat-offer.ts';
-import { accountKey, keysIn, parseTokens } from '../account/keys.ts';
+import {
+  accountKey,
+  keysIn,
+  type PriceValues,
+  parseTokens,
+  priceLimit,
+  priceLimitOf,
+} from '../account/keys.ts';
 import { askNode, nodeOptions, shortened } from '../connection/connect.ts';
 import { dataDirectory, dataDirOption, ownNodeOptions } from '../connection/data-directory.ts';
 import { admissionOf, returnText, turnText } from '../connection/print-seats.ts';
@@ -54,7 +61,8 @@ const offerOption = {
 
 const defaultSeat = seatOption('this node’s seat, or the account’s only seat');
 
-type SeatValues = OptionValues<Omit<typeof seatOptions, 'keyFile'>> &
+type SeatValues = PriceValues &
+  OptionValues<Omit<typeof seatOptions, 'keyFile'>> &
   Partial<OptionValues<{ keyFile: typeof seatOptions.keyFile; offer: typeof offerOption }>>;
 
 /** The state that these commands load before they submit a transaction. */
@@ -152,8 +160,15 @@ async function caughtUp(client: Client, { output, signal }: Context): Promise<vo
 }
 
 /** Submits an action. Returns the transaction's JSON fields, its cost, and the updated epoch. */
-async function order({ client, context, owner }: SeatState, action: Action, otherwise?: string) {
-  const outcome = await orderActions(client, owner, [action], context, otherwise);
+async function order(
+  { client, context, owner, values }: SeatState,
+  action: Action,
+  otherwise?: string,
+) {
+  const outcome = await orderActions(client, owner, [action], context, {
+    priceLimit: priceLimitOf(values),
+    otherwise,
+  });
   const { id: transaction, height, price } = outcome;
   const epoch = await client.epoch({ signal: context.signal });
   const document = { transaction, height, owner: hex(owner.publicKey), price: String(price) };
@@ -211,6 +226,7 @@ export const nodeJoin = defineCommand({
   ],
   options: {
     ...seatOptions,
+    priceLimit,
     offer: offerOption,
     bond: {
       kind: 'text',
@@ -293,7 +309,7 @@ export const nodeAdmit = defineCommand({
   arguments: {
     key: { kind: 'text', describe: 'Public key of the newcomer’s seat, or its validator.json.' },
   },
-  options: seatOptions,
+  options: { ...seatOptions, priceLimit },
   ignoresSaved: ownNodeOptions,
   run: (context, values) =>
     withSeats(values, context, async (session) => {
@@ -364,7 +380,7 @@ export const nodeLeave = defineCommand({
       'On the owner’s computer, which needs no node.',
     ],
   ],
-  options: { ...seatOptions, seat: defaultSeat },
+  options: { ...seatOptions, priceLimit, seat: defaultSeat },
   ignoresSaved: ownNodeOptions,
   run: (context, values) =>
     withSeats(values, context, async (session) => {
@@ -399,6 +415,7 @@ export const nodeRekey = defineCommand({
   ],
   options: {
     ...seatOptions,
+    priceLimit,
     offer: offerOption,
     seat: seatOption('the only one that the account owns'),
   },
@@ -436,6 +453,7 @@ export const nodeEntrust = defineCommand({
   ],
   options: {
     ...seatOptions,
+    priceLimit,
     seat: defaultSeat,
     to: { kind: 'text', placeholder: 'KEY', describe: 'Public key of the new owner.' },
   },

@@ -7,6 +7,7 @@ import { formatStateKey } from '../../../protocol/ledger/state-entry.ts';
 import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import { nativeSuite } from '../../base/crypto.ts';
 import type { Client } from '../../client/http/http.ts';
+import { latestOf } from '../../client/http/latest.ts';
 import { stateDocument } from '../../client/verify/document.ts';
 import { entryDocument, entryWords } from '../../client/verify/state-entry.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
@@ -53,13 +54,15 @@ export const stateGet = defineCommand({
       const { output, signal } = context;
       const entry = await client.state(key, { signal });
       const value = entry.value === null ? null : unhex(entry.value);
-      const { height, stateRoot } = entry;
+      const { height, stateRoot, blockTimeMs, staleWarning } = entry;
       const document = {
         key: formatStateKey(key),
         value: entry.value,
         entry: entryDocument(key, value, height),
         height,
         stateRoot,
+        blockTimeMs,
+        staleWarning,
         proof: null,
       };
       output.note(
@@ -128,6 +131,8 @@ export async function proved(
   }
   if (!sameBytes(entry.key, key))
     throw refuted('CLIENT_PROOF_OTHER', `it is for ${formatStateKey(entry.key)}`);
+  const read = Promise.resolve({ blockTimeMs: entry.timeMs });
+  const freshness = await latestOf(client).proved(read, context);
   await saveProof(file, bytes, output);
   const again = `anwansi verify ${file} --trust ${trustWord(trust, trustName)}`;
   output.note(`proof ${file}, height ${entry.height}; check it offline: ${again}`);
@@ -139,6 +144,7 @@ export async function proved(
       key: formatStateKey(key),
       findings: audit.findings,
       proved: stateDocument(entry),
+      ...freshness,
       proof: { file, bytes: bytes.length },
     },
     entryWords(key, entry.value, entry.height),

@@ -6,7 +6,7 @@ import { cutText, plainText, withoutControls } from '../../base/text.ts';
 import type { ChangedRows } from '../../client/tables/changed-rows.ts';
 import { TableError } from '../../client/tables/error.ts';
 import type { TableAccount } from '../../client/tables/tables.ts';
-import { accountKey, keyFile, keysOf } from '../account/keys.ts';
+import { accountKey, keyFile, keysOf, type PriceValues, priceLimitOf } from '../account/keys.ts';
 import { askNode, nodeOptions, shortened, waitNotes } from '../connection/connect.ts';
 import { dataDirOption } from '../connection/data-directory.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
@@ -40,10 +40,11 @@ export const tableArgument = {
   describe: 'NAME of a table of your own, OWNER/NAME, or an address.',
 } as const;
 
-type TableValues = OptionValues<typeof tableOptions> & {
-  readonly table?: string;
-  readonly trust?: string | undefined;
-};
+type TableValues = OptionValues<typeof tableOptions> &
+  PriceValues & {
+    readonly table?: string;
+    readonly trust?: string | undefined;
+  };
 /** `table` is the table argument in the form that the client library expects. */
 type Opened = { readonly tables: TableAccount; readonly table: string; readonly genesis: Genesis };
 
@@ -67,6 +68,7 @@ export function withTables(
     const tables = await openTables({
       node,
       signal,
+      priceLimit: priceLimitOf(values),
       retryPolicy: waitNotes(node.url, context),
       keys: needsKey ? await keysOf(values, genesis, context) : undefined,
       trust: values.trust === undefined ? undefined : trust,

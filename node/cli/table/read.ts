@@ -16,7 +16,7 @@ import {
   logPrefix,
   readAdminChanges,
 } from '../connection/admin-log.ts';
-import { everyPage, shortened } from '../connection/connect.ts';
+import { latestList, shortened } from '../connection/connect.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { proofOption, saveProof } from '../frame/proof-file.ts';
@@ -111,7 +111,7 @@ const exportRows = defineCommand({
       const { output, signal, onExit } = context;
       if (out !== '-') await checkTarget(out);
       const rows = await tables.rows(table, at);
-      const { version, root, count } = rows;
+      const { version, root, count, blockTimeMs, staleWarning } = rows;
       if (out !== '-') {
         const part = `${out}.${crypto.randomUUID().slice(0, 8)}.part`;
         onExit(() => rm(part, { force: true }));
@@ -125,7 +125,7 @@ const exportRows = defineCommand({
       } else if (output.json) for await (const row of rows) output.event(row, '');
       else for await (const lines of linesOf(rows)) output.event(null, lines.slice(0, -1));
       output.note(`${howMany(count, 'row')} of version ${version}, root ${root}`);
-      if (output.json) output.result({ version, root, rows: count }, '');
+      if (output.json) output.result({ version, root, rows: count, blockTimeMs, staleWarning }, '');
     });
   },
 });
@@ -175,14 +175,15 @@ const log = defineCommand({
       }
       if (values.receipt !== undefined)
         throw usageError('--receipt is for one transition', 'Add --number N.');
-      const transitions: TransitionView[] = [];
-      for await (const one of everyPage((page) => tables.log(table, page)))
-        if (transitions.push(one) === values.limit) break;
+      const { data: transitions, ...freshness } = await latestList(
+        (page) => tables.log(table, page),
+        values.limit,
+      );
       const admin = await readAdminChanges((page) => tables.changes(table, page), values.limit);
       context.output.note(adminLogNote(admin));
       if (transitions.length > 0)
         context.output.note('Columns: transition number, time, writer, batch, outcome');
-      printResult(context, { transitions, admin }, logLines(transitions, admin));
+      printResult(context, { transitions, admin, ...freshness }, logLines(transitions, admin));
     }),
 });
 
@@ -237,10 +238,10 @@ const list = defineCommand({
   },
   run: (context, values) =>
     withTables(context, values, values.all, async ({ tables: account }) => {
-      const tables: TableView[] = [];
       const owner = values.all ? undefined : account.account;
-      for await (const one of everyPage((page) => account.list(owner, { ...page, limit: 100 })))
-        tables.push(one);
+      const { data: tables, ...freshness } = await latestList((page) =>
+        account.list(owner, { ...page, limit: 100 }),
+      );
       const lines = tables.map(
         (one) =>
           `${one.address}  ${one.name}  ${versionText(one)}${values.all ? `  owner ${one.owner}` : ''}`,
@@ -249,7 +250,7 @@ const list = defineCommand({
         context.output.note(
           'Only tables that this account owns are listed. Add --all for the others.',
         );
-      printResult(context, { tables }, lines.length === 0 ? ['no tables'] : lines);
+      printResult(context, { tables, ...freshness }, lines.length === 0 ? ['no tables'] : lines);
     }),
 });
 

@@ -20,7 +20,7 @@ import type { TableSettings } from '../../client/tables/tables.ts';
 import { howMany, tallyText, versionText } from '../../client/tables/text.ts';
 import { findFiles } from '../../program/find-files.ts';
 import { tableProgram } from '../../program/kind.ts';
-import { accountKey, keyForms, parseTokens } from '../account/keys.ts';
+import { accountKey, keyForms, parseTokens, priceLimit } from '../account/keys.ts';
 import { dataDirectory } from '../connection/data-directory.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -102,6 +102,7 @@ const create = defineCommand({
   arguments: { name: { kind: 'text', describe: 'Your name for the table.' } },
   options: {
     ...provingOptions,
+    priceLimit,
     program: textOption('PROGRAM', `${programText} Default: the name of the table.`),
     from: { kind: 'source', placeholder: 'FILE', describe: 'File with the initial rows.' },
     ...inputFileOptions,
@@ -229,6 +230,7 @@ const apply = defineCommand({
   },
   options: {
     ...provingOptions,
+    priceLimit,
     each: textOption(
       'JSON',
       'Send this message to every existing row, before the messages in the file.',
@@ -359,7 +361,7 @@ const configure = defineCommand({
     ['anwansi table configure bank --writers dev1 dev2', 'Replace the list of writers.'],
   ],
   arguments: { table },
-  options: { ...tableOptions, program: textOption('PROGRAM', programText), writers },
+  options: { ...tableOptions, priceLimit, program: textOption('PROGRAM', programText), writers },
   run: (context, values) => {
     const { program } = values;
     if (program === undefined && values.writers.length === 0)
@@ -385,7 +387,7 @@ const cancel = defineCommand({
   summary: 'Cancel a queued or running batch, as its sender or the table’s owner.',
   examples: [['anwansi table cancel bank 4711', 'By the tag that `table status` shows.']],
   arguments: { table, tag: { kind: 'text', describe: 'Tag of the batch.' } },
-  options: tableOptions,
+  options: { ...tableOptions, priceLimit },
   run: (context, values) =>
     withTables(context, values, false, async ({ tables, table, genesis }) => {
       const { tag } = values;
@@ -408,7 +410,7 @@ const remove = defineCommand({
   summary: 'Delete your table with all its rows, and reclaim its deposit.',
   examples: [['anwansi table delete bank', 'Its name can be used again.']],
   arguments: { table },
-  options: tableOptions,
+  options: { ...tableOptions, priceLimit },
   run: (context, values) =>
     withTables(context, values, false, async ({ tables, table }) => {
       await tables.delete(table);

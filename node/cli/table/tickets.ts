@@ -10,6 +10,7 @@ import { TableError } from '../../client/tables/error.ts';
 import { operatorPaths } from '../../operator/paths.ts';
 
 const ticketSchema = z.object({
+  network: z.string().optional(),
   table: z.string().regex(/^[0-9a-f]{64}$/),
   tag: z.string().regex(/^\d{1,20}$/),
   since: z.number().int().min(0),

@@ -60,10 +60,12 @@ export function createBidder(terms: BidTerms, genesis: Genesis, status: Status):
   if (keys === undefined && !isDevGenesis(genesis))
     throw new ClientError({ code: 'ACCOUNT_KEY_NEEDED' });
   const account = keys ?? devAccount(0);
-  const isWeighed = featuresOf(status.rules ?? genesis.version).weights;
+  // A node that understated the rules would get a transaction without `priceMax`.
+  const isWeighed = featuresOf(Math.max(status.rules ?? 0, genesis.version)).weights;
   const parts = isWeighed ? priceCount({ actions }) : 1n;
   const unit = machinePrice({ genesis });
-  const limited = (price: bigint): bigint => minBigInt(price, priceLimit ?? price);
+  const limited = (price: bigint): bigint =>
+    minBigInt(price, priceLimit ?? limitFactor * parts * unit);
   const minimum = BigInt(status.transactionPrice ?? leastPrice({ genesis }, status.openJobs));
   const firstPrice = limited(parts * minimum);
   const firstMax = limited(priceFactor * firstPrice);
@@ -89,7 +91,7 @@ export function createBidder(terms: BidTerms, genesis: Genesis, status: Status):
       if (quoted <= last.price) return null;
       const minReplacement = replacementPrice(last.price);
       const spare = BigInt(tokens) - spentBy(actions, unit);
-      const limit = minBigInt(priceLimit ?? limitFactor * parts * unit, spare);
+      const limit = limited(spare);
       return limit < minReplacement
         ? null
         : bid(minBigInt(quoted > minReplacement ? quoted : minReplacement, limit));

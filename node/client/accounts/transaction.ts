@@ -5,8 +5,8 @@
  * machines and tables make all their changes through `transact`.
  *
  * - A *bid* is the transaction signed with one price. `bids.ts` signs a higher one when the price rises.
- * - A node may restart and forget a pending transaction. The client then submits it again, and reports
- *   the outcome as unknown if it cannot tell whether an earlier submission was ordered.
+ * - A node may restart and forget a pending transaction. The client then submits it again.
+ * - A node may lie. A transaction counts as gone, and is signed again, only with a proof from `fate.ts`.
  * - `identifiers.ts` rejects an id that was pasted in place of a public key.
  * - `addresses.ts` publishes and looks up signed address records.
  */
@@ -15,12 +15,13 @@ import { type SignedTransaction, transactionId } from '../../../protocol/account
 import { hex } from '../../../protocol/bytes.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { awakeTimer, wait } from '../../base/async.ts';
-import { ClientError } from '../../program/error.ts';
+import { plainText } from '../../base/text.ts';
 import { awaitChainTime } from '../http/catch-up.ts';
-import { ApiError, isOverload } from '../http/error.ts';
+import { ApiError, isOverload, nullIfFailed } from '../http/error.ts';
 import type { Client, Status, TransactionView } from '../http/http.ts';
 import { type Retrier, retryWhileDown } from '../http/retry.ts';
 import { type Bidder, type BidTerms, createBidder, lifeMs } from './bids.ts';
+import { type FateSource, provedFailure, provedFate } from './fate.ts';
 import { checkActions } from './identifiers.ts';
 
 /** Polling interval in milliseconds. It starts at about the block time and then grows. */
@@ -56,14 +57,14 @@ export function retryPolicyOf(
   return request.retryPolicy ?? request.patience ?? {};
 }
 
-/** The outcome of a transaction, as reported by the node. */
+/** The outcome of a transaction. */
 export type TransactionOutcome = {
   readonly id: string;
   /**
-   * - `ordered`: the transaction is final.
-   * - `gone`: none of its actions was applied or ever will be. Either it expired, or (from rules 4 on)
-   *   it failed at `height` and paid its price.
-   * - `unknown`: the network stalled, or the node was down for too long. Check the balance.
+   * - `ordered`: the node reports that the transaction is final.
+   * - `gone`: it is proved that none of its actions was applied or ever will be. Either it expired, or
+   *   (from rules 4 on) it failed at `height` and paid its price.
+   * - `unknown`: the network stalled, or the node did not prove a failure. Check the balance.
    */
   readonly state: 'ordered' | 'gone' | 'unknown';
   /** Height of the block that ordered it; null if there is none, or if the node has restarted since. */
@@ -72,11 +73,23 @@ export type TransactionOutcome = {
   readonly price: bigint;
   /** The error code if the state is `gone`; otherwise null. */
   readonly reason: string | null;
+  /** If the state is `unknown`: the error code that the node reported, and the transaction's deadline. */
+  readonly unproved?: { readonly reason: string | null; readonly latestMs: number };
 };
+
+/** Describes a transaction that was not ordered, for an error message. */
+export function outcomeText({ id, state, unproved }: TransactionOutcome): string {
+  if (unproved === undefined) return `transaction ${id} is ${state}`;
+  const { reason, latestMs } = unproved;
+  const claim =
+    reason === null ? '' : `: the node reported ${plainText(reason, 64)} without a proof`;
+  return `the outcome of transaction ${id} is unknown${claim}; its deadline is ${new Date(latestMs).toISOString()}`;
+}
 
 /**
  * Signs a transaction, submits it, and waits until it is final or can never be.
- * @throws ApiError with the code of a refusal; IdentifierError; ClientError; the signal's reason
+ * @throws ApiError with the code of a refusal, which is not proved; IdentifierError; ClientError; the
+ *   signal's reason
  */
 export async function transact(request: TransactionRequest): Promise<TransactionOutcome> {
   const { node, signal } = request;
@@ -91,30 +104,56 @@ export type TransactionBasis = {
   readonly status: Status;
   /** Milliseconds before the first poll of the transaction's status. */
   readonly firstPauseMs?: number;
+  /**
+   * Selects the refusals after which the caller would sign again. They are not thrown: the client waits
+   * for the deadline, and returns the proved outcome.
+   */
+  readonly needsProof?: ((code: string) => boolean) | undefined;
 };
 
-/**
- * {@link transact} for a caller that already has the genesis and status. A refusal with status 422 is
- * thrown only if no node can have accepted the transaction, so its actions can safely be signed again.
- */
+/** {@link transact} for a caller that already has the genesis and status. */
 export async function transactOn(
-  { genesis, status: first, firstPauseMs = pauseMs.first }: TransactionBasis,
+  basis: TransactionBasis,
   request: TransactionRequest,
 ): Promise<TransactionOutcome> {
   const { node, signal = new AbortController().signal } = request;
   // An accusation cannot wait: the bond could be released while chain time runs fast.
   const isUrgent = request.actions.some(({ kind }) => kind === 'accuse');
   const retrier = { ...retryPolicyOf(request), signal };
-  let status = first;
+  const { genesis } = basis;
+  let { status } = basis;
   for (let renewals = 0; ; renewals++) {
     if (!isUrgent) status = await awaitChainTime(node, { genesis, status }, retrier);
     const bidder = createBidder(request, genesis, status);
-    const { isHeldUp, ...outcome } = await follow(bidder, request, status, firstPauseMs);
+    const { isHeldUp, ...claim } = await follow(bidder, request, { ...basis, status });
+    const outcome = await checkedOutcome(claim, bidder.first, { node, genesis, retrier });
     if (!isHeldUp || outcome.reason !== lateCode || renewals === renewalCountMax) return outcome;
     status = await node.status({ signal });
   }
 }
 
+/** Replaces a reported failure with what the node can prove. One proof covers all bids. */
+async function checkedOutcome(
+  claim: TransactionOutcome,
+  { transaction }: SignedTransaction,
+  source: FateSource,
+): Promise<TransactionOutcome> {
+  if (claim.state === 'ordered') return claim;
+  const fate =
+    (await provedFailure(source, transaction)) ??
+    // For an unknown outcome, the client has already waited for the stalled network.
+    (await provedFate(source, transaction, claim.state === 'unknown' ? 0 : undefined));
+  if (fate === null) {
+    const unproved = { reason: claim.reason, latestMs: transaction.latestMs };
+    return { ...claim, state: 'unknown', height: null, reason: null, unproved };
+  }
+  if (!fate.isUsed)
+    return { ...claim, state: 'gone', height: null, reason: claim.reason ?? lateCode };
+  const { tokens: price = claim.price, failure: reason = null } = fate.charge ?? {};
+  return { ...claim, state: reason === null ? 'ordered' : 'gone', price, reason };
+}
+
+/** What the node claims about a transaction. */
 type Followed = TransactionOutcome & {
   /** Whether much or all of the transaction's lifetime passed before the node accepted it. */
   readonly isHeldUp: boolean;
@@ -125,8 +164,7 @@ const idOf = ({ transaction }: SignedTransaction): string => hex(transactionId(t
 async function follow(
   bidder: Bidder,
   request: TransactionRequest,
-  status: Status,
-  firstPauseMs: number,
+  { status, firstPauseMs = pauseMs.first, needsProof }: TransactionBasis,
 ): Promise<Followed> {
   const { node, signal = new AbortController().signal } = request;
   const retrier = { ...retryPolicyOf(request), signal };
@@ -149,14 +187,12 @@ async function follow(
   });
   /** A block may have ordered a bid other than the current one. */
   const orOtherBid = async (own: Followed): Promise<Followed> => {
-    let isInDoubt = false;
     for (const other of own.height === null ? bids.others() : []) {
       const ask = () => node.transaction(idOf(other), { signal });
       const view = await retryWhileDown(ask, retrier).catch(nullIfUnknown);
       if (view !== null && view.height !== null) return endedAs(other, view);
-      isInDoubt ||= view === null || view.state === 'pending';
     }
-    return isInDoubt && own.state === 'gone' ? ended('unknown') : own;
+    return own;
   };
   const ask = () => (isKnown ? node.transaction(idOf(bids.current()), { signal }) : bids.submit());
   let timer = awakeTimer(waitMsMax);
@@ -174,12 +210,11 @@ async function follow(
         const { code } = error;
         // A restarted node has forgotten the transaction, but still knows that its nonce was used.
         if (code === 'TRANSACTION_REPLAYED') return await orOtherBid(ended('ordered'));
-        if (code === lateCode)
-          return bids.isFirstSubmission()
-            ? { ...ended('gone', code), isHeldUp: true }
-            : await orOtherBid(ended('unknown'));
+        if (code === lateCode) return await orOtherBid({ ...ended('gone', code), isHeldUp: true });
+        const isRefused = error.detail.status === 422;
+        if (isRefused && bids.isFirstSubmission() && needsProof?.(code)) return ended('gone', code);
         // Whatever the reason for this refusal, an earlier submission may still be ordered.
-        const isInDoubt = error.detail.status === 422 && !bids.isFirstSubmission();
+        const isInDoubt = isRefused && !bids.isFirstSubmission();
         if (!isInDoubt && code !== 'API_TRANSACTION_UNKNOWN') throw error;
         isKnown = isInDoubt;
         if (!isKnown) continue;
@@ -230,15 +265,12 @@ function trackBids(
   const isDue = (): boolean => bidder.canRaise && performance.now() >= dueAt;
   const raised = async (): Promise<SignedTransaction | null> => {
     dueAt = performance.now() + rebidMs;
-    const account = await node.account(current.transaction.account, { signal }).catch(nullIfFailed);
+    const account = await node
+      .account(current.transaction.account, { signal })
+      .catch(nullIfFailed(signal));
     const next = account && bidder.raise(current, account);
     if (next !== null) announce(next);
     return next;
-  };
-  const nullIfFailed = (error: unknown): null => {
-    signal.throwIfAborted();
-    if (error instanceof ApiError || error instanceof ClientError) return null;
-    throw error;
   };
   const submit = async (): Promise<TransactionView> => {
     const signed = current;
@@ -280,7 +312,7 @@ function trackBids(
         await node.submitTransaction(next, { signal, repeating: () => submissions++, once: true });
         current = next;
       } catch (error) {
-        nullIfFailed(error);
+        nullIfFailed(signal)(error);
         const isRefused =
           isOverload(error) || (error instanceof ApiError && error.detail.status === 422);
         if (isRefused && !wasSent && submissions === before) sent.delete(next);

@@ -28,6 +28,15 @@ export function malformed(url: string, reason: string): ClientError {
   return new ClientError({ code: 'CLIENT_ANSWER_MALFORMED', url, reason });
 }
 
+/** Returns a handler that turns a failed request into null. It rethrows an abort and any other error. */
+export function nullIfFailed(signal: AbortSignal | undefined): (error: unknown) => null {
+  return (error) => {
+    signal?.throwIfAborted();
+    if (error instanceof ApiError || error instanceof ClientError) return null;
+    throw error;
+  };
+}
+
 /** Whether the node responded with status 404: it does not know the resource, or lacks the route. */
 export function isNotFound(error: unknown): boolean {
   return error instanceof ApiError && error.detail.status === 404;

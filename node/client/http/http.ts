@@ -24,6 +24,7 @@ import { type Genesis, genesisCodec } from '../../../protocol/ledger/genesis.ts'
 import { blobCid, type Cid, formatCid, listBlob } from '../../../protocol/merkle/blob.ts';
 import { blobBytesMax, smallBlobBytesMax, valueBytesMax } from '../../../protocol/params.ts';
 import { receiptBytesMax } from '../../../protocol/receipt/job/receipt.ts';
+import type { SignedNonce } from '../../../protocol/receipt/state/expiry-proof.ts';
 import { trustTextLengthMax } from '../../../protocol/receipt/trust/trust.ts';
 import type { AdminLogPage } from '../../api-schema/admin-log-view.ts';
 import { joinBlobs } from '../../api-schema/blob-set.ts';
@@ -68,6 +69,7 @@ import {
   jobEvents,
   json,
   jsonBytesMax,
+  type LatestPage,
   type Page,
   type PageOptions,
   page,
@@ -76,6 +78,7 @@ import {
   responseOf,
   textOf,
 } from './json-request.ts';
+import { type LatestReads, latestKey, latestReads } from './latest.ts';
 import { refusalPreferred, type Submitting, submissionQueue } from './overload.ts';
 import { type StoreEndpoints, storeEndpoints } from './store-endpoints.ts';
 import {
@@ -114,6 +117,7 @@ export {
   type HolderView,
   type JobEvent,
   type JobView,
+  type LatestPage,
   type MachineView,
   type Page,
   type PageOptions,
@@ -129,7 +133,10 @@ export {
 type Putting = Asking & { readonly ifLacking?: boolean };
 
 /** The options of {@link createClient}. */
-export type ClientOptions = TransportOptions;
+export type ClientOptions = TransportOptions & {
+  /** Called for each read of the latest state that has a `staleWarning`. */
+  readonly onStale?: ((warning: string) => void) | undefined;
+};
 
 /**
  * A client for a node's HTTP API. Every response is checked against its schema, and blobs against their
@@ -176,21 +183,24 @@ export type Client = StoreEndpoints & {
   /** Looks up an account and its balance by public key (not verified). */
   readonly account: (key: Uint8Array, asking?: Asking) => Promise<AccountView>;
   /** Lists machines by address (not verified). */
-  readonly machines: (options?: PageOptions) => Promise<Page<MachineView>>;
+  readonly machines: (options?: PageOptions) => Promise<LatestPage<MachineView>>;
   readonly machine: (address: Uint8Array, asking?: Asking) => Promise<MachineView>;
   /** Entries with a capability to use or administer a machine. */
-  readonly holders: (address: Uint8Array, options?: PageOptions) => Promise<Page<HolderView>>;
+  readonly holders: (address: Uint8Array, options?: PageOptions) => Promise<LatestPage<HolderView>>;
   /** What the administrators of a machine did, newest first. It is not verified. */
   readonly machineChanges: (address: Uint8Array, options?: PageOptions) => Promise<AdminLogPage>;
   /** Batches in the inbox of a machine. */
-  readonly waiting: (address: Uint8Array, options?: PageOptions) => Promise<Page<WaitingView>>;
+  readonly waiting: (
+    address: Uint8Array,
+    options?: PageOptions,
+  ) => Promise<LatestPage<WaitingView>>;
   /** The turns of a machine, newest first. */
-  readonly turns: (address: Uint8Array, options?: PageOptions) => Promise<Page<TurnView>>;
+  readonly turns: (address: Uint8Array, options?: PageOptions) => Promise<LatestPage<TurnView>>;
   /** Entries of an account or machine; optionally by the prefix of their key. */
   readonly entries: (
     address: Uint8Array,
     options?: PageOptions & { readonly prefix?: string },
-  ) => Promise<Page<EntryView>>;
+  ) => Promise<LatestPage<EntryView>>;
   /** Messages to an account, oldest first. If there are none, the node may wait `waitMs` for one. */
   readonly inbox: (
     address: Uint8Array,
@@ -199,7 +209,7 @@ export type Client = StoreEndpoints & {
       readonly from?: string;
       readonly waitMs?: number;
     },
-  ) => Promise<Page<EntryView>>;
+  ) => Promise<LatestPage<EntryView>>;
   /** Submits a transaction; this is idempotent. Waits under overload, as `submit` does. */
   readonly submitTransaction: (
     signed: SignedTransaction,
@@ -207,6 +217,8 @@ export type Client = StoreEndpoints & {
   ) => Promise<TransactionView>;
   /** The status of a transaction, by its id of 64 hexadecimal digits. */
   readonly transaction: (id: string, asking?: Asking) => Promise<TransactionView>;
+  /** The node's proof of whether a nonce was used before its deadline. Not checked. */
+  readonly expiryProof: (signed: SignedNonce, asking?: Asking) => Promise<Uint8Array>;
   /** Uploads bytes or a stream. A stream is read once and never fully buffered. */
   readonly putBlob: (source: BlobSource, asking?: Putting) => Promise<Cid>;
   /** Uploads many blobs of at most 16 KiB each, in one request if the node supports that. */
@@ -248,14 +260,17 @@ export function createClient(options: ClientOptions): Client {
   const transport = createTransport(options);
   const idleMs = options.answerMs ?? 60_000;
   const stores = storeEndpoints(transport);
+  const chain = chainEndpoints(transport);
+  const latest = latestReads(chain.status, options.onStale);
   return {
     url: transport.url,
-    // A spread, because this key is not part of the public type.
-    ...{ [transportKey]: transport },
+    // A spread, because these keys are not part of the public type.
+    ...{ [transportKey]: transport, [latestKey]: latest },
     ...stores,
-    ...chainEndpoints(transport),
+    ...chain,
+    state: (key, asking) => latest.reported(chain.state(key, asking), asking),
     ...jobEndpoints(transport),
-    ...accountEndpoints(transport),
+    ...accountEndpoints(transport, latest),
     ...blobEndpoints(transport, idleMs, stores),
   };
 }
@@ -366,10 +381,12 @@ function jobEndpoints(
 
 function accountEndpoints(
   transport: Transport,
+  { reported }: LatestReads,
 ): Part<
   | 'account'
   | 'submitTransaction'
   | 'transaction'
+  | 'expiryProof'
   | 'machines'
   | 'machine'
   | 'holders'
@@ -381,27 +398,40 @@ function accountEndpoints(
 > {
   const inTurn = submissionQueue();
   return {
-    machines: (options) => page(transport, routes.machines, {}, options),
-    machine: (address, asking) => call(transport, routes.machine, byAddress(address), asking),
+    machines: (options) => reported(page(transport, routes.machines, {}, options), options),
+    machine: (address, asking) =>
+      reported(call(transport, routes.machine, byAddress(address), asking), asking),
     holders: (address, options) =>
-      page(transport, routes.machineHolders, byAddress(address), options),
+      reported(page(transport, routes.machineHolders, byAddress(address), options), options),
     machineChanges: (address, options) =>
-      page(transport, routes.machineChanges, byAddress(address), options),
+      reported(page(transport, routes.machineChanges, byAddress(address), options), options),
     waiting: (address, options) =>
-      page(transport, routes.machineInbox, byAddress(address), options),
-    turns: (address, options) => page(transport, routes.machineTurns, byAddress(address), options),
+      reported(page(transport, routes.machineInbox, byAddress(address), options), options),
+    turns: (address, options) =>
+      reported(page(transport, routes.machineTurns, byAddress(address), options), options),
     entries: (address, { prefix, ...options } = {}) =>
-      page(transport, routes.accountEntries, { ...byKey(address), query: { prefix } }, options),
+      reported(
+        page(transport, routes.accountEntries, { ...byKey(address), query: { prefix } }, options),
+        options,
+      ),
     inbox: (address, { context, from, waitMs = 0, ...options } = {}) => {
       const query = { context, from, waitMs };
-      return page(transport, routes.accountInbox, { ...byKey(address), query }, options);
+      return reported(
+        page(transport, routes.accountInbox, { ...byKey(address), query }, options),
+        options,
+      );
     },
-    account: (key, asking) => call(transport, routes.account, byKey(key), asking),
+    account: (key, asking) => reported(call(transport, routes.account, byKey(key), asking), asking),
     submitTransaction: async (signed, asking) => {
       const request = { headers: refusalPreferred, body: signedTransactionCodec.encode(signed) };
       return inTurn(() => call(transport, routes.submitTransaction, request, asking), asking);
     },
     transaction: (id, asking) => call(transport, routes.transaction, byId(id), asking),
+    expiryProof: ({ account, nonce, latestMs }, asking) => {
+      const params = { key: hex(account), nonce: nonce.toString(16).padStart(16, '0') };
+      const request = { params, query: { latestMs } };
+      return download(transport, routes.expiryProof, request, proofBytesMax, asking);
+    },
   };
 }
 

@@ -10,7 +10,12 @@ import {
   urlOf,
 } from '../../api-schema/routes/declaration.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
-import { eventsType, type JobEvent, jobSchema } from '../../api-schema/schemas.ts';
+import {
+  eventsType,
+  type JobEvent,
+  jobSchema,
+  type ReportedFreshness,
+} from '../../api-schema/schemas.ts';
 import { plainText } from '../../base/text.ts';
 import { ClientError } from '../../program/error.ts';
 import { isTransient, malformed } from './error.ts';
@@ -23,6 +28,9 @@ const jsonType = 'application/json';
 
 /** A page of a list. `next` is the cursor of the next page, or null on the last page. */
 export type Page<T> = { readonly data: readonly T[]; readonly next: string | null };
+
+/** A page of a list that is read from the latest state. */
+export type LatestPage<T> = Page<T> & ReportedFreshness;
 
 /** The options for requesting one page of a list. */
 export type PageOptions = Asking & {

@@ -10,7 +10,7 @@ import { ClientError } from '../../program/error.ts';
 import { noQuorum } from '../http/catch-up.ts';
 import { ApiError } from '../http/error.ts';
 import { awayMsMax } from '../http/retry.ts';
-import type { Gateway, JobSnapshot } from './gateway.ts';
+import { type Gateway, isEnd, type JobSnapshot } from './gateway.ts';
 import { type PreparedJob, renewJob } from './prepare.ts';
 
 /** Milliseconds between two updates of the elapsed time. */
@@ -46,9 +46,9 @@ export type JobEnding = {
 
 /**
  * Waits for the end of a job. With `renewal`, a job that expired before a block included it, or
- * whose seats could not get its input, is resubmitted once the chain has caught up. A job that may
- * still be included is never resubmitted, so that nothing is executed twice.
- * @throws ClientError NOT_INCLUDED (no more resubmissions, or the job may still be included),
+ * whose seats could not get its input, is resubmitted once the chain has caught up. The node must
+ * prove either loss, so that nothing is executed twice.
+ * @throws ClientError NOT_INCLUDED (no more resubmissions), JOB_FATE_UNKNOWN (no proof),
  * NETWORK_NO_QUORUM, NODE_FAILED, OBJECT_UNAVAILABLE; errors of the gateway; the signal's reason
  */
 export async function followJob(options: FollowOptions): Promise<JobEnding> {
@@ -60,12 +60,16 @@ export async function followJob(options: FollowOptions): Promise<JobEnding> {
       const ending = await followOne({ ...options, prepared }, startedAt);
       if (ending.record.reason === reason || ending.record.state === 'expired')
         await refuseStoreFailure(prepared, options);
-      const isLost = ending.record.reason === reason && prepared.renewals < renewalCountMax;
-      if (!isLost || renewal === undefined) return ending;
+      const isLost = ending.record.state === 'voided' && ending.record.reason === reason;
+      if (!isLost || prepared.renewals >= renewalCountMax || renewal === undefined) return ending;
     } catch (error) {
       reason = 'NOT_INCLUDED';
       const isLate = error instanceof ClientError && error.code === reason;
-      if (!isLate || renewal === undefined || !(await isOver(prepared, options))) throw error;
+      if (!isLate) throw error;
+      if (await wasIncluded(prepared, options)) throw fateUnknown(prepared);
+      if (renewal === undefined || prepared.renewals >= renewalCountMax) throw error;
+      const seen = await options.gateway.look(prepared.id, options.signal);
+      if (seen?.state === 'cancelled') throw error;
     }
     const part = { ...options, ...renewal, pulseMs };
     await (renewal.calm ?? untilCaughtUp)(part);
@@ -103,13 +107,22 @@ async function followOne(options: FollowOptions, startedAt: number): Promise<Job
     const last = await Promise.race([seeing, watching]);
     job = last;
     report();
-    const record = await gateway.record(prepared.id, either);
-    if (record === null) throw notIncluded(prepared);
+    const record = await endedRecord(prepared, { gateway, signal: either });
     return { prepared, record, elapsedMs: Date.now() - startedAt };
   } finally {
     clearInterval(ticks);
     over.abort(new Error('stopped following the job'));
   }
+}
+
+/** A job that settled or failed is proved by its receipt. Any other end needs a proof of the record. */
+async function endedRecord(prepared: PreparedJob, { gateway, signal }: Way): Promise<JobRecord> {
+  const record = await gateway.record(prepared.id, signal);
+  if (record === null) throw notIncluded(prepared);
+  if (record.state === 'settled' || record.state === 'failed') return record;
+  const proved = await gateway.provedRecord(prepared.id, signal);
+  if (proved === null || !isEnd(proved)) throw fateUnknown(prepared);
+  return proved;
 }
 
 async function lastSighting(
@@ -210,9 +223,9 @@ type Way = { readonly gateway: Gateway; readonly signal: AbortSignal };
 export type RenewalOptions = ResubmitOptions & Way;
 
 /**
- * Submits a job. If the node refuses it because its deadline has passed, renews it and tries again.
+ * Submits a job. If the node refuses it as too late and proves that, renews it and tries again.
  * Returns the job that was accepted.
- * @throws errors of the gateway; the signal's reason
+ * @throws ClientError JOB_FATE_UNKNOWN; errors of the gateway; the signal's reason
  */
 export async function submitRenewing(
   prepared: PreparedJob,
@@ -224,9 +237,10 @@ export async function submitRenewing(
       await options.gateway.submit(job.signed, options.signal, job.places);
       return job;
     } catch (error) {
-      // A final header is past its deadline, so it can no longer be included.
+      if (!isLate(error)) throw error;
       const hasWaited = performance.now() - startedAt > jobLifeMsMax / 2;
-      if (!isLate(error) || (job.renewals >= renewalCountMax && !hasWaited)) throw error;
+      if (await wasIncluded(job, options)) return job;
+      if (job.renewals >= renewalCountMax && !hasWaited) throw error;
       const next = await renewed(job, options);
       // Time lost at an overloaded node does not use up a resubmission. The chain is making progress, or
       // the job would not be late.
@@ -236,7 +250,7 @@ export async function submitRenewing(
 }
 
 /** Creates the job that replaces a lost one. @throws the signal's reason */
-export async function renewed(
+async function renewed(
   before: PreparedJob,
   options: RenewalOptions,
   reason: RenewalReason = 'NOT_INCLUDED',
@@ -248,22 +262,16 @@ export async function renewed(
   return prepared;
 }
 
-/**
- * Whether a job can be resubmitted, because it can never be included: a final header is past its
- * deadline, and the node knows the job but has no block with it up to that height. A cancelled job
- * is not resubmitted.
- */
-export async function isOver(
-  { id, signed, renewals }: PreparedJob,
-  { gateway, signal }: Way,
-): Promise<boolean> {
-  if (renewals >= renewalCountMax) return false;
-  const pulse = await gateway.pulse(signal);
-  if (pulse.timeMs <= signed.job.includeByMs) return false;
-  // Queried after the network status. A lower height means that the node was reset in between.
-  const seen = await gateway.look(id, signal);
-  if (seen === null || seen.at < pulse.height || seen.includedHeight !== null) return false;
-  return seen.state === 'pending' || seen.state === 'expired';
+/** False means that no block can ever include the job. @throws ClientError JOB_FATE_UNKNOWN */
+async function wasIncluded(prepared: PreparedJob, { gateway, signal }: Way): Promise<boolean> {
+  const fate = await gateway.provedFate(prepared.signed, signal);
+  if (fate === null) throw fateUnknown(prepared);
+  return fate.isUsed;
+}
+
+function fateUnknown({ id, signed }: PreparedJob): ClientError {
+  const includeBy = new Date(signed.job.includeByMs).toISOString();
+  return new ClientError({ code: 'JOB_FATE_UNKNOWN', job: hex(id), includeBy });
 }
 
 /**

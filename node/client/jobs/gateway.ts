@@ -13,12 +13,14 @@ import {
 } from '../../../protocol/ledger/job-record.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
+import type { NonceFate } from '../../../protocol/receipt/state/expiry-proof.ts';
 import type { JobView } from '../../api-schema/schemas.ts';
 import type { StoreFailureView } from '../../api-schema/store-views.ts';
 import type { Files, StoredPlace } from '../../base/interfaces.ts';
 import { plainText } from '../../base/text.ts';
 import { encodePlaces, type StoreCause } from '../../object-store/places.ts';
 import { ClientError } from '../../program/error.ts';
+import { type FateSource, provedFate, provedValue } from '../accounts/fate.ts';
 import { awaitChainTime, rulesOf } from '../http/catch-up.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
@@ -107,6 +109,10 @@ export type Gateway = {
   readonly pulse: (signal: AbortSignal) => Promise<NetworkStatus>;
   /** The job's record in the state (not verified); null if the job was not ordered. */
   readonly record: (job: Uint8Array, signal: AbortSignal) => Promise<JobRecord | null>;
+  /** The job's record in some final state; null if the node proves none. */
+  readonly provedRecord: (job: Uint8Array, signal: AbortSignal) => Promise<JobRecord | null>;
+  /** Waits for the job's deadline, and returns whether a block included it; null without a proof. */
+  readonly provedFate: (signed: SignedJob, signal: AbortSignal) => Promise<NonceFate | null>;
   readonly receipt: (job: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>;
 };
 
@@ -145,6 +151,11 @@ export async function remoteGateway(
     });
   const placed = new Set<string>();
   let rules = rulesOf(status, genesis);
+  const source = (signal: AbortSignal): FateSource => ({
+    node: client,
+    genesis,
+    retrier: { ...retryPolicy, signal },
+  });
   return {
     genesis,
     network,
@@ -203,6 +214,12 @@ export async function remoteGateway(
       if (record === null) throw malformed(client, 'its record of the job cannot be decoded');
       return record;
     },
+    provedRecord: async (job, signal) => {
+      const value = await provedValue(source(signal), stateKeys.job(job));
+      return value && tryDecode(recordCodec, value);
+    },
+    provedFate: ({ job: { submitter: account, nonce, includeByMs: latestMs } }, signal) =>
+      provedFate(source(signal), { account, nonce, latestMs }),
     receipt: (job, signal) =>
       retryWhileDown(() => client.receipt(hex(job), { signal }), { ...retryPolicy, signal }),
   };

@@ -26,6 +26,8 @@ export async function openInputTables(
     if (version.pages.every(({ rows }) => rows === 0))
       throw new TableError('INPUT_EMPTY', `${versionText(version)} has no rows`);
     emit({ kind: 'note', isRoutine: true, text: `${versionText(version)}, root ${version.root}` });
+    if (requested === undefined && version.staleWarning !== null)
+      emit({ kind: 'warning', text: `${versionText(version)}: ${version.staleWarning}` });
     versions.push(version);
   }
   return { versions, proof: saveVersions(versions) };

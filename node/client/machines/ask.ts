@@ -11,8 +11,10 @@ import {
 } from '../../../protocol/receipt/state/answer-proof.ts';
 import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
+import type { Freshness } from '../../api-schema/freshness.ts';
 import { MachineError } from '../../program/machine.ts';
 import type { Client } from '../http/http.ts';
+import { latestOf } from '../http/latest.ts';
 import {
   type EpochEntry,
   machineIn,
@@ -32,7 +34,7 @@ export type AskParts = StepParts & {
 };
 
 /** `proof` is a file for `anwansi verify`. */
-export type AskedAnswer = StepAnswer & { readonly proof: Uint8Array };
+export type AskedAnswer = StepAnswer & Freshness & { readonly proof: Uint8Array };
 
 export type AskOutcome = Pick<StepRun, 'isRead'> & {
   readonly asked: AskedAnswer;
@@ -48,6 +50,18 @@ export async function askMachine(
   message: Message,
   parts: AskParts,
 ): Promise<AskOutcome> {
+  const { isRead, leastHeight, ...asked } = await latestOf(node).proved(
+    provedAnswer(node, message, parts),
+    parts,
+  );
+  return { asked, isRead, leastHeight };
+}
+
+async function provedAnswer(
+  node: Client,
+  message: Message,
+  parts: AskParts,
+): Promise<Omit<AskOutcome & AskedAnswer, 'asked' | 'staleWarning'>> {
   const { signal, programs } = parts;
   const prove = async (key: Uint8Array): Promise<HeldProof> =>
     audited(await node.stateProof(key, { signal }), parts);
@@ -76,7 +90,8 @@ export async function askMachine(
       const proofs = [first, ...used, last].map(({ bytes }) => bytes);
       const front = { magic: answerProofMagic, version: answerProofVersion };
       const proof = answerProofCodec.encode({ ...front, message, program, proofs });
-      return { asked: { ...ran.answer, proof }, isRead: ran.isRead, leastHeight: first.height };
+      const { answer, isRead } = ran;
+      return { ...answer, proof, blockTimeMs: answer.timeMs, isRead, leastHeight: first.height };
     }
     ({ missing } = ran);
   }

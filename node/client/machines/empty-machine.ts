@@ -32,13 +32,14 @@ export async function emptyMachine(
     kept.push(...capabilities.map(({ $capability }) => $capability));
     return done;
   };
-  const timer = awakeTimer(turnMsMax);
-  const check = async (): Promise<true | undefined> => {
-    if (await removed([])) return true;
-    if (timer.isOver()) throw new MachineError('MACHINE_BUSY', 'its last turn has not ended');
-    return undefined;
-  };
-  await poll(check, { intervalMs: pauseMs, signal }).finally(timer.clear);
+  if (!(await removed([]))) {
+    // Polls with reads, because each message costs a fee and the node could claim forever that a turn runs.
+    const timer = awakeTimer(turnMsMax);
+    const check = async (): Promise<true | undefined> =>
+      timer.isOver() || (await node.machine(machine, { signal })).turn === null || undefined;
+    await poll(check, { intervalMs: pauseMs, signal }).finally(timer.clear);
+    if (!(await removed([]))) throw new MachineError('MACHINE_BUSY', 'its last turn has not ended');
+  }
   for (let cursor: string | null = ''; cursor !== null; ) {
     const page = await node.entries(machine, { cursor, limit: pageCount, signal });
     await Promise.all(groupsOf(page.data).map(removed));

@@ -177,6 +177,7 @@ async function answerOf(
   }
 }
 
+/** Retries need no proof: the update consumes the entry `key`, so the ledger applies at most one. */
 async function take(
   { entry, update, retryPolicy }: ListenParts,
   key: string,

@@ -36,7 +36,7 @@ import { openAnswers, type ReceivedEntry } from './answers.ts';
 import { type AskParts, askMachine } from './ask.ts';
 import { emptyMachine } from './empty-machine.ts';
 import type { AskOptions, MachineAccount } from './machine-account.ts';
-import { isRefusal, sharing } from './outbox.ts';
+import { type NeedsProof, sharing, UpdateGoneError } from './outbox.ts';
 import { openReader } from './reading.ts';
 import { type AccountSession, checkLimits, inAnswerTime, rememberedCountMax } from './session.ts';
 
@@ -188,10 +188,13 @@ function openCalls(session: AccountSession, saw: (key: string) => void) {
     // Use the cache only if no other name is involved: the ledger could find the capability under that
     // name.
     const known = (capabilities.length === 0 && remembered.get(name)) || null;
+    const isStale = (code: string): boolean => known !== null && staleCodes.includes(code);
     const received = await exchange(
       await drafted(known === null ? entry : async () => known),
+      isStale,
     ).catch(async (error: unknown) => {
-      if (known === null || !isRefusal(error) || !staleCodes.includes(error.code)) throw error;
+      remembered.set(name, null);
+      if (!(error instanceof UpdateGoneError && isStale(error.code))) throw error;
       return exchange(await drafted(entry));
     });
     const { notice, data: answer } = await open(...received, keep);
@@ -226,7 +229,7 @@ function openExchange({ signal, rules, inbox, outbox }: AccountSession) {
       if (slots.count() === 0 && unanswered.get(name) === slots) unanswered.delete(name);
     };
   };
-  return async (sending: Update): Promise<ReceivedEntry> => {
+  return async (sending: Update, needsProof?: NeedsProof): Promise<ReceivedEntry> => {
     checkLimits(sending);
     const { to, reply } = sending.sends[0]!;
     const free = await takeSlot(to.to);
@@ -234,7 +237,7 @@ function openExchange({ signal, rules, inbox, outbox }: AccountSession) {
       const { answer, forget } = await awaitAnswer(reply!.context);
       let timer: ReturnType<typeof setTimeout> | undefined;
       try {
-        await outbox.send(sending, answer);
+        await outbox.send(sending, answer, needsProof);
         timer = setTimeout(free, unansweredMsMax);
         return await inAnswerTime((over) => abortable(answer, over));
       } finally {

@@ -4,8 +4,12 @@ import { emptyUpdate, messageCodec, type Update } from '../../../protocol/machin
 import { actionCountMax, ledgerValueBytesMax } from '../../../protocol/params.ts';
 import { immediate } from '../../base/async.ts';
 import { MachineError } from '../../program/machine.ts';
-import { type TransactionRequest, transactOn } from '../accounts/transaction.ts';
-import { ApiError } from '../http/error.ts';
+import {
+  outcomeText,
+  type TransactionBasis,
+  type TransactionRequest,
+  transactOn,
+} from '../accounts/transaction.ts';
 
 /** Maximum number of answers that one transaction deletes. */
 const sweptCountMax = 64;
@@ -18,12 +22,21 @@ const partBytesMax = 96;
 /** Most answers arrive within this many milliseconds, which makes polling the transaction unnecessary. */
 const defaultAnswerMs = 1_000;
 
+/** It is proved that the update has not taken effect and never will, so it may be signed again. */
+export class UpdateGoneError extends MachineError {}
+
+export type NeedsProof = TransactionBasis['needsProof'];
+
 /** These functions resolve when the update is final, and reject as the functions of an account do. */
 export type AccountOutbox = {
   /** Sends the update in its own transaction. */
   readonly update: (update: Update) => Promise<void>;
   /** @param answer - Resolves with the answer to the update's message, which shows that it is final. */
-  readonly send: (update: Update, answer: Promise<unknown>) => Promise<void>;
+  readonly send: (
+    update: Update,
+    answer: Promise<unknown>,
+    needsProof?: NeedsProof,
+  ) => Promise<void>;
   /** Keys of answers that were read. Each transaction deletes some. */
   readonly read: string[];
 };
@@ -31,6 +44,7 @@ export type AccountOutbox = {
 type Outgoing = {
   readonly update: Update;
   readonly answer: Promise<unknown>;
+  readonly needsProof: NeedsProof;
   readonly resolve: (sent: Promise<void>) => void;
 };
 
@@ -41,7 +55,11 @@ export function openOutbox(
   const { node, signal } = request;
   const read: string[] = [];
   const status = sharing(() => node.status({ signal }));
-  const order = async (updates: readonly Update[], answer?: Promise<unknown>): Promise<void> => {
+  const order = async (
+    updates: readonly Update[],
+    answer?: Promise<unknown>,
+    needsProof?: NeedsProof,
+  ): Promise<void> => {
     const swept = read.splice(0, sweptCountMax);
     const writes = swept.map((key) => ({ key, value: null }));
     const actions = [{ ...emptyUpdate, writes }, ...updates].map(
@@ -53,15 +71,19 @@ export function openOutbox(
       () => undefined, // The sender of the message handles this error.
     );
     try {
-      const { id, state, reason } = await transactOn(
-        { genesis, status: await status(''), ...(answer && { firstPauseMs: defaultAnswerMs }) },
+      const outcome = await transactOn(
+        {
+          genesis,
+          status: await status(''),
+          needsProof,
+          ...(answer && { firstPauseMs: defaultAnswerMs }),
+        },
         { ...request, actions, signal: AbortSignal.any([signal, answered.signal]) },
       );
-      if (state !== 'ordered')
-        throw new MachineError(
-          reason ?? 'TRANSACTION_FATE_UNKNOWN',
-          `transaction ${id} is ${state}`,
-        );
+      if (outcome.state === 'gone')
+        throw new UpdateGoneError(outcome.reason!, outcomeText(outcome));
+      if (outcome.state === 'unknown')
+        throw new MachineError('TRANSACTION_FATE_UNKNOWN', outcomeText(outcome));
     } catch (error) {
       if (answered.signal.aborted) return;
       read.push(...swept);
@@ -72,12 +94,13 @@ export function openOutbox(
     const sent = order(
       group.map(({ update }) => update),
       Promise.any(group.map(({ answer }) => answer)),
+      group.length === 1 ? group[0]!.needsProof : () => true,
     );
-    for (const { update, answer, resolve } of group)
+    for (const { update, answer, needsProof, resolve } of group)
       resolve(
         sent.catch((error: unknown) => {
-          if (group.length === 1 || !isRefusal(error)) throw error;
-          return order([update], answer);
+          if (group.length === 1 || !(error instanceof UpdateGoneError)) throw error;
+          return order([update], answer, needsProof);
         }),
       );
   };
@@ -85,13 +108,13 @@ export function openOutbox(
   return {
     read,
     update: (update) => order([update]),
-    send: (update, answer) =>
+    send: (update, answer, needsProof) =>
       // An update that moves a capability may conflict with another one and hold up its whole group, so
       // it is sent alone.
       update.writes.length > 0
-        ? order([update], answer)
+        ? order([update], answer, needsProof)
         : new Promise((resolve) => {
-            if (waiting.push({ update, answer, resolve }) === 1)
+            if (waiting.push({ update, answer, needsProof, resolve }) === 1)
               void immediate().then(() => groupsOf(waiting.splice(0)).forEach(sendTogether));
           }),
   };
@@ -115,13 +138,6 @@ function groupsOf(waiting: readonly Outgoing[]): readonly (readonly Outgoing[])[
     bytes = fits ? bytes + own : own;
   }
   return groups;
-}
-
-/** Whether an error shows that the update has not taken effect and never will. */
-export function isRefusal(error: unknown): error is ApiError | MachineError {
-  if (error instanceof ApiError) return error.detail.status === 422;
-  const inDoubt = ['TRANSACTION_FATE_UNKNOWN', 'TRANSACTION_REPLAYED'];
-  return error instanceof MachineError && !inDoubt.includes(error.code);
 }
 
 /**

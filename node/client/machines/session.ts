@@ -58,7 +58,10 @@ export async function openSession(request: AccountRequest) {
   const lookup = { node, signal, own: address };
   const update = async (requested: Update): Promise<void> => {
     checkLimits(requested);
-    await outbox.update(requested);
+    await outbox.update(requested).finally(() => {
+      // A message to an outdated name would have to expire before it could be signed again.
+      for (const { key } of requested.writes) remembered.set(key, null);
+    });
   };
   const checkFree = async (
     names: readonly string[],

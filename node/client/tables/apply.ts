@@ -128,7 +128,13 @@ export async function applyBatch(
     await session.node.putBlob(batch.bytes, { signal: session.signal, ifLacking: true });
   const tag = freshNonce();
   onProgress?.({ stage: 'sending', tag: `${tag}`, fuel: terms.fuel, budget: terms.budget });
-  let ticket = { table: hex(table), tag: `${tag}`, since: head.transitions, latestMs: 0 };
+  let ticket = {
+    network: hex(session.network),
+    table: hex(table),
+    tag: `${tag}`,
+    since: head.transitions,
+    latestMs: 0,
+  };
   const submitTransaction: Client['submitTransaction'] = async (signed, asking) => {
     ticket = { ...ticket, latestMs: Math.max(ticket.latestMs, signed.transaction.latestMs) };
     await tickets?.set(name, ticket);

@@ -7,6 +7,7 @@ import { roundBytesMax } from '../../../protocol/table/round-formats.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import type { Client } from '../http/http.ts';
 import { call, download, type PageOptions, page } from '../http/json-request.ts';
+import { latestOf } from '../http/latest.ts';
 import { type Asking, transportOf } from '../http/transport.ts';
 
 /** `since` is the lowest transition number; `version` is the table's version before the transition. */
@@ -16,6 +17,7 @@ export type TransitionFilter = Partial<
 
 export function tableEndpoints(node: Client, asking: Asking = {}) {
   const transport = transportOf(node);
+  const { reported } = latestOf(node);
   const at = <P extends object>(table: Uint8Array, more: P) => ({
     params: { address: hex(table), ...more },
   });
@@ -23,14 +25,18 @@ export function tableEndpoints(node: Client, asking: Asking = {}) {
   const proofBytesMax = tableProofCodec.bytesMax;
   return {
     tables: (options?: PageOptions, owner?: string) =>
-      page(transport, routes.tables, { query: { owner } }, paging(options)),
-    table: (table: Uint8Array) => call(transport, routes.table, at(table, {}), asking),
+      reported(page(transport, routes.tables, { query: { owner } }, paging(options)), asking),
+    table: (table: Uint8Array) =>
+      reported(call(transport, routes.table, at(table, {}), asking), asking),
     holdings: async (table: Uint8Array) =>
       (await call(transport, routes.tableHoldings, at(table, {}), asking)).data,
     transitions: (table: Uint8Array, options?: PageOptions, query: TransitionFilter = {}) =>
-      page(transport, routes.transitions, { ...at(table, {}), query }, paging(options)),
+      reported(
+        page(transport, routes.transitions, { ...at(table, {}), query }, paging(options)),
+        asking,
+      ),
     changes: (table: Uint8Array, options?: PageOptions) =>
-      page(transport, routes.tableChanges, at(table, {}), paging(options)),
+      reported(page(transport, routes.tableChanges, at(table, {}), paging(options)), asking),
     cost: (table: Uint8Array, number: number) =>
       call(transport, routes.transitionCost, at(table, { number }), asking),
     receipt: (table: Uint8Array, number: number) =>

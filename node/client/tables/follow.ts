@@ -1,6 +1,6 @@
 /** Follows a batch until it has a record, or until there is proof that it was never ordered. */
 import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
-import { StateCursor } from '../../../protocol/ledger/state.ts';
+import { StateCursor, stateKeys } from '../../../protocol/ledger/state.ts';
 import {
   type TransitionRequest,
   tableKeys,
@@ -9,6 +9,7 @@ import {
 } from '../../../protocol/ledger/tables/store.ts';
 import { emptyMap, mapUpdate } from '../../../protocol/merkle/map.ts';
 import { auditStateProof, type ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
+import { isInChain } from '../../../protocol/receipt/state/expiry-proof.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
 import { awakeTimer, poll } from '../../base/async.ts';
 import { retryWhileDown } from '../http/retry.ts';
@@ -18,6 +19,8 @@ import type { TableSession } from './session.ts';
 
 /** Everything needed to find out what happened to a batch. It is plain JSON. */
 export type BatchTicket = {
+  /** The network that the batch was signed for; missing in tickets of release 0.3. */
+  readonly network?: string | undefined;
   readonly table: string;
   readonly tag: string;
   /** The lowest number that the batch's record can have. */
@@ -45,7 +48,9 @@ export async function followBatch(
   onProgress: (progress: TransitionProgress) => void = () => undefined,
 ): Promise<ProvedRecord | null> {
   const { ask, signal } = session;
-  const { tag, since } = ticket;
+  const { tag, since, network } = ticket;
+  if (network !== undefined && network !== hex(session.network))
+    throw new TableError('TABLE_FATE_UNKNOWN', 'the batch was signed for another network');
   const table = unhex(ticket.table)!;
   const writer = hex(session.account);
   const withRetry = <T>(question: () => Promise<T>) =>
@@ -75,7 +80,7 @@ export async function followBatch(
         throw wrongAnswer('the receipt of another batch');
       }
       if (view.timeMs > ticket.latestMs) {
-        const fate = await withRetry(() => provedFate(session, ticket));
+        const fate = await withRetry(() => provedBatchFate(session, ticket));
         if (fate !== 'open') return fate;
       }
     }
@@ -102,19 +107,26 @@ export async function followBatch(
  * A node that hid a batch would make the writer apply it twice, so its absence must be proved. The
  * proofs are fetched in the order in which a batch moves, so that it cannot slip between two of them.
  */
-async function provedFate(
+async function provedBatchFate(
   session: TableSession,
   { table: address, tag, since, latestMs }: BatchTicket,
 ): Promise<ProvedRecord | null | 'open'> {
-  const { node, trust, signal, account } = session;
+  const { node, trust, signal, account, network } = session;
   const table = unhex(address)!;
   const entries: ProvedEntry[] = [];
-  for (const key of [tableKeys.queue(table), tableKeys.run(table), tableKeys.head(table)]) {
+  let reached = { epoch: 0, height: 0 };
+  const keys = [tableKeys.queue(table), tableKeys.run(table), tableKeys.head(table)];
+  for (const key of [stateKeys.epoch(), ...keys]) {
     const bytes = await node.stateProof(key, { signal });
-    const { proved, code } = auditStateProof(bytes, trust, { nowMs: Date.now() });
+    const { proved, proof, code } = auditStateProof(bytes, trust, { nowMs: Date.now() });
     if (proved === null) throw new TableError(code!, 'a proof for the table is invalid');
     if (!sameBytes(proved.key, key)) throw wrongAnswer('a proof of another entry');
-    if (proved.timeMs <= latestMs || proved.height < (entries.at(-1)?.height ?? 0)) return 'open';
+    if (!sameBytes(proved.network, network)) throw wrongAnswer('a proof of another network');
+    // The first proof shows that the chain has passed the deadline, and no later one may be older.
+    if (entries.length === 0 && (proved.timeMs <= latestMs || !isInChain(proved.value)))
+      return 'open';
+    if (proof!.final.epoch < reached.epoch || proved.height < reached.height) return 'open';
+    reached = proof!.final;
     entries.push(proved);
   }
   const store = tableStore(new StateCursor(mapUpdate(emptyMap, entries)));

@@ -6,9 +6,11 @@ import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
 import { auditTableProof, type ProvedOfTable } from '../../../protocol/receipt/table/audit.ts';
 import { pageFinder, pagesOfList, type TablePage } from '../../../protocol/table/page.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
+import type { Freshness } from '../../api-schema/freshness.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { ClientError } from '../../program/error.ts';
 import { ApiError } from '../http/error.ts';
+import { latestOf } from '../http/latest.ts';
 import { checkedKey } from './batch.ts';
 import { TableError } from './error.ts';
 import { ofKnownTable, type TableSession } from './session.ts';
@@ -23,20 +25,27 @@ export function nullIfUnavailable(error: unknown): null {
   throw error;
 }
 
-function audited({ trust }: TableSession, table: Uint8Array, bytes: Uint8Array): ProvedOfTable {
-  const { proved, code, findings } = auditTableProof(bytes, trust, { nowMs: Date.now() });
+function audited(
+  { trust, network }: TableSession,
+  table: Uint8Array,
+  bytes: Uint8Array,
+): ProvedOfTable & { readonly blockTimeMs: number } {
+  const { proved, code, findings, state } = auditTableProof(bytes, trust, { nowMs: Date.now() });
   if (proved === null)
     throw new TableError(code!, findings.find((finding) => finding.code === code)!.because);
   if (!sameBytes(proved.table, table)) throw wrongAnswer('a proof of another table');
-  return proved;
+  if (!sameBytes(state!.proved!.network, network)) throw wrongAnswer('a proof of another network');
+  return { ...proved, blockTimeMs: state!.proved!.timeMs };
 }
 
 export async function provedRow(session: TableSession, table: Uint8Array, key: string) {
   checkedKey(key, null);
-  const proof = await ofKnownTable(session.ask.rowProof(table, key));
-  const proved = audited(session, table, proof);
-  if (proved.kind !== 'row' || proved.key !== key) throw wrongAnswer('a proof of another row');
-  return { head: proved.head, text: proved.value, proof };
+  const read = session.ask.rowProof(table, key).then((proof) => {
+    const proved = audited(session, table, proof);
+    if (proved.kind !== 'row' || proved.key !== key) throw wrongAnswer('a proof of another row');
+    return { head: proved.head, text: proved.value, proof, blockTimeMs: proved.blockTimeMs };
+  });
+  return ofKnownTable(latestOf(session.node).proved(read, session));
 }
 
 /** Uses the proof of an arbitrary row, so that the reader's policy is applied to the table's terms. */
@@ -123,12 +132,12 @@ export async function provedVersion(
   session: TableSession,
   table: Uint8Array,
   requested?: number | 'before',
-): Promise<TableVersion & { readonly proof: Uint8Array; readonly name: string }> {
-  const { head, proof } = await provedRow(session, table, '-');
-  const { name } = head;
+): Promise<TableVersion & Freshness & { readonly proof: Uint8Array; readonly name: string }> {
+  const { head, proof, blockTimeMs, staleWarning } = await provedRow(session, table, '-');
+  const latest = { name: head.name, blockTimeMs, staleWarning };
   const version = requested === 'before' ? head.version - 1 : (requested ?? head.version);
   if (version === head.version)
-    return { ...(await openVersion(session, table, head)), proof, name };
+    return { ...(await openVersion(session, table, head)), proof, ...latest };
   const filter = { version: `${version}` };
   const [left] = filter.version.startsWith('-')
     ? []
@@ -140,5 +149,5 @@ export async function provedVersion(
     );
   const { record, receipt } = await provedRecord(session, table, left.number);
   if (record.version !== version) throw wrongAnswer('the receipt of another version');
-  return { ...(await openVersion(session, table, record)), proof: receipt, name };
+  return { ...(await openVersion(session, table, record)), proof: receipt, ...latest };
 }

@@ -4,13 +4,13 @@ import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
 import type { FiledExecutor } from '../../executor/thread.ts';
-import { type TransactionRequest, transact } from '../accounts/transaction.ts';
+import { outcomeText, type TransactionRequest, transactOn } from '../accounts/transaction.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import type { TableEndpoints } from './endpoints.ts';
 import { TableError } from './error.ts';
 
-export type TableSession = Pick<TransactionRequest, 'keys' | 'retryPolicy'> & {
+export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'retryPolicy'> & {
   readonly node: Client;
   readonly ask: TableEndpoints;
   readonly genesis: Genesis;
@@ -23,12 +23,13 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'retryPolicy'> & {
 
 /** Signs a change, and waits until it is final. Returns the price of the transaction. */
 export async function orderChange(session: TableSession, change: TableChange): Promise<bigint> {
-  const { node, keys, signal, retryPolicy = {} } = session;
+  const { node, keys, signal, priceLimit, retryPolicy = {} } = session;
   const actions = [{ kind: 'table', change } as const];
-  const { id, state, reason, price } = await transact({ node, keys, signal, retryPolicy, actions });
-  if (state !== 'ordered')
-    throw new TableError(reason ?? 'TRANSACTION_FATE_UNKNOWN', `transaction ${id} is ${state}`);
-  return price;
+  // The session's genesis is used, because the proofs about this change are checked against it.
+  const basis = { genesis: session.genesis, status: await node.status({ signal }) };
+  const outcome = await transactOn(basis, { node, keys, signal, priceLimit, retryPolicy, actions });
+  if (outcome.state === 'ordered') return outcome.price;
+  throw new TableError(outcome.reason ?? 'TRANSACTION_FATE_UNKNOWN', outcomeText(outcome));
 }
 
 /** Converts the node's 404 into the ledger's error for an unknown table. */

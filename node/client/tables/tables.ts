@@ -19,6 +19,7 @@ import { tableBytesMax } from '../../../protocol/table/round-formats.ts';
 import { linesOfBytes, pathOf } from '../../../protocol/table/row.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
 import type { AdminLogPage } from '../../api-schema/admin-log-view.ts';
+import type { Freshness } from '../../api-schema/freshness.ts';
 import {
   cidView,
   type TableHoldingView,
@@ -32,7 +33,7 @@ import { checkRecipient } from '../accounts/identifiers.ts';
 import type { TransactionRequest } from '../accounts/transaction.ts';
 import { retryPolicyOf } from '../accounts/transaction.ts';
 import { rulesOf } from '../http/catch-up.ts';
-import type { Page, PageOptions } from '../http/http.ts';
+import type { LatestPage, PageOptions } from '../http/http.ts';
 import { type TrustOption, trustOf } from '../trust-option.ts';
 import {
   type AppliedBatch,
@@ -126,13 +127,15 @@ export type TableAccount = {
   readonly get: <Value = unknown>(
     table: string,
     key: string,
-  ) => Promise<{
-    value: Value | null;
-    version: number;
-    root: string;
-    loss: string;
-    proof: Uint8Array;
-  }>;
+  ) => Promise<
+    Freshness & {
+      value: Value | null;
+      version: number;
+      root: string;
+      loss: string;
+      proof: Uint8Array;
+    }
+  >;
   /** A row of a version that holders still keep, checked against the proved root of that version. */
   readonly getAt: <Value = unknown>(
     table: string,
@@ -143,13 +146,15 @@ export type TableAccount = {
   readonly rows: <Value = unknown>(
     table: string,
     version?: number | 'before',
-  ) => Promise<AsyncIterable<TableRow<Value>> & { version: number; root: string; count: number }>;
+  ) => Promise<
+    AsyncIterable<TableRow<Value>> & Freshness & { version: number; root: string; count: number }
+  >;
   readonly receipt: (
     table: string,
     number: number,
   ) => Promise<{ transition: TransitionView; receipt: Uint8Array }>;
   /** The table's transitions, newest first. */
-  readonly log: (table: string, page?: PageOptions) => Promise<Page<TransitionView>>;
+  readonly log: (table: string, page?: PageOptions) => Promise<LatestPage<TransitionView>>;
   /** Creations, deletions and changes of the settings, newest first. They are not verified. */
   readonly changes: (table: string, page?: PageOptions) => Promise<AdminLogPage>;
   readonly status: (table: string) => Promise<TableView>;
@@ -157,7 +162,7 @@ export type TableAccount = {
   /** Restores lost pages from exported rows. Rejects with TABLE_PAGES_LOST if any page stays lost. */
   readonly restore: (table: string, rows: Streamed<TableRow>) => Promise<RestoredTable>;
   /** Lists the tables of one owner, or all tables. */
-  readonly list: (owner?: Uint8Array, page?: PageOptions) => Promise<Page<TableView>>;
+  readonly list: (owner?: Uint8Array, page?: PageOptions) => Promise<LatestPage<TableView>>;
   /** Omitted settings keep their values. */
   readonly configure: (table: string, settings: TableSettings) => Promise<TableView>;
   /** Cancels a queued or running batch. The owner can also cancel the batches of other writers. */
@@ -188,11 +193,11 @@ export async function openTables(options: TablesOptions): Promise<TableAccount> 
     audit: (table, requested) => auditTable(session, address(table), requested),
     outcome: (ticket) => outcomeOf(session, ticket),
     get: async <Value>(table: string, key: string) => {
-      const { head, text, proof } = await provedRow(session, address(table), key);
+      const { head, text, proof, ...freshness } = await provedRow(session, address(table), key);
       const root = cidView(head.root);
       const loss = `1e-${head.lossExponent}`;
       const value = parseJson(text ?? 'null') as Value | null;
-      return { value, version: head.version, root, loss, proof };
+      return { value, version: head.version, root, loss, proof, ...freshness };
     },
     getAt: async <Value>(table: string, key: string, requested: number | 'before') => {
       checkedKey(key, null);
@@ -202,10 +207,12 @@ export async function openTables(options: TablesOptions): Promise<TableAccount> 
     },
     rows: async <Value>(table: string, requested?: number | 'before') => {
       const opened = await provedVersion(session, address(table), requested);
-      const { version, root, pages } = opened;
+      const { version, root, pages, blockTimeMs, staleWarning } = opened;
       return {
         version,
         root,
+        blockTimeMs,
+        staleWarning,
         count: pages.reduce((sum, { rows }) => sum + rows, 0),
         async *[Symbol.asyncIterator]() {
           for await (const page of pagesOf(opened))
@@ -261,6 +268,7 @@ export async function openSession(options: TablesOptions): Promise<TableSession>
     node,
     keys,
     signal,
+    priceLimit: options.priceLimit,
     retryPolicy: retryPolicyOf(options),
     genesis,
     trust,

@@ -35,6 +35,8 @@ import { readRows, replaceRows, rowChanges } from '../../storage/machine-rows.ts
 export type MachineLists = {
   /** The indexed state. */
   readonly store: () => MachineStore;
+  /** The time of the indexed block, which can lag behind the replica's while it is being stored. */
+  readonly timeMs: () => number | undefined;
   readonly addresses: (least?: string) => Iterable<string>;
   readonly keys: (owner: string, least?: string) => Iterable<string>;
   /** For each entry with a capability for a machine: the owner's address followed by the entry's key. */
@@ -45,7 +47,8 @@ export type MachineLists = {
   readonly turns: (machine: string) => Iterable<string>;
 };
 
-type IndexedChain = Pick<ChainState, 'map' | 'hash'>;
+type IndexedState = Pick<ChainState, 'map'> & Partial<Pick<ChainState, 'header'>>;
+type IndexedChain = IndexedState & Pick<ChainState, 'hash'>;
 
 export type MachineIndex = MachineLists & {
   /** To be called with each key of the stored state, before `restore`. */
@@ -54,7 +57,7 @@ export type MachineIndex = MachineLists & {
   readonly restore: (store: Store, final: IndexedChain) => Promise<void>;
   /** The changes to write in a final chain's batch. The lists themselves only change in `follow`. */
   readonly changes: (before: IndexedChain, final: IndexedChain) => readonly StoreChange[];
-  readonly follow: (final: { readonly map: StateMap }) => void;
+  readonly follow: (final: IndexedState) => void;
 };
 
 /** @param replaced - Called with the old and new program when a machine gets a program or is deleted. */
@@ -62,6 +65,7 @@ export function createMachineIndex(
   replaced: (before: Uint8Array | null, after: Uint8Array | null) => void,
 ): MachineIndex {
   let map = emptyMap;
+  let timeMs: number | undefined;
   const addresses = new SortedSet<string>();
   const keys = new Map<string, SortedSet<string>>();
   const holders = new Map<string, SortedSet<string>>();
@@ -101,6 +105,7 @@ export function createMachineIndex(
   };
   return {
     store: () => machineStore(new StateCursor(map)),
+    timeMs: () => timeMs,
     addresses: (least) => addresses.from(least),
     keys: (owner, least) => keys.get(owner)?.from(least) ?? [],
     holders: (machine, least) => holders.get(machine)?.from(least) ?? [],
@@ -111,6 +116,7 @@ export function createMachineIndex(
     },
     restore: async (store, final) => {
       map = final.map;
+      timeMs = final.header?.timeMs;
       if (await readRows(store, final.hash, (key, row) => noteRow(key, null, row))) return;
       mark('B22');
       const found = differences(emptyMap, map);
@@ -128,6 +134,7 @@ export function createMachineIndex(
       ahead.delete(final.map);
       take(known?.from === map ? known.found : differences(map, final.map));
       map = final.map;
+      timeMs = final.header?.timeMs;
     },
   };
 }

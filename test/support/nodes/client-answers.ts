@@ -67,3 +67,8 @@ export async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
   for await (const item of items) found.push(item);
   return found;
 }
+
+const noRoute = () =>
+  Promise.reject(new ApiError({ ...problem, code: 'API_NOT_FOUND', status: 404 }, ''));
+/** The methods of a client whose node proves nothing. */
+export const noProofs = { stateProof: noRoute, expiryProof: noRoute };

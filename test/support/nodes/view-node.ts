@@ -107,6 +107,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     fetch: notForViews,
     receipt: notForViews,
     stateProof: notForViews,
+    expiryProof: notForViews,
     duties: notForViews,
     dutySummary: notForViews,
     dissent: notForViews,

@@ -47,7 +47,7 @@ export type StageContext = {
 
 type KeepValue = Parameters<StageHost<EndedJob>['runJob']>[1];
 
-/** Each attempt is paid for, so a network that keeps losing values must not drain the account. */
+/** Each attempt is paid for, so a stage that keeps running out of fuel must not drain the account. */
 const attemptCountMax = 3;
 /** A node serves eight values at once, of up to 16 MiB each. */
 export const fetchedAtOnce = 4;
@@ -63,37 +63,36 @@ export async function runStageJob(
   const { plan, session, tables } = context;
   const input = await stageInput(job, tables, job.isLast ? 1 : context.paddedCount, session);
   const samples = await firstSamples(job, input, context);
-  const fetched = new Set<number>();
   let fuel = plan.fuel ?? {};
   for (let attempt = 1; ; attempt++) {
     const isLastAttempt = attempt === attemptCountMax;
     const ended = await submit(job, input, samples, { ...context, plan: { ...plan, fuel } });
     const { failure } = ended.audited!.audit;
-    let reason: string;
     if (failure === null) {
-      const lost = await fetchValues(job, ended, { keep, fetched }, context);
+      const lost = await fetchValues(job, ended, keep, context);
       if (lost === 0) return ended;
-      reason = `no validator provides the output of ${lost} of its ${job.items} items`;
-      if (isLastAttempt) throw valuesLost(job, reason);
-    } else {
-      const sample = await reproduce(job, failure, context);
-      const isFold = failure.subtask === null;
-      if (isLastAttempt || (isFold ? fuel.fold !== undefined : failure.class !== 'out-of-fuel'))
-        throw new JobError({
-          code: failureCode(failure),
-          message: failureSentence(failure),
-          hint: isFold
-            ? 'If you set a fuel limit for combines or folds, raise it or leave it out.'
-            : 'The item does not fail on this computer, so run the query again.',
-        });
-      if (sample !== null) samples.push(sample);
-      if (isFold) fuel = { ...fuel, fold: fuelFoldMax };
-      // The network reports only the first item that failed, and a later one may cost even more.
-      if (attempt === attemptCountMax - 1) fuel = { item: fuelCallMax, ...fuel };
-      reason = 'it needs more fuel than its sample did';
+      // Nobody can prove a loss, so a node that withheld values could make the client pay again.
+      throw valuesLost(job, lost);
     }
+    const sample = await reproduce(job, failure, context);
+    const isFold = failure.subtask === null;
+    if (isLastAttempt || (isFold ? fuel.fold !== undefined : failure.class !== 'out-of-fuel'))
+      throw new JobError({
+        code: failureCode(failure),
+        message: failureSentence(failure),
+        hint: isFold
+          ? 'If you set a fuel limit for combines or folds, raise it or leave it out.'
+          : 'The item does not fail on this computer, so run the query again.',
+      });
+    if (sample !== null) samples.push(sample);
+    if (isFold) fuel = { ...fuel, fold: fuelFoldMax };
+    // The network reports only the first item that failed, and a later one may cost even more.
+    if (attempt === attemptCountMax - 1) fuel = { item: fuelCallMax, ...fuel };
     context.retried.add(ended);
-    session.emit({ kind: 'warning', text: `the stage "${job.label}" runs again: ${reason}` });
+    session.emit({
+      kind: 'warning',
+      text: `the stage "${job.label}" runs again: it needs more fuel than its sample did`,
+    });
   }
 }
 
@@ -145,10 +144,10 @@ function itemFailure(item: MeasuredItem, code: string): QueryFailure {
   return new QueryFailure(item, isOwnLimit ? code : 'SQL_FAILED');
 }
 
-function valuesLost({ label }: StageJob, reason: string): JobError {
+function valuesLost({ label, items }: StageJob, lost: number): JobError {
   return new JobError({
     code: 'OUTPUTS_MISSING',
-    message: `the stage "${label}" ran ${attemptCountMax} times, and ${reason}`,
+    message: `the stage "${label}" ran, but the node did not provide the output of ${lost} of its ${items} items`,
     hint: 'Check that the node is connected to the validators and that they have disk space, then run the query again.',
   });
 }
@@ -209,13 +208,13 @@ async function submit(
 }
 
 /**
- * Passes on each value that `fetched` does not list yet, and returns how many no seat provides.
+ * Passes on each value, and returns how many no seat provides.
  * @throws JobError if the job's receipt contains rows
  */
 async function fetchValues(
   job: StageJob,
   { prepared, audited }: EndedJob,
-  { keep, fetched }: { readonly keep: KeepValue; readonly fetched: Set<number> },
+  keep: KeepValue,
   { session: { node, signal, emit }, fetching }: StageContext,
 ): Promise<number> {
   const { work, receipt } = audited!.audit;
@@ -241,11 +240,9 @@ async function fetchValues(
     fetchedAtOnce,
     async ({ subtask, result }) => {
       assert(result.ok, 'a job without a failure has a value for each subtask');
-      if (fetched.has(subtask)) return;
       const value = await fetching(signal, () => fetchValue(hex(result.valueHash)));
       if (value === null) return void lost++;
       await keep(subtask, value);
-      fetched.add(subtask);
     },
     { signal },
   );

@@ -13,6 +13,7 @@ import {
 } from '../../../../protocol/account/transaction.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { devAccount, devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
+import { noProofs } from '../../../support/nodes/client-answers.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -24,13 +25,21 @@ type Script = Pick<TransactionRequest, 'priceLimit'> & {
   /** Null for a node that quotes no price. */
   readonly quote: bigint | null;
   readonly tokens?: bigint;
+  readonly minimum?: bigint;
   /** The index of the distinct bid that a block orders after 10 s, or -1 for the last bid. */
   readonly ordered?: number;
   /** Whether the node no longer knows the earlier bids by then. */
   readonly forgets?: boolean;
 };
 
-async function run({ quote, tokens = 10n ** 6n, ordered = -1, forgets, priceLimit }: Script) {
+async function run({
+  quote,
+  tokens = 10n ** 6n,
+  ordered = -1,
+  forgets,
+  priceLimit,
+  minimum = 1n,
+}: Script) {
   const bids = new Map<string, Transaction>();
   const endsAt = performance.now() + 10_000;
   const quoted = quote === null ? {} : { entryPrice: `${quote}` };
@@ -47,8 +56,9 @@ async function run({ quote, tokens = 10n ** 6n, ordered = -1, forgets, priceLimi
       : { state: 'gone', height: null, reason: { code: 'TRANSACTION_REPLAYED' } };
   };
   const node = {
+    ...noProofs,
     genesis: async () => genesis,
-    status: async () => ({ final: { timeMs: 1 }, transactionPrice: '1', ...quoted }),
+    status: async () => ({ final: { timeMs: 1 }, transactionPrice: `${minimum}`, ...quoted }),
     account: async () => ({ tokens: `${tokens}`, ...quoted }),
     transaction: view,
     submitTransaction: ({ transaction }: SignedTransaction) => {
@@ -69,6 +79,8 @@ test.each<[string, Script, bigint[]]>([
   ['a higher price', { quote: 50n }, [1n, 50n]],
   ['more than the default limit', { quote: 10n ** 5n }, [1n, 1_024n]],
   ['more than a given limit', { quote: 50n, priceLimit: 5n }, [1n, 5n]],
+  ['a minimum above the default limit', { quote: null, minimum: 10n ** 5n }, [1_024n]],
+  ['a minimum above a given limit', { quote: 50n, minimum: 50n, priceLimit: 5n }, [5n]],
   ['more than the account can spare', { quote: 50n, tokens: 120n }, [1n, 20n]],
 ])('bids against a node with %s', async (_, script, prices) => {
   const { outcome, bids } = await run(script);

@@ -14,6 +14,7 @@ import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { devAccount, devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { laboratory, lone } from '../../../simulation/lone.ts';
 import { signedTransfer } from '../../../support/ledger/transactions.ts';
+import { noProofs } from '../../../support/nodes/client-answers.ts';
 
 const lab = laboratory(4, 1, 2);
 const { network, genesis } = lab;
@@ -94,6 +95,7 @@ function scripted(answers: readonly string[]): { readonly node: Client; readonly
   };
   const dev = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 1, version: 2 });
   const node = {
+    ...noProofs,
     status: async () => ({ final: { timeMs: 1 }, openJobs: 0 }),
     genesis: async () => dev,
     account: async () => ({ tokens: '1', seats: [] }),
@@ -105,7 +107,7 @@ function scripted(answers: readonly string[]): { readonly node: Client; readonly
 
 test.each([
   [['pending', 'pending', 'ordered'], 'ordered', 7],
-  [['pending', 'gone'], 'gone', null],
+  [['pending', 'gone'], 'unknown', null],
   [['pending', 'API_TRANSACTION_UNKNOWN', 'pending', 'ordered'], 'ordered', 7],
   [['pending', 'API_TRANSACTION_UNKNOWN', 'TRANSACTION_REPLAYED'], 'ordered', null],
   // The nonce has been forgotten by now, so the outcome cannot be determined.

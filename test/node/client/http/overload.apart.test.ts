@@ -16,7 +16,13 @@ import { renewalCountMax, submitRenewing } from '../../../../node/client/jobs/fo
 import type { Gateway } from '../../../../node/client/jobs/gateway.ts';
 import type { PreparedJob } from '../../../../node/client/jobs/prepare.ts';
 import { devAccount, devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
-import { codeOf, digest, problem, status } from '../../../support/nodes/client-answers.ts';
+import {
+  codeOf,
+  digest,
+  noProofs,
+  problem,
+  status,
+} from '../../../support/nodes/client-answers.ts';
 import { signPrimes } from '../../../support/nodes/in-process.ts';
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }));
@@ -86,6 +92,7 @@ test.each([
   const gateway = {
     ...{ genesis: genesisOf(2), rules: 2, network: hash, seats: 4 },
     anchor: async () => ({ height: 0, hash, timeMs: 0, leastFee: 0n }),
+    provedFate: async () => ({ isUsed: false }),
     submit: async ({ job }: typeof signed) => {
       vi.advanceTimersByTime(ms);
       if (nonces.add(job.nonce).size < 6) throw late;
@@ -135,6 +142,7 @@ test.each([
     let height = 0;
     const fate = async () => ({ state: performance.now() < orderedAt ? 'pending' : 'ordered' });
     const node = {
+      ...noProofs,
       status: async () => {
         height += growth;
         return { final: { timeMs: 1, height }, openJobs: 0 };

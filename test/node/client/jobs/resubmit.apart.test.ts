@@ -151,6 +151,11 @@ function model(fate: Fate, withdrawn: boolean) {
       const seen = seenAt(id, turn());
       return seen?.includedHeight == null ? null : ({ state: 'settled' } as JobRecord);
     },
+    provedRecord: async () => null,
+    provedFate: async ({ job }) => {
+      while (timeOf(height) <= job.includeByMs) turn();
+      return { isUsed: seenAt(jobId(job), height)?.includedHeight != null, charge: null };
+    },
     receipt: () => Promise.reject(new Error('no receipts here')),
   };
   return { gateway, jobs, anchor: () => preparedAt(height, timeOf(height)) };
@@ -223,7 +228,7 @@ describe('an expired job', () => {
         for (const id of ids.slice(1)) expect(told).toContain(id);
         if (withdrawn) expect(ids.length).toBeLessThanOrEqual(1);
         if (end.startsWith('ended')) expect(end).toBe(`ended ${ids.at(-1)}`);
-        else expect(['NOT_INCLUDED', 'JOB_REFUSED']).toContain(end);
+        else expect(['NOT_INCLUDED', 'JOB_REFUSED', 'JOB_FATE_UNKNOWN']).toContain(end);
       }),
       { numRuns: 300, seed: 11 },
     );
@@ -236,10 +241,7 @@ describe('an expired job', () => {
 
   const believes = (gateway: Gateway): Gateway => ({
     ...gateway,
-    look: async (id, signal) => {
-      const seen = await gateway.look(id, signal);
-      return seen === null ? null : { ...seen, at: Number.MAX_SAFE_INTEGER };
-    },
+    provedFate: async () => ({ isUsed: false, charge: null }),
   });
 
   test('is not resubmitted based on a stale job state, as a naive client would do', async () => {
@@ -256,7 +258,7 @@ describe('an expired job', () => {
       };
       return { ...world, gateway: { ...world.gateway, sightings } };
     };
-    expect(await ran(quiet())).toMatchObject({ told: [], end: 'NOT_INCLUDED' });
+    expect(await ran(quiet())).toMatchObject({ told: [], end: 'JOB_FATE_UNKNOWN' });
     await expect(ran(quiet(), believes)).rejects.toThrow('submitted anew, and ordered before');
   });
 
@@ -345,13 +347,44 @@ describe('an expired job', () => {
         jobs.length = 0; // The job was ordered and has ended, so a new one may replace it.
         return { state: 'voided', reason } as JobRecord;
       };
-      const { told, end } = await ran(ordered, (same) => ({ ...same, record }), reasons);
+      const { told, end } = await ran(
+        ordered,
+        (same) => ({
+          ...same,
+          record,
+          provedRecord: async () => ({ state: 'voided', reason }) as JobRecord,
+        }),
+        reasons,
+      );
       return { renewals: told.length, reasons, isLast: end === `ended ${told.at(-1)}` };
     };
     const late = 'INPUT_UNAVAILABLE';
     expect(await voidedBefore(1, late)).toEqual({ renewals: 1, reasons: [late], isLast: true });
     expect(await voidedBefore(9, late)).toMatchObject({ renewals: 3, isLast: true });
     expect(await voidedBefore(9, 'PROGRAM_TOO_SLOW')).toMatchObject({ renewals: 0 });
+  });
+
+  const voided = { state: 'voided', reason: 'INPUT_UNAVAILABLE' } as JobRecord;
+  const record = async () => voided;
+  const late = new ClientError({ code: 'JOB_REFUSED', refusal: 'JOB_NOT_INCLUDED_IN_TIME' });
+  test.each<[string, Partial<Gateway>, RegExp]>([
+    ['too late', { submit: () => Promise.reject(late) }, /UNKNOWN/],
+    ['not included', { record: async () => null }, /UNKNOWN/],
+    ['voided', { record }, /UNKNOWN/],
+    [
+      'voided while it runs',
+      { record, provedRecord: async () => ({ ...voided, state: 'ordered' }) },
+      /UNKNOWN/,
+    ],
+    ['settled without input', { record: async () => ({ ...voided, state: 'settled' }) }, /ended/],
+  ])('is not resubmitted if the node only claims that it is %s', async (_, lies, end) => {
+    const world = model([{ steps: 1, lag: 0, takes: true }], false);
+    const outcome = await ran(world, (same) => ({
+      ...same,
+      provedFate: async () => null,
+      ...lies,
+    }));
+    expect(outcome).toMatchObject({ told: [], end: expect.stringMatching(end) });
   });
 
   test('is not resubmitted again after the caller aborts', async () => {

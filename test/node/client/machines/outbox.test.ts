@@ -15,9 +15,13 @@ import { taskKeys } from '../../../../protocol/ledger/tasks/store.ts';
 import { madeBy } from '../../../../protocol/machine/capability.ts';
 import { jsonValue, type Message, ownedEntryCodec } from '../../../../protocol/machine/value.ts';
 import { ledgerValueBytesMax } from '../../../../protocol/params.ts';
-import { devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
+import type { SignedNonce } from '../../../../protocol/receipt/state/expiry-proof.ts';
+import { noProofs } from '../../../support/nodes/client-answers.ts';
+import { expiryChain } from '../../../support/receipt/expiry-chain.ts';
 
-const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 1, version: 3 });
+const chain = expiryChain(3);
+const { genesis } = chain;
+chain.growPast(31_000);
 const refusal = (code: string) =>
   new ApiError({ code, status: 422, title: code, remedy: '', retryable: false }, code);
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
@@ -32,7 +36,7 @@ const taken: Ruling = (_, deliver) => {
   return { state: 'pending' };
 };
 
-async function scene(rule: Ruling = taken, signal?: AbortSignal) {
+async function scene(rule: Ruling = taken, signal?: AbortSignal, proves = true) {
   const held = { capability: madeBy(new Uint8Array(32).fill(1), 'owner', 'owner') };
   const delivered: Message[] = [];
   const groups: number[] = [];
@@ -45,6 +49,8 @@ async function scene(rule: Ruling = taken, signal?: AbortSignal) {
     return { key: `inbox/${serial}`, envelope, bytes: hex(ownedEntryCodec.encode(entry)) };
   };
   const node = {
+    ...noProofs,
+    ...(proves && { expiryProof: async (signed: SignedNonce) => chain.prove(signed) }),
     genesis: async () => genesis,
     status: async () => ({ final: { timeMs: 1, height: 1 }, openJobs: 0 }),
     state: async (key: Uint8Array) => {
@@ -131,18 +137,35 @@ test('messages are not sent again if a repeated submission is rejected', async (
   expect([groups, arrived()]).toEqual([[3], upTo(3)]);
 });
 
-test('an expired transaction is signed again only if no node can have it', async () => {
+test('an expired transaction is signed again only with a proof', async () => {
   for (const isInDoubt of [true, false]) {
     let tries = 0;
-    const { groups, asked, sendAll } = await scene((messages, deliver, asking) => {
-      if (tries++ > 0) return taken(messages, deliver, asking);
-      if (isInDoubt) asking.repeating!();
-      throw refusal('TRANSACTION_NOT_INCLUDED_IN_TIME');
-    });
+    const { groups, asked, sendAll } = await scene(
+      (messages, deliver, asking) => {
+        if (tries++ > 0) return taken(messages, deliver, asking);
+        throw refusal('TRANSACTION_NOT_INCLUDED_IN_TIME');
+      },
+      undefined,
+      !isInDoubt,
+    );
     const unknown = 'TRANSACTION_FATE_UNKNOWN';
     expect(await sendAll([0, 1])).toEqual(isInDoubt ? [unknown, unknown] : [0, 1]);
     expect([groups, asked.open]).toEqual([isInDoubt ? [2] : [2, 2], 0]);
   }
+});
+
+test.each([
+  ['UPDATE_TOKENS', [1, 2]],
+  ['CAPABILITY_NOT_HELD', [1]],
+])('messages are not signed again after %s without a proof', async (code, values) => {
+  const rule: Ruling = (messages, ...rest) => {
+    if (has(messages, '1')) throw refusal(code);
+    return taken(messages, ...rest);
+  };
+  const { groups, sendAll } = await scene(rule, undefined, false);
+  await sendAll([0]);
+  expect(await sendAll(values)).toEqual(values.map(() => 'TRANSACTION_FATE_UNKNOWN'));
+  expect(groups).toEqual([1, values.length]);
 });
 
 test('a name is looked up again if it now refers to another machine', async () => {
