@@ -5,6 +5,7 @@ import { serialOf } from '../../../node/program/machine.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { builtIn, logging, MachineWorld } from '../../support/machines/world.ts';
 import { ask, testApi } from '../../support/nodes/api.ts';
+import { viewNode } from '../../support/nodes/view-node.ts';
 import { TableWorld } from '../../support/tables/world.ts';
 
 const tableWorld = new TableWorld();
@@ -31,11 +32,11 @@ test.each([
       }
     };
   const node = {
-    rules: tableWorld.rules,
-    state: () => ({ final: tableWorld.tip }),
+    ...viewNode({ rules: tableWorld.rules, chain: tableWorld.tip }),
     tables: { addresses: repeating(table) },
     machines: {
       store: () => world.store,
+      timeMs: () => 0,
       addresses: repeating(machine),
       holders: repeating(account + key),
       keys: repeating(key),

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { type Listening, startApi } from '../../../../node/api/server.ts';
 import { cborType } from '../../../../node/api-schema/schemas.ts';
 import { nativeSuite } from '../../../../node/base/crypto.ts';
@@ -161,4 +161,19 @@ test('a version 1 network reports that it does not support transactions', async 
   } finally {
     await old.stop();
   }
+});
+
+test.each([
+  ['', '1024'],
+  [' --price-limit 5', '5'],
+])('account send%s pays %s tokens if the node quotes a million', async (option, price) => {
+  const honest = fetch;
+  const lying = vi.spyOn(globalThis, 'fetch').mockImplementation(async (url, init) => {
+    const response = await honest(url, init);
+    if (!`${url}`.endsWith('/status')) return response;
+    return Response.json({ ...((await response.json()) as object), transactionPrice: '1000000' });
+  });
+  onTestFinished(() => lying.mockRestore());
+  const { document } = await run(`account send --to dev1 --tokens 1 --json${option}`);
+  expect(document.data.price).toBe(price);
 });
