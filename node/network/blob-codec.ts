@@ -62,6 +62,7 @@ const kinds = { absent: 0, piece: 1, listPiece: 2 } as const;
 const pieceHeaderBytes = 1;
 const listPieceHeaderBytes = 1 + 4;
 const pieceBytesMax = Math.max(blobBlockBytes, manifestBytesMax);
+export const blobAnswerBytesMax = listPieceHeaderBytes + pieceBytesMax;
 
 /**
  * Encodes an answer. This is not dag-cbor, because a canonical decoder encodes every block again,

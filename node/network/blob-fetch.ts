@@ -21,6 +21,7 @@ import { answerBatch, isBatchRequest } from './blob-batch.ts';
 import {
   type BlobAnswer,
   type BlobRequest,
+  blobAnswerBytesMax,
   blobRequestCodec,
   decodeBlobAnswer,
   encodeBlobAnswer,
@@ -73,6 +74,7 @@ export type BlobFetch = {
 type SharedFetch = {
   bytesMax: number;
   waiting: number;
+  isJoined: boolean;
   /** The most pieces of a list that one peer has sent. */
   listPieces: number;
   readonly stop: AbortController;
@@ -127,6 +129,7 @@ export async function fetchBlob(fetch: BlobFetch): Promise<void> {
   if (known !== undefined) mark('W34');
   const shared = known ?? share(fetch, cid, arrivals);
   shared.waiting += 1;
+  shared.isJoined = known !== undefined;
   shared.bytesMax = Math.max(shared.bytesMax, bytesMax);
   const absent = new AbortController();
   const look = (ms: number): void => {
@@ -162,6 +165,7 @@ function share(fetch: BlobFetch, cid: Cid, arrivals: Arrivals): SharedFetch {
   const shared: SharedFetch = {
     bytesMax: fetch.bytesMax,
     waiting: 0,
+    isJoined: false,
     listPieces: 0,
     stop: new AbortController(),
     crowd: peerSelector(fetch.peers, {
@@ -169,7 +173,8 @@ function share(fetch: BlobFetch, cid: Cid, arrivals: Arrivals): SharedFetch {
       blame: fetch.blame ?? (() => undefined),
       standing: arrivals.standing,
       hedgeMs: defaultHedgeMs,
-      awaited: fetch.awaited,
+      // Other callers must not wait for the first one's peer.
+      awaited: () => (shared.isJoined ? null : (fetch.awaited?.() ?? null)),
       received: (peer) => receivedFrom(fetch.network, peer),
       absent: (ms) => {
         for (const listener of absent) listener(ms);
@@ -265,7 +270,7 @@ function asker(network: Requests, window: RequestWindow): AskBlob {
     // Later rounds allow more time, because the peer may be busy.
     const silenceMs = Math.min(silenceMsMax, silenceMsMin * 2 ** round);
     const send = (): Promise<Uint8Array> =>
-      transfer(network, peer, 'blob', body, { silenceMs, signal });
+      transfer(network, peer, 'blob', body, { silenceMs, signal, bytesMax: blobAnswerBytesMax });
     const answer = await (request.kind === 'manifest' ? send() : window(peer, signal, send));
     alive();
     return decodeBlobAnswer(answer);

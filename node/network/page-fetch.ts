@@ -3,7 +3,7 @@
 import { mark } from '../../protocol/assert.ts';
 import type { Hex } from '../../protocol/bytes.ts';
 import { recent } from '../../protocol/lru.ts';
-import { backoffMs, poll, withTimeout } from '../base/async.ts';
+import { backoffMs, deadline, poll, withTimeout } from '../base/async.ts';
 import type { Network } from '../base/interfaces.ts';
 import { NetworkError } from './error.ts';
 import {
@@ -19,6 +19,8 @@ import { receivedFrom, transfer, watchSilence } from './silence.ts';
 /** Timeouts in milliseconds: for a silent peer, and for a new peer to identify its seat. */
 const silenceMs = 20_000;
 const introductionMs = 250;
+/** The longest round. The largest answer takes about 200 s at 256 kbit/s. */
+const askingMsMax = 600_000;
 /** Another peer is asked after this multiple of the average request time, bounded by `hedgeMs`. */
 const hedgeFactor = 2;
 const hedgeMs = { min: 2, first: 100, max: 2_000 };
@@ -139,25 +141,31 @@ export function pageFetcher(
       return key === null ? 2 : fetch.holders.has(key) ? 0 : 1;
     };
     const costs = new Map([...keys.keys()].map((peer) => [peer, costOf(peer)]));
-    const peers = [...keys.keys()].sort(
+    const ranked = [...keys.keys()].sort(
       (a, b) => rank(a) - rank(b) || costs.get(a)! - costs.get(b)!,
     );
+    const peers = [...ranked];
     const average = averageMs[Math.clz32(pages.length)];
     let delayMs =
       average === undefined ? hedgeMs.first : Math.max(hedgeFactor * average, hedgeMs.min);
+    const overdue = deadline();
+    overdue.set(askingMsMax);
     const over = new AbortController();
-    const signal = AbortSignal.any([fetch.signal, over.signal]);
-    const running = new Set<Promise<void>>();
+    const signal = AbortSignal.any([fetch.signal, over.signal, overdue.signal]);
+    const running = new Map<string, Promise<void>>();
     try {
       while (pages.includes(null) && !signal.aborted && peers.length + running.size > 0) {
         const peer = peers.shift();
         if (peer === undefined) {
-          await Promise.race(running);
+          // A peer that sends very slowly must not keep the others from being asked again.
+          await withTimeout(Promise.race(running.values()), 1.5 * silenceMs, () =>
+            peers.push(...ranked.filter((one) => !running.has(one))),
+          );
           continue;
         }
-        const asked = ask(peer, fetch, pages, signal).finally(() => running.delete(asked));
-        running.add(asked);
-        const first = Promise.race(running);
+        const asked = ask(peer, fetch, pages, signal).finally(() => running.delete(peer));
+        running.set(peer, asked);
+        const first = Promise.race(running.values());
         if (network.line?.(peer)?.isDistant()) await whileArriving(peer, first);
         await withTimeout(first, Math.min(delayMs, hedgeMs.max), () => {
           // Back off, so that this node does not ask every peer when it is itself the slow one.
@@ -166,6 +174,7 @@ export function pageFetcher(
         });
       }
     } finally {
+      overdue.clear();
       over.abort();
     }
   };

@@ -203,6 +203,7 @@ async function askAll<T>(
   const either = AbortSignal.any([signal, over.signal]);
   const tried = new Set<string>();
   const running = new Set<Asked<T>>();
+  const isRunning = (peer: string): boolean => [...running].some((one) => one.peer === peer);
   let hedges = 0;
   const askNext = (): boolean => {
     const peer = choose(members, tried);
@@ -214,8 +215,7 @@ async function askAll<T>(
   try {
     for (;;) {
       signal.throwIfAborted();
-      const waiting = new Set([...running].map(({ peer }) => peer));
-      reportAbsent(members, search, (peer) => tried.has(peer) && !waiting.has(peer));
+      reportAbsent(members, search, (peer) => tried.has(peer) && !isRunning(peer));
       if (running.size === 0 && !askNext()) return null;
       const ms = silenceLeftMs(members, running);
       const sinceMs = performance.now();
@@ -230,6 +230,11 @@ async function askAll<T>(
       for (const asked of running) noteArrivals(members, asked);
       if (silenceLeftMs(members, running) > 0) continue;
       for (const asked of running) silent(members, asked);
+      if ([...running].every((asked) => isOverdue(members, asked))) {
+        // A peer that sends very slowly must not keep the others from being asked again.
+        if (!askNext()) for (const peer of tried) if (!isRunning(peer)) tried.delete(peer);
+        continue;
+      }
       if (members.hedges >= hedgeCountMax || !askNext()) continue;
       mark('W36');
       hedges += 1;
@@ -273,11 +278,14 @@ function silenceLeftMs<T>({ options }: Members, running: ReadonlySet<Asked<T>>):
   return Math.max(...left);
 }
 
-function noteArrivals<T>({ options }: Members, asked: Asked<T>): void {
-  const now = performance.now();
-  const bytes = options.received?.(asked.peer) ?? 0;
-  const verifiedMs = Math.max(asked.askedMs, options.standing.succeededMs(asked.peer));
-  if (bytes > asked.receivedBytes && now - verifiedMs < unverifiedMsMax) asked.aliveMs = now;
+function isOverdue<T>({ options }: Members, { peer, askedMs }: Asked<T>): boolean {
+  const verifiedMs = Math.max(askedMs, options.standing.succeededMs(peer));
+  return performance.now() - verifiedMs >= unverifiedMsMax;
+}
+
+function noteArrivals<T>(members: Members, asked: Asked<T>): void {
+  const bytes = members.options.received?.(asked.peer) ?? 0;
+  if (bytes > asked.receivedBytes && !isOverdue(members, asked)) asked.aliveMs = performance.now();
   asked.receivedBytes = bytes;
 }
 

@@ -32,6 +32,10 @@ export function requestWindow(): RequestWindow {
       const size = window.size + (performance.now() - startMs < answerMsTarget ? 1 : -1);
       window.size = Math.min(Math.max(size, requestCounts.min), requestCounts.max);
       return answer;
+    } catch (error) {
+      // A peer whose slots are all taken drops slow answers.
+      if (!signal.aborted) window.size = requestCounts.min;
+      throw error;
     } finally {
       release();
     }

@@ -7,6 +7,8 @@ import { NetworkError } from './error.ts';
 import { answerMsMax, transferBytesPerMsMin } from './limits.ts';
 import { isRoute } from './route.ts';
 
+const queuedMsMax = 20_000;
+
 export type Requests = Pick<Network, 'request' | 'line'>;
 
 /** Calls `silent` once a count of bytes has almost stood still for `ms`. Returns a function to cancel. */
@@ -64,4 +66,10 @@ export async function transfer(
   } finally {
     cancel();
   }
+}
+
+/** The limits for a short answer, which may have to wait behind the peer's bulk data. */
+export function shortAnswer(silenceMs: number, signal?: AbortSignal): TransferLimits {
+  const timeout = AbortSignal.timeout(queuedMsMax);
+  return { silenceMs, signal: signal ? AbortSignal.any([signal, timeout]) : timeout };
 }

@@ -21,7 +21,7 @@ import type { Network, Store } from '../base/interfaces.ts';
 import { blobRequestCodec, decodeBlobAnswer } from '../network/blob-codec.ts';
 import { fetchBlob } from '../network/blob-fetch.ts';
 import { isRoute, relayOf } from '../network/route.ts';
-import { transfer } from '../network/silence.ts';
+import { shortAnswer, transfer } from '../network/silence.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { readEnded } from '../storage/jobs.ts';
 import { type KeptOutputs, outputKey, outputTag } from '../storage/kept-outputs.ts';
@@ -103,7 +103,7 @@ export function nodeOutputs(
   const failed = recent<boolean>(failedCountMax);
   const ask = (peer: string, key: Uint8Array, signal: AbortSignal) => {
     const body = blobRequestCodec.encode({ kind: 'manifest', cid: rawCid(key) });
-    const limits = { silenceMs, signal: AbortSignal.any([signal, AbortSignal.timeout(turnMs)]) };
+    const limits = shortAnswer(silenceMs, signal);
     return transfer(network, peer, 'blob', body, limits).then(decodeBlobAnswer, () => null);
   };
   /**

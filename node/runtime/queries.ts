@@ -54,6 +54,7 @@ const storeMsMax = 5_000;
 export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>): AnwansiNode {
   const { blobs, store, listeners, options } = parts;
   const { genesis } = options;
+  const stopped = new AbortController();
   const seatNow = (): number | null => driver.state().rules.seat;
   const meter = createLagMeter(driver.state().final.header.timeMs, genesis.parameters.heartbeatMs);
   listeners.add((event) => {
@@ -95,7 +96,7 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
     },
     heightOf: (hash) => readHeight(store, hash),
     fetch: (cid, bytesMax, signal, stalledMsMax) =>
-      fetch(parts, cid, bytesMax, signal, { stalledMsMax }),
+      fetch(parts, cid, bytesMax, AbortSignal.any([signal, stopped.signal]), { stalledMsMax }),
     uplink: uplinkMeter(parts.network, () =>
       parts.peerSeats(knownSeats(driver.state()), introductionMs),
     ),
@@ -112,7 +113,7 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
       const stored = await storedChain(parts, driver);
       if (stored === null)
         throw new ReceiptError({ code: 'RECEIPT_PIECE_MISSING', piece: 'a final block' });
-      const { signal } = new AbortController();
+      const { signal } = stopped;
       const bring = (cid: Uint8Array, bytesMax: number): Promise<void> =>
         fetch(parts, cid, bytesMax, signal, { stalledMsMax: receiptStalledMsMax });
       return makeReceipt(job, { genesis, store, blobs, ...stored, fetch: bring });
@@ -148,7 +149,10 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
       listeners.add(listener);
       return () => listeners.delete(listener);
     },
-    stop,
+    stop: () => {
+      stopped.abort();
+      return stop();
+    },
   };
 }
 

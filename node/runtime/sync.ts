@@ -31,7 +31,7 @@ import type { DriverInput } from './driver.ts';
 const silenceMs = 2_000;
 const askedPeerCountMax = 3;
 /** Milliseconds after which the next peer is asked too, although an answer is still arriving. */
-const aloneMs = { final: 20_000, block: 2_000, certificates: 2_000 };
+const aloneMs = { final: 20_000, block: 10_000, certificates: 2_000 };
 /** A peer whose last answer took longer is asked last. */
 const slowMs = 5_000;
 
@@ -62,7 +62,9 @@ export async function askPeers(
   const name = hex(syncRequestCodec.encode(request));
   const start = (peer: string): RunningRequest => {
     const startMs = performance.now();
+    const timer = setTimeout(() => isSlow.set(peer, true), slowMs);
     const answer = askPeer(network, peer, request).finally(() => {
+      clearTimeout(timer);
       running.delete(name + peer);
       isSlow.set(peer, performance.now() - startMs > slowMs);
     });

@@ -4,7 +4,7 @@ import { itemCount } from '../../../protocol/job/job.ts';
 import { type Cid, cidCodec, rawCodec } from '../../../protocol/merkle/cid.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
 import type { Duty } from '../../../protocol/replica/effect.ts';
-import { limit, poll } from '../../base/async.ts';
+import { limit, wait } from '../../base/async.ts';
 import type { Network } from '../../base/interfaces.ts';
 import { fetchBatch } from '../../network/blob-batch.ts';
 import { fetchBlob } from '../../network/blob-fetch.ts';
@@ -65,11 +65,20 @@ export function laneFetches(
     if (missing(own).length > 0) return;
     for (const [partner, share] of shares) {
       const isAwaited = partners.waitFor(partner);
-      const ask = async (): Promise<true | undefined> => {
-        await batch(missing(share), [partner], signal);
-        return missing(share).length === 0 || !isAwaited() || undefined;
-      };
-      await poll(ask, { intervalMs: awaitedPollMs, signal });
+      const late = new AbortController();
+      const either = AbortSignal.any([signal, late.signal]);
+      const timer = setInterval(() => isAwaited() || late.abort(), awaitedPollMs);
+      try {
+        while (isAwaited() && !unfit.has(partner)) {
+          await batch(missing(share), [partner], either);
+          if (missing(share).length === 0) break;
+          await wait(awaitedPollMs, either);
+        }
+      } catch (error) {
+        if (!late.signal.aborted) throw error;
+      } finally {
+        clearInterval(timer);
+      }
     }
   };
 

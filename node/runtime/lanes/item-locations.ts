@@ -1,9 +1,11 @@
 /** Tracks where job items are stored and which stores failed, and exchanges this with peers. */
+
 import { mark } from '../../../protocol/assert.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { type CodecOf, tryDecode } from '../../../protocol/codec/codec.ts';
 import { recent } from '../../../protocol/lru.ts';
 import type { Network, Store } from '../../base/interfaces.ts';
+import { shortAnswer, transfer } from '../../network/silence.ts';
 import type { StoreError, StoreErrorCode } from '../../object-store/error.ts';
 import {
   placesAnswerCodec,
@@ -22,8 +24,8 @@ const failedJobCountMax = 1_024;
 const reportedCountMax = 8;
 /** Milliseconds for which later lanes of a job skip a hint that has failed. */
 const skipMs = 60_000;
-/** Timeout for a peer's answer in milliseconds. The answer is small. */
-const answerMsMax = 3_000;
+/** Milliseconds for which a peer may be silent before it answers. */
+const silenceMs = 3_000;
 
 const causes: Partial<Record<StoreErrorCode, StoreCause>> = {
   OBJECT_NAME: 'not-allowed',
@@ -75,9 +77,9 @@ export function jobPlaces(
     };
   };
   const ask: JobPlaces['ask'] = (job, signal) => {
-    const either = AbortSignal.any([AbortSignal.timeout(answerMsMax), ...(signal ? [signal] : [])]);
+    const limits = shortAnswer(silenceMs, signal);
     return network.peers().map((peer) =>
-      network.request(peer, 'places', placesRequestCodec.encode({ job }), either).then(
+      transfer(network, peer, 'places', placesRequestCodec.encode({ job }), limits).then(
         (bytes) => tryDecode(placesAnswerCodec, bytes),
         () => null,
       ),

@@ -14,6 +14,7 @@
  *
  * This file connects them, and pins table programs and queued batches.
  */
+
 import { type Hex, hex, sameBytes } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { LedgerRules } from '../../../protocol/ledger/chain.ts';
@@ -25,6 +26,7 @@ import type { Network } from '../../base/interfaces.ts';
 import { pageFetcher } from '../../network/page-fetch.ts';
 import { answerTableRequest } from '../../network/page-requests.ts';
 import { type PeerKeys, peerKeys, seatProof } from '../../network/seat-peers.ts';
+import { shortAnswer, transfer } from '../../network/silence.ts';
 import { openTableShelf } from '../../storage/page-store.ts';
 import type { Driver } from '../driver.ts';
 import type { KeptPrograms } from '../machines/programs.ts';
@@ -278,9 +280,9 @@ function seatRequests(
     asker: (signal) => async (key, body) => {
       const peer = (await peers()).get(key);
       if (peer === undefined) return null;
-      const either = AbortSignal.any([signal, AbortSignal.timeout(holdingMsMax)]);
+      const limits = shortAnswer(holdingMsMax, signal);
       const sent =
-        peer === network.self ? answer(body) : network.request(peer, 'blob', body, either);
+        peer === network.self ? answer(body) : transfer(network, peer, 'blob', body, limits);
       return sent.catch(() => null);
     },
   };

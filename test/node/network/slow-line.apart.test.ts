@@ -22,7 +22,7 @@ afterEach(() => void vi.useRealTimers());
 const { signal } = new AbortController();
 
 /** The value or error code of work after a simulated time. */
-async function after(ms: number, work: Promise<unknown>) {
+async function outcomeAfter(ms: number, work: Promise<unknown>) {
   const outcome = work.catch(({ code }) => code);
   await vi.advanceTimersByTimeAsync(ms);
   return Promise.race([outcome, Promise.resolve('pending')]);
@@ -96,7 +96,7 @@ test('a repeated request for blocks joins the transfer, but one peer cannot hold
   const { network, asked } = busyPeers({ slow: 600_000, other: 100 }, () => empty);
   const request = { kind: 'final', from: 1 } as const;
   for (const id of [0, 1, 2])
-    await after(6_400, askPeers(network, { kind: 'request', id, prefer: 'slow', request }));
+    await outcomeAfter(6_400, askPeers(network, { kind: 'request', id, prefer: 'slow', request }));
   expect(asked).toEqual(['slow']);
   await vi.advanceTimersByTimeAsync(1_000);
   expect(asked).toEqual(['slow', 'other']);
@@ -110,12 +110,23 @@ describe('a blob', () => {
     const { network, asked } = busyPeers(times, (body) => answerBlob(source, body));
     const limits = { bytesMax: 2 ** 30, stalledMsMax, signal };
     const fetching = fetchBlob({ network, store, cid, peers: network.peers, ...limits });
-    return { error: await after(60_000, fetching), asked };
+    return { error: await outcomeAfter(60_000, fetching), asked };
   }
 
   test('is asked of a second peer only if the first takes very long', async () => {
     expect(await fetchFrom({ slow: 8_000, other: 1 }, 1)).toEqual({ asked: ['slow'] });
     expect(await fetchFrom({ slow: 600_000, other: 1 }, 1)).toEqual({ asked: ['slow', 'other'] });
+  });
+
+  test('is asked of a peer again while another one sends very slowly', async () => {
+    const source = openMemoryBlobs({ quotaBytes: 100 });
+    const store = openMemoryBlobs({ quotaBytes: 100 });
+    const cid = await source.put(Uint8Array.of(1));
+    const { network } = busyPeers({ late: 1, slow: 600_000 }, (body) =>
+      answerBlob(performance.now() < 15_000 ? store : source, body),
+    );
+    const fetching = fetchBlob({ network, store, cid, peers: network.peers, bytesMax: 1, signal });
+    expect(await outcomeAfter(20_000, fetching)).toBeUndefined();
   });
 
   test('stalls only if no block arrives', async () => {
@@ -129,10 +140,10 @@ test('a fetch for a client continues while the client asks again, and no longer'
   const work = vi.fn((stop: AbortSignal) => wait(60_000, stop).then(() => 'done'));
   const outcomes = [];
   for (let tries = 0; tries < 3; tries++)
-    outcomes.push(await after(31_000, resume('a', signal, work)));
+    outcomes.push(await outcomeAfter(31_000, resume('a', signal, work)));
   expect(outcomes).toEqual(['API_TOO_SLOW', 'API_TOO_SLOW', 'done']);
   expect(work).toHaveBeenCalledOnce();
-  await after(56_000, resume('a', signal, work));
+  await outcomeAfter(56_000, resume('a', signal, work));
   expect(work.mock.calls.map(([stop]) => stop.aborted)).toEqual([false, true]);
 });
 
@@ -147,7 +158,7 @@ test.each([
   const { open } = createTransport({ url: 'http://127.0.0.1:1', fetch });
   const upload = open({ method: 'POST', path: 'v1/blobs', accept: '', body: new Uint8Array(2e6) });
   const status = upload.then((answer) => answer.status);
-  expect(await after(301_000, status)).toBe(outcome);
+  expect(await outcomeAfter(301_000, status)).toBe(outcome);
 });
 
 describe('deadlines', () => {
