@@ -27,6 +27,7 @@ import { reachEveryLine } from '../../../support/spec/lines.ts';
 
 const seatsElsewhere = 'epochs.test.ts: transactions with keys of seats';
 const poolElsewhere = 'transaction-pool.test.ts: ranks and eviction';
+const expiryElsewhere = 'expiry-proof.test.ts';
 reachEveryLine('account', {
   Q21: seatsElsewhere,
   Q22: seatsElsewhere,
@@ -36,6 +37,10 @@ reachEveryLine('account', {
   Q27: poolElsewhere,
   Q28: poolElsewhere,
   Q24: poolElsewhere,
+  Q29: expiryElsewhere,
+  Q30: expiryElsewhere,
+  Q31: expiryElsewhere,
+  Q32: expiryElsewhere,
 });
 
 const seeded = fakeWorld(4, 9);
