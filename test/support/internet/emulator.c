@@ -134,6 +134,7 @@ int main(int argc, char **argv) {
   struct pollfd inputs[1 + hosts_max] = {{.fd = STDIN_FILENO, .events = POLLIN}};
   if ((host_count = argc - 1) > hosts_max) errx(1, "more than %d hosts", hosts_max);
   setbuf(stdin, NULL); // poll would not see a buffered command.
+  srand48(1); // Without a seed, the first value is almost zero, which would drop the first packet.
   for (int index = 0; index < host_count; index++) {
     struct host *host = &hosts[index];
     host->device = open_device(argv[1 + index]);
