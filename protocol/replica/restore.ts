@@ -8,7 +8,7 @@ const delayMsMax = 9_000;
 
 /** What the validator waits for: `chain` to be current, or its earlier `duties` to end. */
 export type RestoreWait =
-  | { readonly kind: 'chain'; readonly currentSinceMs: number | null }
+  | { readonly kind: 'chain'; readonly currentSinceMs: number | null; readonly lagMs?: number }
   | { readonly kind: 'duties'; readonly duties: readonly string[] }
   | { readonly kind: 'safe' };
 
@@ -20,6 +20,7 @@ export const restoreStart: RestoreWait = { kind: 'chain', currentSinceMs: null }
  * A final block that is dated after that end was notarized after it, so the lost votes are in its view or
  * below, where no replica votes. One block would be enough with a correct clock. Requiring the chain to
  * keep pace with the clock for a while also rules out old blocks that only look new to a slow clock.
+ * The chain may keep pace at a distance, because it does not catch up while jobs are open (R72).
  * @see spec/protocol/sync.md Y19
  */
 export function nextRestoreWait(
@@ -40,9 +41,13 @@ export function nextRestoreWait(
   if (wait.kind === 'safe') return wait;
   if (wait.kind === 'chain') {
     const toleranceMs = delayMsMax + rules.genesis.parameters.clockSlackMs;
-    if (Math.abs(nowMs - final.header.timeMs) > toleranceMs) return restoreStart;
-    const currentSinceMs = wait.currentSinceMs ?? nowMs;
-    if (nowMs - currentSinceMs < 3 * toleranceMs) return { kind: 'chain', currentSinceMs };
+    const lagMs = nowMs - final.header.timeMs;
+    if (lagMs < -toleranceMs) return restoreStart;
+    const { currentSinceMs: sinceMs, lagMs: firstLagMs = 0 } = wait;
+    if (sinceMs === null || Math.abs(lagMs - firstLagMs) > toleranceMs)
+      return { kind: 'chain', currentSinceMs: nowMs, ...(lagMs > toleranceMs && { lagMs }) };
+    const isDatedLater = final.header.timeMs >= sinceMs + 2 * toleranceMs;
+    if (nowMs - sinceMs < 3 * toleranceMs || !isDatedLater) return wait;
   }
   // A second execution can end differently, and a commit next to an abstention is slashed.
   const open = openDutyKeys(final, rules, publicKey);

@@ -154,7 +154,6 @@ describe.skipIf(lacksWideArea)('on a wide-area network', () => {
         await progress(all);
       }
       expect.soft(violationsOf(await finish())).toEqual([]);
-      // A restore ends only when chain time has caught up with the clock, and running jobs delay that.
       await awaitProposals(deployment);
       await expectAgreement(deployment);
     });

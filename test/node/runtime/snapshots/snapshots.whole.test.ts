@@ -400,6 +400,9 @@ test('a restored validator waits for a current chain, and then for its open duti
   };
   expect(safeHeight(100, 0, (timeMs) => timeMs + 300)).toBe(115);
   expect(safeHeight(100, 0, (timeMs) => timeMs + 3_600_000)).toBeUndefined();
+  // Under continuous jobs, the chain stays behind by the length of an earlier outage.
+  expect(safeHeight(100, 0, (timeMs) => timeMs + 40_000)).toBe(130);
+  expect(safeHeight(100, 0, (timeMs) => timeMs - 40_000)).toBeUndefined();
   // A fast replay that passes the time of a slow clock.
   expect(
     safeHeight(1, 0, (timeMs) => genesis.timeMs + 200_000 + (timeMs - genesis.timeMs) / 100),
