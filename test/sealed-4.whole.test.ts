@@ -59,5 +59,6 @@ test('the interrupted transition completes once, and a new node applies all bloc
   await until('it has caught up', async () => (await heightAt(url).catch(() => 0)) >= height);
   // The new node's only peer holds only some of the pages.
   const exported = (from: string) => run(words(`table export bank --out rows.jsonl --api ${from}`));
-  expect(await exported(url)).toEqual(await exported(api));
+  const { rows } = await exported(api);
+  expect(await exported(url)).toMatchObject({ version: 4, root, rows });
 });

@@ -9,8 +9,10 @@ import { describe, expect, test } from 'vitest';
 import { concatBytes, hex, sameBytes } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { sha256, uint64 } from '../../../protocol/crypto/hash.ts';
+import { chargeCodec } from '../../../protocol/ledger/state.ts';
 import { stagedMagic } from '../../../protocol/receipt/job/receipt.ts';
 import { stagedCodec } from '../../../protocol/receipt/job/staged.ts';
+import { expiryProofCodec } from '../../../protocol/receipt/state/expiry-proof.ts';
 import { presenceCodec } from '../../../protocol/replica/presence.ts';
 import { directCodec } from '../../../protocol/replica/routes.ts';
 import { addressTypes } from '../../support/spec/address-cases.ts';
@@ -18,7 +20,12 @@ import { replicationTypes } from '../../support/spec/collection-cases.ts';
 import { machineTypes } from '../../support/spec/machine-cases.ts';
 import { snapshotTypes } from '../../support/spec/snapshot-cases.ts';
 import { tableTypes } from '../../support/spec/table-cases.ts';
-import { fourTypes, wireTypes as sealedTypes, wireType } from '../../support/spec/wire-cases.ts';
+import {
+  fourTypes,
+  sealedBlock,
+  wireTypes as sealedTypes,
+  wireType,
+} from '../../support/spec/wire-cases.ts';
 
 const wireTypes = [
   ...sealedTypes,
@@ -54,6 +61,24 @@ const wireTypes = [
         },
   ),
   ...snapshotTypes,
+  wireType(chargeCodec, (d) => ({
+    tokens: BigInt(d.int(2 ** 48)),
+    failure: d.maybe(() => hex(d.bytes(8))),
+  })),
+  wireType(expiryProofCodec, (d) => {
+    const entry = () => ({
+      value: d.maybe(() => d.bytes(8)),
+      proof: { bitmap: d.bytes(1), siblings: d.many(3, () => d.digest()), other: null },
+    });
+    return {
+      anchor: d.bytes(8),
+      nextProof: d.many(3, () => d.digest()),
+      next: sealedBlock(d).header,
+      last: sealedBlock(d).header,
+      nonce: entry(),
+      charge: entry(),
+    };
+  }),
 ];
 const caseCount = 1_024;
 const root = fileURLToPath(new URL('../../..', import.meta.url));
