@@ -8,12 +8,14 @@ import { createPacer, type Pacer } from './pacer.ts';
 /** Numbers of checks without incoming data before a ping is sent, and before the connection is closed. */
 const quietCheckCount = 3;
 export const silentCheckCountMax = 15;
-/** A new connection is pinged at each check until it has had this many pings. */
-const firstPingCount = 5;
 /** A peer with a shorter round trip is on the same local network. */
 const nearMsMax = 10;
+/** A busy computer delays single echoes, so a peer is distant only if this many in a row are late. */
+export const recentPingCount = 5;
+/** The checks from one ping to the next, while the recent echoes leave no doubt about the distance. */
+export const restCheckCount = 5;
 const probeMsMax = 3_000;
-const probeSampleMs = 50;
+const probeSampleMs = 10;
 
 /** Yamux counts its own pings and streams from 0, so it never reaches these ids. */
 const ownIdMin = 2 ** 31;
@@ -45,14 +47,15 @@ export function lineOf(connection: Connection): ConnectionLine {
 
 function createLine(connection: Connection): ConnectionLine {
   const { muxer } = connection as unknown as { readonly muxer: YamuxInternals };
-  const pings = createPings(muxer);
-  const pacer = createPacer(pings.send);
+  const ping = createPing(muxer);
+  const pacer = createPacer(ping);
   // An older node sends frames so large that one can take many seconds.
   const partialBytes = (): number =>
     muxer.decoder.buffer.byteLength + muxer.maConn.decoder.buffer.byteLength;
   let responseBytes = 0;
   let checkedPartialBytes = 0;
   let silentChecks = 0;
+  const distance = watchDistance(ping);
   muxer.maConn.addEventListener('message', () => {
     silentChecks = 0;
   });
@@ -63,8 +66,7 @@ function createLine(connection: Connection): ConnectionLine {
     if (silentChecks > silentCheckCountMax) {
       mark('W103');
       connection.abort(new Error('the peer is silent'));
-    } else if (silentChecks === quietCheckCount || pings.count() < firstPingCount)
-      void pings.send();
+    } else distance.check(silentChecks === quietCheckCount);
   };
   return {
     pacer,
@@ -73,35 +75,48 @@ function createLine(connection: Connection): ConnectionLine {
       responseBytes += bytes;
     },
     receivedBytes: () => responseBytes + partialBytes(),
-    isDistant: () => pings.shortestMs() > nearMsMax,
+    isDistant: distance.isDistant,
     bytesPerMs: pacer.bytesPerMs,
     probe: (bytesMax) => probe(pacer, (bytes) => muxer.send(padding(bytes)), bytesMax),
   };
 }
 
-type Pings = {
-  /** Resolves to the round trip in milliseconds. It stays pending if the connection closes. */
-  readonly send: () => Promise<number>;
-  readonly count: () => number;
-  /** 0 before the first echo. */
-  readonly shortestMs: () => number;
-};
+/** Resolves to the round trip in milliseconds. It stays pending if the connection closes. */
+type Ping = () => Promise<number>;
 
-function createPings(muxer: YamuxInternals): Pings {
+type Distance = Pick<PeerLine, 'isDistant'> & { readonly check: (mustPing: boolean) => void };
+
+/** Follows the round trip, which can change while a connection is open. */
+export function watchDistance(ping: Ping): Distance {
+  let echoes = 0;
+  let lateInRow = 0;
+  let checks = 0;
+  return {
+    isDistant: () => lateInRow > 0 && lateInRow >= Math.min(echoes, recentPingCount),
+    check: (mustPing) => {
+      const isOpen = echoes === 0 || (lateInRow > 0 && lateInRow < recentPingCount);
+      if (++checks < restCheckCount && !isOpen && !mustPing) return;
+      checks = 0;
+      void ping().then((tookMs) => {
+        echoes += 1;
+        lateInRow = tookMs > nearMsMax ? lateInRow + 1 : 0;
+      });
+    },
+  };
+}
+
+function createPing(muxer: YamuxInternals): Ping {
   const waiting = new Map<number, () => void>();
   const handleOther = muxer.handlePingResponse.bind(muxer);
   muxer.handlePingResponse = (id) => (waiting.get(id >>> 0) ?? handleOther)(id);
   let count = 0;
-  let shortestMs: number | null = null;
-  const send = (): Promise<number> =>
+  return () =>
     new Promise((resolve) => {
       const id = ownIdMin + (count++ % ownIdMin);
       const sentMs = performance.now();
       waiting.set(id, () => {
         waiting.delete(id);
-        const tookMs = performance.now() - sentMs;
-        shortestMs = Math.min(shortestMs ?? tookMs, tookMs);
-        resolve(tookMs);
+        resolve(performance.now() - sentMs);
       });
       try {
         muxer.sendPing(id);
@@ -109,7 +124,6 @@ function createPings(muxer: YamuxInternals): Pings {
         // The connection has closed, which its streams report.
       }
     });
-  return { send, count: () => count, shortestMs: () => shortestMs ?? 0 };
 }
 
 /** A data frame for a stream that does not exist, which the peer discards. */

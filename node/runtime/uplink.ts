@@ -17,8 +17,8 @@ const reusedFactor = 4;
 const belowMedianMax = 8;
 
 /**
- * The bytes per millisecond that reach the slowest distant seat while all of them receive. Null if no
- * distant seat responds.
+ * The bytes per millisecond that reach the slowest seat while all of them receive. Null if no seat
+ * responds. Near seats count too, because a short line can be slow.
  */
 export type UplinkMeter = (inputBytes: number) => Promise<number | null>;
 
@@ -36,7 +36,6 @@ export function uplinkMeter(
     const peers = new Map(direct.map(([peer, seat]) => [seat, peer])).values();
     const probes = shuffled([...peers])
       .flatMap((peer) => network.line?.(peer) ?? [])
-      .filter((line) => line.isDistant())
       .slice(0, probedCountMax)
       .map((line) => line.probe(bytes));
     const rates = (await Promise.all(probes)).filter((rate) => rate > 0).sort((a, b) => a - b);

@@ -23,7 +23,7 @@ export function withOpening(job: Job, gateway: Gateway): Job {
 /** The base of the commit window allows for a smaller input, even on a slow line. */
 const measuredBytesMin = 64 * 1024;
 
-/** What the submitter's node sends to the seats, and its rate to each. The rate is null if it is fast. */
+/** What the submitter's node sends to the seats, and its rate to each. The rate is null if unknown. */
 export type JobTransfer = {
   readonly itemBytes: number;
   readonly programBytes: number;

@@ -1,5 +1,6 @@
 // Goal: pacing fills a line of any speed without a long queue, and slow transfers are never repeated.
 // Method: models of lines, peers and servers under a simulated clock.
+
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { resumableWork } from '../../../node/api/resumable.ts';
 import { abortable, wait } from '../../../node/base/async.ts';
@@ -8,7 +9,9 @@ import { createTransport } from '../../../node/client/http/transport.ts';
 import { withTransfer } from '../../../node/client/jobs/deadlines.ts';
 import { answerBlob, fetchBlob } from '../../../node/network/blob-fetch.ts';
 import { NetworkError } from '../../../node/network/error.ts';
+import { recentPingCount, restCheckCount, watchDistance } from '../../../node/network/line.ts';
 import { createPacer, queueMs } from '../../../node/network/pacer.ts';
+import { requestWindow } from '../../../node/network/request-window.ts';
 import { askPeers } from '../../../node/runtime/sync.ts';
 import { uplinkMeter } from '../../../node/runtime/uplink.ts';
 import type { Job } from '../../../protocol/job/job.ts';
@@ -73,6 +76,42 @@ describe('pacing', () => {
     const { leastShare } = await fill(625, () => (performance.now() < 1_000 ? 80 : 500));
     expect(leastShare).toBeGreaterThan(0.3);
   });
+});
+
+test('a peer becomes distant when its round trip grows, but not through a few late echoes', async () => {
+  let echoes: number[] = [];
+  const { check, isDistant } = watchDistance(async () => echoes.shift()!);
+  const isDistantAfter = async (...times: number[]) => {
+    echoes = times;
+    for (let left = restCheckCount + times.length; left > 0 && echoes.length > 0; left--) {
+      check(false);
+      await vi.advanceTimersByTimeAsync(0);
+    }
+    expect(echoes).toEqual([]);
+    return isDistant();
+  };
+  expect(await isDistantAfter(80)).toBe(true);
+  expect(await isDistantAfter(1)).toBe(false);
+  expect(await isDistantAfter(...Array(recentPingCount - 1).fill(80))).toBe(false);
+  expect(await isDistantAfter(80)).toBe(true);
+  expect(await isDistantAfter(1)).toBe(false);
+});
+
+test('a slow peer gets two requests at a time, and a fast one more than at first', async () => {
+  const window = requestWindow();
+  const runningAtStart = async (answerMs: number) => {
+    let running = 0;
+    const request = async () => {
+      const count = ++running;
+      await wait(answerMs);
+      running -= 1;
+      return count;
+    };
+    const all = Array.from({ length: 40 }, () => window(`${answerMs}`, signal, request));
+    return (await outcomeAfter(100_000, Promise.all(all))).slice(20);
+  };
+  expect(Math.max(...(await runningAtStart(2_000)))).toBe(2);
+  expect(Math.max(...(await runningAtStart(10)))).toBeGreaterThan(6);
 });
 
 /** Peers whose bytes arrive all the time, and whose answers take the given times, one after another. */
@@ -169,7 +208,7 @@ describe('deadlines', () => {
     [[0], null],
   ])('seats that receive at %j give a rate of %s', async (rates, expected) => {
     const line = (peer: string) =>
-      ({ isDistant: () => true, probe: async () => Number(peer) }) as unknown as PeerLine;
+      ({ isDistant: () => false, probe: async () => Number(peer) }) as unknown as PeerLine;
     const seats = new Map(rates.map((rate) => [`${rate}`, `${rate}`]));
     expect(await uplinkMeter({ line }, async () => seats)(1e6)).toBe(expected);
   });

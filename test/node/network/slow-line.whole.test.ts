@@ -120,7 +120,7 @@ test.each([
 test('the uplink is measured with padding that the peer ignores', async () => {
   const { network, line } = await origin(200);
   const asker = (await host('asker', [line.address])).network;
-  await eventually('it is measured', () => network.line!(asker.self)!.isDistant());
+  await eventually('it is connected', () => network.line!(asker.self) !== null);
   const rate = await uplinkMeter(network, async () => new Map([[asker.self, 'key']]))(2 ** 25);
   expect(rate).toBeGreaterThan(0);
   expect(rate).toBeLessThan(3 * line.bytesPerMs);
