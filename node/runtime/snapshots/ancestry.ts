@@ -76,13 +76,15 @@ export function acceptAncestry(
   ancestry: Ancestry,
   { header: { height }, signers }: ProvedManifest,
   storedHeight: number,
+  source: 'peer' | 'file',
 ): string | null {
   mark('Y20');
   if (ancestry === 'descends') return null;
   if (ancestry === 'forked')
     throw new SnapshotError({ code: 'SNAPSHOT_OTHER_CHAIN', height, storedHeight });
-  // Otherwise former validators could hide a fork by withholding the proof.
-  if (signers.mayHaveLeft && !signers.isDevelopment)
+  // Otherwise former validators could hide a fork by withholding the proof. A file was chosen by the
+  // operator, and normally cannot contain the proof.
+  if (source === 'peer' && signers.mayHaveLeft && !signers.isDevelopment)
     throw new SnapshotError({ code: 'SNAPSHOT_UNLINKED', storedHeight });
   return `it could not be checked that this node's final block ${storedHeight} is an ancestor of the snapshot, because the blocks between them are not available`;
 }

@@ -246,7 +246,7 @@ async function checkAncestry(
   // As long as peers have our next block, applying blocks is the safe way to catch up.
   if (ancestry === 'unknown' && !(await havePruned(network, finalHeight + 1, signal)))
     throw unavailableSnapshot(`no peer has linked it to this node's final block ${finalHeight}`);
-  return { finalHeight, warning: acceptAncestry(ancestry, manifest, finalHeight) };
+  return { finalHeight, warning: acceptAncestry(ancestry, manifest, finalHeight, 'peer') };
 }
 
 /** Checks a manifest. If it is ahead of our final header, its signers must succeed the seats of ours. */

@@ -78,7 +78,8 @@ export async function importSnapshot(
     .then(async () => {
       const assembled = await assemble(manifest, rules, stagedSource(store));
       const ancestry = await ancestryOf(assembled, store, storedHeight);
-      return { snapshot: assembled, warning: acceptAncestry(ancestry, manifest, storedHeight) };
+      const doubt = acceptAncestry(ancestry, manifest, storedHeight, 'file');
+      return { snapshot: assembled, warning: doubt };
     })
     .catch(async (error: unknown) => {
       await clearStaging(store);

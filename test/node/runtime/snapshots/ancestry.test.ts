@@ -128,8 +128,9 @@ test('a download without a proof needs peers that have pruned, and signers with 
   });
   const manifest = await manifestOf(same, rules);
   const former = { ...manifest, signers: { ...manifest.signers, mayHaveLeft: true } };
-  expect(() => acceptAncestry('unknown', former, 40)).toThrow(/nothing links/);
-  expect(acceptAncestry('descends', former, 40)).toBeNull();
+  expect(() => acceptAncestry('unknown', former, 40, 'peer')).toThrow(/nothing links/);
+  expect(acceptAncestry('unknown', former, 40, 'file')).toContain('could not be checked');
+  expect(acceptAncestry('descends', former, 40, 'peer')).toBeNull();
 });
 
 test.each([
