@@ -2,9 +2,11 @@
 // their reads of an old state carry a warning.
 // Method: a network whose genesis is a month old, so that deadlines and epochs pass within a few blocks,
 // behind a client that falsifies the node's answers.
+
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { poll } from '../../node/base/async.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
+import { readAdminChanges } from '../../node/cli/connection/admin-log.ts';
 import { ApiError, type Client, openTables, transact } from '../../node/client/index.ts';
 import { submitRenewing } from '../../node/client/jobs/follow.ts';
 import { remoteGateway } from '../../node/client/jobs/gateway.ts';
@@ -89,7 +91,8 @@ test('reads have the time of their block and a warning, and tables obey the pric
     tables.status('money'),
     tables.list(),
     tables.log('money'),
-    tables.changes('money'),
+    tables.getAt('money', 'a', (await tables.status('money')).version),
+    readAdminChanges((page) => tables.changes('money', page), 1),
     node.account(tables.account),
     node.state(nonce),
     node.machines(),
@@ -107,7 +110,7 @@ test('reads have the time of their block and a warning, and tables obey the pric
 });
 
 test('a node says why it has no proof, and drops old states', async () => {
-  const ask = (latestMs: number) => node.expiryProof({ account: nonce, nonce: 1n, latestMs });
+  const ask = (latestMs: number) => node.expiryProof!({ account: nonce, nonce: 1n, latestMs });
   await until(async () => (await node.status()).final.height > secondEndCountMax + 2);
   const isReached = (error: ApiError) => error.code === 'API_EXPIRY_NOT_KEPT';
   await until(() => ask(timeMs).then(() => false, isReached));

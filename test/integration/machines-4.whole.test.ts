@@ -74,6 +74,7 @@ test('a deleted machine has no entries or tokens, and accepts no messages', asyn
       account.send('doomed.admin', 'edit', { key: `k${at}`, text: '1' }),
     ),
   );
+  expect((await account.entry('doomed.admin'))!.blockTimeMs).toBeGreaterThan(0);
   const before = await tokensOf(account.address);
   const last = account.send('doomed', 'add', 1).catch(({ code }) => code);
   expect(await account.delete('doomed')).toEqual([]);

@@ -1,10 +1,12 @@
 /** Reads and formats a node's index of administrative changes, for `table log` and `machine log`. */
+
 import type { AdminChangeView, AdminLogPage } from '../../api-schema/admin-log-view.ts';
+import type { ReportedFreshness } from '../../api-schema/schemas.ts';
 import { ApiError } from '../../client/http/error.ts';
 import type { PageOptions } from '../../client/http/http.ts';
 import { everyPage, shortened } from './connect.ts';
 
-export type AdminChanges = {
+export type AdminChanges = ReportedFreshness & {
   readonly verified: false;
   /** Null if the node runs a release without the index. */
   readonly firstHeight: number | null;
@@ -19,9 +21,11 @@ export async function readAdminChanges(
 ): Promise<AdminChanges> {
   const found: AdminChangeView[] = [];
   let firstHeight: number | null = null;
+  let freshness: ReportedFreshness | undefined;
   const all = everyPage(async (options) => {
     const page = await ask(options);
     ({ firstHeight } = page);
+    freshness ??= { blockTimeMs: page.blockTimeMs, staleWarning: page.staleWarning };
     return page;
   });
   try {
@@ -30,7 +34,7 @@ export async function readAdminChanges(
     if (!(error instanceof ApiError && error.code === 'API_NOT_FOUND')) throw error;
   }
   const changes = found.slice(0, limit);
-  return { verified: false, firstHeight, changes, truncated: found.length > limit };
+  return { verified: false, firstHeight, changes, truncated: found.length > limit, ...freshness };
 }
 
 /** The time and the account that begin a line of a log. */

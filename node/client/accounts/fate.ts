@@ -37,8 +37,9 @@ export async function provedFate(
 ): Promise<NonceFate | null> {
   const { signal } = retrier;
   const timer = awakeTimer(waitMs);
+  const ask = async () => (await node.expiryProof?.(signed, { signal })) ?? null;
   const check = (): Promise<Uint8Array | null | undefined> =>
-    retryWhileDown(() => node.expiryProof(signed, { signal }), retrier).catch((error: unknown) => {
+    retryWhileDown(ask, retrier).catch((error: unknown) => {
       const isEarly = error instanceof ApiError && error.code === 'API_EXPIRY_NOT_REACHED';
       return isEarly && !timer.isOver() ? undefined : nullIfFailed(signal)(error);
     });

@@ -176,7 +176,7 @@ export type Client = StoreEndpoints & {
   readonly output: (id: string, hash: string, asking?: Asking) => Promise<Uint8Array>;
   /** Whether the node and its peers are new enough to keep the output files of a job. */
   readonly keepsOutputs: (asking?: Asking) => Promise<boolean>;
-  /** Bytes per second at which the node can send an input to each distant seat; null if unknown. */
+  /** Bytes per second at which the node can send an input to each seat; null if unknown. */
   readonly uplink?: (inputBytes: number, asking?: Asking) => Promise<number | null>;
   /** Stops the node from announcing the job. The job may still be ordered. */
   readonly cancel: (id: string, asking?: Asking) => Promise<void>;
@@ -218,7 +218,7 @@ export type Client = StoreEndpoints & {
   /** The status of a transaction, by its id of 64 hexadecimal digits. */
   readonly transaction: (id: string, asking?: Asking) => Promise<TransactionView>;
   /** The node's proof of whether a nonce was used before its deadline. Not checked. */
-  readonly expiryProof: (signed: SignedNonce, asking?: Asking) => Promise<Uint8Array>;
+  readonly expiryProof?: (signed: SignedNonce, asking?: Asking) => Promise<Uint8Array>;
   /** Uploads bytes or a stream. A stream is read once and never fully buffered. */
   readonly putBlob: (source: BlobSource, asking?: Putting) => Promise<Cid>;
   /** Uploads many blobs of at most 16 KiB each, in one request if the node supports that. */

@@ -21,8 +21,14 @@ export type LatestReads = {
 /** The key under which a client has its {@link LatestReads}, which are not part of its public type. */
 export const latestKey = Symbol('latest');
 
-export function latestOf(client: object): LatestReads {
-  return (client as { readonly [latestKey]: LatestReads })[latestKey];
+type StatusSource = {
+  readonly status: (asking: Asking) => Promise<Status>;
+  readonly [latestKey]?: LatestReads;
+};
+
+/** Also accepts a client that a user has written. */
+export function latestOf(client: StatusSource): LatestReads {
+  return client[latestKey] ?? latestReads((asking) => client.status(asking));
 }
 
 export function latestReads(

@@ -1,6 +1,8 @@
 /** The public interface of an account that works with machines. */
-import type { Update } from '../../../protocol/machine/value.ts';
-import type { Adapter, ReadEntry } from '../../program/machine.ts';
+
+import type { OwnedEntry, Update } from '../../../protocol/machine/value.ts';
+import type { ReportedFreshness } from '../../api-schema/schemas.ts';
+import type { Adapter } from '../../program/machine.ts';
 import type { TransactionRequest } from '../accounts/transaction.ts';
 import type { RunOptions } from '../jobs/generator.ts';
 import type { AskedAnswer } from './ask.ts';
@@ -42,7 +44,7 @@ export type GiveOptions = {
  */
 export type MachineAccount = {
   readonly address: Uint8Array;
-  readonly entry: ReadEntry;
+  readonly entry: (key: string) => Promise<(OwnedEntry & ReportedFreshness) | null>;
   /** The address of the machine that a name stands for. */
   readonly locate: (name: string) => Promise<Uint8Array>;
   /**

@@ -16,7 +16,7 @@ import {
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
 import { awakeTimer } from '../../base/async.ts';
-import { MachineError, publicAddress, type ReadEntry, unpacking } from '../../program/machine.ts';
+import { MachineError, publicAddress, unpacking } from '../../program/machine.ts';
 import type { TransactionRequest } from '../accounts/transaction.ts';
 import { retryPolicyOf } from '../accounts/transaction.ts';
 import { rulesOf } from '../http/catch-up.ts';
@@ -49,11 +49,13 @@ export async function openSession(request: AccountRequest) {
   const outbox = openOutbox({ ...request, signal }, genesis);
   const remembered = recent<OwnedEntry | null>(rememberedCountMax);
 
-  const entry: ReadEntry = sharing(async (key) => {
-    const { value } = await node.state(machineKeys.entry(address, key), { signal });
+  const entry: MachineAccount['entry'] = sharing(async (key) => {
+    const { value, blockTimeMs, staleWarning } = await node.state(machineKeys.entry(address, key), {
+      signal,
+    });
     const found = value === null ? null : ownedEntryCodec.decode(unhex(value)!);
     remembered.set(key, isCheckedByLedger(found, address) ? found : null);
-    return found;
+    return found && { ...found, blockTimeMs, staleWarning };
   });
   const lookup = { node, signal, own: address };
   const update = async (requested: Update): Promise<void> => {

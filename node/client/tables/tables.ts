@@ -141,7 +141,7 @@ export type TableAccount = {
     table: string,
     key: string,
     version: number | 'before',
-  ) => Promise<{ value: Value | null; version: number; root: string }>;
+  ) => Promise<Freshness & { value: Value | null; version: number; root: string }>;
   /** The rows of one version, in the order of its pages. Default: the latest. */
   readonly rows: <Value = unknown>(
     table: string,
@@ -201,9 +201,11 @@ export async function openTables(options: TablesOptions): Promise<TableAccount> 
     },
     getAt: async <Value>(table: string, key: string, requested: number | 'before') => {
       checkedKey(key, null);
-      const { version, root, find, page } = await provedVersion(session, address(table), requested);
+      const opened = await provedVersion(session, address(table), requested);
+      const { version, root, find, page, blockTimeMs, staleWarning } = opened;
       const text = rowInPage(await page(find(pathOf(key))), key);
-      return { value: parseJson(text ?? 'null') as Value | null, version, root };
+      const value = parseJson(text ?? 'null') as Value | null;
+      return { value, version, root, blockTimeMs, staleWarning };
     },
     rows: async <Value>(table: string, requested?: number | 'before') => {
       const opened = await provedVersion(session, address(table), requested);

@@ -57,3 +57,9 @@ test('warns if a node that is behind does not know a machine', async () => {
   await expect(client.machine(key)).rejects.toMatchObject({ code: problem.code });
   expect(warnings).toHaveLength(1);
 });
+
+test('works with a client that has only the public members', async () => {
+  const own = { status: scene('syncing', Response.error).client.status };
+  const read = await latestOf(own).proved(Promise.resolve({ blockTimeMs: recentMs }));
+  expect(read.staleWarning).toContain('not current');
+});
