@@ -94,12 +94,14 @@ async function measureQuery(
   const pages = await Promise.all(nodes.map(({ client }) => client.duties({ limit: 200 })));
   // If the job was given up and submitted again, the waves of all attempts count.
   const waves = new Set(pages.flatMap(({ data }) => data.map(({ job, wave }) => `${job} ${wave}`)));
+  const jobs = (await submitter.client.jobs()).data;
+  const laterStages = Math.max(jobs.filter(({ state }) => state === 'settled').length - 1, 0);
   return {
     isFinished: exitCode === 0,
     figures: [
       ['time', (after.atMs - before.atMs) / 1_000, 's'],
       ["sent by the submitter's node", (after.sent - before.sent) / 1e6, 'MB'],
-      ['waves', waves.size, ''],
+      ['waves', waves.size - laterStages, ''],
       ['disconnections', after.disconnections - before.disconnections, ''],
       ['lost views', after.lostViews - before.lostViews, ''],
     ],

@@ -1,4 +1,5 @@
 /** Decides whether a query runs as one job or in stages, once its tables have been read. */
+
 import { joinBytes } from '../../protocol/bytes.ts';
 import { itemBytesMax, programBytesMax } from '../../protocol/params.ts';
 import { SqlError } from '../base/sql-error.ts';
@@ -7,6 +8,7 @@ import { withTables } from './linked-tables.ts';
 import type { LoadedTable } from './load-tables.ts';
 import { lowerQuery } from './planner/lower.ts';
 import { planQuery, type SqlPlan } from './planner/plan.ts';
+import { partialSums } from './planner/split.ts';
 import { oneItemBytesMax } from './planner/stages/one-item.ts';
 import { stagePlanner } from './planner/stages/plan.ts';
 import type { SqlTable } from './table.ts';
@@ -34,6 +36,9 @@ export type QueryTables<Table extends LoadedTable> = VersionedQuery & {
   readonly tables: readonly Table[];
 };
 
+/** Above this size, sums run in two stages, whose items are transferred and computed in parallel. */
+const summedItemBytesMax = 4 * 1024 * 1024;
+
 /** One job whose receipt reveals only the result; null if the query needs stages for that. @throws SqlError */
 export async function privateJob<Table extends LoadedTable>(
   request: QueryTables<Table>,
@@ -52,13 +57,9 @@ export async function privateJob<Table extends LoadedTable>(
   )
     return null;
   if (disclosure === null) return singleJob(request);
-  return fitsOneItem(tables[0]!)
+  return tables[0]!.bytes <= (disclosure === partialSums ? summedItemBytesMax : itemBytesMax)
     ? singleJob({ ...request, options: { ...options, oneItem: true } })
     : null;
-}
-
-function fitsOneItem({ bytes }: LoadedTable): boolean {
-  return bytes <= itemBytesMax;
 }
 
 /**
@@ -77,7 +78,7 @@ export async function singleJob<Table extends LoadedTable>(
     others.map(async (one) => ({ ...one, rows: await rowsOf(one) })),
   );
   const plan = planQuery(query, { options, versions: request, input, linked });
-  if (plan.whyWhole !== null && !fitsOneItem(input)) return null;
+  if (plan.whyWhole !== null && input.bytes > itemBytesMax) return null;
   let program: Uint8Array;
   try {
     program = withTables(engine, linked);

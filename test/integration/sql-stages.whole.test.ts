@@ -92,6 +92,24 @@ describe('a receipt reveals only the result', () => {
     expect(notes).toEqual([expect.stringContaining('its receipt reveals more than the result')]);
   });
 
+  test.each([
+    [1_500, false],
+    [3_000, true],
+  ])('an average of two salaries, in rows of %i bytes', async (bytes, inStages) => {
+    const salary = 0x12345678;
+    const row = (at: number) => ({ 0: `board,${salary}`, 1799: 'board,2' })[at] ?? 'staff,1';
+    const staff = csv('dept,pay,note', 1_800, (at) => `${row(at)},${'x'.repeat(bytes)}`);
+    const query = "select dept, avg(pay) mean from staff where note <> '' group by 1";
+    const hasSalary = (receipt: Uint8Array) =>
+      Buffer.from(receipt).includes(Buffer.from(Uint32Array.of(salary).buffer));
+    const { rows, receipt, warnings } = await sql(query, { ...network, tables: { staff } });
+    expect([rows[0]!.mean, warnings]).toEqual([salary / 2 + 1, []]);
+    expect([hasSalary(receipt), isStaged(receipt)]).toEqual([false, inStages]);
+    const single = await byGenerator({ query, tables: { staff } });
+    expect(hasSalary(single.receipt!)).toBe(true);
+    expect(single.notes).toEqual([expect.stringContaining('single cells')]);
+  });
+
   test.runIf(isLong).each([
     { seats: 7, rules: 4, loss: 1e-9 },
     { seats: 7, rules: 3, loss: 'none' },

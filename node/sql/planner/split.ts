@@ -263,6 +263,18 @@ function hiddenInGroups(
   return keys.every((key) => shown.includes(identity(key))) ? null : 'the keys of its groups';
 }
 
+/** The sum of a group with one row in a part is that row's cell. */
+export const partialSums = 'exact sums or counts of parts of the input, which can be single cells';
+
+function hiddenInSums({ names }: Splitter, states: string): string | null {
+  const isRounded = (expr: Expr): boolean =>
+    hasAggregate(expr) && !(isCall(expr) && isAggregate(expr));
+  const hasOnlyCounts = /^[cn]*$/.test(states);
+  return hasOnlyCounts && !names.outputs.all.some(({ expr }) => isRounded(bare(expr!)))
+    ? null
+    : partialSums;
+}
+
 /** An expression of the select list, with the name that SQLite would have given it. */
 function aliased(printed: string, name: string): string {
   return printed === name ? printed : `${printed} as ${quoted(name)}`;
@@ -422,7 +434,10 @@ function splitGroups(splitter: Splitter, groupBy: readonly Expr[]): SqlSplit {
       final,
       shape: { mode: 'groups', keys, states, ...shape },
     },
-    disclosure: hiddenInGroups(splitter, groupBy, states) ?? hiddenByOrder(shape),
+    disclosure:
+      hiddenInGroups(splitter, groupBy, states) ??
+      hiddenByOrder(shape) ??
+      hiddenInSums(splitter, states),
     explanation: [
       ...[...told, ...(partial === '' ? [] : [`each item: ${partial}`])],
       `each item: ${gathered.join('; ')}`,

@@ -14,7 +14,10 @@ const input = table('t', 'g text, x integer', []);
 const lowered = (text: string) => lowerQuery(parseQuery(text), [input], {}, currentVersions);
 
 test.each([
-  ['select g, count(*), round(avg(x), 2) from t group by g order by 2', false],
+  ['select g, count(*), count(x) from t group by g order by 2', false],
+  ['select g, avg(x) from t group by g', true],
+  ["select sum(x) from t where g = 'board'", true],
+  ['select g, round(count(*), -2) from t group by g', true],
   ['select distinct g from t where x > 1', false],
   ['select g, case when count(*) >= 5 then avg(x) end from t group by g', true],
   ['select g, stddev(x) from t group by g', true],
