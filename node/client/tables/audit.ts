@@ -110,7 +110,7 @@ export async function auditTable(
     })),
   );
   const report = conclude(
-    evidenceOfHistory(audit, () => comparison),
+    evidenceOfHistory(audit, trust, () => comparison),
     trust,
   );
   return { report, edits, evidence };

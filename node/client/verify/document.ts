@@ -30,6 +30,7 @@ export function reportDocument(report: VerifyReport, out: string | null = null):
     dependencies,
     certainty: [...report.assumptions, ...report.warnings],
     signers: signers && signersDocument(signers),
+    submitters: report.submitters,
     ...(validators && { validators }),
     ...kindDocument(report, out),
   };

@@ -19,6 +19,12 @@ export function reportFinding(check: string, outcome: CheckOutcome<unknown>): Re
   return { check, status, code, because };
 }
 
+/** A `writer` is the submitter of a table's batch. */
+export type PartAccount = {
+  readonly role: 'submitter' | 'owner' | 'writer';
+  readonly key: Uint8Array;
+};
+
 /** A receipt or state proof inside a file, with the quorum that signed it. */
 export type SignedPart = {
   /** What messages call it. */
@@ -29,6 +35,8 @@ export type SignedPart = {
   readonly isUsed: boolean;
   readonly signers: Signers;
   readonly history: SignedHistory & Pick<Receipt, 'genesis' | 'votes'>;
+  /** Whose job or table it is proved to be. Absent for a table that a job only read. */
+  readonly accounts?: readonly PartAccount[];
   /** For a valid job: the hash of the seats that it was drawn from, and those that agreed in each lane. */
   readonly computed?: {
     readonly seatSet: Uint8Array;

@@ -41,7 +41,8 @@ export type CommonJobFields = {
   readonly proved: ProvedResult | null;
 };
 
-export function jobParts({ jobId, signers, receipt, record, lanes }: Audit): readonly SignedPart[] {
+export function jobParts(audit: Audit): readonly SignedPart[] {
+  const { job, jobId, signers, receipt, record, lanes } = audit;
   if (signers === null) return [];
   const name = jobId === null ? 'a job' : `job ${hex(jobId)}`;
   // Without an id the receipt is not valid, and its findings say so.
@@ -52,7 +53,10 @@ export function jobParts({ jobId, signers, receipt, record, lanes }: Audit): rea
       seats.filter(({ verdict }) => verdict === 'agreed').map(({ seat }) => seat),
     ),
   };
-  return [{ name, id, isUsed: true, signers, history: receipt!, ...(computed && { computed }) }];
+  const accounts = job === null ? [] : [{ role: 'submitter', key: job.submitter } as const];
+  return [
+    { name, id, isUsed: true, signers, history: receipt!, accounts, ...(computed && { computed }) },
+  ];
 }
 
 export function provedTables(side: SideFileEvidence): ProvedResult['tables'] {

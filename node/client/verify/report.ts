@@ -39,6 +39,7 @@ import {
   reportFinding,
   type SignedPart,
 } from './evidence.ts';
+import { describeSubmitters, type Submitter } from './submitters.ts';
 import { type VouchingValidators, validatorsFact, vouchingValidators } from './validators.ts';
 
 /** The fields of a report that every kind of file has. */
@@ -72,6 +73,8 @@ export type CommonReport = {
   readonly findings: readonly ReportFinding[];
   /** The signers of all parts together; null if no quorum signed any. */
   readonly signers: Signers | null;
+  /** Who submitted the jobs, or owns the table. Empty unless verified, and for state and answer proofs. */
+  readonly submitters: readonly Submitter[];
   /** Who computed or signed it; null unless it is verified with a trust file that has names. */
   readonly validators: VouchingValidators | null;
   /** The part with the latest epoch, for `renewTrust`; null unless verified. */
@@ -98,6 +101,7 @@ export function conclude<Fields extends KindFields>(
   const validators = isVerified ? vouchingValidators(parts, trust) : null;
   const isDevelopment = verdict !== 'refuted' && signers.some((one) => one.isDevelopment);
   const asked = verdict === 'refuted' ? [] : question;
+  const accounts = verdict === 'refuted' ? [] : describeSubmitters(parts, trust, isVerified);
   return {
     ...fields,
     proved: isVerified ? fields.proved : null,
@@ -110,6 +114,7 @@ export function conclude<Fields extends KindFields>(
     result: outcome?.result ?? null,
     facts: [
       ...asked.map((row) => (isDependency(row) ? factOf(row) : row)),
+      ...(asked.length === 0 ? [] : accounts.map(({ fact }) => fact)),
       ...(outcome?.facts ?? []),
       ...(validators === null ? [] : [validatorsFact(validators)]),
     ],
@@ -130,6 +135,7 @@ export function conclude<Fields extends KindFields>(
     notes: evidence.notes ?? [],
     findings,
     signers: signers.length === 0 ? null : jointSigners(signers),
+    submitters: isVerified ? accounts.map(({ submitter }) => submitter) : [],
     validators,
     history: isVerified ? latestPart(parts).history : null,
   };

@@ -5,7 +5,7 @@ import { formatCid, isCid } from '../../../protocol/merkle/cid.ts';
 import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import type { ProvedOfTable } from '../../../protocol/receipt/table/audit.ts';
 import { oneLine } from '../../base/text.ts';
-import type { Fact } from './evidence.ts';
+import type { Fact, PartAccount } from './evidence.ts';
 import { counted, dateText } from './text.ts';
 
 /** If all seats of a lane lie, they can name any bytes as a root. */
@@ -17,11 +17,18 @@ function factsOf(texts: Readonly<Record<string, string>>): readonly Fact[] {
 
 /** Which table it is, and what was asked of it. */
 export function tableFacts(proved: ProvedOfTable): readonly Fact[] {
-  const { name, owner } = proved.kind === 'row' ? proved.head : proved.record;
-  const table = { table: `${JSON.stringify(name)}, ${hex(proved.table)}`, owner: hex(owner) };
-  if (proved.kind === 'row') return factsOf(table);
-  const { writer, each } = proved.record;
-  return factsOf({ ...table, writer: hex(writer), ...(each !== null && { each }) });
+  const { name } = proved.kind === 'row' ? proved.head : proved.record;
+  const each = proved.kind === 'row' ? null : proved.record.each;
+  const table = `${JSON.stringify(name)}, ${hex(proved.table)}`;
+  return factsOf({ table, ...(each !== null && { each }) });
+}
+
+export function tableAccounts(proved: ProvedOfTable): readonly PartAccount[] {
+  if (proved.kind === 'row') return [{ role: 'owner', key: proved.head.owner }];
+  return [
+    { role: 'owner', key: proved.record.owner },
+    { role: 'writer', key: proved.record.writer },
+  ];
 }
 
 export function outcomeFacts(

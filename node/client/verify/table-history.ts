@@ -8,10 +8,12 @@ import {
   type TableHistoryAudit,
   versionRangeText,
 } from '../../../protocol/receipt/table/history.ts';
+import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { oneLine } from '../../base/text.ts';
 import type { CopyComparison, Dependency, FileEvidence, ProvedOutcome } from './evidence.ts';
 import type { VerifyRequest } from './request.ts';
 import { stateParts } from './state.ts';
+import { accountText } from './submitters.ts';
 import { compareBlob } from './table.ts';
 import { idText } from './table-facts.ts';
 import { counted, dateText } from './text.ts';
@@ -45,7 +47,7 @@ export async function tableHistoryEvidence(
 ): Promise<FileEvidence<TableHistoryFields>> {
   const copy = await copies.program?.build(new Uint8Array(), (module) => module);
   const reason = 'the history includes a program other than yours';
-  return evidenceOfHistory(auditTableHistory(bytes, trust, host), (program) =>
+  return evidenceOfHistory(auditTableHistory(bytes, trust, host), trust, (program) =>
     compareBlob(program, copy, { code: 'AUDIT_OTHER_PROGRAM', reason }),
   );
 }
@@ -53,6 +55,7 @@ export async function tableHistoryEvidence(
 /** @param compare - The file's author chose the allowed programs, so the reader must compare them. */
 export function evidenceOfHistory(
   { findings, verdict, states, history }: TableHistoryAudit,
+  trust: Trust | null,
   compare: (program: Uint8Array) => CopyComparison,
 ): FileEvidence<TableHistoryFields> {
   // State keys repeat every 8,192 records. The audit has already rejected true duplicates.
@@ -69,17 +72,17 @@ export function evidenceOfHistory(
   // A refuted report shows only the title, and anybody can use the same name for a table.
   const address = proved === null ? ` (${hex(table)})` : '';
   const context =
-    proved === null ? `, owned by ${hex(head.owner)}, as of ${dateText(history.timeMs)}` : '';
+    proved === null ? `, owned by ${accountText(hex(head.owner), trust)}, as of ${dateText(history.timeMs)}` : '';
   return {
     ...common,
+    parts: parts.map((part) => ({ ...part, accounts: [{ role: 'owner', key: head.owner }] })),
     title: `history of ${name}${address} from version ${since} to ${head.version}${context}`,
     bounds: [{ kind: 'state', terms }],
     question: [
       { name: 'table', text: `${name}, ${hex(table)}` },
-      { name: 'owner', text: hex(head.owner) },
       ...programRows(history, compare),
     ],
-    outcome: proved && historyOutcome(proved),
+    outcome: proved && historyOutcome(proved, trust),
   };
 }
 
@@ -122,7 +125,7 @@ function summaryOf(history: ProvedHistory): HistorySummary {
   };
 }
 
-function historyOutcome(summary: HistorySummary): ProvedOutcome {
+function historyOutcome(summary: HistorySummary, trust: Trust | null): ProvedOutcome {
   const { since, sinceRoot, version, root, height, timeMs, writers } = summary;
   const claim =
     since === version
@@ -133,7 +136,7 @@ function historyOutcome(summary: HistorySummary): ProvedOutcome {
     facts: [
       ...writers.map(({ id, versions }) => ({
         name: 'writer',
-        text: `${id}, ${counted(versions, 'version')}`,
+        text: `${accountText(id, trust)}, ${counted(versions, 'version')}`,
       })),
       { name: 'from', text: `version ${since}, root ${sinceRoot}` },
       { name: 'to', text: `version ${version}, root ${root}` },

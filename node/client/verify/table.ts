@@ -25,7 +25,7 @@ import {
 } from './evidence.ts';
 import type { FileContent, InputSource, VerifyRequest } from './request.ts';
 import { stateParts } from './state.ts';
-import { idText, outcomeFacts, tableFacts } from './table-facts.ts';
+import { idText, outcomeFacts, tableAccounts, tableFacts } from './table-facts.ts';
 import { counted, sentence } from './text.ts';
 
 export type TableFields = {
@@ -46,6 +46,7 @@ export async function tableEvidence(
   const compared = await compareCopies(proved, request);
   return {
     ...signed,
+    parts: signed.parts.map((part) => ({ ...part, accounts: tableAccounts(proved) })),
     fields: { kind: 'table-proof', proved: { ...proved, height: state!.proved!.height } },
     findings: [...findings, ...compared.findings],
     bounds: [{ kind: 'state', terms: tableTerms(proved, state!.proof!.final.version!) }],

@@ -46,6 +46,15 @@ export function vouchingValidators(
   trust: Trust | null,
 ): VouchingValidators | null {
   if (trust?.kind !== 'checkpoint' || !trust.names?.length) return null;
+  const { role, list, eligible } = participation(parts, trust);
+  return { role, list, total: eligible.size };
+}
+
+/** Who vouches for verified parts, and the keys of all validators that could have. */
+export function participation(
+  parts: readonly SignedPart[],
+  trust: Trust | null,
+): Omit<VouchingValidators, 'total'> & { readonly eligible: ReadonlySet<string> } {
   const jobs = parts.filter(({ computed }) => computed !== undefined);
   const eligible = new Set<string>();
   const groups = (jobs.length > 0 ? jobs : parts).flatMap((part) => {
@@ -57,7 +66,7 @@ export function vouchingValidators(
   const list = [...new Map(groups.flat().map((one) => [one.key, one])).values()];
   const isShared = groups.some((group) => group.length < list.length);
   const role = jobs.length === 0 ? 'signed' : isShared ? 'computed in parts' : 'computed';
-  return { role, list, total: eligible.size };
+  return { role, list, eligible };
 }
 
 export function validatorsFact({ role, list, total }: VouchingValidators): Fact {
