@@ -83,4 +83,5 @@ export { VerifyError } from './verify/error.ts';
 export type { Dependency, Fact, ReportFinding } from './verify/evidence.ts';
 export { type FileKind, fileKindOf } from './verify/kinds.ts';
 export { type FileCopy, type VerifyOptions, verify } from './verify/library.ts';
+export type { Requirements, VerifyCondition } from './verify/request.ts';
 export type { VerifyReport } from './verify/verify.ts';

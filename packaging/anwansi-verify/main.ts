@@ -11,6 +11,7 @@ import { CliError, type ExitCode, exitCodes, usageError } from '../../node/cli/f
 import { type Output, openOutput } from '../../node/cli/frame/output.ts';
 import { verdictCode } from '../../node/cli/verify/print-report.ts';
 import { readProof, readTrust } from '../../node/cli/verify/read-proof.ts';
+import { readRequirements } from '../../node/cli/verify/read-requirements.ts';
 import {
   readProgramFile,
   readSideFiles,
@@ -39,11 +40,14 @@ It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
 
   --trust FILE|dev  Trust file with the network and your policy; dev for a development network.
   --input PATH      Your copy of the input: files, folders or patterns, after the receipt.
-  --program FILE    Your copy of the built program, its folder, or a Python script; the job must have run it.
+  --program FILE    Your copy of the built program, its folder, a Python script or a .sql file.
                     Needed for a program above 4 MiB that the receipt only names.
   --file PATH       Your copy of a file that the job was given with --file or --with. Can be repeated.
   --table FILE      The file RECEIPT.table; the job must have run on these versions of tables.
   --rows FILE       With --table, the output of \`table export\`. Can be repeated.
+  --submitter WHO   Require this submitter or table owner: a public key, or a name in the trust file.
+  --max-age TIME    Require that the job or state is at most this old, such as 12h or 7d.
+  --require LIST    Require any of: success, inputs (all were compared), no-warnings.
   --out FILE        Output file for the verified result; a folder if it consists of files.
   --source FILE     Output file for the source of a Python script or a JavaScript program.
   -v, --verbose     Print every check.
@@ -59,6 +63,9 @@ const options = {
   file: { type: 'string', multiple: true },
   table: { type: 'string' },
   rows: { type: 'string', multiple: true },
+  submitter: { type: 'string' },
+  'max-age': { type: 'string' },
+  require: { type: 'string', multiple: true },
   out: { type: 'string' },
   source: { type: 'string' },
   verbose: { type: 'boolean', short: 'v' },
@@ -108,6 +115,8 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
     name: paths.join(', '),
     files: (mayBeEmpty: boolean) => findFiles(paths, { mayBeEmpty }),
   };
+  const requirements = await readRequirements({ ...values, maxAge: values['max-age'] }, resolve);
+  const program = requirements.query === undefined ? values.program : undefined;
   const copies = {
     ...(await readSideFiles({
       file: values.file ?? [],
@@ -115,7 +124,7 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
       rows: values.rows ?? [],
     })),
     input: paths.length === 0 ? undefined : input,
-    program: values.program === undefined ? undefined : programSource(values.program),
+    program: program === undefined ? undefined : programSource(program),
   };
   const supplied = copies.program && (await savedPrograms([{ name: file, bytes }]));
   const modules = {
@@ -127,7 +136,7 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
     suite: nativeSuite,
   };
   try {
-    const request = { name: file, trust, copies, supplied, host };
+    const request = { name: file, trust, copies, requirements, supplied, host };
     return verdictCode(await verifyAndPrint(bytes, request, { out, source }, output));
   } finally {
     host.close();

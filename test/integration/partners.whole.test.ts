@@ -1,7 +1,8 @@
 // Goal: partners who start their network late get receipts with the right date and with their names.
 // Method: four validators with their own keys and an old genesis, used through the commands. Seat
 // changes and lying nodes use a simulated ledger behind a scripted server.
-import { readFileSync, writeFileSync } from 'node:fs';
+
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -10,6 +11,7 @@ import { nativeKeys } from '../../node/base/crypto.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { accountCommands } from '../../node/cli/account/account.ts';
 import { run } from '../../node/cli/job/run.ts';
+import { sql } from '../../node/cli/job/sql.ts';
 import { genesisNew } from '../../node/cli/network/genesis.ts';
 import { nodeNames } from '../../node/cli/node/names.ts';
 import { nodeDoctor, nodeInit, nodeStatus } from '../../node/cli/node/node.ts';
@@ -39,6 +41,7 @@ const commands = [
   nodeNames,
   genesisNew,
   run,
+  sql,
   verify,
   ...accountCommands,
 ];
@@ -129,10 +132,40 @@ test('a network that starts late dates its first receipt correctly, and names wh
   expect(out).toMatch(
     /^validators +Computed (in parts )?by ".*" and ".*", \d of the 4 validators$/m,
   );
-  expect(names.filter((name) => out.includes(name))).toEqual(
+  expect(names.filter((name) => /^validators .*/m.exec(out)![0].includes(name))).toEqual(
     names.filter((_, at) => agreed.some(({ seat }) => seat === at)),
   );
+  await followRecipe(paid);
 });
+
+/** Runs the manual's CI recipe, first with each change that must make it fail. */
+async function followRecipe(paid: string): Promise<void> {
+  const write = (name: string, text: string) => writeFileSync(join(directory, name), text);
+  write('sales.csv', 'city,total\nAccra,12\nTema,30\n');
+  write('report.sql', "\ufeff-- monthly\r\nselect sum(total) from 'sales.csv';\r\n");
+  write('other.sql', "select max(total) from 'sales.csv'");
+  await cli(`sql --file report.sql --receipt report.receipt ${paid}`);
+  const guide = readFileSync(join(import.meta.dirname, '../../docs/guides/receipts.md'), 'utf8');
+  const recipe = /## Verify in a script.*?```sh\nanwansi (.*?)\n```/s.exec(guide)![1]!;
+  const verifyWith = (line: string, submitter = 'Acme Bank') => {
+    const words = line.split(/[\s\\]+/).map((word) => word.replace('"$SUBMITTER"', submitter));
+    return runWords(commands, words, { directory });
+  };
+  const refused = (code: string) => ({ exitCode: 5, out: expect.stringContaining(code) });
+  expect(await verifyWith(recipe, 'City Archive')).toMatchObject(refused('OTHER_SUBMITTER'));
+  expect(await verifyWith(recipe.replace('report.sql', 'other.sql'))).toMatchObject(
+    refused('OTHER_QUERY'),
+  );
+  expect(await verifyWith(recipe.replace('--input sales.csv', ''))).toMatchObject(
+    refused('NOT_COMPARED'),
+  );
+  expect(await verifyWith(recipe, '')).toMatchObject({ exitCode: 2 });
+  expect(await verifyWith(recipe.replace('7d', 'week'))).toMatchObject({ exitCode: 2 });
+  expect(existsSync(join(directory, 'result.json'))).toBe(false);
+  const { exitCode, out } = await verifyWith(recipe);
+  expect(exitCode, out).toBe(0);
+  expect(readFileSync(join(directory, 'result.json'), 'utf8')).toContain('42');
+}
 
 test('a newcomer gets a known name neither from a renewal nor from a lying node', async () => {
   // The keys 1 and 2 of the genesis are replaced by 8 and 9.

@@ -97,7 +97,9 @@ describe('a receipt reveals only the result', () => {
     [3_000, true],
   ])('an average of two salaries, in rows of %i bytes', async (bytes, inStages) => {
     const salary = 0x12345678;
-    const row = (at: number) => ({ 0: `board,${salary}`, 1799: 'board,2' })[at] ?? 'staff,1';
+    // The first two items go to different lanes.
+    const row = (at: number) =>
+      ({ 0: `board,${salary}`, [Math.ceil(1.5e6 / bytes)]: 'board,2' })[at] ?? 'staff,1';
     const staff = csv('dept,pay,note', 1_800, (at) => `${row(at)},${'x'.repeat(bytes)}`);
     const query = "select dept, avg(pay) mean from staff where note <> '' group by 1";
     const hasSalary = (receipt: Uint8Array) =>

@@ -80,7 +80,8 @@ export async function verifyAndPrint(
   await checkTargets({ name: request.name, bytes }, targets);
   const report = await verifyFile(bytes, request).catch((error: unknown) => {
     if (!(error instanceof VerifyError)) throw error;
-    throw usageError(error.message, `Correct --${error.detail.option}, or leave it out.`);
+    const flag = error.detail.option === null ? 'that option' : `--${error.detail.option}`;
+    throw usageError(error.message, `Correct ${flag}, or leave it out.`);
   });
   await beforePrinting(report);
   const job = report.kind === 'chain' ? report.steps[0]! : report;

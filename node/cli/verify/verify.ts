@@ -91,7 +91,7 @@ export const verify = defineCommand({
       kind: 'text',
       placeholder: 'FOLDER|FILE',
       describe:
-        'Check that the job ran this program, WASI command, Python script or named example.',
+        'Check that the job ran this program, WASI command, Python script, .sql file or named example.',
     },
     file: {
       kind: 'inputs',
@@ -120,6 +120,21 @@ export const verify = defineCommand({
       kind: 'sources',
       placeholder: 'FILE',
       describe: 'With --table, the output of `table export`. Default: fetch the rows from a node.',
+    },
+    submitter: {
+      kind: 'text',
+      placeholder: 'KEY|NAME',
+      describe: 'Require this submitter or table owner: a public key, or a name in the trust file.',
+    },
+    maxAge: {
+      kind: 'text',
+      placeholder: 'DURATION',
+      describe: 'Require that the job or state is at most this old, such as 12h or 7d.',
+    },
+    require: {
+      kind: 'repeated',
+      placeholder: 'LIST',
+      describe: 'Require any of: success, inputs (all were compared), no-warnings.',
     },
     ...nodeOptions,
     api: {
@@ -155,13 +170,17 @@ export const verify = defineCommand({
     const { verdictCode } = await import('./print-report.ts');
     const { readProof, readTrust } = await import('./read-proof.ts');
     const { readSideFiles, savedPrograms, verifyAndPrint } = await import('./verify-files.ts');
+    const { readRequirements } = await import('./read-requirements.ts');
+    const requirements = await readRequirements(values, context.resolvePath);
     const bytes = await readProof(name);
     const next: FileContent[] = [];
     for (const file of values.next) next.push({ name: file, bytes: await readProof(file) });
     const trust = await readTrust(trustName, context);
     const host = commandHost(values, context);
     const program =
-      values.program === undefined ? undefined : programSource(values.program, context);
+      values.program === undefined || requirements.query !== undefined
+        ? undefined
+        : programSource(values.program, context);
     const input = inputSource(values.input, values.data, context);
     const copies = {
       ...(await readSideFiles({ file: values.file, table: values.table, rows: values.rows ?? [] })),
@@ -190,7 +209,7 @@ export const verify = defineCommand({
     return verdictCode(
       await verifyAndPrint(
         bytes,
-        request,
+        { ...request, requirements },
         { out, source },
         context.output,
         confirm ? undefined : remember,

@@ -6,7 +6,7 @@ import { type InputData, type InputFile, memoryFile } from '../../program/input.
 import { type TrustOption, trustOf } from '../trust-option.ts';
 import { VerifyError } from './error.ts';
 import type { CopyRole } from './kinds.ts';
-import type { InputSource, ReaderCopies } from './request.ts';
+import type { InputSource, ReaderCopies, Requirements } from './request.ts';
 import type { VerifyReport } from './verify.ts';
 
 /** The content of a file, with a name if that matters. A `File` has its own name. */
@@ -15,7 +15,7 @@ export type FileCopy = InputData | { readonly name: string; readonly data: Input
 type Bytes = Uint8Array | ArrayBuffer | Blob;
 
 /** The options of {@link verify}. */
-export type VerifyOptions = {
+export type VerifyOptions = Requirements & {
   /**
    * The network that you believe, and your policy: a trust file as text, bytes or JSON, what `parseTrust`
    * returns, or `'dev'` for any development network. Without it, nothing is verified.
@@ -52,6 +52,10 @@ const optionNames = [
   'rows',
   'output',
   'next',
+  'query',
+  'submitter',
+  'maxAgeMs',
+  'require',
   'executor',
   'signal',
 ] as const satisfies readonly (keyof VerifyOptions)[];
@@ -80,6 +84,7 @@ export async function verify(file: Bytes, options: VerifyOptions = {}): Promise<
     name: 'the file',
     trust: trustOf(options.trust),
     copies: await copiesOf(options, signal),
+    requirements: options,
     supplied: await Promise.all(listOf(options.supplied).map((one) => bytesOf(one, 'program'))),
     host: { ...executorHost(async () => executor, signal), python: pythonTools },
   });

@@ -75,6 +75,20 @@ export type ReaderCopies = {
   readonly reexecute?: Reexecution | undefined;
 };
 
+/** A job or transition succeeded; all its inputs were compared; the report has no warning. */
+export type VerifyCondition = 'success' | 'inputs' | 'no-warnings';
+
+/** What a file must show besides being valid. If it does not, the verdict is `cannot-tell`. */
+export type Requirements = {
+  /** The text of the query that must have run. In a chain, it applies to the first job. */
+  readonly query?: string | undefined;
+  /** The submitter or table owner: a public key in hexadecimal, or a name from your trust file. */
+  readonly submitter?: string | undefined;
+  /** The greatest age of the job, transition or state, by your clock. */
+  readonly maxAgeMs?: number | undefined;
+  readonly require?: readonly VerifyCondition[] | undefined;
+};
+
 /** What differs between Node, a web page and the standalone verifier. */
 export type VerifyHost = {
   readonly suite: CryptoSuite;
@@ -99,6 +113,7 @@ export type VerifyRequest = {
   /** Null if the reader has none; then nothing can be verified. */
   readonly trust: Trust | null;
   readonly copies: ReaderCopies;
+  readonly requirements?: Requirements;
   /** Programs that a receipt may name without containing them. They are not compared with anything. */
   readonly supplied?: readonly Uint8Array[] | undefined;
   /** In a chain, the result of the previous query. It is compared with each table of this query. */

@@ -11,6 +11,7 @@
  *    `table.ts`, `table-history.ts` and `answer.ts`. A job's engine describes what the job was asked
  *    (`job-description.ts`).
  * 3. `report.ts` applies the rules that are common to all kinds, and gives the verdict.
+ * 4. `requirements.ts` checks what else the reader requires of a verified file.
  *
  * `document.ts` has the JSON form of a report. A new kind needs an entry in `kinds.ts`, a reader, and a
  * row in the matrix of test/node/client/verify/matrix.whole.test.ts.
@@ -26,6 +27,7 @@ import type { JobFields } from './job.ts';
 import { type CopyRole, type FileKind, fileKindOf, fileKinds } from './kinds.ts';
 import { type CommonReport, conclude } from './report.ts';
 import type { ReaderCopies, VerifyRequest } from './request.ts';
+import { requirementFindings, validateRequirements } from './requirements.ts';
 import { type StateFields, stateEvidence } from './state.ts';
 import { type TableFields, tableEvidence } from './table.ts';
 import { type TableHistoryFields, tableHistoryEvidence } from './table-history.ts';
@@ -49,13 +51,17 @@ export type VerifyReport = CommonReport & AnyFields;
  * @throws VerifyError for a copy that does not apply to this kind of file; errors of reading a copy
  */
 export async function verifyFile(bytes: Uint8Array, request: VerifyRequest): Promise<VerifyReport> {
+  validateRequirements(request.requirements ?? {});
   const kind = fileKindOf(bytes);
   if (kind === null) return conclude(unknownEvidence, request.trust);
   checkCopies(request.name, kind, request.copies);
   const evidence = await readEvidence(kind, bytes, request);
   // A sandbox that was interrupted reports that it could not run, which is not a verdict.
   request.host.signal.throwIfAborted();
-  return conclude(evidence, request.trust);
+  const report = conclude(evidence, request.trust);
+  const required = report.verdict === 'verified' ? requirementFindings(report, request) : [];
+  if (required.length === 0) return report;
+  return conclude({ ...evidence, findings: [...evidence.findings, ...required] }, request.trust);
 }
 
 async function readEvidence(

@@ -108,7 +108,8 @@ test('a slow peer gets two requests at a time, and a fast one more than at first
       return count;
     };
     const all = Array.from({ length: 40 }, () => window(`${answerMs}`, signal, request));
-    return (await outcomeAfter(100_000, Promise.all(all))).slice(20);
+    await vi.advanceTimersByTimeAsync(100_000);
+    return (await Promise.all(all)).slice(20);
   };
   expect(Math.max(...(await runningAtStart(2_000)))).toBe(2);
   expect(Math.max(...(await runningAtStart(10)))).toBeGreaterThan(6);

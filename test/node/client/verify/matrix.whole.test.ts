@@ -7,7 +7,7 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { loadProgram } from '../../../../node/authoring/load-program.ts';
 import { type VerifyOptions, type VerifyReport, verify } from '../../../../node/client/index.ts';
 import { readSavedVersions, saveVersions } from '../../../../node/client/tables/input.ts';
@@ -340,6 +340,14 @@ describe.each(cases)('$kind: $name', ({ kind, row }) => {
       (fact) => fact.doubtful && fact.text.includes('not compared'),
     );
     expect(marked.map(({ name }) => name)).toEqual(row.open);
+  });
+
+  test('has an age that a reader can limit', async () => {
+    const signedMs = (await report(row.honest)).history!.final.timeMs;
+    const clock = vi.spyOn(Date, 'now').mockReturnValue(signedMs + 86_400_000);
+    onTestFinished(() => clock.mockRestore());
+    expect((await report(row.honest, { maxAgeMs: 86_399_999 })).code).toBe('AUDIT_TOO_OLD');
+    expect((await report(row.honest, { maxAgeMs: 2 * 86_400_000 })).code).toBeNull();
   });
 
   test("shows no result unless it meets the reader's policy", async () => {
