@@ -11,6 +11,7 @@ const campaignShares = 8;
 const patterns = {
   large: '**/{havoc,lake,replacement,large-network,collectors}',
   internet: 'integration/internet',
+  windows: 'integration/windows',
   tpch: 'integration/tpch',
   sql: '**/{sql/**/*,reader/*,sql,sql-*}',
   python: '**/{python/*,python-*}',

@@ -40,3 +40,44 @@ jobs:
         with:
           name: timings
           path: reports/
+
+  package:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
+      - run: |
+          npm ci --no-audit --no-fund
+          mkdir "$RUNNER_TEMP/client"
+          npm pack --pack-destination "$RUNNER_TEMP/client"
+          cp test/support/systems/client-smoke.mts "$RUNNER_TEMP/client"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: client
+          path: ${{ runner.temp }}/client/
+
+  client:
+    needs: package
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
+      - uses: actions/download-artifact@v4
+        with:
+          name: client
+      - shell: bash
+        run: |
+          echo '{}' >package.json
+          npm install --no-audit --no-fund ./anwansi-*.tgz
+          node client-smoke.mts node_modules/anwansi/node/anwansi.mjs

@@ -18,6 +18,7 @@ jobs:
           - seeds
           - large
           - internet
+          - windows
           - tpch
           - sql
           - python
