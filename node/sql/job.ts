@@ -58,6 +58,8 @@ export type SqlJob = {
 };
 
 export type ReadTable = { readonly reader: QueryTableReader; readonly notes: readonly string[] };
+/** A table whose files have been read to their end. */
+export type DescribedTable = SqlTable & { readonly read: ReadTable; readonly rowCount: number };
 /** A verifier has the small tables from the program, and does not read them. */
 type SmallTable = LinkedTable & { readonly read?: ReadTable; readonly rowCount?: number };
 
@@ -99,9 +101,10 @@ export async function sqlJob(
   for (const source of sources.filter((one) => one !== large))
     linked.push(await smallTable(request, source, signal));
   let plan: SqlPlan | null = null;
-  const input = sqlInput(request, large, linked, (made) => {
+  const input = sqlInput(request, large, linked, (made, table) => {
     plan = made;
-    return obstacle === undefined ? [] : disclosureWarning(made);
+    const notes = checkTables(made, [table, ...linked], options);
+    return obstacle === undefined ? notes : [...notes, ...disclosureWarning(made)];
   });
   return {
     program: withTables(engine, linked),
@@ -169,12 +172,13 @@ export async function smallTable(
   return { name, ...read.reader.table(), rows: joinBytes(items), read };
 }
 
-/** @param planned - Receives the plan, and returns further warnings. */
+/** @param check - Receives the plan and the table as it was read, and returns the warnings. */
 export function sqlInput(
   request: SingleJobQuery,
   { name, files: found }: SqlSource,
   linked: readonly SmallTable[],
-  planned: (plan: SqlPlan) => readonly string[] = () => [],
+  check: (plan: SqlPlan, input: DescribedTable) => readonly string[] = (plan, input) =>
+    checkTables(plan, [input, ...linked], request.options),
 ): JobInput {
   const { query, options } = request;
   const { files, notes: skipped } = openReader(request).select(found);
@@ -202,7 +206,7 @@ export function sqlInput(
   };
   const concluded = (plan: SqlPlan, table: ReadTable, rows: number) => {
     const input = { name, ...table.reader.table(), read: table, rowCount: rows };
-    const notes = [...checkTables(plan, [input, ...linked], options), ...planned(plan)];
+    const notes = check(plan, input);
     const reading = readingLine(plan, input, rows);
     return { parameters: plan.parameters, notes, reading, isReformed: true };
   };
@@ -311,7 +315,17 @@ function usedColumns({ uses }: PlannedUses, { name: table, columns }: SqlTable):
 
 /** @returns The warnings about the tables and the query. @throws SqlError */
 export function checkTables(
-  { uses, warnings: ofQuery }: PlannedUses,
+  { uses, warnings }: PlannedUses,
+  tables: readonly Omit<SmallTable, 'rows'>[],
+  options: QueryReading,
+): readonly string[] {
+  const notes = tables.flatMap(({ read }) => fewNotes(read?.notes ?? []));
+  return [...notes, ...checkColumns(uses, tables, options), ...warnings];
+}
+
+/** Submitters and verifiers both run this. @returns The warnings about the columns. @throws SqlError */
+export function checkColumns(
+  uses: SqlPlan['uses'],
   tables: readonly Omit<SmallTable, 'rows'>[],
   { types = {}, dateFormat = {} }: QueryReading,
 ): readonly string[] {
@@ -328,12 +342,11 @@ export function checkTables(
         `a ${what} is given for ${JSON.stringify(unknown)}, but no table has that column`,
       );
   }
-  const warnings = tables.flatMap(
+  return tables.flatMap(
     ({ name, read, rowCount = 0 }) =>
       read?.reader.check(
         uses.filter(({ table }) => table === name),
         rowCount,
       ) ?? [],
   );
-  return [...tables.flatMap(({ read }) => fewNotes(read?.notes ?? [])), ...warnings, ...ofQuery];
 }

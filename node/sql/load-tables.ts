@@ -9,14 +9,11 @@ import {
   type ReadItem,
 } from '../program/input.ts';
 import { surveyText } from '../reader/kernel.ts';
-import type { ReadTable, SqlSource, TableSummary } from './job.ts';
+import type { DescribedTable, SqlSource, TableSummary } from './job.ts';
 import { checkNames } from './planner/plan.ts';
 import type { ScannedTable } from './stages/run.ts';
 import type { SqlTable } from './table.ts';
 import { openReader, type VersionedQuery } from './versions.ts';
-
-/** A table whose files have been read to their end. */
-export type DescribedTable = SqlTable & { readonly read: ReadTable; readonly rowCount: number };
 
 export type LoadedTable = DescribedTable & ScannedTable;
 

@@ -41,6 +41,19 @@ export function filesOfTable(table: string, files: readonly GivenFile[]): readon
   return own.length > 0 ? own : filesNamed(table, files);
 }
 
+/** The tables that have the name of a file or folder, apart from its location, extension and letter case. */
+export function tablesLike<Table extends { readonly name: string }>(
+  path: string,
+  tables: readonly Table[],
+): readonly Table[] {
+  return tables.filter(({ name }) => stemOf(name) === stemOf(path));
+}
+
+function stemOf(path: string): string {
+  const base = (partsOf(path)[0] ?? '').normalize('NFKC').toLowerCase();
+  return base.replace(/\.(gz|zstd?)$/, '').replace(/\.[a-z]+$/, '');
+}
+
 /** Names files that were given one by one, as by a shell, by their path below the table's folder. */
 export function namedBelow(table: string, files: readonly InputFile[]): readonly InputFile[] {
   const parts = partsOf(table);

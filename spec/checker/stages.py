@@ -1,6 +1,6 @@
 """Checks the jobs of a staged receipt and the exchanges between them, after stages.md.
 
-It has no SQL planner and no list of engines, so it leaves out I5, I6, most of I7, I16 and I17. It
+It has no SQL planner and no list of engines, so it leaves out I5, I6, most of I7, and I16 to I22. It
 takes the graph of the stages from the parameters of their jobs.
 """
 import json

@@ -5,10 +5,10 @@ import { folderFiles } from '../../program/files.ts';
 import type { Context } from '../frame/command.ts';
 import { scratchFolder } from './connect.ts';
 
-/** Starts a sandbox process that is closed when the command ends. */
-export async function sandboxFor(context: Context): Promise<FiledExecutor> {
+/** Starts sandbox processes that are closed when the command ends. */
+export async function sandboxFor(context: Context, children = 1): Promise<FiledExecutor> {
   const folder = scratchFolder(context);
-  const executor = await createExecutor({ readable: [folder], children: 1 });
+  const executor = await createExecutor({ readable: [folder], children });
   context.onExit(() => executor.close());
   return { ...executor, files: folderFiles(folder) };
 }

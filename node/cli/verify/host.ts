@@ -1,9 +1,11 @@
 /** The verifier features that only the full CLI provides: sandbox processes, a node, and object stores. */
 
 import { stat } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { nativeSha256, nativeSuite } from '../../base/crypto.ts';
+import { reexecuteStages } from '../../client/engines/engines.ts';
 import type { SavedVersion } from '../../client/tables/input.ts';
 import type { TableVersion } from '../../client/tables/read.ts';
 import { executorHost } from '../../client/verify/host.ts';
@@ -64,6 +66,14 @@ function reexecution(
     subtasks: async (audit) => {
       const executor = await sandbox();
       return reexecute(audit, items, { executor, files: executor.files, signal });
+    },
+    stages: async (work) => {
+      const scratch = await (await import('../../job-host/scratch.ts')).openScratch();
+      context.onExit(scratch.close);
+      const width = availableParallelism();
+      const executor = await sandboxFor(context, width);
+      const { files } = executor;
+      return reexecuteStages(work, { executor, files, scratch, width, signal, emit: () => {} });
     },
     transition: async (table, record, copies) => {
       const { reexecuteTransition } = await import('../../client/tables/reexecute.ts');

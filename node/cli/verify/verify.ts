@@ -68,7 +68,8 @@ export const verify = defineCommand({
     reexecute: {
       kind: 'integer',
       placeholder: 'K',
-      describe: 'Rerun this many random parts of the job on this computer.',
+      describe:
+        'Rerun this many random parts of the job on this computer, or all stages of a staged query.',
       min: 1,
       max: 65_536,
     },

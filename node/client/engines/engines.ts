@@ -19,6 +19,7 @@ import type { ProgramRequest } from './program/work.ts';
 import type { PythonFields } from './python/verify/python.ts';
 import type { ScriptRequest } from './python/work.ts';
 import type { QueryRequest } from './sql/open-query.ts';
+import type * as rerun from './sql/reexecute.ts';
 import type { QueryFields } from './sql/verify/query.ts';
 import type * as staged from './sql/verify/staged.ts';
 
@@ -53,3 +54,7 @@ export const jobDescribers: readonly JobDescriber<Partial<EngineFields>>[] = [
 /** Reads a staged receipt. Only queries run in stages. */
 export const stagedEvidence: typeof staged.stagedEvidence = async (file, request) =>
   (await import('./sql/verify/staged.ts')).stagedEvidence(file, request);
+
+/** Runs the stages of a receipt again on this computer. */
+export const reexecuteStages: typeof rerun.reexecuteStages = async (work, session) =>
+  (await import('./sql/reexecute.ts')).reexecuteStages(work, session);

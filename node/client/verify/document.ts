@@ -111,6 +111,7 @@ function stagedDocument({
   scans,
   stages,
   rowOrder,
+  linked,
 }: NonNullable<JobReport['staged']>): JsonFields {
   return {
     tables: tables.map((table) => ({
@@ -122,6 +123,7 @@ function stagedDocument({
       jobs: jobs.map(({ jobId }) => hex(jobId!)),
     })),
     rowOrder,
+    linked,
   };
 }
 

@@ -58,11 +58,9 @@ export const fileKinds: Readonly<Record<FileKind, KindDescription>> = {
   staged: {
     matches: isStaged,
     noun: 'the receipt of a staged query',
-    accepts: ['input', 'table', 'rows', 'output', 'next'],
+    accepts: ['input', 'table', 'rows', 'output', 'next', 'reexecute'],
     reasons: {
       program: 'its program is always compared with the released SQL engines',
-      reexecute:
-        'the rows between its stages are not in the receipt; `anwansi sql --local` runs the whole query again',
     },
     hasResult: true,
   },

@@ -11,8 +11,11 @@ import type { InputFile } from '../../program/input.ts';
 import type { LinkedModules } from '../../program/linked-modules.ts';
 import type { StepExecutor } from '../../program/machine.ts';
 import type { PythonTools } from '../../python/receipt/no-tools.ts';
+import type { SqlVersions } from '../../sql/features.ts';
 import type { GivenFile } from '../../sql/match-files.ts';
+import type { StagedClaim } from '../../sql/planner/stages/claim.ts';
 import type { SqlResult } from '../../sql/result.ts';
+import type { ProvedJob } from '../../sql/stages/check.ts';
 import type { SavedVersion } from '../tables/input.ts';
 
 export type FileContent = { readonly name: string; readonly bytes: Uint8Array };
@@ -45,12 +48,22 @@ export type InputSource = {
 /** The result of a query in one of the formats of `sql --out`. It is encoded when first needed. */
 export type SavedResult = { readonly label: string; readonly bytes: () => Promise<Uint8Array> };
 
+/** The verified jobs of a staged query, with the reader's files for each table. */
+export type StagedWork = {
+  readonly program: Uint8Array;
+  readonly versions: SqlVersions;
+  readonly claim: StagedClaim;
+  readonly stages: readonly (readonly ProvedJob[])[];
+  readonly files: ReadonlyMap<string, readonly InputFile[]>;
+};
+
 /** Runs work again on this computer. Only the command has the sandboxes and the disk for it. */
 export type Reexecution = {
   readonly count: number;
   /** Receives each item of the reader's input, in order. */
   readonly keep: (item: Uint8Array) => Promise<void>;
   readonly subtasks: (audit: Audit) => Promise<readonly (ReexecutedSubtask | null)[]>;
+  readonly stages: (work: StagedWork) => Promise<CheckOutcome<true>>;
   readonly transition: (
     table: Uint8Array,
     record: TransitionRecord,

@@ -49,18 +49,22 @@ const sizeOf = ({ estimates }: PlanKnowledge, stages: Preview): number =>
 const wasOversize = ({ oversize }: PlanKnowledge, stages: Preview): boolean =>
   stages.some(({ contentId }) => oversize.has(contentId));
 
+/** Verifiers repeat this answer, and show a caution if a receipt has the other order. */
+export function keepsFileOrder(
+  { canSplit, bytesMax }: Omit<Extract<PlanQuestion, { readonly kind: 'file-order' }>, 'kind'>,
+  tables: PlanKnowledge['tables'],
+  { small }: StageSizes = defaultSizes,
+): boolean {
+  const bytes = tables.map((table) => table.bytes);
+  const largest = tables[bytes.indexOf(Math.max(...bytes))]?.name ?? '';
+  return total(bytes) <= Math.min(small, bytesMax) && !canSplit(largest);
+}
+
 export function advise(question: PlanQuestion, known: PlanKnowledge): number {
   const { sizes, tables, estimates } = known;
   switch (question.kind) {
-    case 'file-order': {
-      const bytes = tables.map((table) => table.bytes);
-      const largest = tables[bytes.indexOf(Math.max(...bytes))]?.name ?? '';
-      return Number(
-        known.oversize.size === 0 &&
-          total(bytes) <= Math.min(sizes.small, question.bytesMax) &&
-          !question.canSplit(largest),
-      );
-    }
+    case 'file-order':
+      return Number(known.oversize.size === 0 && keepsFileOrder(question, tables, sizes));
     case 'first-table':
     case 'next-table':
       // Ask for all samples at once.

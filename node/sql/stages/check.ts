@@ -1,6 +1,8 @@
 /** Checks that verified jobs are the stages of a query, and that each read what the others wrote. */
 import { mark } from '../../../protocol/assert.ts';
 import { type Hex, sameBytes } from '../../../protocol/bytes.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { listRoot } from '../../../protocol/merkle/list.ts';
 import { SqlError } from '../../base/sql-error.ts';
 import { currentVersions, type SqlVersions } from '../features.ts';
 import { parseQuery } from '../planner/parse.ts';
@@ -10,12 +12,14 @@ import {
   type RowOrder,
   type Stage,
   scannedTable,
+  scanSegments,
   sourcesOf,
   stageParameters,
 } from '../planner/stages/stage.ts';
 import { tableReader } from '../table-reader.ts';
 import {
   addSums,
+  fillerItem,
   isSameSum,
   type PieceSum,
   partitionsSum,
@@ -37,6 +41,8 @@ export type CheckedStages = {
   readonly fault: null;
   readonly result: Uint8Array;
   readonly rowOrder: RowOrder;
+  /** What the planner told the submitter about this plan. */
+  readonly warnings: readonly string[];
   readonly labels: readonly string[];
   /** For each table that a stage reads, the inputs of the jobs that scan it. */
   readonly scans: ReadonlyMap<string, readonly ScannedInput[]>;
@@ -53,7 +59,7 @@ export function checkStages(
   const plan =
     claimed === null ? 'the description of the query is damaged' : replan(claimed, versions);
   if (typeof plan === 'string') return { fault: plan };
-  const { stages, rowOrder } = plan;
+  const { stages, rowOrder, warnings } = plan;
   if (proved.length !== stages.length)
     return { fault: `the query has ${stages.length} stages, but the receipt has ${proved.length}` };
   const written = new Map<Hex, PieceSum>();
@@ -64,7 +70,7 @@ export function checkStages(
     if (fault !== null) return { fault: `stage ${at + 1} ${fault}` };
   }
   const labels = stages.map(({ label }) => label);
-  return { fault: null, result: proved.at(-1)![0]!.values[0]!, rowOrder, labels, scans };
+  return { fault: null, result: proved.at(-1)![0]!.values[0]!, rowOrder, warnings, labels, scans };
 }
 
 /** Returns the plan, or why there is none. */
@@ -159,4 +165,19 @@ function scanFault(
       ({ root, items }, at) => sameBytes(root, jobs[at]!.root) && items === jobs[at]!.items,
     );
   return isSame ? null : 'read other rows of its table than an earlier stage';
+}
+
+/** Whether each job had exactly its segment of the items, followed only by fillers. */
+export function hasItems(jobs: readonly ScannedInput[], cids: readonly Uint8Array[]): boolean {
+  const filler = blobCid(fillerItem);
+  const segments = scanSegments(Math.max(cids.length, 1));
+  return (
+    segments.length === jobs.length &&
+    jobs.every(({ root, items }, at) => {
+      const { first, count } = segments[at]!;
+      const own = cids.slice(first, first + count);
+      const padded = Array.from({ length: items }, (_, index) => own[index] ?? filler);
+      return own.length <= items && sameBytes(listRoot(padded), root);
+    })
+  );
 }

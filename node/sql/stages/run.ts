@@ -9,7 +9,7 @@
  * - `packing.ts` packs the pieces of earlier stages into the items of the next one.
  * - `exchange.ts` defines the pieces and their hashes, which a verifier compares in `check.ts`.
  *
- * Verifiers do not repeat the advice, the samples or the packing, so a release may change them.
+ * No verdict depends on the advice, the samples or the packing, so a release may change them.
  */
 
 import type { Choose } from '../planner/stages/choices.ts';

@@ -5,7 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { queryRows } from '../../../node/client/engines/sql/verify/query-facts.ts';
+import { queryCautions } from '../../../node/client/engines/sql/verify/cautions.ts';
 import { sqlEngine } from '../../../node/sql/engine.ts';
 import { withTables } from '../../../node/sql/linked-tables.ts';
 import { parseQuery } from '../../../node/sql/planner/parse.ts';
@@ -119,8 +119,11 @@ test.each([
 ])('the report repeats the warnings about %s, without a copy of the input', (value, expected) => {
   const parsed = parseQuery(`select ${value} from t.csv`);
   const plan = planQuery(parsed, { input, linked: [], options: {} });
-  const rows = queryRows(sqlQuestionOf(engine, plan.parameters)!);
-  expect(rows.flatMap((row) => ('name' in row && row.name === 'caution' ? row.text : []))).toEqual(
-    expected,
-  );
+  expect(queryCautions(sqlQuestionOf(engine, plan.parameters)!)).toEqual(expected);
+});
+
+test('a job that is not the plan of a query has a caution', () => {
+  expect(queryCautions(sqlQuestionOf(engine, new Uint8Array())!)).toEqual([
+    expect.stringContaining('does not match the plan'),
+  ]);
 });

@@ -24,6 +24,7 @@ import {
   sumsOf,
 } from '../../../node/sql/stages/exchange.ts';
 import type { SqlTable } from '../../../node/sql/table.ts';
+import type { QueryReading } from '../../../node/sql/table-reader.ts';
 import { type Hex, utf8 } from '../../../protocol/bytes.ts';
 import type { Job } from '../../../protocol/job/job.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
@@ -51,13 +52,14 @@ export async function plannedQuery(
   text: string,
   files: Readonly<Record<string, string>>,
   choose: Choose = () => 0,
+  options: QueryReading = {},
 ): Promise<PlannedQuery> {
   const query = parseQuery(text);
   const rows = new Map<string, Uint8Array[]>();
   const tables: SqlTable[] = [];
   for (const name of query.tables) {
     const items: Uint8Array[] = [];
-    const request = { query, ...currentVersions, options: {} };
+    const request = { query, ...currentVersions, options };
     const { reader } = await readTable(
       request,
       [memoryFile(name, utf8(files[name]!))],
@@ -67,7 +69,7 @@ export async function plannedQuery(
     rows.set(name, items);
     tables.push({ name, ...reader.table() });
   }
-  return { ...stagePlanner(query, tables, {}, currentVersions).plan(choose), rows };
+  return { ...stagePlanner(query, tables, options, currentVersions).plan(choose), rows };
 }
 
 /** The ways in which a submitter can deviate. Later stages are packed from whatever comes out. */

@@ -4,7 +4,7 @@ import { runStages, type ScannedTable, type StageHost } from '../../../sql/stage
 
 /** @param hostFor - Creates the host. Its signal fires as soon as the query has ended. */
 export async function hostStages<Proof>(
-  { planner }: StagedPlan,
+  { planner }: Pick<StagedPlan, 'planner'>,
   tables: readonly ScannedTable[],
   hostFor: (signal: AbortSignal) => StageHost<Proof>,
   {

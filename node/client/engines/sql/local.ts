@@ -5,6 +5,7 @@ import type { SingleRun, StagedPlan } from '../../../sql/choose-run.ts';
 import { sqlFuel } from '../../../sql/job.ts';
 import { type LoadedTable, tableInputs } from '../../../sql/load-tables.ts';
 import { stageProgram } from '../../../sql/stages/engine-program.ts';
+import type { ReadableItems } from '../../../sql/stages/host.ts';
 import type { ScannedTable, StageHost, StageJob } from '../../../sql/stages/run.ts';
 import type { Scratch, StoredBytes } from '../../jobs/host.ts';
 import type { JobSession } from '../../jobs/plan.ts';
@@ -45,26 +46,33 @@ export async function localTables(
 ): Promise<readonly LoadedTable[]> {
   const tables = tableInputs(opened, opened.sources).map((input) => ({
     input,
-    items: [] as (StoredBytes & { readonly length: number })[],
+    items: scratchItems(session.scratch),
   }));
   await readReported(
-    tables.map(({ input, items }) => [
-      input,
-      async ({ bytes }) =>
-        items.push({ ...(await session.scratch.store(bytes)), length: bytes.length }),
-    ]),
+    tables.map(({ input, items }) => [input, ({ bytes }) => items.add(bytes)]),
     session,
   );
-  return tables.map(({ input, items }) => ({
-    ...input.described(),
-    items: items.length,
-    bytes: items.reduce((sum, { length }) => sum + length, 0),
-    item: async (index) => {
-      const bytes = new Uint8Array(items[index]!.length);
-      await items[index]!.read(bytes, 0);
-      return bytes;
-    },
-  }));
+  return tables.map(({ input, items }) => ({ ...input.described(), ...items.end() }));
+}
+
+/** Keeps the items of one table in scratch space. */
+export function scratchItems(scratch: Scratch): {
+  readonly add: (bytes: Uint8Array) => Promise<unknown>;
+  readonly end: () => ReadableItems;
+} {
+  const items: (StoredBytes & { readonly length: number })[] = [];
+  return {
+    add: async (bytes) => items.push({ ...(await scratch.store(bytes)), length: bytes.length }),
+    end: () => ({
+      items: items.length,
+      bytes: items.reduce((sum, { length }) => sum + length, 0),
+      item: async (index) => {
+        const bytes = new Uint8Array(items[index]!.length);
+        await items[index]!.read(bytes, 0);
+        return bytes;
+      },
+    }),
+  };
 }
 
 /** @throws SqlError */
@@ -73,41 +81,10 @@ export async function runLocally(
   { engine, tables }: { readonly engine: Uint8Array; readonly tables: readonly ScannedTable[] },
   session: LocalSession,
 ): Promise<LocalRun> {
-  const { files, signal, emit, scratch, width } = session;
+  const { files, signal, emit } = session;
   const programPath = await files.write(run.kind === 'job' ? run.program : stageProgram(engine));
-  const running = limit(width);
-  const hostFor = (stop: AbortSignal): StageHost<JobUsage> => {
-    const sandbox = { ...session, programPath, signal: stop };
-    return {
-      store: scratch.store,
-      tryItem: async (parameters, item, onFuel) => {
-        const mapped = await mapItem(sandbox, parameters, item);
-        onFuel?.(mapped.measured.fuel);
-        return valueOrFailure(mapped);
-      },
-      runJob: async (job, keep) => {
-        emit({ kind: 'detail', text: `stage: ${job.label}` });
-        const usage = {
-          table: job.scan?.table,
-          items: job.items,
-          fuel: 0,
-          readBytes: 0,
-          writtenBytes: 0,
-        };
-        const runItem = async (index: number): Promise<void> => {
-          const mapped = await mapItem(sandbox, job.parameters, await job.item(index));
-          await keep(index, valueOrFailure(mapped));
-          usage.fuel += Number(mapped.measured.fuel);
-          usage.readBytes += mapped.measured.bytes!;
-          usage.writtenBytes += mapped.measured.valueBytes!;
-        };
-        await mapLimit([...Array(job.items).keys()], width, (index) =>
-          running(stop, () => runItem(index)),
-        );
-        return usage;
-      },
-    };
-  };
+  const hostFor = (stop: AbortSignal): StageHost<JobUsage> =>
+    localHost({ ...session, signal: stop }, programPath);
   try {
     if (run.kind === 'job') {
       const input = tables.find(({ name }) => name === run.input.name)!;
@@ -118,6 +95,41 @@ export async function runLocally(
   } finally {
     await files.remove(programPath);
   }
+}
+
+export function localHost(session: LocalSession, programPath: string): StageHost<JobUsage> {
+  const { signal, emit, scratch, width } = session;
+  const running = limit(width);
+  const sandbox = { ...session, programPath };
+  return {
+    store: scratch.store,
+    tryItem: async (parameters, item, onFuel) => {
+      const mapped = await mapItem(sandbox, parameters, item);
+      onFuel?.(mapped.measured.fuel);
+      return valueOrFailure(mapped);
+    },
+    runJob: async (job, keep) => {
+      emit({ kind: 'detail', text: `stage: ${job.label}` });
+      const usage = {
+        table: job.scan?.table,
+        items: job.items,
+        fuel: 0,
+        readBytes: 0,
+        writtenBytes: 0,
+      };
+      const runItem = async (index: number): Promise<void> => {
+        const mapped = await mapItem(sandbox, job.parameters, await job.item(index));
+        await keep(index, valueOrFailure(mapped));
+        usage.fuel += Number(mapped.measured.fuel);
+        usage.readBytes += mapped.measured.bytes!;
+        usage.writtenBytes += mapped.measured.valueBytes!;
+      };
+      await mapLimit([...Array(job.items).keys()], width, (index) =>
+        running(signal, () => runItem(index)),
+      );
+      return usage;
+    },
+  };
 }
 
 /** Values are folded when this many are waiting, which bounds their memory. */

@@ -15,7 +15,8 @@
  * - Where stages are not possible, the largest table is the input of one job, and the others are linked
  *   into SQLite. A warning says what that receipt reveals.
  *
- * `local.ts` runs the same jobs in this computer's sandbox, without a network.
+ * `local.ts` runs the same jobs in this computer's sandbox, without a network. `reexecute.ts` does that
+ * for the stages of a receipt.
  *
  * The program is Anwansi's own, so a failure is reported as a failure of the query, with SQLite's message.
  */

@@ -57,7 +57,7 @@ test('shows the lines of the query, its warnings and its row order', async () =>
     text: 'select k, n / 2 as v -- halves',
     details: ['from s order by k'],
   });
-  expect(factText(found, 'caution')).toContain('integer');
+  expect(found.warnings.join()).toContain('integer');
   expect(factText(found, 'row order')).toContain('sorted by value');
   expect(found.dependencies.at(-1)!.details).toEqual([
     'claimed columns: k integer, n integer',

@@ -61,16 +61,23 @@ test('both commands and the library give one document, with the fields of a sing
     job: data.sql.stages.at(-1).jobs[0],
     result: { text: expect.stringContaining('["Accra",25]') },
     question: { input: { ...data.sql.tables[0].scans[0], comparison: null } },
-    sql: { query, input: { name: 'sales.csv' }, linked: [], rowOrder: 'sorted' },
+    sql: {
+      query,
+      input: { name: 'sales.csv' },
+      linked: [{ name: 'places.csv' }],
+      rowOrder: 'sorted',
+    },
   });
 });
 
-test('saves and compares the result, and says why other options do not apply', async () => {
+test('saves, compares and recomputes the result, and says why other options do not apply', async () => {
   await anwansi('--out', 'result');
   expect(readFileSync(at('result'), 'utf8')).toContain('["Tema",30]');
   expect((await anwansi('--output', 'result')).exitCode).toBe(0);
   expect((await anwansi('--output', 'sales.csv')).exitCode).toBe(5);
-  expect((await anwansi('--reexecute', '1')).err).toContain('sql --local');
+  expect((await anwansi('--reexecute', '1', '--input', ...Object.keys(files))).out).toContain(
+    'the same output in every stage',
+  );
   expect((await anwansi('--program', 'primes')).err).toContain('released SQL engines');
 });
 

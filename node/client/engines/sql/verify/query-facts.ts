@@ -2,8 +2,6 @@
 
 import { oneLine } from '../../../../base/text.ts';
 import { readerFeatures } from '../../../../sql/features.ts';
-import { lowerQuery } from '../../../../sql/planner/lower.ts';
-import { parseQuery } from '../../../../sql/planner/parse.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
 import type { SqlTable } from '../../../../sql/table.ts';
 import {
@@ -25,20 +23,9 @@ export function queryRows(
   return [
     { role: 'engine', description: `${engine}, an official Anwansi build`, status: 'released' },
     query === null ? statementsRow(statements) : queryRow(query),
-    ...queryWarnings(sql, tables).map((text) => ({ name: 'caution', text, doubtful: true })),
     ...(readerFeatures(sql).typedColumns ? notationRows(tables) : []),
     ...(reading === '{}' ? [] : [{ name: 'read with', text: oneLine(reading) }]),
   ];
-}
-
-/** What the submitter was told about the query itself, such as an integer division. */
-export function queryWarnings(
-  sql: SqlQuestion,
-  tables: readonly SqlTable[] = [sql.input, ...sql.linked],
-): readonly string[] {
-  const { query, options } = sql;
-  if (query === null) return [];
-  return lowerQuery(parseQuery(query, sql), tables, options, sql).warnings.map(oneLine);
 }
 
 /** The notation of a column changes the meaning of its cells, so the report shows it. */

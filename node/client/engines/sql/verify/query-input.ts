@@ -2,18 +2,20 @@
  * Compares the reader's files with the tables of a query, table by table.
  *
  * A table of the network is the one of its name in the side file. Files that have the name of a table are
- * that table, whatever they contain. The remaining files are told apart by their content.
+ * that table, whatever they contain. The remaining files are told apart by their content, and
+ * `table-checks.ts` decides whether their names allow that.
  */
 
 import { sameBytes } from '../../../../../protocol/bytes.ts';
-import { type InputFile, pathsOf } from '../../../../program/input.ts';
+import { lineEnds } from '../../../../../protocol/input/text.ts';
+import { fewNotes, type InputFile, type JobInput, pathsOf } from '../../../../program/input.ts';
 import { pickVersions } from '../../../../sql/features.ts';
 import { smallTable, sqlInput } from '../../../../sql/job.ts';
 import { describeTable } from '../../../../sql/linked-tables.ts';
-import { filesOfTable, namedBelow, rootOf } from '../../../../sql/match-files.ts';
+import { filesOfTable, namedBelow, rootOf, tablesLike } from '../../../../sql/match-files.ts';
 import { parseQuery } from '../../../../sql/planner/parse.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
-import type { LinkedTable } from '../../../../sql/table.ts';
+import type { LinkedTable, SqlTable } from '../../../../sql/table.ts';
 import { knownOptions, openReader, type VersionedQuery } from '../../../../sql/versions.ts';
 import { rowsFile } from '../../../tables/input.ts';
 import { type CopyComparison, notCompared } from '../../../verify/evidence.ts';
@@ -29,6 +31,7 @@ import type { InputComparison, InputCopies } from '../../../verify/job-copies.ts
 import type { SavedResult } from '../../../verify/request.ts';
 import { findSaved, type SavedCopy } from '../../../verify/saved-result.ts';
 import { namedPaths } from '../../../verify/text.ts';
+import { checkMatches, type MatchedCopy, type TableChecks } from './table-checks.ts';
 
 export type QueryCopies = InputCopies & {
   /** By table: the previous result of a chain. It stands in for a file that the reader did not give. */
@@ -39,6 +42,7 @@ export type ComparedQuery = InputComparison & {
   readonly columns: CopyComparison;
   /** In the order of the query's linked tables. */
   readonly linked: readonly CopyComparison[];
+  readonly checks?: TableChecks;
 };
 
 /** One table of the query, and the copy that its name selects. */
@@ -88,20 +92,22 @@ export async function compareQuery(
     options,
   };
   const given = dataAmong(copies.files, request);
-  const named = [question.input, ...question.linked].map(({ name }) =>
-    namedCopy(name, { ...copies, files: given }),
-  );
+  const all = [question.input, ...question.linked];
+  const named = all.map(({ name }) => namedCopy(name, { ...copies, files: given }));
   const claimed = new Set(
     named.flatMap(({ files, label }) => (label === null ? files : [])).map(({ path }) => path),
   );
   let rest = given.filter(({ path }) => !claimed.has(path));
   const linked: CopyComparison[] = [];
   const notes: string[] = [];
+  const matches: (MatchedCopy | undefined)[] = [];
   for (const [at, table] of question.linked.entries()) {
     const own = named[at + 1]!;
     const isShared = named.some((other) => other !== own && other.files.includes(own.files[0]!));
-    const found = await compareLinked(table, { ...own, isShared, rest }, request, work.signal);
+    const others = candidatesFor(table, all, rest);
+    const found = await compareLinked(table, { ...own, isShared, others }, request, work.signal);
     rest = rest.filter((file) => !found.files.includes(file));
+    matches[at + 1] = found.match;
     linked.push(found.comparison);
     notes.push(`the table ${table.name} is ${pathsOf(found.files)}`);
   }
@@ -109,24 +115,34 @@ export async function compareQuery(
   const main = named[0]!;
   const readAs = (files: readonly InputFile[]): Promise<ComparedInput> => {
     const table = { name: question.input.name, files: namedBelow(question.input.name, files) };
-    const source = sqlInput(request, table, question.linked);
+    let own: Pick<MatchedCopy, 'read' | 'rowCount'>;
+    // The columns are checked below, so that a refused query is not reported as a different file.
+    const source = sqlInput(request, table, question.linked, (plan, { read, rowCount }) => {
+      own = { read, rowCount };
+      return [...fewNotes(read.notes), ...plan.warnings];
+    });
+    const read: JobInput['read'] = async (job, keep) => {
+      const summary = await source.read(job, keep);
+      matches[0] = { ...own, files, bytes: summary.bytes };
+      return summary;
+    };
     const paths = namedPaths(files);
     const name = main.label ?? (files.length === given.length ? copies.name : paths.join(', '));
     return compareInput(
-      { name, source, isSingle: paths.length === 1 && !mayBePart(table.name, files) },
+      {
+        name,
+        source: { ...source, read },
+        isSingle: paths.length === 1 && !mayBePart(table.name, files),
+      },
       work,
     );
   };
   const everything = question.linked.length === 0 ? given : [...main.files, ...rest];
   let files = main.label === null ? everything : main.files;
-  if (files.length === 0)
-    return conclusion(
-      { comparison: needed(question.input.name), copy: undefined, parameters: null },
-      linked,
-      rest,
-      work,
-    );
-  let input = await readAs(files);
+  let input: ComparedInput =
+    files.length === 0
+      ? { comparison: needed(question.input.name), copy: undefined, parameters: null }
+      : await readAs(files);
   // An unrelated file must not make the right one look wrong. A stream cannot be read again.
   const canRetry = main.files.length > 0 && main.files.every(({ bytes }) => bytes !== null);
   if (input.comparison.status !== 'same' && main.files.length < files.length && canRetry) {
@@ -138,10 +154,18 @@ export async function compareQuery(
   }
   const unused = rest.filter((file) => !files.includes(file));
   const { copy, ...tables } = conclusion(input, linked, unused, work);
-  if (copy === undefined || 'refusal' in copy) return { ...tables, copy };
+  if (tables.input.status !== 'same') matches[0] = undefined;
+  const checked = all.map((table, at) => ({
+    ...table,
+    named: named[at]!.files,
+    match: matches[at],
+  }));
+  const checks = checkMatches(request, checked, null);
+  if (copy === undefined || 'refusal' in copy) return { ...tables, checks, copy };
   // The first note describes the input table.
-  const matches = notes.filter((_, at) => linked[at]!.status === 'same');
-  return { ...tables, copy: { ...copy, notes: (copy.notes ?? []).toSpliced(1, 0, ...matches) } };
+  const matched = notes.filter((_, at) => linked[at]!.status === 'same');
+  const allNotes = [...(copy.notes ?? []).toSpliced(1, 0, ...matched), ...(checks.warnings ?? [])];
+  return { ...tables, checks, copy: { ...copy, notes: allNotes } };
 }
 
 /** One file of a pattern or folder may be right, and only lack the others. */
@@ -207,27 +231,35 @@ function conclusion(
 type LinkedCandidates = NamedCopy & {
   /** Whether the name of another table selects the same files. */
   readonly isShared: boolean;
-  /** The files that no name selects. */
-  readonly rest: readonly InputFile[];
+  /** The files and folders that no name selects. */
+  readonly others: readonly (readonly InputFile[])[];
 };
 
 async function compareLinked(
   table: LinkedTable,
-  { files: named, label, isShared, rest }: LinkedCandidates,
+  { files: named, label, isShared, others }: LinkedCandidates,
   request: VersionedQuery,
   signal: AbortSignal | undefined,
-): Promise<{ readonly comparison: CopyComparison; readonly files: readonly InputFile[] }> {
+): Promise<{
+  readonly comparison: CopyComparison;
+  readonly files: readonly InputFile[];
+  readonly match?: MatchedCopy;
+}> {
   const isNamed = named.length > 0 && !isShared;
-  const candidates = isNamed
-    ? [named]
-    : [named, ...groupsOf(rest)].filter(({ length }) => length > 0);
+  const candidates = isNamed ? [named] : [named, ...others].filter(({ length }) => length > 0);
   const nameOf = (files: readonly InputFile[]): string => label ?? namedPaths(files).join(', ');
   for (const files of candidates)
     try {
       const own = await smallTable(request, { name: table.name, files }, signal);
       const hasColumns = describeTable(own) === describeTable(table);
-      if (hasColumns && sameBytes(own.rows, table.rows))
-        return { comparison: { status: 'same', copy: nameOf(files) }, files };
+      if (!hasColumns || !sameBytes(own.rows, table.rows)) continue;
+      const match = {
+        files,
+        read: own.read!,
+        rowCount: lineEnds(own.rows),
+        bytes: own.rows.length,
+      };
+      return { comparison: { status: 'same', copy: nameOf(files) }, files, match };
     } catch (error) {
       const comparison = neededRows(error);
       if (comparison !== null) return { comparison, files };
@@ -241,10 +273,21 @@ async function compareLinked(
   };
 }
 
-/** Files that were named singly, and whole folders: a table never takes one file out of a folder. */
-export function groupsOf(files: readonly InputFile[]): (readonly InputFile[])[] {
+/**
+ * Files that were named singly, and whole folders: a table never takes one file out of a folder. Two
+ * tables may have the same content, so names like this table's come first, and those like another's last.
+ */
+export function candidatesFor(
+  table: SqlTable,
+  tables: readonly SqlTable[],
+  files: readonly InputFile[],
+): (readonly InputFile[])[] {
+  const rank = (group: readonly InputFile[]): number => {
+    const alike = namedPaths(group).flatMap((path) => tablesLike(path, tables));
+    return alike.some((one) => one !== table) ? 1 : -alike.length;
+  };
   return [
     ...files.filter(({ isFound }) => isFound !== true).map((file) => [file]),
     ...foldersOf(files),
-  ];
+  ].sort((a, b) => rank(a) - rank(b));
 }

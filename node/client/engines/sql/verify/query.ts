@@ -9,13 +9,16 @@
  * - A query in stages starts in `staged.ts`. `staged-audit.ts` checks that its jobs are the plan of the
  *   query, `staged-input.ts` compares the files, and `staged-facts.ts` has the rows.
  *
+ * Both kinds get their cautions from `cautions.ts`, and check the matching files in `table-checks.ts`.
  * The two `*-input.ts` files are loaded on demand, because they bring the readers of all file formats.
  */
 import type { Audit } from '../../../../../protocol/receipt/job/audit.ts';
 import { cannotTell, findingOf } from '../../../../../protocol/receipt/verdict.ts';
+import { oneLine } from '../../../../base/text.ts';
 import { tableOf } from '../../../../sql/format.ts';
 import { type SqlQuestion, sqlQuestionOf, unknownJobVersion } from '../../../../sql/question.ts';
 import { knownStageEngine } from '../../../../sql/stages/engine-program.ts';
+import type { SqlTable } from '../../../../sql/table.ts';
 import { type Dependency, type Fact, notCompared } from '../../../verify/evidence.ts';
 import type { ClaimedWork } from '../../../verify/input.ts';
 import {
@@ -35,15 +38,19 @@ import {
 } from '../../../verify/job-description.ts';
 import { linkedFileRows } from '../../../verify/linked-files.ts';
 import type { VerifyRequest } from '../../../verify/request.ts';
-import { columnsRow, linkedTableRows, queryRows, queryWarnings } from './query-facts.ts';
+import { commandCaution, queryCautions } from './cautions.ts';
+import { columnsRow, linkedTableRows, queryRows } from './query-facts.ts';
 import type { QueryCopies } from './query-input.ts';
 import type { StagedQuery } from './staged-audit.ts';
+
+/** A table of a staged query other than the largest. The hash and size of its rows need the reader's copy. */
+export type JoinedTable = SqlTable & { readonly sha256?: string; readonly bytes?: number };
 
 export type QueryFields = {
   /** The query, if the program is a released SQL engine. */
   readonly sql: SqlQuestion | null;
   /** All tables and stages, if the query ran in stages. */
-  readonly staged?: StagedQuery;
+  readonly staged?: StagedQuery & { readonly linked: readonly JoinedTable[] };
   /** In a chain, the tables of the query that are the result of the previous query. */
   readonly fromPrevious: readonly string[];
 };
@@ -66,12 +73,13 @@ export async function describeSqlJob(
   const reason = `the query ran with ${unknown}, which this release does not know`;
   const own =
     unknown === null ? [] : [findingOf('program', cannotTell('AUDIT_UNKNOWN_ENGINE', reason))];
+  const described = await (sql === null
+    ? describeProgram(copies, request)
+    : describeQuery(sql, work, copies, request));
   return {
-    ...(await (sql === null
-      ? describeProgram(copies, request)
-      : describeQuery(sql, work, copies, request))),
-    findings: (audited) => [...audited, ...own],
-    warnings: isStage ? [loneStage] : [],
+    ...described,
+    findings: (audited) => [...(described.findings?.(audited) ?? audited), ...own],
+    warnings: isStage ? [loneStage] : (described.warnings ?? []),
     isIntermediate: isStage,
   };
 }
@@ -86,21 +94,25 @@ async function describeQuery(
   const results: QueryCopies['results'] = request.previous
     ? await (await import('./query-input.ts')).tablesFromResult(sql, request.previous, work)
     : new Map();
-  const { columns, linked, ...found } = canCompareInput(side, request, results.size)
+  const { columns, linked, checks, ...found } = canCompareInput(side, request, results.size)
     ? await (await import('./query-input.ts')).compareQuery(sql, { ...given, results }, work)
-    : { ...inputNotCompared, columns: notCompared, linked: [] };
+    : { ...inputNotCompared, columns: notCompared, linked: [], checks: undefined };
   const { input, copy } = await withExportHint(found, given, request);
   const linkedFiles = await linkedFileRows(work.program, copies.linked);
+  const warnings = [...queryCautions(sql), ...(checks?.cautions ?? [])];
   const rows = (audit: Audit): readonly (Fact | Dependency)[] => {
     const { question } = audit;
     if (question === null) return [];
+    const warned = question.input.notes
+      .filter((note) => warnings.includes(commandCaution(note)))
+      .map(oneLine);
     const own = jobProgramRow(audit, program);
     return [
       ...('copy' in own ? [own] : []),
       ...queryRows(sql),
       ...linkedTableRows(sql, linked),
       ...linkedFiles,
-      inputRow(question, input, queryWarnings(sql)),
+      inputRow(question, input, warned),
       ...columnsRow(sql, columns),
       dateRow(question),
     ];
@@ -112,6 +124,8 @@ async function describeQuery(
     side: withUse(side, [sql.input, ...sql.linked], [input, ...linked]),
     rows,
     fields: ({ question }) => ({ sql: question && sql, fromPrevious: [...results.keys()] }),
+    findings: (audited) => [...audited, ...(checks?.findings ?? [])],
+    warnings,
     resultRows: tableOf,
   };
 }

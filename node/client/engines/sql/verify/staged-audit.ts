@@ -36,6 +36,9 @@ export type StagedQuery = SqlVersions & {
   readonly options: QueryReading;
   /** The order of rows wherever the query leaves it open. The submitter chooses it. */
   readonly rowOrder: RowOrder;
+  /** The submitter's answers to the planner, and the planner's warnings about that plan. */
+  readonly choices: readonly number[];
+  readonly warnings: readonly string[];
   /** By table name. A table that no stage reads is absent. */
   readonly scans: ReadonlyMap<string, readonly ScannedInput[]>;
   readonly stages: readonly { readonly label: string; readonly jobs: readonly Audit[] }[];
@@ -91,8 +94,8 @@ function checkQuery({
     engine,
   );
   if (checked.fault !== null) return fails('AUDIT_STAGES', checked.fault);
-  const { query, tables, options } = readClaim(claim, engine)!;
-  const { result, rowOrder, scans, labels } = checked;
+  const { query, tables, options, choices } = readClaim(claim, engine)!;
+  const { result, rowOrder, warnings, scans, labels } = checked;
   return holds(
     "the stages match the query's plan, and each stage read exactly the output of its sources",
     {
@@ -104,6 +107,8 @@ function checkQuery({
         tables,
         options,
         rowOrder,
+        choices,
+        warnings,
         scans,
         stages: stages.map((jobs, at) => ({ label: labels[at]!, jobs })),
       },
@@ -112,7 +117,7 @@ function checkQuery({
 }
 
 /** `auditStagedJobs` has refused failed jobs and generated inputs. */
-function provedJob({ job, receipt }: Audit): ProvedJob {
+export function provedJob({ job, receipt }: Audit): ProvedJob {
   const { root, items } = job!.input as ScannedInput;
   return {
     parameters: job!.parameters,
@@ -120,4 +125,8 @@ function provedJob({ job, receipt }: Audit): ProvedJob {
     items,
     values: receipt!.lanes.map(({ value }) => value!),
   };
+}
+
+export function scannedItems({ scans }: StagedQuery, { name }: SqlTable): number {
+  return (scans.get(name) ?? []).reduce((sum, { items }) => sum + items, 0);
 }

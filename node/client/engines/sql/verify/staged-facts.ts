@@ -3,7 +3,6 @@
 import { hex } from '../../../../../protocol/bytes.ts';
 import { oneLine } from '../../../../base/text.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
-import type { SqlTable } from '../../../../sql/table.ts';
 import type { Dependency, Fact } from '../../../verify/evidence.ts';
 import { copyToGive } from '../../../verify/job-description.ts';
 import { counted, dateText } from '../../../verify/text.ts';
@@ -59,8 +58,4 @@ function tableRow(
     give: copyToGive(comparison),
     ...comparison,
   };
-}
-
-export function scannedItems({ scans }: StagedQuery, { name }: SqlTable): number {
-  return (scans.get(name) ?? []).reduce((sum, { items }) => sum + items, 0);
 }

@@ -3,21 +3,21 @@
  *
  * Copies are assigned to tables as in `query-input.ts`: by name first, and then by content.
  */
+import { sha256 } from '@noble/hashes/sha2.js';
 import { mark } from '../../../../../protocol/assert.ts';
-import { joinBytes, sameBytes } from '../../../../../protocol/bytes.ts';
+import { hex, joinBytes } from '../../../../../protocol/bytes.ts';
 import { blobCid } from '../../../../../protocol/merkle/blob.ts';
-import { listRoot } from '../../../../../protocol/merkle/list.ts';
 import { itemBytesMax, itemCountMax } from '../../../../../protocol/params.ts';
 import { SqlError } from '../../../../base/sql-error.ts';
 import { fewNotes, type InputFile, pathsOf } from '../../../../program/input.ts';
+import { surveyText } from '../../../../reader/kernel.ts';
 import { pickVersions } from '../../../../sql/features.ts';
-import { readTable } from '../../../../sql/job.ts';
+import { readingLine, readTable } from '../../../../sql/job.ts';
 import { describeTable } from '../../../../sql/linked-tables.ts';
 import { namedBelow } from '../../../../sql/match-files.ts';
+import { lowerQuery } from '../../../../sql/planner/lower.ts';
 import { parseQuery } from '../../../../sql/planner/parse.ts';
-import { scanSegments } from '../../../../sql/planner/stages/stage.ts';
-import type { ScannedInput } from '../../../../sql/stages/check.ts';
-import { fillerItem } from '../../../../sql/stages/exchange.ts';
+import { hasItems } from '../../../../sql/stages/check.ts';
 import type { SqlTable } from '../../../../sql/table.ts';
 import type { VersionedQuery } from '../../../../sql/versions.ts';
 import { type CopyComparison, notCompared } from '../../../verify/evidence.ts';
@@ -26,17 +26,23 @@ import type { SavedResult } from '../../../verify/request.ts';
 import { findSaved, type SavedCopy } from '../../../verify/saved-result.ts';
 import { namedPaths } from '../../../verify/text.ts';
 import {
+  candidatesFor,
   dataAmong,
-  groupsOf,
   mayBePart,
   type NamedCopy,
   namedCopy,
   needed,
   type QueryCopies,
 } from './query-input.ts';
-import type { StagedQuery } from './staged-audit.ts';
+import { type StagedQuery, scannedItems } from './staged-audit.ts';
+import { checkMatches, type MatchedCopy, type TableChecks } from './table-checks.ts';
 
-export type ComparedTables = {
+/** `sha256` is the hash of the rows. It may be absent for the largest table. */
+type StagedCopy = MatchedCopy & { readonly sha256: string | undefined };
+
+export type ComparedTables = TableChecks & {
+  /** By table name. */
+  readonly matches: ReadonlyMap<string, StagedCopy>;
   /** In the order of the query's tables. */
   readonly comparisons: readonly CopyComparison[];
   /** The reader's files that are not a table of the query. */
@@ -56,7 +62,7 @@ export async function compareStagedTables(
   mark('I16');
   const { options, tables, scans } = staged;
   const request = { query: parseQuery(staged.query, staged), ...pickVersions(staged), options };
-  const { compare, notes } = tableComparer(staged, request, signal);
+  const { compare, matches } = tableComparer(staged, request, signal);
   const results = new Map<string, SavedCopy>();
   for (const table of tables.filter(({ name }) => scans.has(name))) {
     const isSame = async (copy: SavedCopy) => (await compare(table, copy)).status === 'same';
@@ -70,12 +76,7 @@ export async function compareStagedTables(
   );
   const unnamed = files.filter(({ path }) => !claimed.has(path));
   const used = new Set<InputFile>();
-  const comparisons: CopyComparison[] = [];
-  for (const [at, table] of tables.entries()) {
-    const own = named[at]!;
-    const missing = scans.has(table.name) ? needed(table.name) : notCompared;
-    comparisons.push(own.files.length > 0 ? await compare(table, own) : missing);
-  }
+  const comparisons = tables.map(({ name }) => (scans.has(name) ? needed(name) : notCompared));
   const tryFiles = async (at: number, some: readonly InputFile[]): Promise<void> => {
     if (comparisons[at]!.status === 'same' || named[at]!.label !== null || some.length === 0)
       return;
@@ -84,26 +85,52 @@ export async function compareStagedTables(
     if (comparison.status === 'same') for (const file of some) used.add(file);
   };
   const unused = (): readonly InputFile[] => unnamed.filter((file) => !used.has(file));
+  // As in a single job, the only table is first compared with all files, in the reader's order.
+  if (tables.length === 1) await tryFiles(0, files);
+  for (const [at, own] of named.entries())
+    if (own.files.length > 0 && comparisons[at]!.status !== 'same')
+      comparisons[at] = await compare(tables[at]!, own);
   // Two tables may have the same content, so the files that another table took come last.
   for (const at of tables.keys())
     if (named[at]!.files.length === 0)
-      for (const group of [...groupsOf(unused()), ...groupsOf([...used])])
+      for (const group of [unused(), [...used]].flatMap((some) =>
+        candidatesFor(tables[at]!, tables, some),
+      ))
         await tryFiles(at, group);
   // A table of several files, which the reader listed one by one.
   for (const at of tables.keys()) await tryFiles(at, [...named[at]!.files, ...unused()]);
-  return { comparisons, unused: unused(), fromPrevious: [...results.keys()], notes };
+  // A previous result may have matched a table for which the reader gave another file.
+  for (const [at, { name }] of tables.entries())
+    if (comparisons[at]!.status !== 'same') matches.delete(name);
+  const checked = tables.map((table, at) => ({
+    ...table,
+    named: named[at]!.files,
+    match: matches.get(table.name),
+  }));
+  const lowered = lowerQuery(request.query, tables, options, request);
+  const notes = new Map<string, readonly string[]>();
+  for (const { match, ...table } of checked)
+    if (match !== undefined)
+      notes.set(table.name, [
+        readingLine(lowered, { ...table, ...match }, match.rowCount),
+        ...fewNotes(match.read.notes),
+      ]);
+  return {
+    ...checkMatches(request, checked, staged.rowOrder),
+    comparisons,
+    matches,
+    unused: unused(),
+    fromPrevious: [...results.keys()],
+    notes,
+  };
 }
 
-type HashedTable = {
-  readonly header: Omit<SqlTable, 'name'>;
-  readonly cids: readonly Uint8Array[];
-  readonly notes: readonly string[];
-};
+type HashedTable = StagedCopy & { readonly cids: readonly Uint8Array[] };
 
 /** Reads each set of files once, however many tables it is compared with. */
 function tableComparer(staged: StagedQuery, request: VersionedQuery, signal: AbortSignal) {
   const hashed = new Map<string, Promise<HashedTable>>();
-  const notes = new Map<string, readonly string[]>();
+  const matches = new Map<string, StagedCopy>();
   const compare = async (
     table: SqlTable,
     { files: given, label }: NamedCopy,
@@ -119,10 +146,10 @@ function tableComparer(staged: StagedQuery, request: VersionedQuery, signal: Abo
     try {
       const own = await hashed.get(key)!;
       const scans = staged.scans.get(table.name);
-      if (scans !== undefined && !isScanned(own.cids, scans)) return other('rows');
-      if (describeTable({ name: table.name, ...own.header }) !== describeTable(table))
+      if (scans !== undefined && !hasItems(scans, own.cids)) return other('rows');
+      if (describeTable({ name: table.name, ...own.read.reader.table() }) !== describeTable(table))
         return other('column names and types');
-      notes.set(table.name, own.notes);
+      matches.set(table.name, own);
       return { status: 'same', copy };
     } catch (error) {
       if (isUnreadable(error)) return mismatch(copy, isSingle, error.message);
@@ -131,47 +158,46 @@ function tableComparer(staged: StagedQuery, request: VersionedQuery, signal: Abo
       return rowsNeeded;
     }
   };
-  return { compare, notes };
+  return { compare, matches };
 }
 
 async function hashTable(
   files: readonly InputFile[],
-  { rowOrder, scans, tables }: StagedQuery,
+  staged: StagedQuery,
   request: VersionedQuery,
   signal: AbortSignal,
 ): Promise<HashedTable> {
-  const scanned = [...scans.values()].flat().reduce((sum, { items }) => sum + items, 0);
+  const { rowOrder, scans, tables } = staged;
+  const counts = tables.map((table) => scannedItems(staged, table)).sort((a, b) => b - a);
+  const scanned = counts.reduce((sum, count) => sum + count, 0);
   const itemsMax = scans.size < tables.length ? itemCountMax : scanned;
   const cids: Uint8Array[] = [];
   const items: Uint8Array[] = [];
   let bytes = 0;
-  const { reader, notes } = await readTable(request, files, { signal }, async (item) => {
-    if (rowOrder === 'file') {
-      items.push(item);
-      bytes += item.length;
-    } else cids.push(blobCid(item));
+  let rowCount = 0;
+  const hash = sha256.create();
+  // The report has no hash for the largest table, which would take the longest to compute.
+  const mayBeJoined = (): boolean => cids.length <= (counts[1] ?? -1);
+  const read = await readTable(request, files, { signal }, async (item) => {
+    if (rowOrder === 'file') items.push(item);
+    else cids.push(blobCid(item));
+    if (mayBeJoined()) hash.update(item);
+    bytes += item.length;
+    rowCount += surveyText(item).lines;
     // This also ends an endless input.
-    if (bytes > itemBytesMax || cids.length > itemsMax)
+    if (rowOrder === 'file' ? bytes > itemBytesMax : cids.length > itemsMax)
       throw new SqlError(
         'SQL_TABLE',
         `${pathsOf(files)} has more rows than any table of the query`,
       );
   });
   if (items.length > 0) cids.push(blobCid(joinBytes(items)));
-  return { header: reader.table(), cids, notes: fewNotes(notes) };
-}
-
-/** Whether each job had exactly its segment of the items, followed only by fillers. */
-function isScanned(cids: readonly Uint8Array[], scans: readonly ScannedInput[]): boolean {
-  const filler = blobCid(fillerItem);
-  const segments = scanSegments(Math.max(cids.length, 1));
-  return (
-    segments.length === scans.length &&
-    scans.every(({ root, items }, at) => {
-      const { first, count } = segments[at]!;
-      const own = cids.slice(first, first + count);
-      const padded = Array.from({ length: items }, (_, index) => own[index] ?? filler);
-      return own.length <= items && sameBytes(listRoot(padded), root);
-    })
-  );
+  return {
+    files,
+    read,
+    rowCount,
+    bytes,
+    cids,
+    sha256: mayBeJoined() ? hex(hash.digest()) : undefined,
+  };
 }

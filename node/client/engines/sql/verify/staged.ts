@@ -1,25 +1,27 @@
 /** Reads the receipt of a query that ran in stages. */
 import { hex } from '../../../../../protocol/bytes.ts';
 import type { Question } from '../../../../../protocol/receipt/job/question.ts';
-import { cannotTell } from '../../../../../protocol/receipt/verdict.ts';
+import { type CheckOutcome, cannotTell, skips } from '../../../../../protocol/receipt/verdict.ts';
 import { pathsOf } from '../../../../program/input.ts';
 import { pickVersions } from '../../../../sql/features.ts';
 import { tableOf } from '../../../../sql/format.ts';
+import { byName } from '../../../../sql/linked-tables.ts';
 import type { SqlQuestion } from '../../../../sql/question.ts';
 import { type FileEvidence, notCompared, reportFinding } from '../../../verify/evidence.ts';
 import { canCompareInput, hasExport, sideFileNeeded, withUse } from '../../../verify/job-copies.ts';
 import { type CommonJobFields, jobParts, provedTables } from '../../../verify/job-fields.ts';
-import type { VerifyRequest } from '../../../verify/request.ts';
+import type { Reexecution, VerifyRequest } from '../../../verify/request.ts';
 import {
   noSideFile,
   type SideFileEvidence,
   sideFileEvidence,
 } from '../../../verify/table-input.ts';
 import { counted } from '../../../verify/text.ts';
-import type { QueryFields } from './query.ts';
+import { commandCaution, queryCautions } from './cautions.ts';
+import type { JoinedTable, QueryFields } from './query.ts';
 import { spellingFindings } from './spellings.ts';
-import { auditStaged, type StagedQuery } from './staged-audit.ts';
-import { scannedItems, stagedRows } from './staged-facts.ts';
+import { auditStaged, provedJob, type StagedQuery, scannedItems } from './staged-audit.ts';
+import { stagedRows } from './staged-facts.ts';
 import type { ComparedTables } from './staged-input.ts';
 
 export async function stagedEvidence(
@@ -54,9 +56,10 @@ export async function stagedEvidence(
   const compared = await compareCopies(query, given, request);
   const { comparisons, unused, fromPrevious } = compared;
   const side = withUse(given, query.tables, comparisons);
-  const sql = sqlQuestion(query);
+  const sql = sqlQuestion(query, compared);
   const question = { ...audit.question!, input: inputOf(query, sql, compared) };
   const { result } = conclusion;
+  const rerun = result && copies.reexecute && (await reexecute(query, compared, copies.reexecute));
   const title = `query in ${counted(query.stages.length, 'stage')}, job ${hex(audit.jobId!)}`;
   const isSideRefuted = side.findings.some(({ status }) => status === 'failed');
   const extra = () =>
@@ -69,7 +72,7 @@ export async function stagedEvidence(
       ...fields,
       audit: { ...audit, question },
       sql,
-      staged: query,
+      staged: { ...query, linked: joinedTables(query, sql, compared) },
       fromPrevious,
       proved: result && {
         failure: null,
@@ -85,6 +88,8 @@ export async function stagedEvidence(
       ...side.findings,
       ...(unused.length > 0 ? [reportFinding('same-input', extra())] : []),
       ...spellingFindings(query, comparisons),
+      ...compared.findings,
+      ...(rerun ? [reportFinding('reexecution', rerun)] : []),
     ],
     parts: [...parts, ...side.parts],
     bounds:
@@ -95,8 +100,44 @@ export async function stagedEvidence(
     outcome: result && {
       summary: 'The network ran the query below in stages, and this is its result.',
       result,
+      facts: rerun ? [{ name: 'run again', text: rerun.because }] : [],
+      warnings: [
+        ...queryCautions(sql, query.tables),
+        ...query.warnings.map(commandCaution),
+        ...compared.cautions,
+      ],
     },
   };
+}
+
+async function reexecute(
+  query: StagedQuery,
+  { matches, comparisons }: ComparedTables,
+  { stages }: Reexecution,
+): Promise<CheckOutcome<true>> {
+  if ([...query.scans.keys()].some((name) => !matches.has(name)))
+    return skips(
+      comparisons.find((one) => 'code' in one)?.code ?? 'AUDIT_NO_INPUT',
+      'rerunning the stages requires a matching copy of every table',
+    );
+  return stages({
+    program: query.stages[0]!.jobs[0]!.receipt!.program,
+    versions: pickVersions(query),
+    claim: query,
+    stages: query.stages.map(({ jobs }) => jobs.map(provedJob)),
+    files: new Map([...matches].map(([name, { files }]) => [name, files])),
+  });
+}
+
+function joinedTables(
+  { tables, scans }: StagedQuery,
+  { input }: SqlQuestion,
+  { matches }: ComparedTables,
+): readonly JoinedTable[] {
+  return byName(tables.filter((table) => table !== input)).map((table) => {
+    const match = scans.has(table.name) ? matches.get(table.name) : undefined;
+    return { ...table, ...(match?.sha256 && { sha256: match.sha256, bytes: match.bytes }) };
+  });
 }
 
 async function compareCopies(
@@ -112,6 +153,9 @@ async function compareCopies(
       unused: [],
       fromPrevious: [],
       notes: new Map(),
+      matches: new Map(),
+      findings: [],
+      cautions: [],
     };
   const files = (await copies.input?.files(false)) ?? [];
   // Loaded on demand: it brings the readers of all file formats.
@@ -126,10 +170,13 @@ async function compareCopies(
 }
 
 /** The fields that a query of one job has. As there, the input is the largest table. */
-function sqlQuestion(staged: StagedQuery): SqlQuestion {
+function sqlQuestion(staged: StagedQuery, { matches }: ComparedTables): SqlQuestion {
   const { engine, query, options, tables, stages } = staged;
+  // Fillers give all small tables the same number of items.
+  const bytesOf = (name: string): number => matches.get(name)?.bytes ?? 0;
   const [input = { name: '', columns: [] }] = tables.toSorted(
-    (a, b) => scannedItems(staged, b) - scannedItems(staged, a),
+    (a, b) =>
+      scannedItems(staged, b) - scannedItems(staged, a) || bytesOf(b.name) - bytesOf(a.name),
   );
   const statements = stages
     .map(

@@ -1,0 +1,135 @@
+/**
+ * Checks the submitter's choices against the reader's copies, once these match the tables of a query.
+ *
+ * Matching rows are not enough. The submitter also decides which file is which table, whether to run the
+ * checks on columns, and in which order the rows are read. Single jobs, bundles and staged queries share
+ * these checks.
+ */
+import { mark } from '../../../../../protocol/assert.ts';
+import { cannotTell, type Finding, findingOf } from '../../../../../protocol/receipt/verdict.ts';
+import { SqlError } from '../../../../base/sql-error.ts';
+import { oneLine } from '../../../../base/text.ts';
+import { fewNotes, type InputFile } from '../../../../program/input.ts';
+import { plannerFeatures } from '../../../../sql/features.ts';
+import { checkColumns, type ReadTable } from '../../../../sql/job.ts';
+import { tablesLike } from '../../../../sql/match-files.ts';
+import { type LoweredQuery, lowerQuery } from '../../../../sql/planner/lower.ts';
+import type { RowOrder } from '../../../../sql/planner/stages/stage.ts';
+import { hasDefaultOrder } from '../../../../sql/row-order.ts';
+import type { SqlTable } from '../../../../sql/table.ts';
+import type { VersionedQuery } from '../../../../sql/versions.ts';
+import { namedPaths } from '../../../verify/text.ts';
+import { commandCaution } from './cautions.ts';
+
+/** The reader's files that have the content of a table, as they were read. */
+export type MatchedCopy = {
+  readonly files: readonly InputFile[];
+  readonly read: ReadTable;
+  readonly rowCount: number;
+  /** The size of the rows. */
+  readonly bytes: number;
+};
+
+export type CheckedTable = SqlTable & {
+  /** The files that the table's name selects. */
+  readonly named: readonly InputFile[];
+  readonly match: MatchedCopy | undefined;
+};
+
+export type TableChecks = {
+  /** The warnings about columns, as the command words them. They are among the cautions too. */
+  readonly warnings?: readonly string[];
+  readonly findings: readonly Finding[];
+  readonly cautions: readonly string[];
+};
+
+/** @param rowOrder - Null for a single job, whose input is the first table. */
+export function checkMatches(
+  request: VersionedQuery,
+  tables: readonly CheckedTable[],
+  rowOrder: RowOrder | null,
+): TableChecks {
+  const lowered = lowerQuery(request.query, tables, request.options, request);
+  const names = checkNames(tables);
+  const cells = checkCells(lowered, tables, request);
+  return {
+    ...cells,
+    findings: [...names.findings, ...cells.findings],
+    cautions: [...names.cautions, ...cells.cautions, ...orderCautions(lowered, tables, rowOrder)],
+  };
+}
+
+function refused(code: string, reason: string): TableChecks {
+  return { findings: [findingOf('same-input', cannotTell(code, reason))], cautions: [] };
+}
+
+/** @see spec/protocol/stages.md I18 */
+function checkNames(tables: readonly CheckedTable[]): TableChecks {
+  mark('I18');
+  const paths = new Map(tables.map((one) => [one, new Set(namedPaths(one.match?.files ?? []))]));
+  const guessed: { readonly table: CheckedTable; readonly path: string }[] = [];
+  for (const table of tables) {
+    const named = new Set(table.named.map(({ path }) => path));
+    const others = table.match?.files.filter(({ path }) => !named.has(path)) ?? [];
+    for (const path of namedPaths(others)) {
+      const alike = tablesLike(path, tables).filter((one) => one.named.length === 0);
+      if (alike.length > 0 && !alike.some((one) => paths.get(one)!.has(path)))
+        return refused(
+          'AUDIT_OTHER_TABLE',
+          `the query read ${path} as the table ${table.name}, not as the table ${alike[0]!.name}`,
+        );
+      if (alike.length !== 1 || alike[0] !== table) guessed.push({ table, path });
+    }
+  }
+  // One remaining file for one remaining table leaves the submitter no choice.
+  const isForced = guessed.every(
+    ({ table, path }) =>
+      guessed.length === 1 &&
+      table.named.length === 0 &&
+      tables.every((one) =>
+        one === table ? paths.get(one)!.size === 1 : one.match && !paths.get(one)!.has(path),
+      ),
+  );
+  if (tables.length === 1 || isForced) return { findings: [], cautions: [] };
+  const pairs = guessed.map(({ table, path }) => `${path} as the table ${table.name}`);
+  const caution = `The submitter chose which file is which table, and the query read ${oneLine(fewNotes(pairs).join(', '))}. To confirm this, name each file or folder after its table.`;
+  return { findings: [], cautions: [caution] };
+}
+
+/** @see spec/protocol/stages.md I19 */
+function checkCells(
+  { uses }: LoweredQuery,
+  tables: readonly CheckedTable[],
+  { options }: VersionedQuery,
+): TableChecks {
+  mark('I19');
+  const read = tables.flatMap(({ name, match }) =>
+    match ? [{ name, ...match.read.reader.table(), ...match }] : [],
+  );
+  try {
+    // An option may name a column of a table that the reader did not give.
+    const warnings = checkColumns(uses, read, read.length === tables.length ? options : {});
+    return { findings: [], warnings, cautions: warnings.map(commandCaution) };
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    return refused(
+      'AUDIT_QUERY_REFUSED',
+      `an unmodified client refuses to run this query on your files, and tells the submitter: ${error.message}`,
+    );
+  }
+}
+
+/** @see spec/protocol/stages.md I20 */
+function orderCautions(
+  query: LoweredQuery,
+  tables: readonly CheckedTable[],
+  rowOrder: RowOrder | null,
+): readonly string[] {
+  mark('I20');
+  if (!plannerFeatures(query.versions).stages) return [];
+  const sizes = tables.map(({ name, match }) => ({ name, bytes: match?.bytes ?? 0 }));
+  if (tables.every(({ match }) => !match) || hasDefaultOrder(query, sizes, rowOrder)) return [];
+  return [
+    'The submitter’s plan may read the rows in a different order than the default plan for your files. This can change the result wherever the query leaves the order open, such as for ties, or for LIMIT without ORDER BY.',
+  ];
+}

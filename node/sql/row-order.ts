@@ -1,0 +1,35 @@
+/** Tells whether a query read its rows in the order that the command chooses for tables of these sizes. */
+import type { AstNode } from 'sqlite3-parser';
+import type { LoweredQuery } from './planner/lower.ts';
+import { splitQuery } from './planner/split.ts';
+import { oneItemBytesMax } from './planner/stages/one-item.ts';
+import type { RowOrder } from './planner/stages/stage.ts';
+import { findNode, isCall } from './planner/syntax.ts';
+import { keepsFileOrder, type PlanKnowledge } from './stages/advice.ts';
+
+/** @param rowOrder - Null for a single job, whose input is the first table. */
+export function hasDefaultOrder(
+  query: LoweredQuery,
+  tables: PlanKnowledge['tables'],
+  rowOrder: RowOrder | null,
+): boolean {
+  const { text, select, names } = query;
+  const canSplit = (table: string): boolean =>
+    typeof splitQuery(text, select, names, table) !== 'string';
+  const isFileOrder = keepsFileOrder({ canSplit, bytesMax: oneItemBytesMax(query) }, tables);
+  if (rowOrder !== null) return isFileOrder === (rowOrder === 'file');
+  // SQLite's order of joins depends on which table is the input, and the submitter selects that.
+  if (!canSplit(tables[0]!.name)) return isFileOrder && tables.length === 1;
+  // A split job sorts its result, but its subqueries read the linked tables in file order.
+  return !isFileOrder && (tables.length === 1 || !findNode(select.select, mayPickRows));
+}
+
+/** Whether a node is a subquery that does more than filter rows for IN or EXISTS. */
+function mayPickRows(node: AstNode): boolean {
+  const picks = (part: AstNode): boolean =>
+    isCall(part) || (part.type === 'SelectFrom' && part.groupBy !== undefined);
+  return (
+    node.type === 'SubqueryExpr' ||
+    (node.type === 'Select' && (node.limit !== undefined || findNode(node, picks) !== undefined))
+  );
+}
