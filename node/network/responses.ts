@@ -22,8 +22,7 @@ import {
   streamProtocols,
   unpacedBytesMax,
 } from './limits.ts';
-import { lineOf } from './line.ts';
-import type { Pacer } from './pacer.ts';
+import { type ConnectionLine, lineOf } from './line.ts';
 import { answered, compressed, type Frames, framesOf, refused, responseFrame } from './requests.ts';
 import { watchSilence } from './silence.ts';
 
@@ -52,7 +51,7 @@ export async function registerAnswers(
         stream,
         peer,
         slots,
-        pacer: lineOf(connection).pacer,
+        line: lineOf(connection),
         answer: (body, sent) => answer(protocol, body, peer, sent),
       });
     } catch (cause) {
@@ -81,7 +80,7 @@ type ServedStream = {
   readonly stream: Stream;
   readonly peer: string;
   readonly slots: AnswerSlots;
-  readonly pacer: Pacer;
+  readonly line: ConnectionLine;
   readonly answer: (body: Uint8Array, sent: Promise<void>) => Promise<Uint8Array>;
 };
 
@@ -106,7 +105,7 @@ async function serve(served: ServedStream): Promise<void> {
       try {
         // The slot is held even if the stream closes, because the work continues.
         timer.set(answerMsMax);
-        const prepared = prepare(stream, () => answer(body, sent.promise));
+        const prepared = prepare(served, () => answer(body, sent.promise));
         const { kind, content } = await abortable(prepared, timer.signal);
         timer.clear();
         await send(served, slot, responseFrame(kind, content), closed.signal);
@@ -127,7 +126,7 @@ async function serve(served: ServedStream): Promise<void> {
 
 /** Sends a response at the pace of the line. A slow peer keeps its slot unless others wait for one. */
 async function send(
-  { stream, peer, slots, pacer }: ServedStream,
+  { stream, peer, slots, line: { pacer } }: ServedStream,
   { sending }: AnswerSlot,
   frame: Uint8Array,
   signal: AbortSignal,
@@ -183,13 +182,15 @@ async function readRequest(
 }
 
 async function prepare(
-  stream: Stream,
+  { stream, line }: ServedStream,
   answer: () => Promise<Uint8Array>,
 ): Promise<PreparedResponse> {
   try {
     const content = await answer();
     if (content.length > responseBytesMax) return refusal('the answer is too long to send');
-    const packed = stream.protocol.endsWith(compressionSuffix) ? await compress(content) : null;
+    const packed = stream.protocol.endsWith(compressionSuffix)
+      ? await compress(content, line)
+      : null;
     return packed === null ? { kind: answered, content } : { kind: compressed, content: packed };
   } catch (error) {
     // Peers get the code of an internal error, never its text.

@@ -8,6 +8,7 @@ import type { Network, PeerLine } from '../../../node/base/interfaces.ts';
 import { createTransport } from '../../../node/client/http/transport.ts';
 import { withTransfer } from '../../../node/client/jobs/deadlines.ts';
 import { answerBlob, fetchBlob } from '../../../node/network/blob-fetch.ts';
+import { compress } from '../../../node/network/compression.ts';
 import { NetworkError } from '../../../node/network/error.ts';
 import { recentPingCount, restCheckCount, watchDistance } from '../../../node/network/line.ts';
 import { createPacer, queueMs } from '../../../node/network/pacer.ts';
@@ -113,6 +114,15 @@ test('a slow peer gets two requests at a time, and a fast one more than at first
   };
   expect(Math.max(...(await runningAtStart(2_000)))).toBe(2);
   expect(Math.max(...(await runningAtStart(10)))).toBeGreaterThan(6);
+});
+
+test.each([
+  [false, 20_000, false],
+  [false, 250, true],
+  [true, 20_000, true],
+])('distant: %s, at %i bytes per ms, is compressed: %s', async (isDistant, rate, expected) => {
+  const line = { isDistant: () => isDistant, bytesPerMs: () => rate };
+  expect((await compress(new Uint8Array(10_000), line)) !== null).toBe(expected);
 });
 
 /** Peers whose bytes arrive all the time, and whose answers take the given times, one after another. */
