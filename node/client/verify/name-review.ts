@@ -31,16 +31,33 @@ function skeletonOf(name: string): string {
     .map((letter) => asciiLetters.get(letter) ?? letter)
     .join('')
     .replaceAll('rn', 'm')
+    .replaceAll('cl', 'd')
     .replaceAll('vv', 'w');
 }
 
 /** A shorter name than this occurs in too many others by chance. */
 const containedLengthMin = 3;
 
-/** Whether one contains the other, or they differ by one letter or by a swap of two neighbors. */
+/** The same, for a name that occurs with a typing error. */
+const mistypedLengthMin = 6;
+
+/** Whether one contains the other, or does so except for one typing error. */
 function areAlike(a: string, b: string): boolean {
-  if (a.length > b.length) return areAlike(b, a);
-  if (a.length >= containedLengthMin && b.includes(a)) return true;
+  return isOneErrorApart(a, b) || occursIn(a, b) || occursIn(b, a);
+}
+
+function occursIn(part: string, whole: string): boolean {
+  const { length } = part;
+  if (length < mistypedLengthMin) return length >= containedLengthMin && whole.includes(part);
+  for (let at = 0; at + length - 1 <= whole.length; at++)
+    for (const end of [at + length - 1, at + length, at + length + 1])
+      if (isOneErrorApart(part, whole.slice(at, end))) return true;
+  return false;
+}
+
+/** Whether they differ by at most one letter, or by a swap of two neighbors. */
+function isOneErrorApart(a: string, b: string): boolean {
+  if (a.length > b.length) return isOneErrorApart(b, a);
   if (b.length > a.length + 1) return false;
   let at = 0;
   while (at < a.length && a[at] === b[at]) at++;

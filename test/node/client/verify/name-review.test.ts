@@ -31,6 +31,18 @@ test.each([
   expect(stateOf(name)).toBe('suspect');
 });
 
+test.each([
+  ['Acme Banc SA', 'Acme Bank', 'suspect'],
+  ['Acme Bnak AG', 'Acme Bank', 'suspect'],
+  ['The Acme Baank', 'Acme Bank', 'suspect'],
+  ['Acme Bnk', 'Acme Bank Oslo', 'suspect'],
+  ['Golclman Partners', 'Goldman Partners', 'suspect'],
+  ['Apex Bank AG', 'Acme Bank', 'new'],
+  ['Acre Holdings', 'Acme', 'new'],
+])('%s beside %s is %s', (name, known, state) => {
+  expect(stateOf(name, '', { ...acme, name: known })).toBe(state);
+});
+
 test('suspects a known host, a changed name, and a Latin copy of a Cyrillic name', () => {
   expect(stateOf('Other', 'https://www.acme.example/x')).toBe('suspect');
   expect(stateOf('Other', '', { ...acme, key: 'b' })).toBe('suspect');
