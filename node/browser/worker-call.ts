@@ -2,7 +2,7 @@
 import { itemFailureClasses } from '../../protocol/algebra/result.ts';
 import type { StepFailureClass } from '../../protocol/execution/evaluate.ts';
 import { openingFuel, wallGuardMs } from '../../protocol/execution/fuel.ts';
-import { valueBytesMax } from '../../protocol/params.ts';
+import { fuelCallMax, valueBytesMax } from '../../protocol/params.ts';
 import { withTimeout } from '../base/async.ts';
 import type { CallOutcome, Executor } from '../base/interfaces.ts';
 import type { WorkerAnswer, WorkerTask } from './worker.ts';
@@ -66,29 +66,27 @@ export function openWorker({ workerSource, startWorker }: PageSandbox): StartedW
   };
 }
 
-/** Runs the steps of one machine in a worker. It holds a single program, so paths are ignored. */
+/** Runs single calls, such as the steps of a machine, in a worker. It holds a single program, so paths are ignored. */
 export function workerSteps(sandbox: PageSandbox) {
   const { guard = workerTimeoutMs } = sandbox;
   const worker = openWorker(sandbox);
   let program: Uint8Array = new Uint8Array();
-  const render: Executor['render'] = async (
-    _path,
-    parameters,
-    value,
-    fuel,
-  ): Promise<CallOutcome> => {
-    const task = { kind: 'render', program, parameters, value, fuel } as const;
-    const answer = await worker.ask(task, guard(fuel + openingFuel(program.length)));
+  const call = async (task: Exclude<WorkerTask, { kind: 'fold' }>): Promise<CallOutcome> => {
+    const answer = await worker.ask(task, guard(task.fuel + openingFuel(program.length)));
     if (answer.kind === 'value')
       return { kind: 'ok', value: answer.value, fuel: answer.fuel, wallMs: 0 };
     if (answer.kind === 'local') return { kind: 'local', class: 'killed', reason: answer.reason };
     return { kind: 'failed', class: answer.class, reason: answer.class, fuel: answer.limit };
   };
+  const render: Executor['render'] = (_path, parameters, value, fuel) =>
+    call({ kind: 'render', program, parameters, value, fuel });
+  const count: Executor['count'] = (_path, parameters, _signal, fuel = fuelCallMax) =>
+    call({ kind: 'count', program, parameters, fuel });
   const write = async (bytes: Uint8Array): Promise<string> => {
     program = bytes;
     return 'program';
   };
-  return { render, files: { write, remove: async () => {} }, close: worker.close };
+  return { render, count, files: { write, remove: async () => {} }, close: worker.close };
 }
 
 function ask(worker: PageWorker, task: WorkerTask, wallMs: number): Promise<WorkerAnswer> {

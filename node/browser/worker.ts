@@ -6,6 +6,7 @@ import { largeRewriterVersion } from '../../protocol/params.ts';
 import type { FoldWork } from '../../protocol/receipt/job/audit.ts';
 import type { CallResult } from '../executor/instance.ts';
 import {
+  count,
   fold,
   type OpenedProgram,
   openProgram,
@@ -13,8 +14,9 @@ import {
   requireRewriter,
 } from '../executor/program.ts';
 
-/** The tasks of a worker: the two halves of {@link FoldWork}, with the fuel of each. */
+/** The tasks of a worker: the two halves of {@link FoldWork} and `anw_count`, with the fuel of each. */
 export type WorkerTask =
+  | ({ readonly kind: 'count'; readonly fuel: bigint } & Pick<FoldWork, 'program' | 'parameters'>)
   | ({ readonly kind: 'fold'; readonly fuel: FoldFuel } & Pick<
       FoldWork,
       'program' | 'rewriter' | 'values'
@@ -45,7 +47,10 @@ function run(task: WorkerTask): Folded<CallResult> {
       task.values,
       task.fuel,
     );
-  const shown = render(program, task.parameters, task.value, task.fuel);
+  const shown =
+    task.kind === 'count'
+      ? count(program, task.parameters, task.fuel)
+      : render(program, task.parameters, task.value, task.fuel);
   return shown.ok ? shown : { ...shown, limit: task.fuel };
 }
 

@@ -5,35 +5,38 @@
  * One that is damaged, or that another user could have written, is ignored and made again. Without a
  * usable folder everything still works, only more slowly.
  *
- * - `cached` is for Node code that always uses the user's cache folder.
- * - `memo.ts` is for code that also runs in validators and web pages. It uses the folder only after
- *   `enableMemo`, which short-lived commands call. Validators recompute everything at each start.
+ * - `cached` is for results whose hash is known in advance, so it need not trust the folder.
+ * - `memo.ts` is for all other results, and trusts the folder. It uses the folder only after
+ *   `enableMemo`, which the commands that submit work call. Verifiers and validators never do, because
+ *   whoever supplied the folder could decide their results.
  *
  * Sandboxes can read the entries of rewritten code, and can write none.
  */
+import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { enableCompileCache } from 'node:module';
 import { extname, isAbsolute, join } from 'node:path';
 import { makeFolder } from '../base/folders.ts';
 import { digest, entryPath, folderMemo, isPrivate, readEntry, writeEntry } from './entries.ts';
-import { type CacheKey, installMemo } from './memo.ts';
+import { installMemo } from './memo.ts';
 
 /**
- * Returns the stored result for a key, or makes and stores it.
+ * Returns the stored result with this hash, or makes and stores it.
  * @param kind - Starts the entry's file name.
- * @param key - Must include the version of the code that makes the result.
+ * @param sha256 - The hash of the result, in hexadecimal.
  */
 export async function cached(
   kind: string,
-  key: CacheKey,
+  sha256: string,
   make: () => Promise<Uint8Array>,
 ): Promise<Uint8Array> {
   const folder = await userFolder();
   if (folder === null) return make();
-  const path = entryPath(folder, kind, key);
+  const path = entryPath(folder, kind, [sha256]);
   const stored = readEntry(path);
-  if (stored !== null) return stored;
+  if (stored !== null && createHash('sha256').update(stored).digest('hex') === sha256)
+    return stored;
   const made = await make();
   writeEntry(path, made);
   return made;

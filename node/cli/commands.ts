@@ -159,10 +159,11 @@ export async function commandsFor(words: readonly string[]): Promise<readonly Co
   return loaded(({ word, summary }) => summary === undefined || words.includes(word));
 }
 
-/** Whether a command line runs programs and then ends, so that it may reuse cached work. */
+/** Whether a command line runs programs and then ends, and gives no verdict on the work of others. */
 export function usesCache(words: readonly string[]): boolean {
-  const first = words.find((word) => !leadingWord.test(word));
-  return ['sql', 'run', 'exec', 'python', 'verify', 'program', 'table'].includes(first ?? '');
+  const [first = '', second] = words.filter((word) => !leadingWord.test(word));
+  if (first === 'table') return second !== 'audit';
+  return ['sql', 'run', 'exec', 'python', 'program'].includes(first);
 }
 
 /** Loads every command. */

@@ -419,7 +419,9 @@ export async function countItems({
   programPath,
   parameters,
   signal,
-}: Omit<SandboxedProgram, 'program' | 'files'>): Promise<number> {
+}: Pick<SandboxedProgram, 'programPath' | 'parameters' | 'signal'> & {
+  readonly executor: Pick<SandboxedProgram['executor'], 'count'>;
+}): Promise<number> {
   const counted = await executor.count(programPath, parameters, signal, measureFuel);
   if (counted.kind !== 'ok')
     throw new ClientError({

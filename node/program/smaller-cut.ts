@@ -68,7 +68,7 @@ function firstLines(item: Uint8Array): Uint8Array {
  * Returns the rendered result, the reason why an item failed, or null if there is nothing to compare.
  */
 export async function resultOf(
-  { executor, files, programPath, parameters, signal }: SandboxedProgram,
+  { executor, files, programPath, parameters, signal }: Omit<SandboxedProgram, 'program'>,
   parts: readonly Uint8Array[],
   { limits }: Pick<Measured, 'limits'>,
 ): Promise<Uint8Array | string | null> {

@@ -5,7 +5,7 @@ import { utf8 } from '../../protocol/bytes.ts';
 import { fuelCallMax } from '../../protocol/params.ts';
 import { packProgram } from '../../protocol/wasm/manifest.ts';
 import { plainText } from '../base/text.ts';
-import { cached } from '../cache/cache.ts';
+import { remembered } from '../cache/memo.ts';
 import { threadExecutor } from '../executor/thread.ts';
 import type { SideFile } from '../wasi/origin.ts';
 import { type PythonBuildOptions, programEngine } from './engine.ts';
@@ -45,8 +45,10 @@ export async function compileSources(
   const compiler = await readFile(
     new URL('../../programs/runtime/python/compile.py', import.meta.url),
   );
-  const output = await cached('python-bytecode', [pythonRelease.command, compiler, request], () =>
-    runCompiler(compiler, request, options),
+  const output = await remembered(
+    'python-bytecode',
+    [pythonRelease.command, compiler, request],
+    () => runCompiler(compiler, request, options),
   );
   const view = new DataView(output.buffer, output.byteOffset, output.length);
   let end = 0;

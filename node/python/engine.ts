@@ -32,7 +32,7 @@ let loaded: Uint8Array | undefined;
 
 /** The engine as a WASI command. @throws PythonError; the signal's reason */
 export async function commandEngine(options: PythonBuildOptions = {}): Promise<Uint8Array> {
-  loaded ??= await cached('python', [pythonRelease.command], () =>
+  loaded ??= await cached('python', pythonRelease.command, () =>
     buildReleased(findPyodide(), options),
   );
   return loaded;

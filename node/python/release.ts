@@ -13,3 +13,16 @@ export const sourceVariable = 'ANWANSI_SCRIPT';
 
 /** The folder from which a script imports added modules. */
 export const addedFolder = '.python';
+
+/**
+ * The versions of the engine for scripts. They have the same interpreter. Version 2 has its own shim,
+ * which fails an item whose path is in a folder that Python imports from.
+ */
+export const engineVersions = [1, 2] as const;
+export type EngineVersion = (typeof engineVersions)[number];
+export const currentEngine: EngineVersion = 2;
+
+/** Whether version 1 could import a file at this path, as an added module or a part of the standard library. */
+export function isImportPath(path: string): boolean {
+  return [addedFolder, 'lib/python314.zip'].some((folder) => path.startsWith(`${folder}/`));
+}

@@ -1,14 +1,16 @@
 /** Makes the program and the parameters of a job that runs a Python script. */
+import { readFile } from 'node:fs/promises';
 import { largeProgramBytesMax, programBytesMax } from '../../protocol/params.ts';
 import { cached } from '../cache/cache.ts';
 import { admittedParts } from '../program/admitted.ts';
-import { readLinkedModules } from '../program/linked-modules.ts';
+import { type LinkedModules, readLinkedModules } from '../program/linked-modules.ts';
 import type { Program } from '../program/program.ts';
 import { tooLarge } from '../wasi/error.ts';
 import { type CommandSetting, commandParameters, type SideFile } from '../wasi/origin.ts';
 import { commandEngine, type PythonBuildOptions } from './engine.ts';
+import { linkedPins } from './linked-pins.ts';
 import { unpackModules } from './modules.ts';
-import { addedFolder, pythonRelease, sourceVariable } from './release.ts';
+import { addedFolder, currentEngine, type EngineVersion, sourceVariable } from './release.ts';
 import {
   commandName,
   linkScript,
@@ -34,6 +36,8 @@ export type ScriptJob = {
   readonly added: readonly SideFile[];
   /** Whether seats keep output files that do not fit into the result. */
   readonly keepsFiles?: boolean;
+  /** Default: the current version. */
+  readonly engine?: EngineVersion;
 };
 
 /** The caller checks the size of the parameters. @throws PythonError, CommandError */
@@ -46,7 +50,7 @@ export async function scriptProgram(
   const isKept = keepsFiles && setting.cut === 'each' && setting.combine === 'files';
   const parts = { setting, isKept, files, added, bytecode: await compileAdded(added, options) };
   const standIn = await linkStandIn(parts, await readLinkedModules());
-  const bytes = withEngine(standIn, await linkedEngine(variantOf(parts), options));
+  const bytes = withEngine(standIn, await linkedEngine(variantOf(parts), options, job.engine));
   if (bytes.length > largeProgramBytesMax)
     throw tooLarge(
       `Python and the files have ${bytes.length} bytes; the limit for a program is ${largeProgramBytesMax}`,
@@ -78,11 +82,20 @@ export async function compileAdded(
 export async function linkedEngine(
   variant: ScriptVariant,
   options: PythonBuildOptions,
+  version: EngineVersion = currentEngine,
 ): Promise<Uint8Array> {
-  const modules = await readLinkedModules();
-  const key = [pythonRelease.command, variant, modules.shims[2], modules.keeper];
-  return cached('python-linked', key, async () => {
+  return cached('python-linked', linkedPins[`${version} ${variant}`]!, async () => {
     const engine = await commandEngine(options);
-    return (await linkScript(engine, scriptVariants[variant], modules)).bytes;
+    return (await linkScript(engine, scriptVariants[variant], await engineModules(version))).bytes;
   });
+}
+
+/** The shims of all versions give the same tail and differ only in `anw_map`, so they share a stand-in. */
+export async function engineModules(engine: EngineVersion): Promise<LinkedModules> {
+  const modules = await readLinkedModules();
+  if (engine === 1) return modules;
+  const shim = await readFile(
+    new URL('../../programs/runtime/python/shim-2.wasm', import.meta.url),
+  );
+  return { ...modules, shims: { ...modules.shims, 2: new Uint8Array(shim) } };
 }

@@ -12,6 +12,10 @@ import {
 import { join } from 'node:path';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { cached } from '../../node/cache/cache.ts';
+import { writeEntry } from '../../node/cache/entries.ts';
+import { usesCache } from '../../node/cli/commands.ts';
+import { hex, utf8 } from '../../protocol/bytes.ts';
+import { sha256 } from '../../protocol/crypto/hash.ts';
 import { newPlace } from '../support/cli/anwansi-process.ts';
 
 let folder: string;
@@ -32,7 +36,7 @@ const pathOf = (kind: string) =>
 async function isMade(kind: string, ...key: string[]): Promise<boolean> {
   const content = new TextEncoder().encode(JSON.stringify([kind, key]));
   const make = vi.fn(async () => content);
-  expect(await cached(kind, key, make)).toEqual(content);
+  expect(await cached(kind, hex(sha256(content)), make)).toEqual(content);
   return make.mock.calls.length > 0;
 }
 
@@ -43,6 +47,7 @@ test('makes a result once for each key', async () => {
 
 test.each<[string, (path: string) => void]>([
   ['changed', (path) => writeFileSync(path, readFileSync(path).fill(0, 0, 1))],
+  ['replaced, with a valid checksum', (path) => writeEntry(path, utf8('other'))],
   ['empty', (path) => truncateSync(path)],
   ['that of another key', (path) => copyFileSync(pathOf('b'), path)],
   ['writable by others', (path) => chmodSync(path, 0o666)],
@@ -68,4 +73,14 @@ test('removes the least recently used entries when it is full', async () => {
   utimesSync(pathOf('old'), 1, 1);
   await isMade('b');
   expect(readdirSync(folder).map((name) => name.split('-')[0])).toEqual(['a', 'b']);
+});
+
+test.each([
+  ['verify a.receipt', false],
+  ['--json verify a.receipt', false],
+  ['table audit bank', false],
+  ['table apply bank', true],
+  ['-q python a.py', true],
+])('whether `%s` trusts entries without a known hash: %s', (line, expected) => {
+  expect(usesCache(line.split(' '))).toBe(expected);
 });

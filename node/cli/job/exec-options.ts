@@ -43,7 +43,8 @@ export const execOptions = {
   file: {
     kind: 'sources',
     placeholder: 'PATH',
-    describe: 'Extra files or folders to put in the working directory of each run.',
+    describe:
+      'Extra files or folders for the working directory of each run. The receipt discloses them.',
   },
   env: { kind: 'texts', placeholder: 'NAME=VALUE', describe: 'Environment variables to set.' },
   memory: {

@@ -6,7 +6,7 @@
  *
  * - To submit, it turns its request into work for the pipeline (`../jobs/engine.ts`).
  * - To verify, it recognizes its program in a receipt, and says what was asked
- *   (`../verify/job-description.ts`). Programs and WASI commands need no description of their own.
+ *   (`../verify/job-description.ts`). Plain programs need no description of their own.
  *
  * Each part is loaded when it is first called, so a command does not wait for engines that it does not
  * use. Each is also a separate export, so a bundle of the verifier has no code for submitting.
@@ -49,6 +49,8 @@ export const jobDescribers: readonly JobDescriber<Partial<EngineFields>>[] = [
   async (job, request) =>
     (await import('./python/verify/python.ts')).describePythonJob(job, request),
   async (job, request) => (await import('./sql/verify/query.ts')).describeSqlJob(job, request),
+  async (job, request) =>
+    (await import('./exec/verify/command.ts')).describeCommandJob(job, request),
 ];
 
 /** Reads a staged receipt. Only queries run in stages. */

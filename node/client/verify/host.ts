@@ -21,6 +21,7 @@ export function executorHost(
       return foldWork({ work }, { executor: sandbox, files: sandbox.files, signal });
     },
     stepExecutor: executor,
+    executor,
     linkedModules: readLinkedModules,
     parquetOf: async (result) =>
       (await import('../../sql/format-parquet.ts')).parquetOf(result, () => {}),

@@ -3,7 +3,7 @@
 import { isNumberedForm, programForm } from '../../../protocol/input/form.ts';
 import type { InputCopy } from '../../../protocol/receipt/job/question.ts';
 import { cannotTell } from '../../../protocol/receipt/verdict.ts';
-import type { InputFile, JobInput } from '../../program/input.ts';
+import type { InputFile, JobInput, ReadInput } from '../../program/input.ts';
 import { takesFiles } from '../../program/output.ts';
 import { programInput } from '../../reader/program-input.ts';
 import { inputTableCountMax, isExportStart, pageFiles } from '../tables/input.ts';
@@ -42,7 +42,12 @@ export type InputComparison = {
   readonly input: CopyComparison;
   /** What the audit compares with the job's root; undefined if there is nothing to compare. */
   readonly copy: InputCopy | undefined;
+  /** What reading the reader's files showed, if they match. */
+  readonly matched?: ReadInput & { readonly largestItem: Uint8Array };
 };
+
+/** Opens files as the submitter's command does. */
+export type InputOpener = typeof programInput;
 
 export const inputNotCompared: InputComparison = { input: notCompared, copy: undefined };
 
@@ -80,9 +85,12 @@ export function canCompareInput(
 export async function compareJobInput(
   { work, given, side }: JobCopies,
   request: VerifyRequest,
+  open: InputOpener = programInput,
 ): Promise<InputComparison & Pick<JobCopies, 'side'>> {
   if (work === null) return { ...inputNotCompared, side };
-  const found = canCompareInput(side, request) ? await compareFiles(given, work) : inputNotCompared;
+  const found = canCompareInput(side, request)
+    ? await compareFiles(given, work, open)
+    : inputNotCompared;
   const compared = await withExportHint(found, given, request);
   return { ...compared, side: withUse(side, null, [compared.input]) };
 }
@@ -112,7 +120,11 @@ export function sideFileNeeded(copy: string): CopyComparison {
   return mismatch(copy, false, looksLikeExport);
 }
 
-async function compareFiles(copies: InputCopies, work: ClaimedWork): Promise<InputComparison> {
+async function compareFiles(
+  copies: InputCopies,
+  work: ClaimedWork,
+  open: InputOpener,
+): Promise<InputComparison> {
   const { tables } = copies;
   const name = [...tables.map(({ label }) => label), copies.name].filter(Boolean).join(', ');
   if (work.items === 0)
@@ -125,14 +137,23 @@ async function compareFiles(copies: InputCopies, work: ClaimedWork): Promise<Inp
   if (copies.files.length === 0 && work.keep === undefined && work.match(cids) === 'same')
     return { input: compareItems({ name, isSingle }, cids, work), copy: { cids } };
   const files: readonly InputFile[] = [...tables.flatMap(pageFiles), ...copies.files];
+  let read: ReadInput | undefined;
+  let largestItem: Uint8Array = new Uint8Array();
   // Opened while it is read, so that refused files count as a mismatch.
   const source: JobInput = {
     files,
-    read: async (job, keep) => (await programInput(job.program, files)).read(job, keep),
+    read: async (job, keep) => {
+      read = await (await open(job.program, files)).read(job, (item) => {
+        if (item.bytes.length > largestItem.length) largestItem = new Uint8Array(item.bytes);
+        return keep(item);
+      });
+      return read;
+    },
   };
   const { comparison, copy } = await compareInput({ name, source, isSingle }, work);
-  const isRaw = comparison.status === 'same' && !parsesInput(work.program);
-  return { input: isRaw ? { ...comparison, isRaw } : comparison, copy };
+  if (comparison.status !== 'same') return { input: comparison, copy };
+  const input = parsesInput(work.program) ? comparison : { ...comparison, isRaw: true as const };
+  return { input, copy, matched: { ...read!, largestItem } };
 }
 
 function parsesInput(program: Uint8Array): boolean {

@@ -1,13 +1,19 @@
 /** The interface through which an engine says what a job was asked, and the description of any other job. */
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
-import type { Audit } from '../../../protocol/receipt/job/audit.ts';
+import type { Audit, FoldWork } from '../../../protocol/receipt/job/audit.ts';
 import type { Question } from '../../../protocol/receipt/job/question.ts';
 import type { Finding } from '../../../protocol/receipt/verdict.ts';
 import { oneLine } from '../../base/text.ts';
 import type { SqlResult } from '../../sql/result.ts';
 import { commandRows } from '../../wasi/rows.ts';
 import type { CopyComparison, Dependency, Fact } from './evidence.ts';
-import { compareJobInput, type InputComparison, type JobCopies } from './job-copies.ts';
+import { inputCautions } from './input-cautions.ts';
+import {
+  compareJobInput,
+  type InputComparison,
+  type InputOpener,
+  type JobCopies,
+} from './job-copies.ts';
 import type { CopyRole } from './kinds.ts';
 import { linkedFileRows } from './linked-files.ts';
 import { compareProgramCopy, type JobProgram, programDependency } from './program.ts';
@@ -38,6 +44,8 @@ export type JobDescription<Fields> = InputComparison &
     /** Adds the engine's own checks to those of the audit. */
     readonly findings?: (audited: readonly Finding[]) => readonly Finding[];
     readonly warnings?: readonly string[];
+    /** Further warnings. It may run the program, so it is called only if the audit has verified a result. */
+    readonly cautions?: (work: FoldWork) => Promise<readonly string[]>;
     readonly resultRows?: (result: Uint8Array) => SqlResult | null;
     /** The result is the input of a later stage, so it is not shown as files. */
     readonly isIntermediate?: boolean;
@@ -47,9 +55,10 @@ export type JobDescription<Fields> = InputComparison &
 export async function describeProgram(
   copies: JobCopies,
   request: VerifyRequest,
+  open?: InputOpener,
 ): Promise<JobDescription<never>> {
   const { program, work, linked } = copies;
-  const compared = await compareJobInput(copies, request);
+  const compared = await compareJobInput(copies, request, open);
   const linkedFiles = work === null ? [] : await linkedFileRows(work.program, linked);
   const rows = (audit: Audit): readonly (Fact | Dependency)[] => {
     const { question, receipt } = audit;
@@ -62,11 +71,16 @@ export async function describeProgram(
       own,
       ...(call ?? [{ name: 'parameters', text: parameters }]),
       ...linkedFiles,
-      inputRow(question, compared.input),
+      inputRow(question, compared.input, compared.matched?.notes),
       dateRow(question),
     ];
   };
-  return { ...compared, program, rows };
+  return {
+    ...compared,
+    program,
+    rows,
+    cautions: async (proved) => inputCautions(proved, compared),
+  };
 }
 
 /** The audit must have a question. */

@@ -27,6 +27,7 @@ import {
   stagedEvidence,
 } from '../engines/engines.ts';
 import type { FileEvidence, ProvedOutcome } from './evidence.ts';
+import { countCautions } from './input-cautions.ts';
 import { type JobCopies, readJobCopies } from './job-copies.ts';
 import { describeProgram, type JobDescription } from './job-description.ts';
 import { type CommonJobFields, jobParts, type ProvedResult, provedTables } from './job-fields.ts';
@@ -81,9 +82,17 @@ async function jobEvidence(
   const isSound = conclusion.verdict === 'verified';
   const { side } = described;
   const job = audit.jobId === null ? '' : `job ${hex(audit.jobId)}`;
+  const cautions =
+    isSound && conclusion.result !== null
+      ? [
+          ...(await countCautions(audit, host)),
+          ...((await described.cautions?.(audit.work!)) ?? []),
+        ]
+      : [];
   const warnings = (): readonly string[] => [
     ...overlapWarnings(bytes, audit),
     ...(described.warnings ?? []),
+    ...cautions,
   ];
   return {
     fields: {

@@ -8,6 +8,7 @@ import type { InputFile } from '../../program/input.ts';
 import { linkedFiles } from '../../wasi/link.ts';
 import { type CommandOrigin, programOrigin, type SideFile } from '../../wasi/origin.ts';
 import { type CopyComparison, type Dependency, notCompared } from './evidence.ts';
+import { fewNames } from './text.ts';
 
 export type LinkedCopies = {
   /** The files that the reader gave as copies of linked files. */
@@ -73,6 +74,24 @@ export async function fileRows(
   return rows;
 }
 
+/** A command may not find a file that the submitter has moved into a folder. */
+export function movedFileCautions(
+  linked: readonly { readonly name: string }[],
+  { files }: LinkedCopies,
+): readonly string[] {
+  const moved = linked
+    .map(({ name }) => name)
+    .filter((name) => copiesNamed(name, files, linked).some((file) => !hasPath(file, name)));
+  if (moved.length === 0) return [];
+  return [
+    `Only the content and the file name of ${fewNames(moved)} were compared. The submitter chose the folder, so check that the program looks there.`,
+  ];
+}
+
+function hasPath(file: InputFile, name: string): boolean {
+  return file.name === name || `/${file.path}`.endsWith(`/${name}`);
+}
+
 /** Null if the program is not a valid module, or claims more than it has. The audit has not seen it yet. */
 function contentsOf(program: Uint8Array, origin: CommandOrigin): readonly SideFile[] | null {
   if (origin.files.reduce((sum, { bytes }) => sum + bytes, 0) > program.length) return null;
@@ -96,7 +115,7 @@ function copiesNamed(
 ): readonly InputFile[] {
   if (!files.some(({ name: own, path }) => [own, path].map(baseName).includes(baseName(name))))
     return [];
-  const exact = files.filter((file) => file.name === name || `/${file.path}`.endsWith(`/${name}`));
+  const exact = files.filter((file) => hasPath(file, name));
   const isUnique = linked.filter((one) => baseName(one.name) === baseName(name)).length === 1;
   if (exact.length > 0 || !isUnique)
     return exact.filter(

@@ -6,6 +6,7 @@ import type { Audit, FoldOutcome, FoldWork } from '../../../protocol/receipt/job
 import type { ReexecutedSubtask } from '../../../protocol/receipt/job/reexecution.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { CheckOutcome } from '../../../protocol/receipt/verdict.ts';
+import type { FiledExecutor } from '../../executor/thread.ts';
 import type { OutputCopy } from '../../outputs/compare.ts';
 import type { InputFile } from '../../program/input.ts';
 import type { LinkedModules } from '../../program/linked-modules.ts';
@@ -109,8 +110,10 @@ export type VerifyHost = {
   /** The reader's clock. */
   readonly nowMs: number;
   readonly fold: (work: FoldWork) => Promise<FoldOutcome>;
-  /** A sandbox for the step of a machine. The host closes it. */
-  readonly stepExecutor: () => Promise<StepExecutor>;
+  /** A sandbox for the step of a machine, and for counting generated items. The host closes it. */
+  readonly stepExecutor: () => Promise<StepExecutor & Pick<FiledExecutor, 'count'>>;
+  /** A sandbox that can also map items. Absent where programs run in web workers. */
+  readonly executor?: () => Promise<FiledExecutor>;
   readonly linkedModules: () => Promise<LinkedModules>;
   /** Absent where the Python engine cannot be built. */
   readonly python?: PythonTools | undefined;

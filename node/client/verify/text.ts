@@ -1,6 +1,6 @@
 /** Small pieces of text that the reports of several kinds share. */
 import type { ProgramIdentity } from '../../../protocol/receipt/job/question.ts';
-import { oneLine } from '../../base/text.ts';
+import { cutText, oneLine } from '../../base/text.ts';
 import type { InputFile } from '../../program/input.ts';
 import { rootOf } from '../../sql/match-files.ts';
 
@@ -35,4 +35,13 @@ export function programWords({ bundled, name, version }: ProgramIdentity): strin
 export function namedPaths(files: readonly InputFile[]): readonly string[] {
   const named = files.map((file) => (file.isFound === true ? rootOf(file) || './' : file.path));
   return [...new Set(named)];
+}
+
+/** The first few of some untrusted names. */
+export function fewNames(names: readonly string[]): string {
+  const shown = names
+    .slice(0, 3)
+    .map((name) => oneLine(cutText(name, 80)))
+    .join(', ');
+  return names.length > 3 ? `${shown} and ${names.length - 3} more` : shown;
 }

@@ -29,6 +29,7 @@ import { largeProgramBytesMax } from '../../../protocol/params.ts';
 import type { LinkedModules } from '../../program/linked-modules.ts';
 import { combiners, commandCuts, memoryMiBRange } from '../../wasi/origin.ts';
 import { programRecipe } from '../recipe.ts';
+import { type EngineVersion, engineVersions } from '../release.ts';
 import {
   claimedParts,
   filesShape,
@@ -74,9 +75,14 @@ export function readScriptRecipe(bytes: Uint8Array): ScriptRecipe | null {
   return recipe.isKept && (cut !== 'each' || combine !== 'files') ? null : recipe;
 }
 
-/** Whether the recipe's prefix is the released engine, linked in the way that its tail needs. */
-export function hasReleasedPrefix(recipe: ScriptRecipe, { settingBytes }: LinkedScript): boolean {
-  return prefixPins[`${variantOf(recipe)} ${settingBytes}`] === pinOf(recipe.summary);
+/** The released engine that the recipe's prefix is, linked in the way that its tail needs; otherwise null. */
+export function releasedEngine(
+  recipe: ScriptRecipe,
+  { settingBytes }: LinkedScript,
+): EngineVersion | null {
+  const pin = pinOf(recipe.summary);
+  const layout = `${variantOf(recipe)} ${settingBytes}`;
+  return engineVersions.find((version) => prefixPins[`${version} ${layout}`] === pin) ?? null;
 }
 
 /** The recipe of an untrusted program; null unless it is a Python program or the released engine. */
@@ -90,7 +96,8 @@ export async function recipeOf(
     const standIn = await linkStandIn(parts, await linkedModules());
     const tail = tailOf(standIn);
     const recipe = { ...parts, summary: summarizePrefix(program.subarray(0, -tail.length)) };
-    return hasReleasedPrefix(recipe, standIn) && sameBytes(program.subarray(-tail.length), tail)
+    return releasedEngine(recipe, standIn) !== null &&
+      sameBytes(program.subarray(-tail.length), tail)
       ? scriptRecipeCodec.encode(recipe)
       : null;
   } catch (error) {

@@ -4,8 +4,8 @@ import type { PythonTools } from './no-tools.ts';
 export const pythonTools: PythonTools | undefined = {
   compileAdded: async (added, signal) =>
     (await import('../script.ts')).compileAdded(added, { signal }),
-  linkedEngine: async (variant, signal) =>
-    (await import('../script.ts')).linkedEngine(variant, { signal }),
+  linkedEngine: async (variant, version, signal) =>
+    (await import('../script.ts')).linkedEngine(variant, { signal }, version),
   buildProgram: async (recipe, signal) =>
     (await import('../program.ts')).programFromRecipe(recipe, { signal }),
 };

@@ -1,12 +1,14 @@
-/** Writes node/python/receipt/pins.ts for the engine of node/python/release.ts. */
+/** Writes linked-pins.ts and receipt/pins.ts in node/python/, for the engines of node/python/release.ts. */
 import { writeFileSync } from 'node:fs';
 import { nativeSha256 } from '../../../node/base/crypto.ts';
 import { readLinkedModules } from '../../../node/program/linked-modules.ts';
+import { commandEngine } from '../../../node/python/engine.ts';
 import { pinOf, summarizePrefix } from '../../../node/python/receipt/prefix.ts';
-import { linkedEngine } from '../../../node/python/script.ts';
+import { engineVersions } from '../../../node/python/release.ts';
+import { engineModules } from '../../../node/python/script.ts';
 import {
+  linkScript,
   linkStandIn,
-  type ScriptVariant,
   scriptVariants,
   settingSizes,
   tailOf,
@@ -16,18 +18,40 @@ import { installSha256 } from '../../../protocol/crypto/hash.ts';
 
 installSha256(nativeSha256);
 const modules = await readLinkedModules();
-const lines: string[] = [];
-for (const [variant, parts] of Object.entries(scriptVariants)) {
-  const example = await linkedEngine(variant as ScriptVariant, {});
-  for (const size of settingSizes) {
-    const files = [{ name: 'filler', bytes: new Uint8Array(size - settingSizes[0]!) }];
-    const standIn = await linkStandIn({ ...parts, files }, modules);
-    const prefix = withEngine(standIn, example).subarray(0, -tailOf(standIn).length);
-    lines.push(`  '${variant} ${size}': '${pinOf(summarizePrefix(prefix))}',\n`);
+const prefixes: string[] = [];
+const examples: string[] = [];
+for (const version of engineVersions)
+  for (const [variant, parts] of Object.entries(scriptVariants)) {
+    const { bytes: example } = await linkScript(
+      await commandEngine(),
+      parts,
+      await engineModules(version),
+    );
+    examples.push(`  '${version} ${variant}': '${pinOf(example)}',\n`);
+    for (const size of settingSizes) {
+      const files = [{ name: 'filler', bytes: new Uint8Array(size - settingSizes[0]!) }];
+      const standIn = await linkStandIn({ ...parts, files }, modules);
+      const prefix = withEngine(standIn, example).subarray(0, -tailOf(standIn).length);
+      prefixes.push(`  '${version} ${variant} ${size}': '${pinOf(summarizePrefix(prefix))}',\n`);
+    }
   }
-}
-writeFileSync(
-  new URL('../../../node/python/receipt/pins.ts', import.meta.url),
-  '/** The released prefixes, by variant and setting size. `node programs/runtime/python/pins.ts` writes this file. */\n' +
-    `export const prefixPins: Readonly<Record<string, string>> = {\n${lines.join('')}};\n`,
+write(
+  'receipt/pins.ts',
+  'prefixPins',
+  'The released prefixes, by version, variant and setting size',
+  prefixes,
 );
+write(
+  'linked-pins.ts',
+  'linkedPins',
+  'The hashes of the linked engines, by version and variant',
+  examples,
+);
+
+function write(file: string, name: string, title: string, lines: readonly string[]): void {
+  writeFileSync(
+    new URL(`../../../node/python/${file}`, import.meta.url),
+    `/** ${title}. \`node programs/runtime/python/pins.ts\` writes this file. */\n` +
+      `export const ${name}: Readonly<Record<string, string>> = {\n${lines.join('')}};\n`,
+  );
+}

@@ -9,10 +9,18 @@ import type { LinkerVersion } from '../../../node/wasi/origin.ts';
 /** The source folders of each version. A file in a later folder replaces one of the same name. */
 const sourceFolders = { 1: ['source'], 2: ['source', 'source-2'] } as const;
 
-/** With clang and lld 14 this gives the bytes of shim-N.wasm. */
-export function buildShim(version: LinkerVersion = 1): Promise<Uint8Array> {
+/**
+ * With clang and lld 14 this gives the bytes of shim-N.wasm.
+ * @param more - Further source folders, relative to this one.
+ */
+export function buildShim(
+  version: LinkerVersion = 1,
+  more: readonly string[] = [],
+): Promise<Uint8Array> {
   const paths = new Map<string, string>();
-  for (const source of sourceFolders[version].map((name) => join(import.meta.dirname, name)))
+  for (const source of [...sourceFolders[version], ...more].map((name) =>
+    join(import.meta.dirname, name),
+  ))
     for (const name of readdirSync(source)) paths.set(name, join(source, name));
   const names = [...paths.keys()].filter((name) => name.endsWith('.c'));
   return buildSideModule(

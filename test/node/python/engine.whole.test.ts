@@ -14,7 +14,8 @@ import { bytesPerUnit } from '../../../node/python/build/depth.ts';
 import { buildReleased, findPyodide, programEngine } from '../../../node/python/engine.ts';
 import { pythonRelease } from '../../../node/python/release.ts';
 import { linkedEngine } from '../../../node/python/script.ts';
-import { buildSystem } from '../../../programs/runtime/python/build.ts';
+import { standardModules } from '../../../node/python/standard-modules.ts';
+import { buildScriptShim, buildSystem } from '../../../programs/runtime/python/build.ts';
 import { planCalls, summarize } from '../../../protocol/wasm/call-graph.ts';
 import { parseModule } from '../../../protocol/wasm/parse.ts';
 import { walkBody } from '../../../protocol/wasm/scan.ts';
@@ -69,10 +70,17 @@ describe('the build', () => {
     expect(() => findPyodide([join(directory, 'old/any.js')])).toThrow('has another version');
   });
 
-  test('system.wasm is compiled from its source', async (context) => {
+  test('system.wasm and the shim are compiled from their sources', async (context) => {
     if (!existsSync('/usr/bin/clang-14')) context.skip('clang 14 is not installed');
     const shipped = readFileSync(join(packageRoot, 'programs/runtime/python/system.wasm'));
     expect(shipped.equals(await buildSystem())).toBe(true);
+    const shim = readFileSync(join(packageRoot, 'programs/runtime/python/shim-2.wasm'));
+    expect(shim.equals(await buildScriptShim())).toBe(true);
+  });
+
+  test('has the standard modules that verifiers know', async () => {
+    const names = await python.run('import sys; print(*sorted(sys.stdlib_module_names), end="")');
+    expect([...standardModules]).toEqual(names.split(' '));
   });
 });
 

@@ -3,20 +3,27 @@ import { concatBytes, joinBytes, lineFeed, sameBytes } from '../../../../protoco
 import { numberedItem } from '../../../../protocol/input/numbered.ts';
 import { RowScanner } from '../../../../protocol/input/row-cutter.ts';
 import { fuelCallMax, itemBytesMax } from '../../../../protocol/params.ts';
-import type { JobItems, Measured } from '../../../program/measure.ts';
+import type { FuelLimits } from '../../../program/fuel.ts';
 import type { SandboxedProgram } from '../../../program/program.ts';
 import { resultOf } from '../../../program/smaller-cut.ts';
 import type { CommandSetting } from '../../../wasi/origin.ts';
 
+/** What a submitter or a verifier has for a trial run. Each function gives null if its part is not available. */
+export type CutTrial = {
+  /** The largest item of the input. */
+  readonly item: () => Promise<Uint8Array | null>;
+  readonly sandbox: () => Promise<Omit<SandboxedProgram, 'program'> | null>;
+  readonly limits: FuelLimits;
+};
+
+/** With a header row, the first item has only that row. */
+export function hasSeveralParts({ header }: CommandSetting, itemCount: number): boolean {
+  return itemCount > (header ? 2 : 1);
+}
+
 /** Returns a warning if the result depends on the cut. */
-export async function checkCut(
-  setting: CommandSetting,
-  sandboxed: SandboxedProgram,
-  items: JobItems,
-  measured: Measured,
-): Promise<string | null> {
-  if (setting.cut !== 'lines' || (await compareCuts(setting, sandboxed, items, measured)) === null)
-    return null;
+export async function checkCut(setting: CommandSetting, trial: CutTrial): Promise<string | null> {
+  if (setting.cut !== 'lines' || (await compareCuts(setting, trial)) === null) return null;
   const { name, combine } = setting;
   const remedy = combine === 'concat' ? 'Use --combine sum or json for totals, or give' : 'Give';
   return (
@@ -29,19 +36,16 @@ export async function checkCut(
 /** Runs the largest item as one item and as several. Returns the results if they differ. */
 export async function compareCuts(
   { header = false }: CommandSetting,
-  sandboxed: SandboxedProgram,
-  items: JobItems,
-  measured: Measured,
+  trial: CutTrial,
 ): Promise<Readonly<Record<'whole' | 'cut', Uint8Array>> | null> {
-  if (measured.unrun !== null || measured.items.some((item) => item.class !== null)) return null;
-  const source = await items.source(items.largest ?? 0);
-  if (source.kind !== 'file') return null;
-  const sample = sampleOf(await sandboxed.files.read(source.path), header);
-  if (sample === null) return null;
+  const largest = await trial.item();
+  const sample = largest && sampleOf(largest, header);
+  const sandboxed = sample && (await trial.sandbox());
+  if (sample === null || sandboxed === null) return null;
   // The measured limits may not cover a sample that has other values than the job.
-  const { item, combine: merge, render } = measured.limits;
+  const { item, combine: merge, render } = trial.limits;
   const fuel = item + merge + render < fuelCallMax ? item + merge + render : fuelCallMax;
-  const limits = { ...measured.limits, item: fuel, combine: fuel, render: fuel };
+  const limits = { ...trial.limits, item: fuel, combine: fuel, render: fuel };
   const run = (parts: readonly Uint8Array[]): ReturnType<typeof resultOf> => {
     const all = header ? [new Uint8Array(), ...parts] : parts;
     const numbered = all.map((part, at) => numberedItem(at, concatBytes(sample.header, part)));

@@ -21,6 +21,7 @@ import { programNameMax } from '../../../../protocol/wasm/manifest.ts';
 import type { InputFile } from '../../../program/input.ts';
 import { invalidOptions } from '../../../program/job-error.ts';
 import type { Program } from '../../../program/program.ts';
+import { withoutEnvelope } from '../../../python/receipt/envelope.ts';
 import { commandProgram } from '../../../wasi/command.ts';
 import { tooLarge } from '../../../wasi/error.ts';
 import { hidesDevice } from '../../../wasi/link.ts';
@@ -34,7 +35,8 @@ import type { EngineContext, JobWork } from '../../jobs/engine.ts';
 import { type InputRequest, openInput } from '../../jobs/job-input.ts';
 import { type JobFile, openFiles } from '../../jobs/open-files.ts';
 import { type OutputRequest, withOutputs } from '../../jobs/outputs.ts';
-import { checkCut } from './cut-check.ts';
+import { fewNames } from '../../verify/text.ts';
+import { checkCut, hasSeveralParts } from './cut-check.ts';
 import { explainCommand } from './explain.ts';
 import { commandInput } from './input.ts';
 import { unwrittenNote } from './unwritten.ts';
@@ -122,9 +124,15 @@ export async function linkedWork(
   // An incremental run has several jobs, and one warning is enough.
   let hasWarned = false;
   const preflight: JobWork['preflight'] = async (sandboxed, { items, measured }, isPart) => {
-    const isCut = isPart || items.count > (setting.header ? 2 : 1);
+    const isCut = isPart || hasSeveralParts(setting, items.count);
     if (!isCut || hasWarned) return null;
-    const warning = await command.checkCut({ ...setting, name }, sandboxed, items, measured);
+    if (measured.unrun !== null || measured.items.some((item) => item.class !== null)) return null;
+    const item = async (): Promise<Uint8Array | null> => {
+      const source = await items.source(items.largest ?? 0);
+      return source.kind === 'file' ? sandboxed.files.read(source.path) : null;
+    };
+    const trial = { item, limits: measured.limits, sandbox: async () => sandboxed };
+    const warning = await command.checkCut({ ...setting, name }, trial);
     hasWarned = warning !== null;
     return warning;
   };
@@ -158,13 +166,10 @@ async function programOf(
     commandProgram(module, { ...setting, linker }, files);
   if (header || decompress || cut === 'none') return link(2);
   if (cut !== 'each' || combine !== 'files' || extension !== '') return link(1);
-  const read = (path: string) => context.host.readFile(path, bundleBytesMax);
-  const earlier =
-    since === undefined ? null : ((await read(since)) ?? (await read(`${since}.part`)));
-  if (earlier === null || earlier === 'too-long') return link(2);
+  const earlier = await earlierReceipts(since, context);
+  if (earlier === null) return link(2);
   const first = await link(1);
-  const ran = claimedJob(earlier, [first.bytes])?.program;
-  if (ran === undefined || !sameBytes(ran, first.bytes)) return link(2);
+  if (!hasRun(earlier, first)) return link(2);
   context.emit({
     kind: 'warning',
     text:
@@ -172,6 +177,22 @@ async function programOf(
       'nothing still gives an empty file. Start a new receipts file to change that',
   });
   return first;
+}
+
+/** The bundle that an incremental run continues; null if there is none. */
+export async function earlierReceipts(
+  since: string | undefined,
+  { host }: EngineContext,
+): Promise<Uint8Array | null> {
+  if (since === undefined) return null;
+  const read = (path: string) => host.readFile(path, bundleBytesMax);
+  const earlier = (await read(since)) ?? (await read(`${since}.part`));
+  return earlier === null || earlier === 'too-long' ? null : withoutEnvelope(earlier);
+}
+
+export function hasRun(bundle: Uint8Array, { bytes }: Program): boolean {
+  const ran = claimedJob(bundle, [bytes])?.program;
+  return ran !== undefined && sameBytes(ran, bytes);
 }
 
 export function settingOf(
@@ -260,7 +281,7 @@ export function checkLength(parameters: string, { option }: EngineContext): void
 export async function sideFiles(
   sources: readonly JobFile[],
   optionName: 'file' | 'with',
-  { host, option }: EngineContext,
+  { host, option, emit }: EngineContext,
 ): Promise<SideFile[]> {
   const found = await openFiles(sources, optionName, host.findLinkedFiles);
   checkNamesDiffer(found, option(optionName));
@@ -288,6 +309,13 @@ export async function sideFiles(
     }
     files.push({ name: file.name, bytes: joinBytes(pieces) });
   }
+  if (optionName === 'file' && files.length > 0)
+    emit({
+      kind: 'warning',
+      text:
+        `the receipt will disclose the whole content of ${fewNames(files.map(({ name }) => name))}, because ` +
+        `${option('file')} embeds files in the program. To keep a data file out of the receipt, give it with ${option('each')}`,
+    });
   return files.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 

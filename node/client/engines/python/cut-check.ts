@@ -2,7 +2,6 @@
 
 import { oneLine } from '../../../base/text.ts';
 import { resultOf } from '../../../program/smaller-cut.ts';
-import type { EngineContext } from '../../jobs/engine.ts';
 import { type checkCut, compareCuts } from '../exec/cut-check.ts';
 
 /** Sums of floats differ by less than this factor when they are added in another order. */
@@ -11,17 +10,17 @@ const shownLength = 30;
 const statisticName =
   /(?<![a-z])(mean|average|avg|median|std|stdev|variance|(min|max)(imum)?|percent(age|ile)?|ratio|distinct|unique)(?![a-z])/gi;
 
-/** Returns the preflight check for a script whose input has several items. */
-export function scriptCutCheck({ option }: EngineContext): typeof checkCut {
+/** Returns the check for a script whose input has several items. */
+export function scriptCutCheck(option: (name: string) => string): typeof checkCut {
   const advice =
     `Give the input as one file with ${option('cut')} whole, or print only sums and counts, ` +
     `which ${option('combine')} json adds up correctly`;
-  return async (setting, sandboxed, items, measured) => {
+  return async (setting, trial) => {
     const { name, cut, combine } = setting;
     const addsUp = combine === 'sum' || combine === 'json';
     const lead = `${name} seems to expect the whole input, but it runs once per ${cut === 'lines' ? 'item' : 'file'}, and its outputs are ${addsUp ? 'added up' : 'joined'}`;
     if (cut === 'lines') {
-      const results = await compareCuts(setting, sandboxed, items, measured);
+      const results = await compareCuts(setting, trial);
       const found = results && firstDifference(textOf(results.whole), textOf(results.cut));
       return (
         found &&
@@ -29,11 +28,10 @@ export function scriptCutCheck({ option }: EngineContext): typeof checkCut {
       );
     }
     // A file of unknown format cannot be cut for a comparison, so only the output's labels are checked.
-    if (!addsUp || measured.items.some((item) => item.class !== null)) return null;
-    const source = await items.source(items.largest ?? 0);
-    if (source.kind !== 'file') return null;
-    const item = await sandboxed.files.read(source.path);
-    const result = await resultOf(sandboxed, [item], measured);
+    const item = addsUp ? await trial.item() : null;
+    const sandboxed = item && (await trial.sandbox());
+    if (item === null || sandboxed === null) return null;
+    const result = await resultOf(sandboxed, [item], trial);
     const label = result instanceof Uint8Array ? statisticIn(textOf(result), textOf(item)) : null;
     return label && `${lead}, including \`${label}\`. ${advice}`;
   };

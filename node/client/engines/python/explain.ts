@@ -58,7 +58,7 @@ function adviceFor(
   if (exception.startsWith('MemoryError'))
     return `The script needs more than its ${memoryMiB} MiB of memory. Keep less data in memory${memoryMiB < memoryMiBRange.max ? ', or raise the limit' : ''}.`;
   if (exception.startsWith('FileNotFoundError'))
-    return `A script cannot read your disk. It gets ${cut === 'each' ? 'the path of its file from the argument {}' : `${option('input')} on sys.stdin`}, and other files from ${option('file')} PATH.`;
+    return `A script cannot read your disk. ${cut === 'each' ? 'It gets the path of its file from the argument {}' : `Give its data file with ${option('each')} PATH, or read ${option('input')} from sys.stdin`}. Use ${option('file')} PATH only for files that may be published in the receipt.`;
   if (exception.includes('JSONDecodeError') && cut === 'lines')
     return `The input is cut at line ends. If each file is one JSON document, add ${option('cut')} whole.`;
   return null;

@@ -17,6 +17,7 @@ import type { InputFile } from '../../../program/input.ts';
 import { invalidOptions } from '../../../program/job-error.ts';
 import { loaderSource } from '../../../python/loader.ts';
 import { sourceVariable } from '../../../python/release.ts';
+import type { ScriptJob } from '../../../python/script.ts';
 import { requireText } from '../../../python/source.ts';
 import { commandParameters, type SideFile } from '../../../wasi/origin.ts';
 import type { EngineContext, JobWork } from '../../jobs/engine.ts';
@@ -24,6 +25,8 @@ import { type JobFile, openFiles } from '../../jobs/open-files.ts';
 import { keepsFiles } from '../../jobs/outputs.ts';
 import {
   checkLength,
+  earlierReceipts,
+  hasRun,
   type InvocationRequest,
   linkedWork,
   settingOf,
@@ -44,7 +47,7 @@ const scriptBytesMax = 2 ** 20;
 
 /** @throws JobError, PythonError, CommandError, ClientError */
 export async function scriptWork(request: ScriptRequest, context: EngineContext): Promise<JobWork> {
-  const { host, option } = context;
+  const { option } = context;
   const setting = settingOf('python', request, context);
   const script = await readScript(request.script, context);
   const { name } = script;
@@ -67,7 +70,7 @@ export async function scriptWork(request: ScriptRequest, context: EngineContext)
     source = loaderSource(name);
   }
   const job = { name, source, args, env, setting, files, added, keepsFiles: keepsFiles(request) };
-  const { program, parameters } = await host.linkScript(job);
+  const { program, parameters } = await linkedScript(job, request, context);
   checkLength(parameters, context);
   const command = {
     program,
@@ -75,10 +78,30 @@ export async function scriptWork(request: ScriptRequest, context: EngineContext)
     name,
     setting,
     checkInput: (input: readonly InputFile[]) => inputWarnings(text, input),
-    checkCut: scriptCutCheck(context),
+    checkCut: scriptCutCheck(option),
     explain: explainScript({ ...setting, name }, context),
   };
   return linkedWork(command, request, context);
+}
+
+/** A receipts file of version 1 of the engine continues with that version. */
+async function linkedScript(
+  job: ScriptJob,
+  { since }: ScriptRequest,
+  context: EngineContext,
+): Promise<Pick<JobWork, 'program' | 'parameters'>> {
+  const current = await context.host.linkScript(job);
+  const earlier = await earlierReceipts(since, context);
+  if (earlier === null || hasRun(earlier, current.program)) return current;
+  const first = await context.host.linkScript({ ...job, engine: 1 });
+  if (!hasRun(earlier, first.program)) return current;
+  context.emit({
+    kind: 'warning',
+    text:
+      `${since} was started with version 1 of the Python engine, so readers who do not compare ` +
+      'the input get a caution. Start a new receipts file to change that',
+  });
+  return first;
 }
 
 /** `time.time()` is left out, because scripts mostly use it to measure durations. */

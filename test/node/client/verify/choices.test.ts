@@ -2,9 +2,9 @@
 // Method: each engine lists its choices in test/support/choices/. Verify a receipt with each choice and
 // one without it, and compare the lists with the flags of the engines' commands.
 import { readdirSync } from 'node:fs';
+import { Command } from 'commander';
 import { describe, expect, test } from 'vitest';
 import { allCommands } from '../../../../node/cli/commands.ts';
-import { flagOf } from '../../../../node/cli/job/job-options.ts';
 import type { CommonReport } from '../../../../node/client/verify/report.ts';
 import { type Choice, commonChoices } from '../../../support/choices/choice.ts';
 
@@ -30,8 +30,11 @@ test('every engine has a list of choices', () => {
 describe.each([...lists])('%s', (engine, choices) => {
   test('lists exactly the flags of its command', () => {
     const command = commands.find(({ name }) => name === (engine === 'program' ? 'run' : engine))!;
+    const program = new Command();
+    command.register(program, String, () => {});
+    const flags = program.commands[0]!.options.filter(({ hidden }) => !hidden);
     const listed = new Set([...commonChoices, ...choices].flatMap(({ fields }) => fields));
-    expect([...listed].sort()).toEqual(Object.keys(command.options).map(flagOf).sort());
+    expect([...listed].sort()).toEqual(flags.map(({ long }) => long).sort());
   });
 
   for (const choice of choices)

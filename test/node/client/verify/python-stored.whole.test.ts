@@ -16,6 +16,10 @@ test.each(['script', 'program'])('the stored receipt of a %s verifies', async (k
     program: read(`${kind}.py`),
     file: { name: 'limits.py', data: read('limits.py') },
   });
-  expect(report).toMatchObject({ code: null, python: { kind, isBytecodeChecked: true } });
+  expect(report).toMatchObject({
+    code: null,
+    warnings: [],
+    python: { kind, engine: 1, isBytecodeChecked: true },
+  });
   expect(new TextDecoder().decode(report.result!).trim()).toBe('2');
 });

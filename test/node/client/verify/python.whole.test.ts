@@ -11,6 +11,8 @@ import { loadProgram } from '../../../../node/authoring/load-program.ts';
 import { enableMemo } from '../../../../node/cache/cache.ts';
 import { pythonOn } from '../../../../node/cli/job/python.ts';
 import { verify as verifyCommand } from '../../../../node/cli/verify/verify.ts';
+import { scriptWork } from '../../../../node/client/engines/engines.ts';
+import { invocationOf } from '../../../../node/client/engines/exec/library.ts';
 import { python, run, type VerifyReport, verify } from '../../../../node/client/index.ts';
 import { runVerified } from '../../../../node/client/jobs/library.ts';
 import { executorHost } from '../../../../node/client/verify/host.ts';
@@ -18,10 +20,12 @@ import { moduleSource } from '../../../../node/client/verify/program.ts';
 import type { ReaderCopies } from '../../../../node/client/verify/request.ts';
 import { verifyFile } from '../../../../node/client/verify/verify.ts';
 import { localNode } from '../../../../node/embedded/local-node.ts';
+import { openProgram } from '../../../../node/executor/program.ts';
 import { threadExecutor } from '../../../../node/executor/thread.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
 import { readLinkedModules } from '../../../../node/program/linked-modules.ts';
 import { commandEngine } from '../../../../node/python/engine.ts';
+import { programFromRecipe } from '../../../../node/python/program.ts';
 import { encodeEnvelope, readEnvelope } from '../../../../node/python/receipt/envelope.ts';
 import { summarizePrefix } from '../../../../node/python/receipt/prefix.ts';
 import {
@@ -30,8 +34,13 @@ import {
   scriptRecipeCodec,
 } from '../../../../node/python/receipt/receipt.ts';
 import { packRecipe, recipeSources } from '../../../../node/python/recipe.ts';
-import { pythonRelease, sourceVariable } from '../../../../node/python/release.ts';
-import { compileAdded, linkedEngine, scriptProgram } from '../../../../node/python/script.ts';
+import { currentEngine, pythonRelease, sourceVariable } from '../../../../node/python/release.ts';
+import {
+  compileAdded,
+  engineModules,
+  linkedEngine,
+  scriptProgram,
+} from '../../../../node/python/script.ts';
 import {
   linkScript,
   linkStandIn,
@@ -48,10 +57,14 @@ import { verifierText } from '../../../../packaging/bundle.ts';
 import { hex, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
 import { blobCid, formatCid } from '../../../../protocol/merkle/blob.ts';
+import { largeRewriterVersion, paidJobVersion } from '../../../../protocol/params.ts';
 import { auditReceipt } from '../../../../protocol/receipt/job/audit.ts';
 import { devTrust } from '../../../../protocol/receipt/trust/trust.ts';
+import { twoFiles } from '../../../support/choices/exec.ts';
+import { signedReceipt } from '../../../support/choices/submission.ts';
 import { anwansi, newPlace } from '../../../support/cli/anwansi-process.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
+import { resultOn } from '../../../support/execution/wasi-guests.ts';
 import { lacksChromium, pageReports } from '../../../support/pages/audit-page.ts';
 
 // Like the real commands, reuse the rewritten engine instead of rewriting it in every sandbox.
@@ -104,6 +117,17 @@ async function linked(parts: ScriptParts): Promise<Uint8Array> {
   return withEngine(await linkStandIn(parts, modules), await linkedEngine(variantOf(parts), {}));
 }
 
+/** For cautions that do not depend on the result. It saves running the job. */
+async function unrunReceipt(program: Uint8Array, parameters: string): Promise<Uint8Array> {
+  const recipe = (await recipeOf(program, readLinkedModules))!;
+  const job = {
+    programBytes: program.length,
+    version: paidJobVersion,
+    rewriter: largeRewriterVersion,
+  };
+  return signedReceipt({ program, parameters, input: twoFiles, recipe, job });
+}
+
 const source =
   'import sys, twice\n# <b>\u202e\x1b[2K\nif True:\n\tprint(twice.of(len(sys.stdin.readlines()) - 1))\n';
 const wheel = zipSync({ 'twice/__init__.py': utf8('def of(n): return 2 * n\n') });
@@ -130,7 +154,11 @@ describe('the pins', () => {
       const isPinned = (await recipeOf(program, readLinkedModules)) !== null;
       expect(isPinned, 'run `node programs/runtime/python/pins.ts`').toBe(true);
       if (size !== settingSizes[4]) continue;
-      const direct = await linkScript(await commandEngine(), parts, modules);
+      const direct = await linkScript(
+        await commandEngine(),
+        parts,
+        await engineModules(currentEngine),
+      );
       expect(sameBytes(direct.bytes, program)).toBe(true);
     }
   });
@@ -140,6 +168,7 @@ describe('a script', () => {
   test('verifies, compares and runs again without a side file', async () => {
     expect(existsSync(at('late.receipt.wasm'))).toBe(false);
     expect(submitted.err).not.toContain('--program');
+    expect(submitted.err).toMatch(/receipt will disclose.*notes.txt.*--each/s);
     expect(receipt.length).toBeLessThan(20_000);
     const { exitCode, out } = await command(
       'verify late.receipt --trust dev --input rows.csv --program late.py --file twice.whl --file notes.txt --reexecute 1 --source saved.py',
@@ -224,20 +253,66 @@ describe('a script', () => {
     expect((await withoutTools(job.receipt, { program })).code).toBe('AUDIT_PYTHON_NEEDED');
   });
 
-  test('continues a file of receipts', async () => {
-    const dataDir = at('data');
+  test('gets a caution if its means were added up', async () => {
+    const input = Object.values(twoFiles).map(utf8);
+    const mean = 'import statistics, sys\nprint(statistics.mean(map(int, sys.stdin)))';
+    const setting = { ...scriptVariants.plain.setting, name: 'python', combine: 'sum' } as const;
+    const job = { name: 'a.py', source: mean, args: [], env: [], setting, files: [], added: [] };
+    const { program, parameters } = await scriptProgram(job);
+    expect(
+      (await withTools(await unrunReceipt(program.bytes, parameters), { input })).warnings,
+    ).toEqual([expect.stringContaining('expect the whole input')]);
+  });
+
+  test.each([1, 2] as const)('continues a file of receipts of engine %i', async (engine) => {
+    const dataDir = at(`data-${engine}`);
     await anwansi(['data', 'add', 'rows', 'rows.csv'], {
       place,
       environment: { ANWANSI_DATA_DIR: dataDir },
     });
-    const options = { ...on, dataDir, data: 'rows', since: at('rows.receipts') };
-    expect((await python(utf8('print(input())'), options)).jobs).toHaveLength(1);
+    const options = { ...on, dataDir, data: 'rows', since: at(`${engine}.receipts`) };
+    const request = { ...invocationOf(options), script: utf8('print(input())'), with: [] };
+    const first = await runVerified(options, ['data'], ({ host, ...context }) =>
+      scriptWork(request, {
+        ...context,
+        host: { ...host, linkScript: (job) => host.linkScript({ ...job, engine }) },
+      }),
+    );
+    expect(first.jobs).toHaveLength(1);
     expect((await python(utf8('print(input())'), options)).jobs).toHaveLength(0);
-    expect(await withoutTools(read('rows.receipts'))).toMatchObject({
+    expect(await withoutTools(read(`${engine}.receipts`))).toMatchObject({
+      python: { engine },
       kind: 'bundle',
       result: utf8('name\n'),
     });
   });
+});
+
+test('engine 1 imports input as code, and engine 2 does not', async () => {
+  const { plain } = scriptVariants;
+  const open = async (engine: 1 | 2, cut: 'each' | 'lines') => {
+    const parts = { ...plain, setting: { ...plain.setting, cut }, added: [file('helper.py', '')] };
+    const program = openProgram(
+      withEngine(await linkStandIn(parts, modules), await linkedEngine('plain', {}, engine)),
+    );
+    const call = {
+      args: ['python', 'a.py'],
+      env: [`${sourceVariable}=import helper, email.errors`],
+    };
+    return (path: string) =>
+      String(resultOn(program, ['print("input")'], { ...call, paths: [path] }));
+  };
+  const first = await open(1, 'each');
+  const second = await open(2, 'each');
+  for (const path of ['.python/helper/__init__.py', 'lib/python314.zip/email/errors.py']) {
+    expect(first(path)).toBe('input\n');
+    expect(() => second(path)).toThrow('reserved');
+    for (const start of ['./', '/', '../', 'a/../', ' ']) expect(second(start + path)).toBe('');
+  }
+  for (const path of ['helper.py', '.python-version', 'lib//python314.zip/email/errors.py'])
+    expect(second(path)).toBe('');
+  const withoutPaths = await open(2, 'lines');
+  expect(() => withoutPaths('config.json')).toThrow('has a path');
 });
 
 describe('a changed receipt', () => {
@@ -376,4 +451,18 @@ test('a map/combine program is built again from its receipt', async () => {
   const forged = await withTools(encodeEnvelope({ ...envelope, recipe: other }));
   expect(forged.code).toBe('AUDIT_OTHER_ENGINE');
   for (const report of [bare, forged]) expect(shown(report)).not.toContain(released);
+});
+
+test('a map/combine program gets cautions for its cut and for shadowing the standard library', async () => {
+  const entry = file('a.py', 'def map(text): return 1\ndef combine(a, b): return a + b\n');
+  const program = await programFromRecipe(
+    packRecipe({
+      entry: entry.name,
+      files: [entry, file('csv.py', '')],
+      manifest: { abi: 1, name: 'a', version: '', cut: { kind: 'whole' } },
+      form: { kind: 'lines' },
+    }),
+  );
+  const { warnings } = await withTools(await unrunReceipt(program, ''), { program: entry.bytes });
+  expect(warnings.join()).toMatch(/also has csv.py.*input format or the cut.*module named csv/);
 });

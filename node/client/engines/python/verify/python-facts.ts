@@ -6,7 +6,7 @@ import { oneLine, shellWord } from '../../../../base/text.ts';
 import { loaderSource } from '../../../../python/loader.ts';
 import type { ScriptRecipe } from '../../../../python/receipt/receipt.ts';
 import type { RecipeParts } from '../../../../python/recipe.ts';
-import { pythonRelease, sourceVariable } from '../../../../python/release.ts';
+import { type EngineVersion, pythonRelease, sourceVariable } from '../../../../python/release.ts';
 import { commandName } from '../../../../python/script-layout.ts';
 import { sourceText } from '../../../../python/source.ts';
 import { commandCall, type SideFile } from '../../../../wasi/origin.ts';
@@ -20,6 +20,7 @@ import {
 import { fileRows, type LinkedCopies } from '../../../verify/linked-files.ts';
 import { compareProgramCopy } from '../../../verify/program.ts';
 import type { FileContent, ProgramSource } from '../../../verify/request.ts';
+import { fewNames } from '../../../verify/text.ts';
 import type { ConfirmedProgram, PythonJob } from './recipe.ts';
 
 export type HashedSource = {
@@ -32,6 +33,7 @@ export type HashedSource = {
 export type PythonQuestion = {
   readonly kind: 'script' | 'program';
   readonly version: string;
+  readonly engine: EngineVersion;
   /** The file name and the unescaped text of the script or entry file; null unless there is exactly one. */
   readonly name: string | null;
   readonly source: string | null;
@@ -74,7 +76,7 @@ export async function pythonFacts(
   const added = code.added.map(hashed);
   if (program === null) return { question: null, rows: claimedRows(code, added), warnings: [] };
   const { name, source, isCompiled } = code;
-  const { unchecked } = program;
+  const { unchecked, engine } = program;
   const copy = given && (await readCopy(given, kind, program));
   const isWhole = kind === 'program' && copy !== undefined && isModule(copy);
   const comparison = isWhole
@@ -97,8 +99,18 @@ export async function pythonFacts(
         : row,
   );
   const isBytecodeChecked = unchecked === undefined;
+  const isSourceOnly = comparison.status === 'same' && !isWhole;
+  const unseen = added.filter((_, at) => files[at]!.status !== 'same').map((file) => file.name);
   return {
-    question: { kind, version: pythonRelease.python, name, source, added, isBytecodeChecked },
+    question: {
+      kind,
+      version: pythonRelease.python,
+      engine,
+      name,
+      source,
+      added,
+      isBytecodeChecked,
+    },
     rows: [
       {
         role: 'engine',
@@ -110,13 +122,26 @@ export async function pythonFacts(
       ...sourceRows(source, isCompiled && !isBytecodeChecked),
       ...files.map((row, at) => (at < added.length ? asBytecode(row, program) : row)),
     ],
-    warnings: isBytecodeChecked
-      ? []
-      : [
-          'The added files ran as bytecode from the submitter, which could do something other than ' +
-            `their source says. That was not checked, because ${oneLine(unchecked)}.`,
-        ],
+    warnings: [
+      !isBytecodeChecked &&
+        'The added files ran as bytecode from the submitter, which could do something other than ' +
+          `their source says. That was not checked, because ${oneLine(unchecked)}.`,
+      isSourceOnly &&
+        isBytecodeChecked &&
+        unseen.length > 0 &&
+        `The source matches your copy, but the job also has ${fewNames(unseen)}, which you did not compare. Added files can run even if the source never imports them.`,
+      isSourceOnly &&
+        'form' in recipe &&
+        !readsByDefault(recipe) &&
+        'The submitter chose the input format or the cut, which your copy of the source does not confirm. Compare the whole program.',
+    ].filter((warning) => warning !== false),
   };
+}
+
+/** Whether a program reads its input like one that has no program.json. */
+function readsByDefault({ form, manifest }: RecipeParts): boolean {
+  const isPlainRows = form.kind === 'rows-2' && Object.keys(form.columns ?? {}).length === 0;
+  return manifest.cut.kind === 'lines' && (form.kind === 'lines' || isPlainRows);
 }
 
 /** A matching source does not show what ran, unless its bytecode was checked. */

@@ -7,6 +7,7 @@
  * 1. `recipe.ts` checks that the recipe leads to the content id. Until then, the recipe is only a claim.
  * 2. `python-facts.ts` compares the sources with the reader's copies, and has the rows of the report.
  * 3. The input is compared like that of any other program.
+ * 4. `cautions.ts` reports the choices of the submitter that no copy confirms.
  *
  * A verifier without the Python engine cannot compare bytecode with its source, and says so.
  */
@@ -19,6 +20,8 @@ import {
   type UnauditedJob,
 } from '../../../verify/job-description.ts';
 import type { VerifyRequest } from '../../../verify/request.ts';
+import { openCommandInput } from '../../exec/verify/command.ts';
+import { pythonCautions } from './cautions.ts';
 import { type PythonQuestion, pythonFacts } from './python-facts.ts';
 import { pythonJob } from './recipe.ts';
 
@@ -38,19 +41,29 @@ export async function describePythonJob(
   const program = { ran: bytes ?? new Uint8Array(), supplied: bytes, standsFor, copy: undefined };
   const copies = await readJobCopies(proof, program, request);
   const facts = await pythonFacts(job, request.copies.program, copies.linked);
-  const compared = await compareJobInput(copies, request);
+  const compared = await compareJobInput(copies, request, openCommandInput);
   return {
     ...compared,
     program,
     rows: ({ question }) => {
       if (question !== null)
-        return [...facts.rows, inputRow(question, compared.input), dateRow(question)];
+        return [
+          ...facts.rows,
+          inputRow(question, compared.input, compared.matched?.notes),
+          dateRow(question),
+        ];
       // The rows of a confirmed recipe are not marked as claims, so they need a proved job.
       return facts.question === null ? facts.rows : [];
     },
     fields: ({ question }) => (question && facts.question ? { python: facts.question } : {}),
     findings: (audited) => withRecipe(audited, findingOf('program', job.program)),
     warnings: facts.warnings,
+    cautions: async (work) => {
+      if (facts.question === null) return [];
+      const { source } = facts.question;
+      const proved = { work, program: job.program.value!, source, copies, compared };
+      return pythonCautions(job.recipe!, proved, request.host);
+    },
   };
 }
 

@@ -13,18 +13,22 @@ import { PythonError } from '../../../../python/error.ts';
 import type { PythonTools } from '../../../../python/receipt/no-tools.ts';
 import { contentIdOf } from '../../../../python/receipt/prefix.ts';
 import {
-  hasReleasedPrefix,
   readScriptRecipe,
   recipeOf,
+  releasedEngine,
   type ScriptRecipe,
 } from '../../../../python/receipt/receipt.ts';
 import { type RecipeParts, recipeSources } from '../../../../python/recipe.ts';
-import { pythonRelease } from '../../../../python/release.ts';
+import { type EngineVersion, pythonRelease } from '../../../../python/release.ts';
 import { linkStandIn, tailOf, variantOf, withEngine } from '../../../../python/script-layout.ts';
 import type { VerifyHost, VerifyRequest } from '../../../verify/request.ts';
 
 export type ConfirmedProgram = {
   readonly bytes: Uint8Array;
+  /** A `map`/`combine` program has no shim and no input files, so it always has version 1. */
+  readonly engine: EngineVersion;
+  /** Set for a stand-in: links the real program, which needs the engine. */
+  readonly link?: () => Promise<CheckOutcome<ConfirmedProgram>>;
   /** Set if the bytes are the stand-in of a script: the content id of the real program. */
   readonly standsFor?: Cid;
   /** Set if the program has bytecode that was not compared with its sources: what to install. */
@@ -84,7 +88,8 @@ async function confirmScript(
     throw error;
   });
   if (standIn === null) return damaged;
-  if (!hasReleasedPrefix(recipe, standIn))
+  const engine = releasedEngine(recipe, standIn);
+  if (engine === null)
     return cannotTell(
       'AUDIT_OTHER_ENGINE',
       'this version of Anwansi does not know that Python engine',
@@ -92,15 +97,16 @@ async function confirmScript(
   if (!sameBytes(contentIdOf(recipe.summary, tailOf(standIn)), id)) return changed;
   const bytecode = await checkBytecode(recipe, host);
   const because = 'the released Python engine, with the options and files in the receipt';
-  const program = { bytes: standIn.bytes, standsFor: id };
+  const link = (): Promise<CheckOutcome<ConfirmedProgram>> =>
+    usingEngine(host, async ({ linkedEngine }) => {
+      const example = await linkedEngine(variantOf(recipe), engine, host.signal);
+      return holds(because, { bytes: withEngine(standIn, example), engine });
+    });
+  const program = { bytes: standIn.bytes, standsFor: id, engine, link };
   if (bytecode.code === engineNeeded && copies.reexecute === undefined)
     return holds(because, { ...program, unchecked: bytecode.because });
   if (bytecode.value === null) return { ...bytecode, value: null };
-  if (copies.reexecute === undefined) return holds(because, program);
-  return usingEngine(host, async ({ linkedEngine }) => {
-    const example = await linkedEngine(variantOf(recipe), host.signal);
-    return holds(because, { bytes: withEngine(standIn, example) });
-  });
+  return copies.reexecute === undefined ? holds(because, program) : link();
 }
 
 async function checkBytecode(
@@ -132,7 +138,10 @@ function confirmProgram(
   return usingEngine(host, async ({ buildProgram }) => {
     const bytes = await buildProgram(recipe, host.signal);
     return sameBytes(blobCid(bytes), id)
-      ? holds('built from the sources in the receipt, with the released Python engine', { bytes })
+      ? holds('built from the sources in the receipt, with the released Python engine', {
+          bytes,
+          engine: 1,
+        })
       : cannotTell(
           'AUDIT_OTHER_ENGINE',
           'the program that ran does not match the released engine and the sources in the receipt',

@@ -1,0 +1,137 @@
+/**
+ * Describes the receipt of a WASI command to the verifier.
+ *
+ * The module, the linked files and the input are compared like those of any program. The submitter
+ * also chooses things of which the reader has no copy, and these become cautions:
+ *
+ * - the environment, the accepted exit statuses and the memory limit, unless they are the defaults;
+ * - a cut for which the checks of `../input.ts` and `../cut-check.ts` warn, given the reader's input.
+ *
+ * The check of the cut runs the command on a sample, so it is skipped on a host without an executor.
+ * Python scripts run as commands, so they get the same cautions.
+ */
+import { isNumberedForm, programForm } from '../../../../../protocol/input/form.ts';
+import { fuelCallMax } from '../../../../../protocol/params.ts';
+import type { FoldWork } from '../../../../../protocol/receipt/job/audit.ts';
+import { programInput } from '../../../../reader/program-input.ts';
+import {
+  type CommandSetting,
+  commandCall,
+  memoryMiBRange,
+  programOrigin,
+} from '../../../../wasi/origin.ts';
+import { inputCautions, submitterWarning } from '../../../verify/input-cautions.ts';
+import type { InputComparison, InputOpener, JobCopies } from '../../../verify/job-copies.ts';
+import {
+  describeProgram,
+  type JobDescription,
+  type UnauditedJob,
+} from '../../../verify/job-description.ts';
+import { movedFileCautions } from '../../../verify/linked-files.ts';
+import type { VerifyHost, VerifyRequest } from '../../../verify/request.ts';
+import { fewNames } from '../../../verify/text.ts';
+import { type CutTrial, checkCut, hasSeveralParts } from '../cut-check.ts';
+import { commandInput } from '../input.ts';
+
+/** A verified job of a command or script. */
+export type ProvedCommand = {
+  readonly work: FoldWork;
+  readonly setting: CommandSetting;
+  readonly files: readonly { readonly name: string }[];
+  readonly copies: JobCopies;
+  readonly compared: InputComparison;
+  /** A variable that the engine sets itself. */
+  readonly ownVariable?: string;
+  readonly checkCut: typeof checkCut;
+  /** The program that maps items; null if this verifier cannot build it. */
+  readonly program: () => Promise<Uint8Array | null>;
+};
+
+export async function describeCommandJob(
+  job: UnauditedJob,
+  request: VerifyRequest,
+): Promise<JobDescription<never> | null> {
+  const copies = await job.copies();
+  const setting = copies.work && programOrigin(copies.work.program);
+  if (setting === null) return null;
+  const compared = await describeProgram(copies, request, openCommandInput);
+  const command = { setting, files: setting.files, copies, compared, checkCut };
+  return {
+    ...compared,
+    cautions: (work) =>
+      commandCautions({ ...command, work, program: async () => work.program }, request.host),
+  };
+}
+
+/** Any program can claim to be a command, so its input form decides. */
+export const openCommandInput: InputOpener = async (program, files) => {
+  const setting = isNumberedForm(programForm(program)) ? programOrigin(program) : null;
+  return setting === null ? programInput(program, files) : commandInput(files, setting);
+};
+
+export async function commandCautions(
+  command: ProvedCommand,
+  host: VerifyHost,
+): Promise<readonly string[]> {
+  const cut = await cutWarning(command, host);
+  return [
+    ...settingCautions(command),
+    ...movedFileCautions(command.files, command.copies.linked),
+    ...inputCautions(command.work, command.compared),
+    ...(cut === null ? [] : [submitterWarning(cut)]),
+  ];
+}
+
+function settingCautions({ work, setting, ownVariable }: ProvedCommand): readonly string[] {
+  const call = commandCall(work.parameters, setting);
+  const variables = (call?.env ?? [])
+    .map((one) => one.split('=', 1)[0]!)
+    .filter((name) => name !== ownVariable);
+  const failures = setting.okStatuses.filter((status) => status !== 0);
+  return [
+    call === null &&
+      'Anwansi did not write the parameters of this job, so its arguments and environment are unknown.',
+    variables.length > 0 &&
+      `The submitter set ${fewNames(variables)} in the environment, which can change what the program and its libraries do.`,
+    failures.length > 0 &&
+      `The submitter accepted exit status ${fewNames(failures.map(String))} as success, so the result may lack the output of runs that failed.`,
+    setting.memoryMiB < memoryMiBRange.max &&
+      `The submitter lowered the memory limit to ${setting.memoryMiB} MiB. A program that carries on without enough memory can give a different result.`,
+  ].filter((caution) => caution !== false);
+}
+
+async function cutWarning(command: ProvedCommand, host: VerifyHost): Promise<string | null> {
+  const {
+    work,
+    setting,
+    copies,
+    compared: { matched },
+  } = command;
+  if (matched === undefined || !hasSeveralParts(setting, copies.work!.items)) return null;
+  const executor = await host.executor?.();
+  if (executor === undefined) return null;
+  const { files } = executor;
+  let programPath: string | undefined;
+  const sandbox: CutTrial['sandbox'] = async () => {
+    const program = await command.program();
+    if (program === null) return null;
+    programPath = await files.write(program);
+    return { executor, files, programPath, parameters: work.parameters, signal: host.signal };
+  };
+  // With the job's own limits, the submitter could make the trial fail.
+  const limits = {
+    item: fuelCallMax,
+    combine: fuelCallMax,
+    fold: fuelCallMax,
+    render: fuelCallMax,
+  };
+  try {
+    return await command.checkCut(setting, {
+      item: async () => matched.largestItem,
+      sandbox,
+      limits,
+    });
+  } finally {
+    if (programPath !== undefined) await files.remove(programPath);
+  }
+}

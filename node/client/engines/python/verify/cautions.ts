@@ -1,0 +1,99 @@
+/** Cautions about a verified Python job in which other code may have run than the reader expects. */
+import type { FoldWork } from '../../../../../protocol/receipt/job/audit.ts';
+import { unpackModules } from '../../../../python/modules.ts';
+import type { ScriptRecipe } from '../../../../python/receipt/receipt.ts';
+import type { RecipeParts } from '../../../../python/recipe.ts';
+import { isImportPath, sourceVariable } from '../../../../python/release.ts';
+import { commandName } from '../../../../python/script-layout.ts';
+import { standardModules } from '../../../../python/standard-modules.ts';
+import type { SideFile } from '../../../../wasi/origin.ts';
+import { inputCautions, submitterWarning } from '../../../verify/input-cautions.ts';
+import type { InputComparison, JobCopies } from '../../../verify/job-copies.ts';
+import { movedFileCautions } from '../../../verify/linked-files.ts';
+import type { VerifyHost } from '../../../verify/request.ts';
+import { fewNames } from '../../../verify/text.ts';
+import { commandCautions } from '../../exec/verify/command.ts';
+import { scriptCutCheck } from '../cut-check.ts';
+import { inputWarnings } from '../input-check.ts';
+import type { ConfirmedProgram } from './recipe.ts';
+
+type ProvedPython = {
+  readonly work: FoldWork;
+  readonly program: ConfirmedProgram;
+  readonly source: string | null;
+  readonly copies: JobCopies;
+  readonly compared: InputComparison;
+};
+
+export async function pythonCautions(
+  recipe: ScriptRecipe | RecipeParts,
+  job: ProvedPython,
+  host: VerifyHost,
+): Promise<readonly string[]> {
+  const { work, program, source, copies, compared } = job;
+  if (!('summary' in recipe))
+    return [
+      ...(await moduleCautions(recipe.files)),
+      ...movedFileCautions(recipe.files, copies.linked),
+      ...inputCautions(work, compared),
+    ];
+  const command = {
+    ...job,
+    setting: { ...recipe.setting, name: commandName },
+    files: [...recipe.added, ...recipe.files],
+    ownVariable: sourceVariable,
+    checkCut: scriptCutCheck((name) => `--${name}`),
+    program: async () =>
+      program.link === undefined ? program.bytes : ((await program.link()).value?.bytes ?? null),
+  };
+  const misread = compared.matched ? await inputWarnings(source ?? '', copies.given.files) : [];
+  return [
+    ...(source === null
+      ? ['The job does not have exactly one script, so its code is unknown.']
+      : []),
+    ...importCautions(recipe, job),
+    ...(await moduleCautions(recipe.added)),
+    ...(await commandCautions(command, host)),
+    ...misread.map(submitterWarning),
+  ];
+}
+
+/** Where data could have been imported. Only a matching copy of the input shows the paths of its items. */
+function importCautions(
+  { setting, files }: ScriptRecipe,
+  { program, source, copies, compared }: ProvedPython,
+): readonly string[] {
+  const hasPaths = setting.cut === 'each';
+  const isUnseen = copies.work!.items > 0 && compared.input.status !== 'same';
+  const imported = [...files, ...(hasPaths ? copies.given.files : [])]
+    .map(({ name }) => name)
+    .filter(isImportPath);
+  const risk = 'an input file could have been imported as code. Compare the input to rule that out';
+  return [
+    imported.length > 0 &&
+      `Python could have imported ${fewNames(imported)} as code, in place of a module.`,
+    isUnseen &&
+      program.engine === 1 &&
+      `The job ran version 1 of the Python engine, in which ${risk}.`,
+    isUnseen &&
+      hasPaths &&
+      /\bsys\.path\b/.test(source ?? '') &&
+      `The script uses sys.path, so ${risk}.`,
+  ].filter((caution) => caution !== false);
+}
+
+/** Where two modules have one name, so that a reader cannot tell which of them is imported. */
+async function moduleCautions(added: readonly SideFile[]): Promise<readonly string[]> {
+  const paths = new Set(
+    (await unpackModules(added)).map(({ name }) => name).filter((name) => name.endsWith('.py')),
+  );
+  const topLevel = new Set([...paths].map((path) => path.replace(/\/.*|\.py$/s, '')));
+  const standard = [...topLevel].filter((name) => standardModules.has(name));
+  const hidden = [...paths].filter((path) => paths.has(path.replace(/\.py$/, '/__init__.py')));
+  return [
+    standard.length > 0 &&
+      `Both the job's files and the standard library have a module named ${fewNames(standard)}. One shadows the other, which can change the result even if the source never imports it.`,
+    hidden.length > 0 &&
+      `An added package of the same name is imported instead of ${fewNames(hidden)}.`,
+  ].filter((caution) => caution !== false);
+}

@@ -1,0 +1,91 @@
+/** The choices of a submitter of a program. */
+import { loadProgram } from '../../../node/authoring/load-program.ts';
+import { mapItem, openProgram } from '../../../node/executor/program.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
+import { fuelCallMax } from '../../../protocol/params.ts';
+import type { Choice } from './choice.ts';
+import { choicesOf, type Submission } from './submission.ts';
+
+const example = async (name: string): Promise<Uint8Array> =>
+  (await loadProgram(name, String)).bytes;
+const mean = await example('mean');
+const input = { 'a.csv': 'name,price\na,1.5\nb,2.25\nc,7\n' };
+const prices = { ...withValue(mean, '{"column":2,"digits":2}', utf8('a\t1.5\n')), input };
+export const primes = {
+  ...withValue(await example('primes'), '{"from":0,"to":100}', 0n),
+  input: {},
+  items: 1,
+};
+
+function withValue(program: Uint8Array, parameters: string, item: Uint8Array | bigint): Submission {
+  const mapped = mapItem(openProgram(program), utf8(parameters), item, fuelCallMax);
+  if (!mapped.ok) throw new Error(mapped.reason);
+  return { program, parameters, value: mapped.value };
+}
+
+export const choices: Choice[] = choicesOf<Partial<Submission>>(
+  async (options) => ({ ...prices, ...options }),
+  [
+    {
+      name: 'the program',
+      fields: [],
+      expect: 'refused',
+      says: /different program/,
+      honest: { reader: { program: mean } },
+      chosen: { program: await example('mean-c') },
+    },
+    {
+      name: 'the parameters',
+      fields: ['--params'],
+      expect: 'shown',
+      says: /"from":50/,
+      honest: primes,
+      chosen: { parameters: '{"from":50,"to":100}' },
+    },
+    {
+      name: 'the rows and their order',
+      fields: ['--input', '--each', '--table'],
+      expect: 'refused',
+      says: /input differs/,
+      honest: { reader: { input } },
+      chosen: { input: { 'a.csv': 'name,price\nb,2.25\na,1.5\nc,7\n' } },
+    },
+    {
+      name: 'the options for reading',
+      fields: ['--params'],
+      expect: 'caution',
+      says: /"headerLine"/,
+      chosen: { parameters: '{"column":2,"digits":2,"headerLine":2}' },
+    },
+    {
+      name: 'too few decimal places',
+      fields: ['--params'],
+      expect: 'caution',
+      says: /more than 1 decimal places/,
+      chosen: { parameters: '{"column":2,"digits":1}' },
+    },
+    {
+      name: 'leaving out a parameter that the input decides',
+      fields: [],
+      expect: 'caution',
+      says: /would have used.*"digits":2/,
+      chosen: { parameters: '{"column":2}' },
+    },
+    {
+      name: 'the number of generated items',
+      fields: [],
+      expect: 'caution',
+      says: /ran 1 item, but its parameters call for/,
+      honest: primes,
+      chosen: { parameters: '{"from":0,"to":100000000}' },
+    },
+    {
+      name: 'own items instead of generated ones',
+      fields: [],
+      expect: 'caution',
+      says: /makes its own items/,
+      honest: primes,
+      chosen: { items: ['1'] },
+    },
+  ],
+);
