@@ -8,7 +8,7 @@
  * - `cached` is for results whose hash is known in advance, so it need not trust the folder.
  * - `memo.ts` is for all other results, and trusts the folder. It uses the folder only after
  *   `enableMemo`, which the commands that submit work call. Verifiers and validators never do, because
- *   whoever supplied the folder could decide their results.
+ *   anyone who supplied the folder could decide their results.
  *
  * Sandboxes can read the entries of rewritten code, and can write none.
  */

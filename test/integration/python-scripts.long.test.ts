@@ -69,7 +69,7 @@ describe('failures', () => {
     ['def f(): f()\nf()', /\nRecursionError/],
     ['import helpers', /named 'helpers'\n.*--with PATH/s],
     ['import pandas as pd', /pandas is not supported/],
-    ['open("zipcodes.csv")', /FileNotFoundError.*--file PATH/s],
+    ['open("zipcodes.csv")', /FileNotFoundError.*--each PATH.*--file PATH/s],
     ['\nprint "a"', /job.py failed\n {2}File "job.py", line 2\n {4}print "a"\n.*SyntaxError/s],
     ['raise SystemExit(3)', /exit status 3.*--ok-status 0,3/s],
   ])('%j is refused before payment', async (source, message) => {
@@ -184,7 +184,8 @@ describe.skipIf(native === undefined)('with CPython from NATIVE_PYTHON', () => {
     const { document, err } = await run(
       `--input ${inputs} ${options} --out result --json -- ${call}`,
     );
-    expect(document, err).toMatchObject({ success: true, warnings: [] });
+    expect(document, err).toMatchObject({ success: true });
+    expect(document.warnings).toHaveLength(options.includes('--file') ? 1 : 0);
     expect(document.data.work.items).toBeGreaterThan(options.includes('--header') ? 2 : 1);
     expect(document.data.work.seats).toContainEqual(
       expect.objectContaining({ seat: 3, verdict: 'dissenting' }),
