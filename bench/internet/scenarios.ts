@@ -77,8 +77,8 @@ async function measureQuery(
   const query = await writeSales(join(directory, 'sales.csv'), sales);
   await area.shape(fastRate);
   await area.limit(0, rate);
-  // TCP remembers the shortest round trip for ten seconds.
-  await wait(12_000);
+  // TCP and the nodes remember the earlier round trip for up to 35 seconds.
+  await wait(40_000);
   const counters = async () => ({
     atMs: performance.now(),
     sent: (await area.traffic(0)).sent,

@@ -10,8 +10,8 @@ const quietCheckCount = 3;
 export const silentCheckCountMax = 15;
 /** A peer with a shorter round trip is on the same local network. */
 const nearMsMax = 10;
-/** A busy computer delays single echoes, so a peer is distant only if this many in a row are late. */
-export const recentPingCount = 5;
+/** A large job delays many echoes, so a peer is distant only if this many in a row are late. */
+export const recentPingCount = 30;
 /** The checks from one ping to the next, while the recent echoes leave no doubt about the distance. */
 export const restCheckCount = 5;
 const probeMsMax = 3_000;
